@@ -1,14 +1,14 @@
 //! The basic types and helpers that every other module may use: identifiers, time, limits, hashes,
 //! tokens and parsers of values.
 
+pub mod feature_level;
 pub mod hash;
 pub mod ids;
-pub mod level;
 pub mod limits;
-pub(crate) mod name_pairs;
+pub(crate) mod raw_key_pairs;
 pub mod rng;
 #[cfg(test)]
-pub(crate) mod test_cases;
+pub(crate) mod test_case_counts;
 pub mod time;
 pub mod token;
-pub mod values;
+pub mod value_parsers;

@@ -31,19 +31,19 @@ pub mod lease_validity;
 mod answers;
 mod calls;
 mod held_grants;
-mod in_doubt;
+mod in_doubt_requests;
 mod latency_probe;
 mod link;
 mod nearest_server;
-mod pending;
-mod request_ids;
+mod pending_request;
+mod retry_identity;
 mod session;
 
 use held_grants::HeldGrant;
-use in_doubt::InDoubtRequests;
+use in_doubt_requests::InDoubtRequests;
 use link::Link;
 use nearest_server::NearestServer;
-use pending::{PendingRequest, RequestPurpose};
+use pending_request::{PendingRequest, RequestPurpose};
 use session::Session;
 
 pub use latency_probe::LatencyProbe;
@@ -102,7 +102,7 @@ impl Settings {
 
     /// The protocol state of a new connection.
     fn new_connection(&self) -> ClientConnection {
-        let caller = ClientConnection::with_key(self.key.clone());
+        let caller = ClientConnection::with_signing_key(self.key.clone());
         let caller = caller.in_zone(&self.zone).with_trace(self.trace);
         caller
             .with_api_key(&self.api_key)
@@ -360,14 +360,14 @@ pub struct Client {
     out: Vec<Output>,
     rng: Rng,
     /// The first half of every request id, which makes the ids unique to this client.
-    ids: u64,
+    id_prefix: u64,
     next_id: u64,
     link: Link,
     nearest: NearestServer,
     session: Session,
-    caller: ClientConnection,
+    connection: ClientConnection,
     /// The newest version of the shared configuration that a server reported.
-    config: Option<ConfigVersion>,
+    config_version: Option<ConfigVersion>,
     /// The log index of the last answer. Requests name it, so that the log can refuse a late copy.
     log_index: Slot,
     incoming: BytesMut,
@@ -378,14 +378,14 @@ pub struct Client {
     unanswered: BTreeSet<RequestSeq>,
     next_seq: RequestSeq,
     /// Claims that were given up and whose outcome is unknown.
-    given_up: InDoubtRequests,
+    abandoned: InDoubtRequests,
     /// Releases of lost grants that a server may still hold.
-    letting_go: InDoubtRequests,
+    releasing: InDoubtRequests,
     /// Whether a request may be sent that waited for the end of another one.
     may_send: bool,
-    holds: BTreeMap<Fence, HeldGrant>,
+    grants: BTreeMap<Fence, HeldGrant>,
     /// The time before which nothing is due.
-    wake: HostTime,
+    next_wake: HostTime,
 }
 
 impl Client {
@@ -403,15 +403,15 @@ impl Client {
         Self {
             now,
             out: Vec::new(),
-            ids: rng.next(),
+            id_prefix: rng.next(),
             rng,
             next_id: 1,
             link,
             nearest: NearestServer::default(),
             session: Session::default(),
-            caller: settings.new_connection(),
+            connection: settings.new_connection(),
             settings,
-            config: None,
+            config_version: None,
             log_index: Slot::default(),
             incoming: BytesMut::new(),
             outgoing: BytesMut::new(),
@@ -419,11 +419,11 @@ impl Client {
             calls: BTreeMap::new(),
             unanswered: BTreeSet::new(),
             next_seq: RequestSeq::new(1),
-            given_up: InDoubtRequests::default(),
-            letting_go: InDoubtRequests::default(),
+            abandoned: InDoubtRequests::default(),
+            releasing: InDoubtRequests::default(),
             may_send: false,
-            holds: BTreeMap::new(),
-            wake: now,
+            grants: BTreeMap::new(),
+            next_wake: now,
         }
     }
 
@@ -438,13 +438,16 @@ impl Client {
     fn dispatch_input(&mut self, input: Input) {
         match input {
             Input::Tick => {}
-            Input::Flush => self.flush(),
-            Input::Call { call, want: client_call } => self.on_call(call, client_call),
+            Input::Flush => self.flush_outgoing_bytes(),
+            Input::Call {
+                call,
+                want: client_call,
+            } => self.on_call(call, client_call),
             Input::Abandon { call } => self.abandon_call(call),
             Input::Check { fence } => self.recheck_grant(fence),
-            Input::Forget { fence } => drop(self.take_for_release(fence)),
+            Input::Forget { fence } => drop(self.take_grant_for_release(fence)),
             Input::NoServer => self.fail_unsent_calls(),
-            Input::Measured { round_trips } => self.on_measured(&round_trips),
+            Input::Measured { round_trips } => self.on_round_trips_measured(&round_trips),
             Input::Connected { link } => self.on_connected(link),
             Input::Received { link, bytes } => self.on_bytes_received(link, &bytes),
             Input::Down { link } => {
@@ -457,20 +460,20 @@ impl Client {
         // and makes the next.
         for _ in 0..DUE_ROUNDS_MAX {
             if core::mem::take(&mut self.may_send) {
-                self.send_all();
+                self.send_unsent_requests();
             }
             self.tick_server_move();
-            if self.now < self.wake {
+            if self.now < self.next_wake {
                 return;
             }
             self.run_due_work();
         }
-        assert!(self.wake > self.now, "what was due is done");
+        assert!(self.next_wake > self.now, "what was due is done");
     }
 
     /// The latest time for the next `step`, with `Tick` if nothing else happens.
     pub const fn wake_at(&self) -> HostTime {
-        self.wake
+        self.next_wake
     }
 
     /// Whether no background work is left: claims that were given up, releases, and a session that
@@ -478,19 +481,20 @@ impl Client {
     /// released. A release that waits for the end of a lock delay does not count.
     pub fn is_idle(&self) -> bool {
         let is_later =
-            |pending: &PendingRequest| pending.first_sent.is_none() && pending.again_at.is_some();
+            |pending: &PendingRequest| pending.first_sent.is_none() && pending.retry_at.is_some();
         let mut all = self.pending.values();
         let may_open =
-            |of: &PendingRequest| of.kind == RequestPurpose::Open && of.may_have_applied();
+            |of: &PendingRequest| of.purpose == RequestPurpose::Open && of.may_have_applied();
         !all.any(|of| {
-            may_open(of) || (of.kind == RequestPurpose::Quiet || of.is_release()) && !is_later(of)
+            may_open(of)
+                || (of.purpose == RequestPurpose::Background || of.is_release()) && !is_later(of)
         })
     }
 
     /// Until when the caller may rely on a grant of this client. `None` if it must not rely on it,
     /// and `Some(None)` if the grant has no end.
     pub fn valid_until(&self, fence: Fence) -> Option<Option<HostTime>> {
-        let hold = self.holds.get(&fence)?;
+        let hold = self.grants.get(&fence)?;
         Some(self.grant_valid_until(hold))
     }
 
@@ -498,19 +502,23 @@ impl Client {
     /// or the answer to a keep-alive or to `Servers`. If it changes, the caller should ask for the
     /// servers again.
     pub const fn config_version(&self) -> Option<ConfigVersion> {
-        self.config
+        self.config_version
     }
 
     /// Notes the configuration that a server reported, unless it is older than the known one.
     /// Another hash for the same change is news too, since it means that the servers are forked.
     fn update_config_version(&mut self) {
-        let reported = self.caller.config_version();
-        let is_old =
-            |reported: &ConfigVersion| self.config.is_some_and(|known| reported.change < known.change);
-        self.config = reported.filter(|reported| !is_old(reported)).or(self.config);
+        let reported = self.connection.config_version();
+        let is_old = |reported: &ConfigVersion| {
+            self.config_version
+                .is_some_and(|known| reported.change < known.change)
+        };
+        self.config_version = reported
+            .filter(|reported| !is_old(reported))
+            .or(self.config_version);
     }
 
-    fn flush(&mut self) {
+    fn flush_outgoing_bytes(&mut self) {
         if !self.outgoing.is_empty() {
             let (link, bytes) = (self.link.id(), self.outgoing.split().freeze());
             self.out.push(Output::Send { link, bytes });
@@ -524,10 +532,10 @@ impl Client {
         self.link.on_received(self.now);
         self.incoming.extend_from_slice(bytes);
         loop {
-            match self.caller.read_response(&mut self.incoming) {
+            match self.connection.read_response(&mut self.incoming) {
                 Ok(Some(response)) => {
                     self.update_config_version();
-                    self.log_index = self.caller.log_index().unwrap_or(self.log_index);
+                    self.log_index = self.connection.last_log_index().unwrap_or(self.log_index);
                     self.on_response(response.id, response.message);
                 }
                 Ok(None) => return,
@@ -541,7 +549,7 @@ impl Client {
 
     /// Does what is due, and computes when the next thing is.
     fn run_due_work(&mut self) {
-        self.wake = HostTime::MAX;
+        self.next_wake = HostTime::MAX;
         self.tick_link();
         self.tick_session();
         self.tick_grants();
@@ -549,11 +557,11 @@ impl Client {
     }
 
     fn schedule_wake(&mut self, when: HostTime) {
-        self.wake = self.wake.min(when);
+        self.next_wake = self.next_wake.min(when);
     }
 
     fn next_request_id(&mut self) -> RequestId {
-        let id = (u128::from(self.ids) << 64) | u128::from(self.next_id);
+        let id = (u128::from(self.id_prefix) << 64) | u128::from(self.next_id);
         self.next_id += 1;
         RequestId::new(id)
     }

@@ -1,12 +1,12 @@
 //! Tables, indexes, rings and timers, which know nothing about locks.
 
+pub(crate) mod circular_list;
 pub(crate) mod counted_map;
 pub mod fair_queue;
 pub(crate) mod hash_index;
 pub(crate) mod named_table;
-pub(crate) mod ring;
+pub(crate) mod record_table;
 pub mod sequence_map;
 pub(crate) mod sorted_index;
-pub(crate) mod table;
 pub(crate) mod timers;
 pub(crate) mod visit_counter;

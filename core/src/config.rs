@@ -15,24 +15,24 @@ use alloc::vec::Vec;
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
-mod admission;
 pub mod bootstrap;
 mod change;
 mod codec;
+mod member_admission;
 mod membership;
 mod rights;
 mod shared;
 
-pub(crate) use admission::AdmissionRules;
-pub use admission::UsedInvite;
 pub use change::{AppliedChange, Change, ChangeConflict, Invite, Refused};
 pub use codec::FormError;
+pub(crate) use member_admission::AdmissionRules;
+pub use member_admission::UsedInvite;
 pub use membership::{Membership, PlannedRole, Role, Seat};
 pub use rights::{
     ApiKeyRecord, Enforcement, Identity, KeyHash, Locks, PermittedLocks, Principal, Right, Rights,
-    Rule, Unauthenticated, User, UserQuota, Verb, check_user,
+    Rule, Unauthenticated, User, UserQuota, Verb, check_user_name,
 };
-pub(crate) use rights::{UserLimits, grant_command_hint, service_of};
+pub(crate) use rights::{UserQuotaRules, delegating_service_of, grant_command_hint};
 pub(crate) use shared::check_zone_name;
 pub use shared::{Access, ConfigRelation, Policy, Quota, SharedConfig, Zone};
 

@@ -31,18 +31,18 @@
 //!
 //! Commands, their answers and their bytes in the log are defined in [`crate::protocol`].
 
+use crate::base::feature_level::Level;
 use crate::base::ids::{Fence, NodeId, Seed, SessionId, Slot, TicketId, Version, ZoneId};
-use crate::base::level::Level;
 use crate::base::limits;
 use crate::base::time::ClusterTime;
 use crate::collections::hash_index::NameHasher;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::config::{Membership, Role, SharedConfig};
 use crate::entry::{Entry, EntryKind, LeadershipStart};
 use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::len_to_u64;
 use crate::protocol::log_codec::{self, CommandHeader};
-use access::recheck::RecheckPass;
+use access::claim_recheck::RecheckPass;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use delivery::applied_commands::AppliedCommands;
@@ -53,9 +53,10 @@ use limit::LimitReviews;
 use snapshot::SnapshotSchedule;
 use store::records::{FailoverGrace, Lock, Zone};
 use store::{
-    Grants, Items, LimitRules, Locks, Metadata, Queues, Requests, Sessions, Tickets, Users,
+    Grants, Items, LimitStore, Locks, Metadata, RequestOutcomes, Sessions, Tickets, Users,
+    WaitQueues,
 };
-use view::history::ZoneHistories;
+use view::lock_events::ZoneEventLogs;
 use work_queue::{SearchBudget, WaitingWorkers};
 
 mod access;
@@ -73,21 +74,21 @@ pub mod work_queue;
 
 pub use execute::dry_run::DryRun;
 pub use integrity::audit::Violation;
-pub(crate) use lock::lookup::LockOwnerRef;
+pub(crate) use lock::locks_by_owner::LockOwnerRef;
 pub use lock::metadata::MetadataView;
 pub use snapshot::from_backup::{RestoreClockError, RestoreTimes};
 pub(crate) use view::StoredLock;
 pub use view::contended::ContendedLock;
-pub(crate) use view::history::EventSearch;
-pub use view::history::{Claim, EventId, EventPage, LockEvent, LockEventKind};
+pub use view::grant_validity::Verdict;
 pub use view::hold_times::EndedGrant;
 pub(crate) use view::live_holders::HolderSearches;
+pub(crate) use view::lock_events::EventSearch;
+pub use view::lock_events::{Claim, EventId, EventPage, LockEvent, LockEventKind};
 pub use view::old_token_count::OldTokenCount;
-pub use view::position::PositionView;
+pub use view::queue_position::PositionView;
 pub(crate) use view::read_budget::ReadBudget;
 pub use view::sessions::{SessionView, WaitingView};
-pub use view::verify::Verdict;
-pub use view::wait_for::{BlockedView, BlockerView};
+pub use view::wait_for_graph::{BlockedView, BlockerView};
 pub use view::{HolderView, LockView, TicketView, WaiterView, ZoneUsage};
 
 /// The limits of a machine. They must be equal on all servers of a cluster, or their states would
@@ -202,35 +203,35 @@ impl StateScope {
 /// The replicated state: locks, their queues, sessions, and remembered answers.
 #[derive(Debug, Default)]
 pub struct Machine {
-    form: StateScope,
+    scope: StateScope,
     level: Level,
     limits: Limits,
     applied: Slot,
     stamp: ClusterTime,
     digest: u64,
     /// Commands whose header could not be decoded.
-    unreadable: u64,
+    unreadable_count: u64,
     grace: FailoverGrace,
     fence_floor: Fence,
     /// The latest leader whose start was applied.
-    started: LeadershipStart,
+    leader_start: LeadershipStart,
     shared: SharedConfig,
     zones: BTreeMap<ZoneId, Zone>,
-    command_ids: BTreeMap<NodeId, AppliedCommands>,
-    work: DeferredWork,
+    applied_commands: BTreeMap<NodeId, AppliedCommands>,
+    deferred: DeferredWork,
     recheck: Option<RecheckPass>,
     budget: WorkBudget,
     snapshots: SnapshotSchedule,
 
     locks: Locks,
     grants: Grants,
-    queues: Queues,
+    queues: WaitQueues,
     tickets: Tickets,
     sessions: Sessions,
-    requests: Requests,
+    requests: RequestOutcomes,
     metadata: Metadata,
     users: Users,
-    rules: LimitRules,
+    limit_store: LimitStore,
     reviews: LimitReviews,
     items: Items,
     workers: WaitingWorkers,
@@ -238,14 +239,13 @@ pub struct Machine {
 
     upgrade: UpgradeProgress,
     /// The events of locks. They are not part of the agreed state.
-    histories: ZoneHistories,
-    /// The grants that the last entry ended.
-    ended: Vec<EndedGrant>,
+    event_logs: ZoneEventLogs,
+    ended_grants: Vec<EndedGrant>,
 
     /// A buffer that every entry reuses.
     scratch: Vec<u8>,
     /// Locks whose holders or queues changed, until [`Machine::serve_marked_locks`] has checked them.
-    woken: VecDeque<Ref<Lock>>,
+    marked_locks: VecDeque<Ref<Lock>>,
 }
 
 /// The position of a command in the log. Everything that the command creates is named after it.
@@ -326,12 +326,15 @@ impl Machine {
             self.applied == Slot::new(0),
             "what was not kept from the beginning is not there later"
         );
-        Self { form, ..self }
+        Self {
+            scope: form,
+            ..self
+        }
     }
 
     /// How much of the state the machine keeps.
     pub const fn scope(&self) -> StateScope {
-        self.form
+        self.scope
     }
 
     /// The shared configuration at [`Self::applied`].
@@ -352,10 +355,10 @@ impl Machine {
             locks: Locks::new(hasher),
             grants: Grants::new(hasher),
             sessions: Sessions::new(hasher),
-            requests: Requests::new(hasher),
+            requests: RequestOutcomes::new(hasher),
             metadata: Metadata::new(hasher),
             users: Users::new(hasher),
-            rules: LimitRules::new(hasher),
+            limit_store: LimitStore::new(hasher),
             items: Items::new(hasher),
             ..Self::default()
         }
@@ -391,12 +394,12 @@ impl Machine {
 
     /// The latest leader whose start was applied.
     pub const fn last_leader_start(&self) -> LeadershipStart {
-        self.started
+        self.leader_start
     }
 
     /// How many commands could not be decoded. They change nothing.
     pub const fn unreadable_commands(&self) -> u64 {
-        self.unreadable
+        self.unreadable_count
     }
 
     /// Applies the entry of the slot after [`Self::applied`], and adds its events to `events`.
@@ -408,7 +411,7 @@ impl Machine {
             slot == self.applied.next(),
             "slots are applied once, in order"
         );
-        self.ended.clear();
+        self.ended_grants.clear();
         let earlier_events = events.len();
         let clock = self.stamp.max(entry.stamp());
         let mut later = Vec::with_capacity(entry.commands().count());
@@ -416,7 +419,7 @@ impl Machine {
             EntryKind::Noop => {}
             EntryKind::LeaderStart => self.on_leader_started(slot, entry, clock),
             EntryKind::Batch => self.apply_renewals_first(slot, entry, clock, &mut later, events),
-            EntryKind::Stop => self.begin_next_epoch(slot, entry, clock),
+            EntryKind::Stop => self.begin_config_epoch(slot, entry, clock),
         }
         self.stamp = clock;
         self.run_work_before_commands(slot, later.len(), events);
@@ -430,7 +433,7 @@ impl Machine {
             };
             events.push(Event::Answered { command_id, answer });
         }
-        self.end_searches();
+        self.end_entry_searches();
         self.users.remove_idle();
         self.applied = slot;
         self.snapshots.on_entry_applied(entry, &self.limits);
@@ -440,13 +443,16 @@ impl Machine {
     /// When the next entry is due at the latest, in agreed time. If work is left over, that is the
     /// time of the last entry.
     pub fn next_deadline(&self) -> Option<ClusterTime> {
-        if !self.work.is_empty() || self.recheck.is_some() {
+        if !self.deferred.is_empty() || self.recheck.is_some() {
             return Some(self.stamp);
         }
-        Some(self.due_at(self.first_due(None)?).max(self.stamp))
+        Some(
+            self.record_due_time(self.earliest_due_record(None)?)
+                .max(self.stamp),
+        )
     }
 
-    fn begin_next_epoch(&mut self, slot: Slot, entry: &Entry, clock: ClusterTime) {
+    fn begin_config_epoch(&mut self, slot: Slot, entry: &Entry, clock: ClusterTime) {
         let next = entry.next_membership();
         assert!(
             next.is_some(),
@@ -458,14 +464,14 @@ impl Machine {
     }
 
     fn on_leader_started(&mut self, slot: Slot, entry: &Entry, clock: ClusterTime) {
-        self.started = self
-            .started
+        self.leader_start = self
+            .leader_start
             .max(entry.leader_start_at(slot).unwrap_or_default());
         self.shared.clear_leaving_members();
         self.grace.on_leader_started(self.stamp, clock);
         self.upgrade = UpgradeProgress::default();
         for note in entry.commands().skip(1) {
-            self.on_start_note(note);
+            self.on_leader_start_note(note);
         }
     }
 
@@ -480,21 +486,21 @@ impl Machine {
         events: &mut Vec<Event>,
     ) {
         for (number, command) in (0..).zip(entry.commands()) {
-            let Ok(header) = log_codec::decode_header_in(entry.bytes(), command) else {
-                self.unreadable += 1;
-                self.on_notice(command);
+            let Ok(header) = log_codec::decode_header_in_entry(entry.bytes(), command) else {
+                self.unreadable_count += 1;
+                self.on_level_notice(command);
                 continue;
             };
             let command_id = header.command_id;
             if !self
-                .command_ids
+                .applied_commands
                 .entry(command_id.node)
                 .or_default()
                 .insert(command_id)
             {
                 continue;
             }
-            if self.form == StateScope::Witness && !header.is_configure() {
+            if self.scope == StateScope::Witness && !header.is_configure() {
                 continue;
             }
             if !header.is_renewal() {

@@ -10,24 +10,24 @@
 //! ```
 //! Outputs that depend on data which is not durable yet wait in `outbox`. All others leave at once.
 
+mod admission;
 mod apply;
 pub mod input;
 mod level_upgrade;
-mod memory_use;
 pub mod output;
-mod pending;
+mod pending_commands;
+mod queue_usage;
 mod reads;
-mod request;
 mod rights;
 pub mod storage;
 mod time_entries;
 mod watches;
 mod work_counter;
 
-pub use request::proof::{SecondKeyRole, Secrets, TokenAuthority};
+pub use admission::token_authority::{SecondKeyRole, Secrets, TokenAuthority};
 
+use crate::base::feature_level::Level;
 use crate::base::ids::{Ballot, Boot, Fence, NodeId, Seed, Slot, Tag, ZoneId};
-use crate::base::level::Level;
 use crate::base::limits;
 use crate::base::time::{ClusterTime, HostTime};
 use crate::config::{Config, SharedConfig};
@@ -37,27 +37,27 @@ use crate::replica::message::Message;
 use crate::replica::record::RecoveredState;
 use crate::replica::{Effect, Replica};
 pub use crate::replica::{LogWindow, QueueUsage, ReplicaBounds};
+use admission::deadlines::EntryTimes;
+use admission::leader_loss::LeaderStatus;
+use admission::rate_limiter::{AlarmThrottle, RateLimiter};
+use admission::readiness::PeerReports;
 use alloc::string::String;
 use alloc::vec::Vec;
 use apply::budget::ApplyProgress;
-use apply::digests::Digests;
+use apply::state_digests::StateDigests;
 use bytes::Bytes;
 use input::{DiskSpace, Input};
 use level_upgrade::LevelUpgrade;
 use output::{Failure, HaltReason, OperatorEvent, Output, Reply};
-use pending::PendingCommands;
-use pending::restart_cleanup::RestartCleanup;
-use pending::session_connections::AttachedSessions;
+use pending_commands::PendingCommands;
+use pending_commands::restart_cleanup::RestartCleanup;
+use pending_commands::session_connections::AttachedSessions;
 use reads::PendingReads;
-use request::deadlines::EntryTimes;
-use request::leaderless::LeaderStatus;
-use request::rate_limiter::{AlarmThrottle, RateLimiter};
-use request::readiness::PeerReports;
 use rights::CheckedSessions;
 use storage::backups::PendingBackups;
 pub use storage::disk_reads::CatchUpBudget;
 use storage::disk_reads::DiskReads;
-use storage::outbox::Outbox;
+use storage::output_barrier::Outbox;
 use storage::snapshots::{RestoredSnapshot, Snapshots};
 use watches::Watches;
 use work_counter::WorkCounter;
@@ -70,7 +70,7 @@ pub struct Node {
     now: HostTime,
     replica: Replica,
     machine: Machine,
-    applying: ApplyProgress,
+    apply_progress: ApplyProgress,
     outbox: Outbox,
     pending: PendingCommands,
     entry_times: EntryTimes,
@@ -79,16 +79,16 @@ pub struct Node {
     snapshots: Snapshots,
     backups: PendingBackups,
     readiness: PeerReports,
-    digests: Digests,
+    digests: StateDigests,
     watches: Watches,
     /// Of zones, and of their users by name.
     rates: RateLimiter<(ZoneId, Bytes)>,
-    wrong_proofs: AlarmThrottle,
+    bad_proof_alarms: AlarmThrottle,
     attached: AttachedSessions,
-    levels: LevelUpgrade,
-    earlier: RestartCleanup,
-    led: LeaderStatus,
-    proofs: TokenAuthority,
+    level_upgrade: LevelUpgrade,
+    restart_cleanup: RestartCleanup,
+    leader_status: LeaderStatus,
+    tokens: TokenAuthority,
     /// The IDs of the authorities whose API keys are accepted. If there are none, all are.
     authorities: Vec<String>,
     /// The agreed time at which the next API key expires.
@@ -193,11 +193,11 @@ pub struct NodeView<'a> {
     /// The latest agreed time that this server has heard.
     pub time: ClusterTime,
     /// How many peers had the same state as this server at the last slot that could be compared.
-    pub agreeing: usize,
+    pub agreeing_peers: usize,
     /// Whether this server grants new locks, as far as it can tell by itself.
-    pub gives_locks: bool,
+    pub grants_locks: bool,
     /// When the oldest request that still waits for the log arrived.
-    pub waits_since: Option<HostTime>,
+    pub oldest_arrival: Option<HostTime>,
     /// How many requests wait for the log, how many callers wait for tickets, how many reads wait,
     /// and how many callers watch locks.
     pub queued: [usize; 4],
@@ -229,7 +229,7 @@ impl Node {
         now: HostTime,
     ) -> Self {
         let (boot, log_bytes, promised) = (recovered.boot, recovered.bytes, recovered.promised);
-        let start_note = log_codec::encode_start(origin.fence_floor, Level::LATEST);
+        let start_note = log_codec::encode_leader_start(origin.fence_floor, Level::LATEST);
         let mut snapshots = Snapshots::new(None);
         let mut replica = Replica::boot(config.clone(), recovered, seed, start_note, now);
         let form = StateScope::for_node(replica.config().membership(), config.me());
@@ -261,10 +261,10 @@ impl Node {
             "an epoch began here when all of the one before was durable (rule 29)"
         );
         let mut node = Self {
-            levels: LevelUpgrade::new(machine.level()),
+            level_upgrade: LevelUpgrade::new(machine.level()),
             replica,
             machine,
-            applying: ApplyProgress::default(),
+            apply_progress: ApplyProgress::default(),
             outbox: Outbox::new(promised),
             pending: PendingCommands::new(config.me(), boot),
             entry_times: EntryTimes::default(),
@@ -273,14 +273,14 @@ impl Node {
             snapshots,
             backups: PendingBackups::default(),
             readiness: PeerReports::new(decided),
-            digests: Digests::default(),
+            digests: StateDigests::default(),
             watches: Watches::default(),
             rates: RateLimiter::default(),
-            wrong_proofs: AlarmThrottle::default(),
+            bad_proof_alarms: AlarmThrottle::default(),
             attached: AttachedSessions::default(),
-            earlier: RestartCleanup::default(),
-            led: LeaderStatus::default(),
-            proofs: TokenAuthority::new(secrets),
+            restart_cleanup: RestartCleanup::default(),
+            leader_status: LeaderStatus::default(),
+            tokens: TokenAuthority::new(secrets),
             authorities: Vec::new(),
             next_key_expiry: ClusterTime::ZERO,
             checked_sessions: CheckedSessions::default(),
@@ -327,8 +327,8 @@ impl Node {
         core::mem::swap(&mut self.out, out);
         self.dispatch_input(input);
         self.run_effects_and_apply();
-        self.store_level();
-        self.announce_config();
+        self.store_level_if_raised();
+        self.announce_config_if_changed();
         self.work.count_step(self.out.len() - earlier);
         core::mem::swap(&mut self.out, out);
     }
@@ -336,7 +336,7 @@ impl Node {
     /// When the host must give [`Input::Tick`], if no other input comes earlier.
     pub fn wake_at(&self) -> Option<HostTime> {
         let others = [
-            self.applying.wake_at(),
+            self.apply_progress.wake_at(),
             self.pending.wake_at(),
             self.reads.wake_at(),
             self.disk_reads.wake_at(),
@@ -344,9 +344,9 @@ impl Node {
             self.digests.wake_at(),
             self.watches.wake_at(),
             self.dismissal_wake_at(),
-            self.departures_wake_at(),
-            self.rights_wake_at(),
-            self.levels_wake_at(),
+            self.disconnects_wake_at(),
+            self.rights_check_wake_at(),
+            self.level_upgrade_wake_at(),
             self.expiry_wake_at(),
         ];
         let others = others.into_iter().flatten();
@@ -365,10 +365,10 @@ impl Node {
             applied: self.machine.applied(),
             machine: &self.machine,
             time: self.agreed_time(),
-            agreeing: self.digests.agreeing_peer_count(),
-            gives_locks: self.not_ready_reason().is_none()
+            agreeing_peers: self.digests.agreeing_peer_count(),
+            grants_locks: self.not_ready_reason().is_none()
                 && self.replica.disk_space() == DiskSpace::Enough,
-            waits_since: self.pending.oldest_arrival(),
+            oldest_arrival: self.pending.oldest_arrival_time(),
             queued: [
                 self.pending.command_count(),
                 self.pending.waiter_count(),
@@ -379,7 +379,7 @@ impl Node {
     }
 
     /// The number of this server, and of its current start.
-    pub const fn identity(&self) -> (NodeId, Boot) {
+    pub const fn id_and_boot(&self) -> (NodeId, Boot) {
         (self.config.me(), self.boot)
     }
 
@@ -412,7 +412,7 @@ impl Node {
             Input::Flush => {
                 self.flush();
                 self.end_read_round();
-                self.applying.end_round();
+                self.apply_progress.end_round();
             }
             Input::Peer {
                 from,
@@ -430,9 +430,12 @@ impl Node {
                 self.replica
                     .on_message(now, from, boot, message, &mut self.effects);
             }
-            Input::Link { peer, up } => self.replica.on_link(now, peer, up, &mut self.effects),
+            Input::Link { peer, up } => {
+                self.replica
+                    .on_link_changed(now, peer, up, &mut self.effects)
+            }
             Input::Durable { through } => {
-                self.replica.on_durable(now, through);
+                self.replica.on_records_durable(now, through);
                 self.outbox.on_records_durable(through, &mut self.out);
             }
             Input::Promised { ballot } => {
@@ -449,14 +452,16 @@ impl Node {
             Input::SnapshotBad { id } => self.on_snapshot_invalid(id),
             Input::SnapshotFailed { id } => self.on_snapshot_failed(id),
             Input::ChunkLoaded { id, index, bytes } => self.on_chunk_loaded(id, index, bytes),
-            Input::HandOver { to } => self.replica.on_hand_over(now, to, &mut self.effects),
+            Input::HandOver { to } => self
+                .replica
+                .on_hand_over_request(now, to, &mut self.effects),
             Input::Secrets {
                 secrets,
                 authorities,
-            } => self.on_keys_rotated(&secrets, authorities),
+            } => self.on_token_keys_rotated(&secrets, authorities),
             Input::Stop => {
                 self.readiness.draining = true;
-                self.replica.on_stop(now, &mut self.effects);
+                self.replica.prepare_for_shutdown(now, &mut self.effects);
             }
             Input::Request { tag, request } => self.on_request(tag, request),
             Input::Gone { tag, returns } => self.on_caller_disconnected(tag, returns),
@@ -467,16 +472,16 @@ impl Node {
 
     fn tick(&mut self) {
         self.replica.on_tick(self.now, &mut self.effects);
-        self.tick_applying();
+        self.resume_applying_if_due();
         self.tick_leader_status();
-        self.tick_departures();
+        self.tick_disconnects();
         self.continue_reauthorizing();
         self.continue_session_checks();
-        self.tick_pending();
+        self.tick_pending_commands();
         self.tick_reads();
-        self.tick_digests();
+        self.halt_if_diverged();
         self.tick_watches();
-        self.tick_levels();
+        self.tick_level_upgrade();
         self.flush();
     }
 
@@ -488,9 +493,9 @@ impl Node {
         {
             let (shared, applied) = (self.machine.shared_config(), self.machine.applied());
             self.replica
-                .change_voters(shared, applied, &mut self.effects);
+                .end_epoch_if_voters_change(shared, applied, &mut self.effects);
         }
-        self.flush_reads();
+        self.request_read_index();
         self.flush_replica();
         let last = self.pending.last_command_id();
         self.run_effects_and_apply();
@@ -510,7 +515,7 @@ impl Node {
             for effect in core::mem::take(&mut self.effects) {
                 self.perform_effect(effect);
             }
-            self.dismiss_expired_keys();
+            self.reauthorize_on_api_key_expiry();
             self.apply_decided();
             self.start_disk_reads();
             if self.effects.is_empty() {
@@ -539,32 +544,36 @@ impl Node {
             Effect::Unsent { numbers } => self.pending.mark_unsent(&numbers),
             Effect::ReadAt { nonce, slot, stamp } => {
                 self.reads.on_read_index(nonce, (slot, stamp), self.now);
-                self.answer_reads();
+                self.serve_confirmed_reads();
             }
             Effect::Decided { slot, took, traces } => {
-                self.report_event(OperatorEvent::Decided { slot, took, traces })
+                self.report_operator_event(OperatorEvent::Decided { slot, took, traces })
             }
             Effect::Leading { ballot } => {
-                self.report_event(OperatorEvent::Leading { ballot });
+                self.report_operator_event(OperatorEvent::Leading { ballot });
                 self.on_new_leader();
             }
             Effect::Following { leader } => {
-                self.report_event(OperatorEvent::Following { leader });
+                self.report_operator_event(OperatorEvent::Following { leader });
                 if leader.is_some() {
                     self.on_new_leader();
                 }
             }
-            Effect::HandingOver { to, why } => {
-                self.report_event(OperatorEvent::HandingOver { to, why })
+            Effect::HandingOver { to, reason: why } => {
+                self.report_operator_event(OperatorEvent::HandingOver { to, why })
             }
-            Effect::ClockOff { node, ahead_ms } => {
-                self.report_event(OperatorEvent::ClockOff { node, ahead_ms })
+            Effect::ClockSkew { node, ahead_ms } => {
+                self.report_operator_event(OperatorEvent::ClockOff { node, ahead_ms })
             }
-            Effect::KeepsLeading { to } => self.report_event(OperatorEvent::KeepsLeading { to }),
+            Effect::TransferFailed { to } => {
+                self.report_operator_event(OperatorEvent::KeepsLeading { to })
+            }
             Effect::Reverted { peer, acked, upto } => {
-                self.report_event(OperatorEvent::Reverted { peer, acked, upto })
+                self.report_operator_event(OperatorEvent::Reverted { peer, acked, upto })
             }
-            Effect::TwoValues { slot, ballot } => self.halt(HaltReason::TwoValues { slot, ballot }),
+            Effect::ConflictingValues { slot, ballot } => {
+                self.halt(HaltReason::TwoValues { slot, ballot })
+            }
         }
     }
 
@@ -577,7 +586,7 @@ impl Node {
         self.reply(tag, Reply::Failed(failure));
     }
 
-    fn report_event(&mut self, event: OperatorEvent) {
+    fn report_operator_event(&mut self, event: OperatorEvent) {
         self.out.push(Output::Event(event));
     }
 

@@ -11,27 +11,29 @@ pub use crate::machine::{
     WaitingView, ZoneUsage,
 };
 use crate::machine::{Machine, ReadBudget};
-use crate::protocol::key::{Key, is_reserved};
+use crate::protocol::key::{Key, has_reserved_pairs};
 pub use crate::protocol::limit_group::Group;
 pub use crate::protocol::selector::{Selector, SelectorError};
 use crate::protocol::tags::Tags;
 pub use crate::protocol::worker_request::ChannelOrder;
 use alloc::vec::Vec;
 use bytes::Bytes;
-pub use event_query::{EventQuery, Scope, event_page};
-pub use limits_and_queues::{ItemQuery, LimitQuery, Paging, RowPage, item_page, limit_page};
+pub use event_query::{EventQuery, Scope, list_lock_events};
+pub(crate) use incremental_reader::{QueryProgress, QueryReader};
+pub use limits_and_queues::{
+    ItemQuery, LimitQuery, Paging, RowPage, list_limits, list_queue_items,
+};
 pub(crate) use lock_list::lock_text_bytes;
-pub use order::Order;
-pub(crate) use reader::{QueryProgress, QueryReader};
 pub use session_query::{SessionContents, SessionPage, SessionQuery, TicketPage, TicketQuery};
+pub use sort_order::Order;
 
 mod event_query;
+mod incremental_reader;
 mod limits_and_queues;
 mod lock_list;
-mod order;
 mod page_search;
-mod reader;
 mod session_query;
+mod sort_order;
 
 /// The size of its texts after which a page ends.
 const PAGE_BYTES: usize = 512 * 1024;
@@ -49,13 +51,13 @@ pub struct Page {
 
 /// The state of one lock, held or free. `now` is the leader's agreed time when the question was
 /// asked. Remaining times are counted from it instead of the last entry.
-pub fn inspect(machine: &Machine, zone: ZoneId, key: &Key, now: ClusterTime) -> LockView {
+pub fn inspect_lock(machine: &Machine, zone: ZoneId, key: &Key, now: ClusterTime) -> LockView {
     machine.lock_view(zone, key, now)
 }
 
 /// Whether the grant with this fence holds the lock. `key` is any of the grant's keys, and `now`
-/// the leader's agreed time as in [`inspect`].
-pub fn verify(
+/// the leader's agreed time as in [`inspect_lock`].
+pub fn verify_fence(
     machine: &Machine,
     zone: ZoneId,
     key: &Key,
@@ -90,11 +92,11 @@ pub struct Listing {
 /// Each page continues after the last key of the one before. A lock that exists all the time is
 /// neither skipped nor repeated. If the queues determine the order, this holds for each lock whose
 /// own queue did not change.
-pub fn list(machine: &Machine, zone: ZoneId, listing: &Listing, now: ClusterTime) -> Page {
+pub fn list_locks(machine: &Machine, zone: ZoneId, listing: &Listing, now: ClusterTime) -> Page {
     let sight = PermittedLocks::ALL;
     let reader = QueryReader::new(machine, zone, &sight, now);
     QueryProgress::run_to_completion(|progress, budget| {
-        reader.poll_locks(listing, progress, budget)
+        reader.poll_lock_list(listing, progress, budget)
     })
 }
 
@@ -106,15 +108,15 @@ fn selector_term_count(selector: Option<&Selector>) -> usize {
 /// Whether a key begins with `prefix`, and the selector matches it if there is one. A key with
 /// reserved pairs needs a selector that names such a pair: clients of the first release could not
 /// read a list with it.
-fn is_selected(key: &[u8], prefix: &[u8], selector: Option<&Selector>) -> bool {
+fn matches_prefix_and_selector(key: &[u8], prefix: &[u8], selector: Option<&Selector>) -> bool {
     key.starts_with(prefix)
         && selector.is_none_or(|selector| selector.matches(key))
-        && (!is_reserved(key) || selector.is_some_and(Selector::has_reserved_name))
+        && (!has_reserved_pairs(key) || selector.is_some_and(Selector::has_reserved_name))
 }
 
 /// A selector that matches the same keys as `selector`, and with which lists also have the locks of
 /// limits and work queues. A selector without room for another term is returned as it is.
-pub fn including_reserved(selector: Option<&Selector>) -> Option<Selector> {
+pub fn selector_including_reserved(selector: Option<&Selector>) -> Option<Selector> {
     // The second term names a reserved pair, but matches no claim: the name of a limit is text.
     let wider = match selector {
         Some(selector) => alloc::format!("{selector} or _limit:u8"),
@@ -130,11 +132,11 @@ fn take_page<T>(
     len_of: fn(&T) -> usize,
     budget: &mut ReadBudget,
 ) -> (Vec<T>, bool) {
-    take_page_within((PAGE_BYTES, limit), all, len_of, budget)
+    take_page_within_bytes((PAGE_BYTES, limit), all, len_of, budget)
 }
 
 /// Like [`take_page`], but ends the page when its texts are longer than `bytes`.
-fn take_page_within<T>(
+fn take_page_within_bytes<T>(
     (bytes, limit): (usize, usize),
     mut all: impl Iterator<Item = T>,
     len_of: fn(&T) -> usize,

@@ -41,16 +41,16 @@ pub mod fitness;
 mod heartbeats;
 pub mod leader;
 mod log;
-mod memory_use;
 pub mod message;
-pub mod quorum;
+pub mod promise_quorum;
+mod queue_usage;
 pub mod record;
 mod snapshot_transfer;
 
 pub use bounds::ReplicaBounds;
 pub use effect::{DurabilityBarrier, Effect, FetchedChunk};
 pub use log::LogWindow;
-pub use memory_use::QueueUsage;
+pub use queue_usage::QueueUsage;
 
 use crate::base::ids::{Ballot, Boot, NodeId, RecordNo, Seed, Slot};
 use crate::base::rng::Rng;
@@ -72,11 +72,11 @@ use epochs::EpochChange;
 use fitness::{DiskLatency, DiskSpace, Fitness};
 use heartbeats::{PingRounds, Pong};
 use leader::read_index::ReadQueue;
-use leader::transfer::LeaderHistory;
+use leader::transfer::LeaderFailures;
 use leader::{LaneAndCost, LeaderState};
 use log::MemoryLog;
 use message::{Message, Proposal, StateDigest};
-use quorum::PromisePart;
+use promise_quorum::PromisePart;
 use record::RecoveredState;
 use snapshot_transfer::SnapshotTransfer;
 
@@ -89,7 +89,7 @@ struct Peer {
     /// above this server's.
     confirmed: u64,
     /// When it last answered a ping.
-    heard_at: Option<HostTime>,
+    last_pong_at: Option<HostTime>,
     /// The highest ballot that it reported as promised.
     promised: Ballot,
     /// The slot up to which its log is decided and durable.
@@ -133,7 +133,7 @@ pub struct Replica {
     deferred: DeferredSync,
     peers: BTreeMap<NodeId, Peer>,
     election: ElectionState,
-    leader_history: LeaderHistory,
+    leader_failures: LeaderFailures,
     rounds: PingRounds,
     /// The digest of this server's state, sent with pings so that peers can compare it with theirs.
     digest: Option<StateDigest>,
@@ -149,10 +149,10 @@ pub struct Replica {
     disk: DiskLatency,
     epoch_change: EpochChange,
     /// Whether this server was asked to stop. It then hands its lead over.
-    stops: bool,
+    is_stopping: bool,
     /// The ballot of the leader that the host was told last. A leader that was elected again has a
     /// new ballot and is reported again.
-    told: Option<Ballot>,
+    reported_ballot: Option<Ballot>,
 }
 
 impl Replica {
@@ -189,7 +189,7 @@ impl Replica {
             durable: RecordNo::new(0),
             peers,
             election,
-            leader_history: LeaderHistory::default(),
+            leader_failures: LeaderFailures::default(),
             rounds: PingRounds::new(recovered.boot, now),
             digest: None,
             reads: ReadQueue::default(),
@@ -200,11 +200,11 @@ impl Replica {
             space: DiskSpace::default(),
             disk: DiskLatency::default(),
             epoch_change: EpochChange::default(),
-            stops: false,
-            told: None,
+            is_stopping: false,
+            reported_ballot: None,
             config,
         };
-        replica.end_epoch_if_stopped();
+        replica.end_epoch_on_stop_sign();
         replica
     }
 
@@ -240,7 +240,7 @@ impl Replica {
             self.start_ping_round(out);
         }
         self.tick_leader(out);
-        self.tick_outranked(out);
+        self.campaign_if_outranked(out);
         self.tick_hand_over(out);
         self.tick_election(out);
         self.tick_snapshot_transfer(out);
@@ -270,7 +270,7 @@ impl Replica {
     ) {
         self.now = self.now.max(now);
         let Some(peer) = self.peers.get_mut(&from) else {
-            return self.on_unknown_peer(from, message, out);
+            return self.on_unknown_peer_message(from, message, out);
         };
         if boot < peer.boot {
             return; // a word of a start that is over: its silence is what counts now
@@ -297,33 +297,33 @@ impl Replica {
             Message::Prepare { ballot, from: first, goes_on } =>
                 self.on_prepare(from, ballot, (first, goes_on), out),
             Message::Promise { ballot, first, next, decided, heard: observed, started, reports } =>
-                self.on_promise(from, ballot, PromisePart { first, next, decided, heard: observed, started, reports }, out),
+                self.on_promise(from, ballot, PromisePart { first, next, decided, observed, started, reports }, out),
             Message::Accept { ballot, base, first, entries, commit } =>
                 self.on_accept(from, AcceptHeader { ballot, base, first, commit }, entries, out),
             Message::Accepted { ballot, upto } => self.on_accepted(from, ballot, upto, out),
             Message::Nack { ballot, promised, want: missing } =>
                 self.on_nack(from, ballot, promised, missing, out),
-            Message::CatchUp { from: slot } => self.on_catch_up(from, slot, out),
+            Message::CatchUp { from: slot } => self.on_catch_up_request(from, slot, out),
             Message::Decided { first, entries, decided } =>
-                self.on_decided(from, first, entries, decided, out),
+                self.on_decided_entries(from, first, entries, decided, out),
             Message::SnapshotOffer { id, chunks } => self.on_snapshot_offer(from, id, chunks, out),
             Message::SnapshotWanted { from: first } => self.offer_snapshot(from, first, out),
-            Message::SnapshotGet { id, index } => self.on_snapshot_get(from, id, index, out),
+            Message::SnapshotGet { id, index } => self.on_chunk_request(from, id, index, out),
             Message::SnapshotChunk { id, index, bytes } =>
                 self.on_snapshot_chunk(from, id, index, bytes, out),
-            Message::ReadIndex { nonce } => self.on_read_index(from, nonce),
+            Message::ReadIndex { nonce } => self.on_read_index_request(from, nonce),
             Message::ReadAt { nonce, slot, stamp } =>
                 out.push(Effect::ReadAt { nonce, slot, stamp }),
-            Message::Forward { proposals } => self.on_forward(from, proposals, out),
-            Message::HandOver { to } => self.on_hand_over(self.now, to, out),
-            Message::TakeOver { ballot } => self.on_take_over(from, ballot, out),
+            Message::Forward { proposals } => self.on_forwarded_proposals(from, proposals, out),
+            Message::HandOver { to } => self.on_hand_over_request(self.now, to, out),
+            Message::TakeOver { ballot } => self.on_take_over_request(from, ballot, out),
             Message::Outranked { ballot, promised } => self.on_outranked(ballot, promised),
             Message::Refuse { numbers, reason } => out.push(Effect::Refused { numbers, reason }),
         }
     }
 
     /// Every record up to `through` is durable.
-    pub fn on_durable(&mut self, now: HostTime, through: RecordNo) {
+    pub fn on_records_durable(&mut self, now: HostTime, through: RecordNo) {
         self.now = self.now.max(now);
         assert!(through >= self.durable, "what is durable stays durable");
         assert!(
@@ -352,13 +352,13 @@ impl Replica {
     ) {
         self.now = self.now.max(now);
         self.advance_commit(out);
-        self.flush_forwards(out);
+        self.forward_proposals(out);
         self.flush_proposals(lane_and_cost, out);
-        self.flush_reads(out);
+        self.start_read_confirmation(out);
         self.flush_replication(out);
         self.flush_hand_over(out);
         self.begin_epoch_if_durable(out);
-        self.flush_deferred(out);
+        self.flush_deferred_records(out);
     }
 
     /// Tells the replica that the log is applied up to an entry with this stamp, so agreed time
@@ -378,7 +378,13 @@ impl Replica {
     }
 
     /// Handles a connection to `peer` that was made or broke.
-    pub fn on_link(&mut self, now: HostTime, peer: NodeId, up: bool, out: &mut Vec<Effect>) {
+    pub fn on_link_changed(
+        &mut self,
+        now: HostTime,
+        peer: NodeId,
+        up: bool,
+        out: &mut Vec<Effect>,
+    ) {
         self.now = self.now.max(now);
         if up {
             self.send_ping(peer, out);
@@ -459,12 +465,12 @@ impl Replica {
 
     /// The last slot with an accepted entry.
     pub fn accepted(&self) -> Slot {
-        self.log.last()
+        self.log.last_accepted_slot()
     }
 
     /// Replaces the default bounds of `base/limits.rs`.
     pub fn set_bounds(&mut self, window: LogWindow, bounds: ReplicaBounds) {
-        self.log.set_window(window);
+        self.log.set_window_limits(window);
         self.bounds = bounds;
     }
 
@@ -474,7 +480,7 @@ impl Replica {
     }
 
     /// The last record appended, and the last one known to be durable.
-    pub const fn record_progress(&self) -> (RecordNo, RecordNo) {
+    pub const fn appended_and_durable_records(&self) -> (RecordNo, RecordNo) {
         (self.records, self.durable)
     }
 
@@ -502,8 +508,8 @@ impl Replica {
     fn report_leader_change(&mut self, out: &mut Vec<Effect>) {
         let leader = self.leader();
         let reported = leader.map(|_| self.ballot());
-        if reported != self.told {
-            self.told = reported;
+        if reported != self.reported_ballot {
+            self.reported_ballot = reported;
             out.push(match reported.filter(|_| self.is_leader()) {
                 Some(ballot) => Effect::Leading { ballot },
                 None => Effect::Following { leader },

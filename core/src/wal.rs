@@ -11,7 +11,7 @@
 //!   Input::Durable {through}  <────────────────────────────────────────   synced
 //!   a snapshot is durable         Writer::first_needed, Durable::truncate  superblock, then unlink
 //!   start                         superblock::open  Pending: writes       store and sync, each
-//!                                 snapshot::Reader, chunks ────────────<─ the newest snapshot
+//!                                 snapshot_file::Reader, chunks ────────────<─ the newest snapshot
 //!                                 Recovery::segment, above its Floor ──<─ every segment
 //!                                 Recovery::finish  Tail: what to zero    zero, then sync
 //!                                 Tail::done        Recovered and Writer
@@ -30,16 +30,16 @@
 use crate::base::ids::{ClusterId, Incarnation, NodeId, SegmentNo};
 use crc32fast::Hasher;
 
-pub mod backup;
+pub mod backup_header;
 mod bytes;
 pub mod damage;
 pub mod end_marker;
-pub mod index;
 mod record;
 pub mod recovery;
 mod seal;
 mod segment;
-pub mod snapshot;
+pub mod slot_index;
+pub mod snapshot_file;
 pub mod superblock;
 pub mod sync_latency;
 pub mod writer;

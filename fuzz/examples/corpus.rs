@@ -8,11 +8,11 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{
     Ballot, Boot, ClusterId, Epoch, Fence, Incarnation, NodeId, RequestId, RequestSeq, Seed,
     SessionId, Slot, TicketId, ZoneId,
 };
-use tenure_core::base::level::Level;
 use tenure_core::base::rng::Rng;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::config::bootstrap::{BootstrapRecord, Founders};
@@ -24,10 +24,10 @@ use tenure_core::entry::{Entry, EntryKind};
 use tenure_core::protocol::command::{
     Acquire, Command, CommandId, Lifetime, Mode, Operation, RetryIdentity, Validity,
 };
-use tenure_core::protocol::key::{Key, path_prefix};
+use tenure_core::protocol::key::{Key, encode_path_prefix};
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::log_codec;
-use tenure_core::wal::snapshot::SnapshotEncoder;
+use tenure_core::wal::snapshot_file::SnapshotEncoder;
 
 const SESSION: SessionId = SessionId::new(0x55);
 
@@ -51,7 +51,7 @@ fn crate_root() -> PathBuf {
 }
 
 /// Adds an input. One that is there stays, because it may be in the format of an earlier version.
-fn add_input(target: &str, name: &str, bytes: &[u8]) -> io::Result<()> {
+fn add_corpus_file(target: &str, name: &str, bytes: &[u8]) -> io::Result<()> {
     let folder = crate_root().join("fuzz/corpus").join(target);
     fs::create_dir_all(&folder)?;
     match File::create_new(folder.join(name)) {
@@ -84,13 +84,13 @@ fn add_peer_inputs() -> io::Result<()> {
     let frames = read_vectors("peer.txt")?;
     let mut stream = Vec::new();
     for (name, frame) in &frames {
-        add_input("peer", name, frame)?;
+        add_corpus_file("peer", name, frame)?;
         stream.extend_from_slice(frame);
     }
-    add_input("peer", "a_connection", &stream)?;
+    add_corpus_file("peer", "a_connection", &stream)?;
     let mut huge = stream.clone();
     huge[..4].fill(0xff);
-    add_input("peer", "length_of_4_gib", &huge)?;
+    add_corpus_file("peer", "length_of_4_gib", &huge)?;
     let (_, promise) = frames
         .iter()
         .find(|(name, _)| name == "promise")
@@ -98,7 +98,7 @@ fn add_peer_inputs() -> io::Result<()> {
     for at in 57..70 {
         let mut long = promise.clone();
         long.splice(at..=at, [0xff, 0xff, 0xff, 0xff, 0x0f]);
-        add_input("peer", &format!("promise_long_number_at_{at}"), &long)?;
+        add_corpus_file("peer", &format!("promise_long_number_at_{at}"), &long)?;
     }
     // A number in more bytes than necessary, which is another encoding of the same message.
     for (name, frame) in &frames {
@@ -106,7 +106,7 @@ fn add_peer_inputs() -> io::Result<()> {
         if let Some(at) = small.filter(|_| !name.starts_with("hello")) {
             let mut needless = frame.clone();
             needless.splice(at..=at, [frame[at] | 0x80, 0]);
-            add_input("peer", &format!("{name}_needless_byte"), &needless)?;
+            add_corpus_file("peer", &format!("{name}_needless_byte"), &needless)?;
         }
     }
     Ok(())
@@ -118,18 +118,18 @@ fn add_stream_inputs(target: &str, file: &str) -> io::Result<()> {
     let mut stream = vec![13];
     for (index, (name, bytes)) in read_vectors(file)?.into_iter().enumerate() {
         let piece = u8::try_from(index * 7 % 64).expect("it is below 64");
-        add_input(target, &name, &[&[piece], &*bytes].concat())?;
+        add_corpus_file(target, &name, &[&[piece], &*bytes].concat())?;
         stream.extend_from_slice(&bytes);
     }
-    add_input(target, "a_connection", &stream)?;
-    add_input(target, "string_of_4_gib", b"\x05\xa0\x01\xff\xff\xff\xff")?;
-    add_input(
+    add_corpus_file(target, "a_connection", &stream)?;
+    add_corpus_file(target, "string_of_4_gib", b"\x05\xa0\x01\xff\xff\xff\xff")?;
+    add_corpus_file(
         target,
         "string_of_16_eib",
         &[&[5, 0xb0, 1], &[0xff; 8][..]].concat(),
     )?;
-    add_input(target, "stream_64", b"\x05\x20\x02\0\0\0\x40")?;
-    add_input(
+    add_corpus_file(target, "stream_64", b"\x05\x20\x02\0\0\0\x40")?;
+    add_corpus_file(
         target,
         "later_commands",
         b"\x05\x3f\xff12345678\x7f\xff\xcf\xff\x70\x16",
@@ -140,16 +140,16 @@ fn add_stream_inputs(target: &str, file: &str) -> io::Result<()> {
 fn add_limit_and_queue_inputs() -> io::Result<()> {
     let targets = ["requests", "answers"].into_iter().cycle();
     for (target, (name, bytes)) in targets.zip(read_vectors("client_work.txt")?) {
-        add_input(target, &name, &[&[13], &*bytes].concat())?;
+        add_corpus_file(target, &name, &[&[13], &*bytes].concat())?;
     }
     for (name, bytes) in read_vectors("work_queues.txt")? {
         match &*name {
-            "snapshot" => add_input("snapshot", "work_queues", &[&[1], &*bytes].concat())?,
-            name => add_input("command", name, &bytes)?,
+            "snapshot" => add_corpus_file("snapshot", "work_queues", &[&[1], &*bytes].concat())?,
+            name => add_corpus_file("command", name, &bytes)?,
         }
     }
     for (name, bytes) in read_vectors("commands_level_3.txt")? {
-        add_input("command", &name, &bytes)?;
+        add_corpus_file("command", &name, &bytes)?;
     }
     Ok(())
 }
@@ -168,15 +168,15 @@ fn add_snapshot_file_inputs() -> io::Result<()> {
         file
     };
     let whole = file(&[b"first", b"", &[0x5a; 300]]);
-    add_input("snapshot_file", "no_chunks", &file(&[]))?;
-    add_input("snapshot_file", "empty_chunks", &file(&[&[][..]; 40]))?;
-    add_input("snapshot_file", "three_chunks", &whole)?;
-    add_input("snapshot_file", "one_byte_more", &[&*whole, b"\0"].concat())?;
+    add_corpus_file("snapshot_file", "no_chunks", &file(&[]))?;
+    add_corpus_file("snapshot_file", "empty_chunks", &file(&[&[][..]; 40]))?;
+    add_corpus_file("snapshot_file", "three_chunks", &whole)?;
+    add_corpus_file("snapshot_file", "one_byte_more", &[&*whole, b"\0"].concat())?;
     // The kind, number and length of the first chunk, and the fields at the end.
     for at in [8, 16, 40, 52, 56, 60, whole.len() - 24, whole.len() - 8] {
         let mut lie = whole.clone();
         lie[at..at + 4].fill(0xff);
-        add_input("snapshot_file", &format!("lie_at_{at}"), &lie)?;
+        add_corpus_file("snapshot_file", &format!("lie_at_{at}"), &lie)?;
     }
     Ok(())
 }
@@ -236,12 +236,12 @@ fn add_command_inputs() -> io::Result<()> {
             command_id,
             operation,
         });
-        add_input("command", name, &bytes)?;
+        add_corpus_file("command", name, &bytes)?;
         all.push(bytes);
     }
-    let start = log_codec::encode_start(Fence::new(1 << 40), Level::LATEST);
+    let start = log_codec::encode_leader_start(Fence::new(1 << 40), Level::LATEST);
     let by = Ballot::epoch_floor(Epoch::new(1)).next_for(NodeId::new(2));
-    add_input("command", "start", &start)?;
+    add_corpus_file("command", "start", &start)?;
     let stamp = ClusterTime::from_nanos(1 << 40);
     let entries = [
         ("entry_noop", Entry::new(EntryKind::Noop, stamp, &[])),
@@ -249,7 +249,7 @@ fn add_command_inputs() -> io::Result<()> {
         ("entry_batch", Entry::new(EntryKind::Batch, stamp, &all)),
     ];
     for (name, entry) in entries {
-        add_input("command", name, entry.bytes())?;
+        add_corpus_file("command", name, entry.bytes())?;
     }
     Ok(())
 }
@@ -267,13 +267,13 @@ fn add_config_inputs() -> io::Result<()> {
     let cluster = ClusterId(*b"0123456789abcdef");
     let genesis = SharedConfig::genesis(cluster, (1..=3).map(member).collect());
     let mut shared = genesis.expect("three members can form a cluster");
-    add_input("config", "founded", &shared.encode())?;
-    add_input("config", "voters", &shared.membership().encode())?;
+    add_corpus_file("config", "founded", &shared.encode())?;
+    add_corpus_file("config", "voters", &shared.membership().encode())?;
     for (slot, (name, change)) in (1..).zip(sample_changes(member(4))) {
         let (at, stamp) = (Slot::new(slot), ClusterTime::from_nanos(slot << 30));
         let next = shared.apply(at, stamp, "ann", shared.version().change, &change);
         shared = next.expect("each change is possible after those before it");
-        add_input("config", name, &shared.encode())?;
+        add_corpus_file("config", name, &shared.encode())?;
     }
     let founders = vec![
         (NodeId::new(1), Incarnation::new(7)),
@@ -283,11 +283,11 @@ fn add_config_inputs() -> io::Result<()> {
     for (name, agreed) in [("record", None), ("record_agreed", Some(agreed))] {
         let incarnation = Incarnation::new(7);
         let record = BootstrapRecord {
-            list: 5,
+            config_hash: 5,
             incarnation,
             agreed,
         };
-        add_input("config", name, &record.encode())?;
+        add_corpus_file("config", name, &record.encode())?;
     }
     Ok(())
 }
@@ -296,7 +296,7 @@ fn add_config_inputs() -> io::Result<()> {
 #[rustfmt::skip]
 fn sample_changes(new: Member) -> Vec<(&'static str, Change)> {
     let (user, zone) = (String::from("ci"), String::from("acme"));
-    let locks = Locks::Under(path_prefix("deploy/").into());
+    let locks = Locks::Under(encode_path_prefix("deploy/").into());
     let limits = UserQuota { locks: NonZeroU32::new(9), rate: None };
     let right = Right { verb: Verb::Lock, locks, quota: limits, ..Right::ADMIN };
     let quota = Quota { locks: Some(1000), ..Quota::default() };
@@ -351,10 +351,10 @@ fn add_text_inputs() -> io::Result<()> {
         ("invitation", &format!("tnr_{half}_{half}")),
     ];
     for (name, text) in texts {
-        add_input("text", name, text.as_bytes())?;
+        add_corpus_file("text", name, text.as_bytes())?;
     }
     let key = Key::from_text(r#"{env="prod", shard=5u8, load=1.5f32}"#);
-    add_input("text", "canonical", key.expect("it is a key").as_bytes())
+    add_corpus_file("text", "canonical", key.expect("it is a key").as_bytes())
 }
 
 /// The golden snapshots of all formats, and copies of the latest one with wrong counts.
@@ -366,7 +366,7 @@ fn add_snapshot_inputs() -> io::Result<()> {
             continue;
         };
         let golden = [&[1], &*decode_hex(hex)].concat();
-        add_input("snapshot", name, &golden)?;
+        add_corpus_file("snapshot", name, &golden)?;
         if name != "one_of_each" {
             continue;
         }
@@ -374,7 +374,7 @@ fn add_snapshot_inputs() -> io::Result<()> {
         for at in (60..golden.len() - 8).step_by(97).take(32) {
             let mut many = golden.clone();
             many[at..at + 4].fill(0xff);
-            add_input("snapshot", &format!("{name}_many_at_{at}"), &many)?;
+            add_corpus_file("snapshot", &format!("{name}_many_at_{at}"), &many)?;
         }
     }
     Ok(())
@@ -387,7 +387,7 @@ fn add_random_inputs(target: &str, kinds: u8, of_each: u64, len: u64) -> io::Res
             let mut rng = Rng::new(Seed::new(u64::from(kind) << 32 | number));
             let random = (0..=len / 4 + rng.below(len)).map(|_| rng.next().to_le_bytes()[0]);
             let bytes: Vec<u8> = std::iter::once(kind).chain(random).collect();
-            add_input(target, &format!("kind_{kind}_draw_{number}"), &bytes)?;
+            add_corpus_file(target, &format!("kind_{kind}_draw_{number}"), &bytes)?;
         }
     }
     Ok(())

@@ -20,13 +20,13 @@ pub fn command(bytes: &[u8]) {
         assert_eq!(again, entry, "an entry is its kind, stamp and commands");
     }
     check_command(&whole);
-    if let Ok((floor, level)) = log_codec::decode_start(&whole) {
-        let again = log_codec::encode_start(floor, level);
-        assert_eq!(log_codec::decode_start(&again), Ok((floor, level)));
+    if let Ok((floor, level)) = log_codec::decode_leader_start(&whole) {
+        let again = log_codec::encode_leader_start(floor, level);
+        assert_eq!(log_codec::decode_leader_start(&again), Ok((floor, level)));
     }
-    if let Some(notice) = log_codec::decode_notice(&whole) {
-        let again = log_codec::encode_notice(notice);
-        assert_eq!(log_codec::decode_notice(&again), Some(notice));
+    if let Some(notice) = log_codec::decode_level_notice(&whole) {
+        let again = log_codec::encode_level_notice(notice);
+        assert_eq!(log_codec::decode_level_notice(&again), Some(notice));
     }
 }
 

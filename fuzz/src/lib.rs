@@ -14,28 +14,28 @@
 //! | [`snapshot`] | a machine's snapshot  | refused, or written again with the same bytes by a machine that continues |
 //! | [`snapshot_file`] | a snapshot's file | read as it would be written, or refused          |
 //! | [`wal`]      | segments of the log   | recovery returns a prefix of what was written, or refuses |
-//! | [`superblock`] | its four copies     | a promise that was durable is never forgotten          |
+//! | [`sample_superblock`] | its four copies     | a promise that was durable is never forgotten          |
 //! | [`text`]     | a user's text         | what is read is printed as a text with the same meaning |
 //!
 //! Every target also limits the memory to a multiple of the input.
 
 use std::{env, fs, io};
 
-mod choices;
-mod client;
+mod client_protocol;
 mod command;
 mod config;
+#[cfg(test)]
+mod corpus_replay;
+mod input_choices;
 mod memory_limit;
 mod peer;
-#[cfg(test)]
-mod replay;
 mod snapshot;
 mod snapshot_file;
 mod superblock;
 mod text;
 mod wal;
 
-pub use client::{answers, requests};
+pub use client_protocol::{answers, requests};
 pub use command::command;
 pub use config::config;
 pub use peer::peer;

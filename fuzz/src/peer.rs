@@ -10,7 +10,7 @@ use tenure_core::config::{Config, ConfigRelation, Member};
 use tenure_core::entry::Entry;
 use tenure_core::replica::message::{AcceptedReport, Message};
 use tenure_core::wire::peer::{
-    Frame, FrameBody, HEADER_BYTES, Hello, PeerHandshake, decode, encode, frame_bytes, parse,
+    Frame, FrameBody, HEADER_BYTES, Hello, PeerHandshake, decode, encode, parse, peek_frame_len,
 };
 
 /// The memory limit, as a multiple of the input. The worst case is a report of an empty entry,
@@ -20,7 +20,7 @@ const MEMORY_FACTOR: u64 = 32;
 /// Reads `bytes` as the input of a connection, and then as one frame with the right length and
 /// checksum.
 pub fn peer(bytes: &[u8]) {
-    check_stream(bytes);
+    check_frame_stream(bytes);
     if (HEADER_BYTES..=FRAME_BYTES_MAX).contains(&bytes.len()) {
         let frame = fix_length_and_checksum(bytes);
         if let Ok(read) =
@@ -31,11 +31,11 @@ pub fn peer(bytes: &[u8]) {
     }
 }
 
-fn check_stream(bytes: &[u8]) {
+fn check_frame_stream(bytes: &[u8]) {
     let mut buffer = BytesMut::from(bytes);
     let mut at = 0;
     loop {
-        let length = frame_bytes(&buffer);
+        let length = peek_frame_len(&buffer);
         let read =
             memory_limit::with_memory_limit(buffer.len(), MEMORY_FACTOR, || decode(&mut buffer));
         match read {
@@ -83,14 +83,14 @@ fn check_frame(frame: &Frame, bytes: &[u8]) {
 /// existing cluster rejects it.
 fn check_bootstrap_message(message: &BootstrapMessage) {
     let bootstrap =
-        Bootstrap::begin(sample_config(), None, Incarnation::new(1)).expect("it begins");
+        Bootstrap::start_or_resume(sample_config(), None, Incarnation::new(1)).expect("it begins");
     let step = bootstrap.decide_next_step(&BTreeMap::from([(message.node, message.clone())]));
     assert!(
         matches!(step, BootstrapStep::Wait(_)),
         "one of two others is silent"
     );
     let handshake = PeerHandshake::new(sample_config(), Incarnation::new(1), Boot::new(1));
-    let answer = handshake.answer_founder(message);
+    let answer = handshake.answer_bootstrap_message(message);
     assert!(answer.is_err(), "the cluster knows none of them");
 }
 
@@ -107,14 +107,14 @@ fn sample_config() -> Config {
 /// configuration may have joined while this one was away.
 fn check_hello(hello: &Hello) {
     let mut handshake = PeerHandshake::new(sample_config(), Incarnation::new(1), Boot::new(1));
-    if handshake.admit(hello).is_ok() {
+    if handshake.admit_peer(hello).is_ok() {
         let is_newer = sample_config().shared().relation_of(hello.mark) == ConfigRelation::Ahead;
         let node = hello.node.get();
         assert!(
             [2, 3].contains(&node) || node > 3 && is_newer,
             "only members come in"
         );
-        assert_eq!(handshake.admit(hello), Ok(()), "and may come again");
+        assert_eq!(handshake.admit_peer(hello), Ok(()), "and may come again");
     }
 }
 

@@ -1,6 +1,6 @@
 //! Snapshots of the lock machine.
 
-use crate::choices::Choices;
+use crate::input_choices::Choices;
 use crate::memory_limit;
 use bytes::Bytes;
 use std::time::Duration;
@@ -30,15 +30,15 @@ const MEMORY_FACTOR: u64 = 256;
 pub fn snapshot(bytes: &[u8]) {
     let mut choices = Choices::new(bytes);
     if choices.byte().is_multiple_of(2) {
-        check_random_history(&mut choices);
+        check_snapshot_during_writes(&mut choices);
     } else {
-        check_arbitrary_content(choices.rest());
+        check_arbitrary_snapshot(choices.rest());
     }
 }
 
 /// Reads any content, under a name that fits it. It must be refused, or be what a machine would
 /// write, and that machine must continue.
-fn check_arbitrary_content(bytes: &[u8]) {
+fn check_arbitrary_snapshot(bytes: &[u8]) {
     let slot = bytes.get(2..).and_then(<[u8]>::first_chunk);
     let id = SnapshotId {
         slot: Slot::new(slot.map_or(0, |slot| u64::from_le_bytes(*slot))),
@@ -81,15 +81,15 @@ fn check_machine_continues(machine: &mut Machine) {
 
 /// Writes a snapshot while a random history continues, and reads it back, unchanged and with a
 /// changed byte.
-fn check_random_history(choices: &mut Choices<'_>) {
+fn check_snapshot_during_writes(choices: &mut Choices<'_>) {
     let chunk_bytes = 1 + choices.below(300);
     let limits = Limits {
         snapshot_chunk_bytes: chunk_bytes,
         ..Limits::default()
     };
-    let mut log = RandomHistory {
+    let mut log = RandomLog {
         machine: Machine::with_limits_and_seed(limits, Seed::new(0)),
-        ..RandomHistory::default()
+        ..RandomLog::default()
     };
     for _ in 0..choices.below(STEPS_MAX) {
         log.apply_random_command(choices);
@@ -113,7 +113,7 @@ fn check_random_history(choices: &mut Choices<'_>) {
     bytes[at] ^= change;
     let again = restore_machine(id, &bytes, chunk_bytes);
     assert_eq!(again.is_ok(), change == 0, "a name is that of its bytes");
-    check_arbitrary_content(&bytes);
+    check_arbitrary_snapshot(&bytes);
 }
 
 fn restore_machine(id: SnapshotId, bytes: &[u8], piece: usize) -> Result<Machine, RestoreError> {
@@ -151,7 +151,7 @@ fn write_snapshot(machine: &mut Machine) -> (SnapshotId, Vec<u8>) {
 
 /// A machine with its own log, and the identifiers that its log has assigned.
 #[derive(Debug, Default)]
-struct RandomHistory {
+struct RandomLog {
     machine: Machine,
     ms: u64,
     seq: u64,
@@ -160,7 +160,7 @@ struct RandomHistory {
     tickets: Vec<TicketId>,
 }
 
-impl RandomHistory {
+impl RandomLog {
     /// Applies an entry with one random command.
     fn apply_random_command(&mut self, choices: &mut Choices<'_>) {
         self.ms += [0, 0, 1, 400, 1000, 6000, 61_000][choices.below(7)];
@@ -187,7 +187,9 @@ impl RandomHistory {
         let mut events = Vec::new();
         self.machine
             .apply(self.machine.applied().next(), &entry, &mut events);
-        events.iter().for_each(|event| self.record_event(event));
+        events
+            .iter()
+            .for_each(|event| self.record_assigned_ids(event));
     }
 
     fn random_identity(&self, choices: &mut Choices<'_>) -> RetryIdentity {
@@ -246,7 +248,7 @@ impl RandomHistory {
         }
     }
 
-    fn record_event(&mut self, event: &Event) {
+    fn record_assigned_ids(&mut self, event: &Event) {
         let (Event::Answered { answer, .. } | Event::Ended { answer, .. }) = event else {
             return;
         };

@@ -2,7 +2,7 @@
 
 use crate::memory_limit;
 use tenure_core::base::ids::{ClusterId, Slot, SnapshotId};
-use tenure_core::wal::snapshot::{
+use tenure_core::wal::snapshot_file::{
     CHUNK_BYTES_MAX, HEADER_BYTES, SnapshotDamage, SnapshotEncoder, SnapshotReader,
 };
 

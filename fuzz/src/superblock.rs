@@ -1,6 +1,6 @@
 //! The four copies of the superblock.
 
-use crate::choices::Choices;
+use crate::input_choices::Choices;
 use crate::memory_limit;
 use bytes::Bytes;
 use std::time::Duration;
@@ -19,7 +19,7 @@ const STEPS_MAX: usize = 16;
 pub fn superblock(bytes: &[u8]) {
     let mut choices = Choices::new(bytes);
     if choices.byte().is_multiple_of(2) {
-        check_random_history(&mut choices);
+        check_random_crash_sequence(&mut choices);
     } else {
         check_forged_copies(&mut choices);
     }
@@ -39,7 +39,7 @@ fn copy_index(offset: u64) -> usize {
     usize::try_from(offset / COPY_STRIDE).expect("there are four copies")
 }
 
-fn store(file: &mut SuperblockFile, pending: PendingSuperblock) -> DurableSuperblock {
+fn write_all_copies(file: &mut SuperblockFile, pending: PendingSuperblock) -> DurableSuperblock {
     for write in pending.writes() {
         file[copy_index(write.offset)].copy_from_slice(&write.bytes);
     }
@@ -55,29 +55,29 @@ fn ballot(round: u64) -> Ballot {
 }
 
 /// Promises, restarts, and a power failure during a change. A copy may be damaged afterwards.
-fn check_random_history(choices: &mut Choices<'_>) {
+fn check_random_crash_sequence(choices: &mut Choices<'_>) {
     let identity = LogIdentity {
         cluster: ClusterId([7; 16]),
         node: NodeId::new(1),
         incarnation: Incarnation::new(5),
     };
     let mut file = std::array::from_fn(|_| vec![0; COPY_BYTES]);
-    let mut durable = store(&mut file, format(identity, Bytes::from_static(b"three")));
+    let mut durable = write_all_copies(&mut file, format(identity, Bytes::from_static(b"three")));
     let mut round = 0;
     for _ in 0..choices.below(STEPS_MAX) {
         durable = if choices.byte() < 64 {
             let opened = open_superblock(&file).expect("four copies agree");
-            store(&mut file, opened)
+            write_all_copies(&mut file, opened)
         } else {
             round += 1 + choices.boundary_number() % 100;
-            store(&mut file, durable.promise(ballot(round), None))
+            write_all_copies(&mut file, durable.begin_promise(ballot(round), None))
         };
     }
     let before = durable.superblock().clone();
     let change = if choices.byte() < 64 {
         open_superblock(&file).expect("four copies agree")
     } else {
-        durable.promise(ballot(round + 1), None)
+        durable.begin_promise(ballot(round + 1), None)
     };
     simulate_torn_write(choices, &mut file, &change);
     let after = change.confirm_durable().superblock().clone();
@@ -121,7 +121,7 @@ fn check_recovered(
     pending: PendingSuperblock,
     versions: [&Superblock; 2],
 ) {
-    let durable = store(file, pending);
+    let durable = write_all_copies(file, pending);
     let now = durable.superblock();
     let known = versions.into_iter().find(|one| {
         (one.promised, one.boot.next()) == (now.promised, now.boot) && one.config == now.config

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use std::fmt::Display;
 use tenure_core::base::limits::LOCK_PATTERN_BYTES_MAX;
 use tenure_core::base::token::{PublicKey, SessionText, Signature, TokenText};
-use tenure_core::base::values::{self, Address, Invitation, ParsedDuration};
+use tenure_core::base::value_parsers::{self, Address, Invitation, ParsedDuration};
 use tenure_core::machine::EventId;
 use tenure_core::protocol::key::{Key, Value, format_pattern, parse_pattern};
 use tenure_core::protocol::tags::Tags;
@@ -21,7 +21,7 @@ pub fn text(bytes: &[u8]) {
         if let Ok(key) = Key::parse(Bytes::copy_from_slice(bytes)) {
             check_key_forms(&key);
         }
-        if let Ok(text) = values::decode_text(bytes) {
+        if let Ok(text) = value_parsers::decode_text(bytes) {
             check_lock_texts(text);
             check_secret_texts(text);
             check_value_texts(text);
@@ -91,8 +91,14 @@ fn check_value_texts(text: &str) {
             Ok(span)
         );
     }
-    if let Some(number) = values::parse_integer::<u64>(text) {
-        assert_eq!(values::parse_integer(&number.to_string()), Some(number));
+    if let Some(number) = value_parsers::parse_integer::<u64>(text) {
+        assert_eq!(
+            value_parsers::parse_integer(&number.to_string()),
+            Some(number)
+        );
     }
-    let _ = (values::parse_bool(text), values::check_path(text));
+    let _ = (
+        value_parsers::parse_bool(text),
+        value_parsers::check_no_shell_syntax(text),
+    );
 }

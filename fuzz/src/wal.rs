@@ -1,14 +1,14 @@
 //! The log after a crash, after damage, and with random bytes.
 
-use self::image::DiskImage;
+use self::disk_image::DiskImage;
 use self::model::{LogContent, ModelLog};
-use crate::choices::Choices;
+use crate::input_choices::Choices;
 use tenure_core::base::ids::{SegmentNo, Slot};
 use tenure_core::wal::ATOM_BYTES;
 use tenure_core::wal::recovery::{LogTail, TailVerdict};
 
+mod disk_image;
 mod forged_segment;
-mod image;
 mod model;
 
 /// The first byte chooses the test. The next bytes choose what was written before, and the last
@@ -50,7 +50,10 @@ fn check_power_cut(choices: &mut Choices<'_>) {
     let expected = log.expected_content(log.groups.len() - usize::from(!whole));
     let tail = log.image.recover().expect("a power cut is survived");
     let (content, _) = check_recovered_and_continue(&mut log, tail);
-    assert_eq!(content, expected, "the last group is there, or nothing of it");
+    assert_eq!(
+        content, expected,
+        "the last group is there, or nothing of it"
+    );
 }
 
 /// Some bits are flipped. Only the last group may be mistaken for one that was never synced.
@@ -90,7 +93,7 @@ fn check_truncated_log(choices: &mut Choices<'_>) {
         let at = choices.below(segment.len());
         segment[at] ^= 1 << choices.below(8);
     }
-    let found = log.image.recover_above(&superblock, floor);
+    let found = log.image.recover_above_snapshot(&superblock, floor);
     let tail = match found {
         Ok(tail) => tail,
         Err(damage) => {
@@ -101,7 +104,7 @@ fn check_truncated_log(choices: &mut Choices<'_>) {
     log.image.repair_tail(&tail);
     let found = LogContent::from_recovered(tail.confirm_durable().0);
     let mut groups = (0..=log.groups.len()).rev();
-    let groups = groups.find(|groups| log.expected_content(*groups).above(floor) == found);
+    let groups = groups.find(|groups| log.expected_content(*groups).above_snapshot(floor) == found);
     let groups = groups.expect("what is believed was written, with all that was before it");
     assert!(rots || groups == log.groups.len(), "all of it is there");
 }
@@ -174,8 +177,8 @@ fn check_recovered_and_continue(log: &mut ModelLog, tail: LogTail) -> (LogConten
         .into_iter()
         .find(|groups| log.expected_content(*groups) == content);
     let groups = groups.expect("what is believed was written, with all that was before it");
-    log.continue_after(groups, writer);
-    log.check_loads(&content);
+    log.continue_after_groups(groups, writer);
+    log.check_decided_slots_load(&content);
     log.append_sealed_record(&content);
     let again = log.image.recover().expect("the log goes on where it ended");
     assert_eq!(again.verdict, TailVerdict::Clean, "and ends with a seal");

@@ -6,18 +6,17 @@
 
 pub mod call_history;
 pub mod dedup;
+pub mod delivered_grants;
 pub mod disk_usage;
-pub mod grants;
-pub mod history;
-pub mod items;
 pub mod leader_placement;
 pub mod leaderless_requests;
 pub mod lease_end;
 pub mod lease_validity;
-pub mod limits;
+pub mod limit_permits;
 pub mod linearizability;
 pub mod locks;
-pub mod not_applied;
+pub mod log_replay;
+pub mod not_applied_replies;
 pub mod promises;
 pub mod queue_order;
 pub mod reads;
@@ -26,6 +25,7 @@ pub mod rights;
 pub mod snapshots;
 pub mod static_grants;
 pub mod votes;
+pub mod work_items;
 
 use crate::Nanos;
 
@@ -33,7 +33,7 @@ use crate::Nanos;
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Violation {
     /// The fixed name of the property. Mutants are told apart by it.
-    pub law: &'static str,
+    pub property: &'static str,
     /// A description of what happened.
     pub detail: String,
     /// The true time of the violation.
@@ -46,7 +46,7 @@ impl std::fmt::Display for Violation {
         write!(
             f,
             "{} at {seconds}.{micros:06} s: {}",
-            self.law, self.detail
+            self.property, self.detail
         )
     }
 }
@@ -54,7 +54,7 @@ impl std::fmt::Display for Violation {
 /// The violations found so far. The first one ends the run.
 #[derive(Debug, Default)]
 pub struct Violations {
-    found: Vec<Violation>,
+    list: Vec<Violation>,
     /// The true time, for new violations.
     pub now: Nanos,
     /// How far agreed time may be ahead of true time. Zero while all clocks keep their
@@ -66,7 +66,11 @@ impl Violations {
     /// Records a violation.
     pub fn record(&mut self, property: &'static str, detail: String) {
         let at = self.now;
-        self.found.push(Violation { law: property, detail, at });
+        self.list.push(Violation {
+            property,
+            detail,
+            at,
+        });
     }
 
     /// Records a violation if `holds` is false. `detail` is called only then.
@@ -78,6 +82,6 @@ impl Violations {
 
     /// The first violation.
     pub fn first(&self) -> Option<&Violation> {
-        self.found.first()
+        self.list.first()
     }
 }

@@ -3,15 +3,15 @@
 use crate::check::Violations;
 use crate::check::call_history::CallHistory;
 use crate::check::disk_usage::DiskUsageChecker;
-use crate::check::history::History;
 use crate::check::leader_placement::PlacementChecker;
 use crate::check::leaderless_requests::OpenRequests;
 use crate::check::lease_validity::LeaseValidityChecker;
+use crate::check::log_replay::LogReplay;
 use crate::check::promises::PromiseChecker;
 use crate::check::votes::VoteChecker;
 use crate::run::coverage::Marks;
 use crate::scenario::HostKnobs;
-use crate::server::{genesis, node_id};
+use crate::server::{genesis_config, node_id};
 use tenure_core::base::ids::SnapshotId;
 use tenure_core::machine::Machine;
 
@@ -27,11 +27,11 @@ pub struct Checkers {
     /// What each server keeps on its disk.
     pub usage: Vec<DiskUsageChecker>,
     /// What the log means, and the checks that follow from it.
-    pub history: History,
+    pub replay: LogReplay,
     /// The servers to which the leadership was moved.
-    pub places: PlacementChecker,
+    pub placement: PlacementChecker,
     /// What clients believe to hold.
-    pub beliefs: LeaseValidityChecker,
+    pub validity: LeaseValidityChecker,
     /// The calls of clients and their answers.
     pub calls: CallHistory,
     /// The requests that each server has not answered.
@@ -41,37 +41,39 @@ pub struct Checkers {
 impl Checkers {
     /// The checkers of a cluster with so many servers, before the first event.
     pub fn new(servers: usize, knobs: &HostKnobs) -> Self {
-        let limits = knobs.limits().machine;
-        let genesis = genesis(servers, knobs);
+        let limits = knobs.node_limits().machine;
+        let genesis = genesis_config(servers, knobs);
         Self {
             errors: Violations::default(),
             votes: VoteChecker::new(genesis.membership()),
             promises: (0..servers).map(|_| PromiseChecker::default()).collect(),
             usage: (0..servers).map(|_| DiskUsageChecker::default()).collect(),
-            history: History::new(genesis, limits),
-            places: PlacementChecker::default(),
-            beliefs: LeaseValidityChecker::default(),
+            replay: LogReplay::new(genesis, limits),
+            placement: PlacementChecker::default(),
+            validity: LeaseValidityChecker::default(),
             calls: CallHistory::default(),
             open_requests: OpenRequests::default(),
         }
     }
 
     /// A server installed a snapshot.
-    pub fn on_installed(&mut self, server: usize, id: SnapshotId, machine: &Machine) {
-        self.history
-            .check_machine(server, machine, &mut self.errors);
-        self.history.static_grants.on_installed(node_id(server));
-        let snapshots = &mut self.history.snapshots;
+    pub fn on_snapshot_installed(&mut self, server: usize, id: SnapshotId, machine: &Machine) {
+        self.replay
+            .check_server_machine(server, machine, &mut self.errors);
+        self.replay
+            .static_grants
+            .on_snapshot_installed(node_id(server));
+        let snapshots = &mut self.replay.snapshots;
         snapshots.on_installed(server, id, machine, &mut self.errors);
     }
 
     /// Reads all entries that were chosen since the last call.
-    pub fn apply_chosen(&mut self, marks: &mut Marks) {
-        let (beliefs, errors) = (&mut self.beliefs, &mut self.errors);
-        self.history
+    pub fn replay_chosen_entries(&mut self, marks: &mut Marks) {
+        let (beliefs, errors) = (&mut self.validity, &mut self.errors);
+        self.replay
             .apply_chosen(&self.votes, beliefs, errors, marks);
-        for (key, fence) in self.history.drain_forced_grants() {
-            self.calls.on_force(&key, self.errors.now, fence);
+        for (key, fence) in self.replay.drain_forced_grants() {
+            self.calls.on_force_requested(&key, self.errors.now, fence);
         }
     }
 }

@@ -20,13 +20,13 @@
 
 pub mod check;
 pub mod checkers;
+pub mod exhaustive_search;
 pub mod hardware;
 pub mod mutants;
 pub mod rand;
 pub mod run;
 pub mod scenario;
 pub mod scripted;
-pub mod search;
 pub mod server;
 pub mod workload;
 pub mod world;

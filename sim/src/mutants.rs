@@ -5,11 +5,11 @@
 //! the results (`mutants/table`). It is written after each mutant, so a run that was stopped
 //! continues where it was.
 
+mod combined_build;
+mod hunt_results;
 mod runner;
-mod table;
-mod weave;
 
-pub use table::{Verdict, read_table, write_table};
+pub use hunt_results::{Verdict, read_results, write_results};
 
 use crate::run::report::source_commit;
 use runner::MutantRunner;
@@ -33,7 +33,7 @@ struct Options {
 
 /// Runs `cargo sim mutants`.
 pub fn main(arguments: impl Iterator<Item = String>) -> ExitCode {
-    match parse(arguments).and_then(|options| hunt_all(&options)) {
+    match parse_options(arguments).and_then(|options| hunt_all(&options)) {
         Ok(0) => ExitCode::SUCCESS,
         Ok(survivors) => {
             println!("{survivors} mutants live");
@@ -46,7 +46,7 @@ pub fn main(arguments: impl Iterator<Item = String>) -> ExitCode {
     }
 }
 
-fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Options, String> {
+fn parse_options(mut arguments: impl Iterator<Item = String>) -> Result<Options, String> {
     let mut options = Options::default();
     while let Some(argument) = arguments.next() {
         let mut value = || arguments.next().ok_or(format!("{argument} wants a value"));
@@ -93,18 +93,18 @@ pub fn list_patches() -> Result<Vec<(String, PathBuf)>, String> {
 
 /// The table in the repository, which `cargo mutants-table` writes: each deliberate bug and what
 /// found it.
-pub fn table_path() -> PathBuf {
+pub fn results_table_path() -> PathBuf {
     workspace_root().join("sim/mutants/table.tsv")
 }
 
 fn hunt_all(options: &Options) -> Result<usize, String> {
     let workshop = MutantRunner::new(!options.unoptimized)?;
     let table = if options.table {
-        table_path()
+        results_table_path()
     } else {
         workshop.home.join("table.tsv")
     };
-    let mut known = read_table(&table);
+    let mut known = read_results(&table);
     let patches = list_patches()?;
     let names: Vec<String> = patches.iter().map(|(name, _)| name.clone()).collect();
     known.retain(|verdict| names.contains(&verdict.name));
@@ -113,7 +113,7 @@ fn hunt_all(options: &Options) -> Result<usize, String> {
     for mutant in select_mutants(options, patches)? {
         let is_known = known.iter().find(|verdict| {
             let is_new = !options.again || verdict.commit == commit;
-            let is_dead = verdict.killed_by.is_some() && verdict.patch == mutant.patch;
+            let is_dead = verdict.killed_by.is_some() && verdict.patch_hash == mutant.patch_hash;
             is_new && is_dead && verdict.name == mutant.name
         });
         match is_known {
@@ -121,7 +121,7 @@ fn hunt_all(options: &Options) -> Result<usize, String> {
             None => pending.push(mutant),
         }
     }
-    let woven = workshop.weave(&pending)?;
+    let woven = workshop.combine_mutants(&pending)?;
     // Mutants that are built already come first.
     pending.sort_by_key(|mutant| !woven.contains(&mutant.name));
     let mut survivors = 0;
@@ -142,7 +142,7 @@ fn hunt_all(options: &Options) -> Result<usize, String> {
         survivors += usize::from(verdict.killed_by.is_none());
         known.retain(|other| other.name != verdict.name);
         known.push(verdict);
-        write_table(&table, &mut known)?;
+        write_results(&table, &mut known)?;
     }
     Ok(survivors)
 }
@@ -165,7 +165,7 @@ struct Mutant {
     path: PathBuf,
     text: String,
     /// The hash of what the patch does.
-    patch: u64,
+    patch_hash: u64,
 }
 
 /// The hash of what a patch does: of its head, and of the lines that it removes and adds. Their
@@ -189,7 +189,7 @@ impl Mutant {
             name,
             path,
             text,
-            patch,
+            patch_hash: patch,
         })
     }
 
@@ -200,7 +200,7 @@ impl Mutant {
     /// | `group` | what it breaks: A acceptor, ballots; B leader, commit; C catch-up, snapshots; D elections, reads; E epochs, members; F sessions, locks, time; G log, disk; H host |
     /// | `scenario` | the scenario that it is hunted in, because the general hunt finds it too rarely |
     /// | `why` | a note for readers, such as what else it stands for |
-    fn header_value(&self, word: &str) -> Option<&str> {
+    fn patch_header_value(&self, word: &str) -> Option<&str> {
         let heads = self
             .text
             .lines()
@@ -220,8 +220,11 @@ impl Mutant {
     fn initial_verdict(&self) -> Verdict {
         Verdict {
             name: self.name.clone(),
-            patch: self.patch,
-            group: self.header_value("group").unwrap_or_default().to_owned(),
+            patch_hash: self.patch_hash,
+            group: self
+                .patch_header_value("group")
+                .unwrap_or_default()
+                .to_owned(),
             ..Verdict::default()
         }
     }

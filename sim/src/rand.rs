@@ -74,14 +74,14 @@ impl Rand {
     /// A number from `low` to `high` with evenly distributed magnitude: 1 to 10 is as likely as 10
     /// to 100.
     pub fn log_uniform(&mut self, low: u64, high: u64) -> u64 {
-        let (from, to) = (log2_16(low.max(1)), log2_16(high.max(1)));
-        exp2_16(self.range(from, to.max(from))).clamp(low, high)
+        let (from, to) = (log2_fixed_point(low.max(1)), log2_fixed_point(high.max(1)));
+        exp2_fixed_point(self.range(from, to.max(from))).clamp(low, high)
     }
 
     /// A delay with this mean, exponentially distributed.
     pub fn exponential(&mut self, mean: Nanos) -> Nanos {
         // -ln(u) = ln 2 * (64 - log2(x)) for u = x / 2^64; ln 2 is 45426 / 2^16.
-        let minus_log2 = (64 << 16) - log2_16(self.next_u64() | 1);
+        let minus_log2 = (64 << 16) - log2_fixed_point(self.next_u64() | 1);
         let scaled = u128::from(mean) * u128::from(minus_log2) * 45_426;
         (scaled >> 32) as Nanos
     }
@@ -96,14 +96,14 @@ impl Rand {
 }
 
 /// log2(x) in units of 1/65536, linear between powers of two.
-fn log2_16(x: u64) -> u64 {
+fn log2_fixed_point(x: u64) -> u64 {
     let whole = u64::from(63 - x.leading_zeros());
     let fraction = ((x << (63 - whole)) >> 47) & 0xffff;
     (whole << 16) + fraction
 }
 
-/// The inverse of `log2_16`.
-fn exp2_16(log: u64) -> u64 {
+/// The inverse of `log2_fixed_point`.
+fn exp2_fixed_point(log: u64) -> u64 {
     let (whole, fraction) = (log >> 16, log & 0xffff);
     let mantissa = u128::from(0x1_0000 + fraction);
     ((mantissa << whole) >> 16) as u64

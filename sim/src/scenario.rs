@@ -1,5 +1,6 @@
 //! The plan of a run, which a seed draws: the servers, the faults and their strength, and the load.
 
+mod client_scenarios;
 mod elections;
 pub mod failure_pattern;
 mod limits_and_queues;
@@ -9,7 +10,6 @@ mod schedules;
 mod snapshots;
 mod swarm;
 mod tiny_limits;
-mod users;
 
 use crate::Nanos;
 use crate::hardware::net::NetKnobs;
@@ -358,7 +358,7 @@ impl Plan {
             Scenario::Swarm => {
                 plan.set_up_swarm(&mut rand);
                 plan.draw_bandwidth(seed);
-                plan.draw_distance(seed);
+                plan.draw_server_distance(seed);
                 plan.draw_request_delays(seed);
                 plan.apply_tiny_limits(TinyLimits::draw(seed));
             }
@@ -399,9 +399,9 @@ impl Plan {
             Scenario::Sleepers => plan.set_up_paused_leaders(),
             Scenario::Far => plan.set_up_far_servers(&mut rand),
             Scenario::Crowd => plan.set_up_contention(&mut rand),
-            Scenario::OldDisks => plan.set_up_old_disks(&mut rand),
+            Scenario::OldDisks => plan.set_up_disk_rollbacks(&mut rand),
             Scenario::Castaway => plan.set_up_long_isolation(&mut rand),
-            Scenario::Rights => plan.set_up_rights(&mut rand),
+            Scenario::Rights => plan.set_up_rights_changes(&mut rand),
             Scenario::Arbiter => plan.set_up_arbiter(&mut rand),
             Scenario::Members => plan.set_up_member_changes(&mut rand),
             Scenario::Roles => plan.set_up_role_changes(&mut rand),
@@ -414,8 +414,8 @@ impl Plan {
                 plan.set_faults(SECOND, &[(Fault::BlackHole, 3), (Fault::Mend, 1)]);
             }
         }
-        plan.draw_costs(scenario, seed);
-        plan.draw_lists(seed);
+        plan.draw_processing_times(scenario, seed);
+        plan.draw_faults_and_decisions(seed);
         plan
     }
 

@@ -3,8 +3,8 @@
 //! page shows only what matters (`sim/src/scripted/scripts.rs`).
 
 mod clients;
-mod effects;
 pub mod scripts;
+mod server_outputs;
 #[cfg(test)]
 mod tests;
 
@@ -45,14 +45,14 @@ pub struct ScriptedCluster {
     disks: Vec<VecDeque<DiskDone>>,
     slow_disks: BTreeSet<usize>,
     cut: BTreeSet<(usize, usize)>,
-    kept: BTreeSet<(usize, usize)>,
+    held: BTreeSet<(usize, usize)>,
     /// The messages that are lost: sender, receiver, and how the message begins in the transcript.
     lost: BTreeSet<(usize, usize, &'static str)>,
     lock: String,
-    words: VecDeque<InTransit>,
+    in_transit: VecDeque<InTransit>,
     fences: BTreeMap<String, Fence>,
     clients: Vec<String>,
-    store: Fence,
+    store_fence: Fence,
     checkers: Checkers,
     marks: Marks,
     text: String,
@@ -94,13 +94,13 @@ impl ScriptedCluster {
             disks: vec![VecDeque::new(); servers],
             slow_disks: BTreeSet::new(),
             cut: BTreeSet::new(),
-            kept: BTreeSet::new(),
+            held: BTreeSet::new(),
             lost: BTreeSet::new(),
             lock: "the/lock".to_owned(),
-            words: VecDeque::new(),
+            in_transit: VecDeque::new(),
             fences: BTreeMap::new(),
             clients: Vec::new(),
-            store: Fence::default(),
+            store_fence: Fence::default(),
             checkers: Checkers::new(servers, &knobs),
             marks: Marks::default(),
             text: String::new(),
@@ -113,7 +113,7 @@ impl ScriptedCluster {
     }
 
     /// Adds sentences for readers. Each line becomes one of the page.
-    pub fn narrate(&mut self, sentences: &str) {
+    pub fn add_narration(&mut self, sentences: &str) {
         let sentences = sentences.replace('\n', "\n# ");
         if self.text.is_empty() {
             self.text = format!("# {sentences}\n#\n{HEAD}\n");
@@ -124,7 +124,7 @@ impl ScriptedCluster {
 
     /// The whole transcript, after a last check for violations.
     pub fn into_transcript(mut self) -> String {
-        self.checkers.apply_chosen(&mut self.marks);
+        self.checkers.replay_chosen_entries(&mut self.marks);
         if let Some(broken) = self.checkers.errors.first() {
             self.text.push_str(&format!("\n# BROKEN: {broken}\n"));
         }
@@ -169,7 +169,7 @@ impl ScriptedCluster {
         let mut rand = Rand::stream(5, "stage");
         let server = &mut self.servers[index];
         server.disk.crash(fate, &mut rand, &mut self.marks);
-        server.life = ServerState::Down;
+        server.state = ServerState::Down;
         server.start += 1;
         self.disks[index].clear();
         self.slow_disks.remove(&index);
@@ -210,17 +210,17 @@ impl ScriptedCluster {
 
     /// Holds back the messages from one server to another.
     pub fn hold_messages(&mut self, from: usize, to: usize) {
-        self.kept.insert((from - 1, to - 1));
+        self.held.insert((from - 1, to - 1));
     }
 
     /// Delivers the messages that were held back.
     pub fn release_messages(&mut self, from: usize, to: usize) {
-        self.kept.remove(&(from - 1, to - 1));
+        self.held.remove(&(from - 1, to - 1));
         self.run_until_idle();
     }
 
     /// Makes the disk of a server hang until `resume_disk`, or until the server crashes.
-    pub fn slow_disk(&mut self, number: usize) {
+    pub fn hang_disk(&mut self, number: usize) {
         self.slow_disks.insert(number - 1);
     }
 
@@ -234,7 +234,7 @@ impl ScriptedCluster {
     pub fn advance_ms(&mut self, ms: u64) {
         let until = self.now + ms * MS;
         loop {
-            let next = |server: &Server| server.next_run(self.now);
+            let next = |server: &Server| server.next_round_time(self.now);
             let runs = self.servers.iter().map(next).enumerate();
             let due = runs.filter_map(|(index, at)| at.map(|at| (at, index)));
             match due.min().filter(|(at, _)| *at <= until) {
@@ -267,7 +267,7 @@ impl ScriptedCluster {
     pub fn jump_clock(&mut self, number: usize, ms: u64) {
         let now = self.now;
         self.checkers.errors.clock_slack = SLACK;
-        self.servers[number - 1].clock.jump(now, ms * MS);
+        self.servers[number - 1].clock.jump_forward(now, ms * MS);
     }
 
     /// Lets time pass until a server leads and a quorum knows it. Returns the number of that

@@ -4,8 +4,8 @@
 mod boot;
 mod delays;
 mod handshake;
+mod log_storage;
 mod snapshots;
-mod storage;
 
 use crate::Nanos;
 use crate::hardware::clock::Clock;
@@ -14,11 +14,11 @@ use crate::rand::Rand;
 use crate::scenario::HostKnobs;
 use bytes::Bytes;
 use handshake::{AdmittedPeers, KnownDirectories};
+use log_storage::Storage;
 use snapshots::{Snapshots, StoredSnapshots};
 use std::collections::VecDeque;
 use std::rc::Rc;
 use std::time::Duration;
-use storage::Storage;
 use tenure_core::base::ids::{Ballot, Boot, ClusterId, Fence, NodeId, Seed, SnapshotId};
 use tenure_core::base::limits::CHECK_QUORUM;
 use tenure_core::base::time::HostTime;
@@ -32,7 +32,7 @@ use tenure_core::wal::sync_latency::SlowSyncDetector;
 
 pub use boot::BootState;
 pub use handshake::{DataLoss, first_incarnation};
-pub use storage::{DiskDone, ScheduledDiskOp};
+pub use log_storage::{DiskDone, ScheduledDiskOp};
 
 /// The id of the simulated cluster.
 pub const CLUSTER: ClusterId = ClusterId(*b"simulated world.");
@@ -54,7 +54,7 @@ pub fn index_of(node: NodeId) -> usize {
 }
 
 /// The first shared configuration of a cluster with so many servers.
-pub fn genesis(servers: usize, knobs: &HostKnobs) -> SharedConfig {
+pub fn genesis_config(servers: usize, knobs: &HostKnobs) -> SharedConfig {
     let role = |index| {
         if knobs.arbiter == Some(index) {
             Role::QuorumOnly
@@ -64,23 +64,27 @@ pub fn genesis(servers: usize, knobs: &HostKnobs) -> SharedConfig {
     };
     let members = (0..knobs.founders.unwrap_or(servers)).map(|index| Member {
         role: role(index),
-        ..member(index, knobs.located)
+        ..member_entry(index, knobs.located)
     });
     let shared = SharedConfig::genesis(CLUSTER, members.collect());
     shared.unwrap_or_else(|error| panic!("the world's servers are a cluster: {error}"))
 }
 
 /// The member entry of a server.
-pub fn member(index: usize, located: bool) -> Member {
+pub fn member_entry(index: usize, located: bool) -> Member {
     Member {
         node: node_id(index),
-        location: if located { site(index) } else { String::new() },
+        location: if located {
+            site_name(index)
+        } else {
+            String::new()
+        },
         ..Member::default()
     }
 }
 
 /// The site of the `index`-th server.
-pub fn site(index: usize) -> String {
+pub fn site_name(index: usize) -> String {
     format!("site-{}", index % SITES)
 }
 
@@ -90,7 +94,7 @@ pub enum ServerState {
     /// The server has no power.
     Down,
     /// The server reads its disk.
-    Opening(Box<BootState>),
+    Booting(Box<BootState>),
     /// The server's process runs.
     Up(Box<Process>),
 }
@@ -120,17 +124,17 @@ pub struct Process {
     /// Its snapshots on the simulated disk.
     pub snapshots: Snapshots,
     /// The peers that the process admitted, and those that refused it.
-    pub guests: AdmittedPeers,
+    pub peers: AdmittedPeers,
     /// The last snapshot chunk that it received.
     pub fetched: Option<FetchedChunk>,
     /// The last snapshot that it finished or gave up. Chunks of it may still be in transit.
-    pub done_with: Option<SnapshotId>,
+    pub last_fetch: Option<SnapshotId>,
     /// The number of consecutive snapshots that their sources replaced during the transfer.
-    pub taken_away: u32,
+    pub fetch_restarts: u32,
     /// The inputs that wait for the next round.
     pub inbox: VecDeque<Input>,
     /// Whether the node was last told that its disk is full.
-    knows_full: bool,
+    reported_full: bool,
     /// Whether the node knew that during its whole last round.
     pub is_full: bool,
     /// When the next round is scheduled.
@@ -138,7 +142,7 @@ pub struct Process {
     /// The process is busy with a round or a sync, or paused, until then.
     pub busy_until: Nanos,
     /// The time for the counted work of its last round.
-    work_took: Nanos,
+    work_time: Nanos,
     syncs: SlowSyncDetector,
     /// The result of the read of the log that is in progress.
     loading: Option<Input>,
@@ -146,7 +150,7 @@ pub struct Process {
     loading_chunk: Option<Input>,
     /// When the process lost its leader, if it has none.
     pub leaderless_since: Option<Nanos>,
-    reign: Option<SteadyLeadership>,
+    leadership: Option<SteadyLeadership>,
 }
 
 /// The time for which a process has led without pauses, with room on its disk, and without commands
@@ -161,8 +165,8 @@ struct SteadyLeadership {
 impl Process {
     /// For how long something has waited for the log while this server led and was not busy
     /// otherwise.
-    pub fn log_wait_time(&self) -> Duration {
-        let since = self.reign.zip(self.node.view().waits_since);
+    pub fn commit_wait_time(&self) -> Duration {
+        let since = self.leadership.zip(self.node.view().oldest_arrival);
         since.map_or(Duration::ZERO, |(reign, waits)| {
             reign.seen.since(reign.since.max(waits))
         })
@@ -172,8 +176,8 @@ impl Process {
     /// seconds.
     fn has_queued_commands(&self) -> bool {
         let loads = self.node.queue_usage();
-        let queue = loads.iter().find(|load| load.what == "proposals");
-        queue.expect("a server tells of its queue").now > 0
+        let queue = loads.iter().find(|load| load.name == "proposals");
+        queue.expect("a server tells of its queue").used > 0
     }
 
     /// Updates `reign` after a round at `local`.
@@ -182,9 +186,9 @@ impl Process {
         let goes_on = |reign: &SteadyLeadership| {
             reign.ballot == view.ballot && local.since(reign.seen) <= CHECK_QUORUM
         };
-        let before = self.reign.filter(goes_on);
-        let can = view.role == "leader" && !self.knows_full && !self.has_queued_commands();
-        self.reign = can.then_some(SteadyLeadership {
+        let before = self.leadership.filter(goes_on);
+        let can = view.role == "leader" && !self.reported_full && !self.has_queued_commands();
+        self.leadership = can.then_some(SteadyLeadership {
             ballot: view.ballot,
             since: before.map_or(local, |reign| reign.since),
             seen: local,
@@ -196,7 +200,7 @@ impl Process {
 fn process_of(life: &mut ServerState) -> Option<&mut Process> {
     match life {
         ServerState::Up(process) => Some(process),
-        ServerState::Down | ServerState::Opening(_) => None,
+        ServerState::Down | ServerState::Booting(_) => None,
     }
 }
 
@@ -211,7 +215,7 @@ pub struct Server {
     /// The simulated disk.
     pub disk: Disk,
     /// Whether it is down, starting or running.
-    pub life: ServerState,
+    pub state: ServerState,
     /// The number of its starts. Events that were meant for an earlier start are ignored.
     pub start: u64,
     /// The number of effects after which it crashes, if a crash is planned.
@@ -219,17 +223,17 @@ pub struct Server {
     /// The shared configuration at the time when it joined, if it did.
     pub joined: Option<SharedConfig>,
     /// Whether it is dead or disconnected until the end.
-    pub is_outside: bool,
+    pub is_excluded: bool,
     /// Whether it was removed from the cluster, and stays off.
-    pub is_gone: bool,
+    pub is_removed: bool,
     /// The identity of its data directory, and those of its peers.
-    pub door: KnownDirectories,
+    pub directories: KnownDirectories,
     /// An earlier copy of its disk, which may replace it.
-    pub image: Option<Disk>,
+    pub backup: Option<Disk>,
     /// What the server stored before its last change of role, and the number of that start.
-    pub kept: Option<(StateScope, u64)>,
+    pub former_scope: Option<(StateScope, u64)>,
     /// The number of further starts after which it soon crashes again.
-    pub loops: u64,
+    pub crash_loops: u64,
     /// Its rounds take much longer until then.
     pub slow_cpu_until: Nanos,
     /// Its syncs take much longer until then.
@@ -259,16 +263,16 @@ impl Server {
             servers,
             clock,
             disk: Disk::default(),
-            life: ServerState::Down,
+            state: ServerState::Down,
             start: 0,
             crash_in: None,
             joined: None,
-            is_outside: false,
-            is_gone: false,
-            door: KnownDirectories::new(index, knobs.founders.unwrap_or(servers)),
-            image: None,
-            kept: None,
-            loops: 0,
+            is_excluded: false,
+            is_removed: false,
+            directories: KnownDirectories::new(index, knobs.founders.unwrap_or(servers)),
+            backup: None,
+            former_scope: None,
+            crash_loops: 0,
             slow_cpu_until: 0,
             slow_disk_until: 0,
             rand: Rand::nth_stream(seed, "disk", index),
@@ -282,8 +286,8 @@ impl Server {
     }
 
     /// The first shared configuration of its cluster.
-    pub fn genesis(&self) -> SharedConfig {
-        genesis(self.servers, &self.knobs)
+    pub fn genesis_config(&self) -> SharedConfig {
+        genesis_config(self.servers, &self.knobs)
     }
 
     /// Whether it was a member from the beginning.
@@ -295,26 +299,26 @@ impl Server {
 
     /// Its process, if it runs.
     pub fn process(&mut self) -> Option<&mut Process> {
-        process_of(&mut self.life)
+        process_of(&mut self.state)
     }
 
     /// Its process, if it runs.
     pub fn process_ref(&self) -> Option<&Process> {
-        match &self.life {
+        match &self.state {
             ServerState::Up(process) => Some(process),
-            ServerState::Down | ServerState::Opening(_) => None,
+            ServerState::Down | ServerState::Booting(_) => None,
         }
     }
 
     /// The number of its start; zero if it does not run.
-    pub fn boot(&self) -> Boot {
+    pub fn boot_number(&self) -> Boot {
         self.process_ref()
             .map_or(Boot::new(0), |process| process.boot)
     }
 
     /// Makes the disk and the processor fast again. Later syncs do not hang: with a quorum of two,
     /// one hung disk leaves no majority.
-    pub fn repair_disk(&mut self) {
+    pub fn repair_disk_and_cpu(&mut self) {
         let knobs = Rc::make_mut(&mut self.knobs);
         (knobs.slow_sync_ppm, knobs.chunk_drop_ppm) = (0, 0);
         knobs.reset_work_cost();
@@ -322,7 +326,7 @@ impl Server {
         self.hangs_until = 0;
         self.slow_disk_until = 0;
         self.slow_cpu_until = 0;
-        self.loops = 0;
+        self.crash_loops = 0;
     }
 
     /// Whether it believes that it leads.
@@ -332,7 +336,7 @@ impl Server {
     }
 
     /// Makes each sync take `factor` times longer from now on.
-    pub const fn slow_disk(&mut self, factor: u64) {
+    pub const fn slow_down_disk(&mut self, factor: u64) {
         self.sync_factor = factor;
     }
 
@@ -372,11 +376,11 @@ impl Server {
         let seed =
             Seed::new(Rand::nth_stream(self.seed ^ boot.get(), "node", self.index).next_u64());
         let local = self.clock.read(now);
-        let genesis = self.genesis();
+        let genesis = self.genesis_config();
         let membership = genesis.membership();
         let known = self.joined.clone().unwrap_or_else(|| genesis.clone());
         let config = Config::with_membership(node_id(self.index), known, membership);
-        let guests = self.door.new_handshake_state(&config, boot);
+        let guests = self.directories.new_handshake_state(&config, boot);
         let fence_floor = Fence::new(1 << 20);
         let node = Node::boot(
             &config,
@@ -390,28 +394,28 @@ impl Server {
             seed,
             local,
         );
-        let node = node.with_limits(self.knobs.limits());
-        self.life = ServerState::Up(Box::new(Process {
+        let node = node.with_limits(self.knobs.node_limits());
+        self.state = ServerState::Up(Box::new(Process {
             boot,
             wakes_at: node.wake_at(),
             node,
             storage,
             snapshots,
-            guests,
+            peers: guests,
             fetched: None,
-            done_with: None,
-            taken_away: 0,
+            last_fetch: None,
+            fetch_restarts: 0,
             inbox: VecDeque::new(),
-            knows_full: false,
+            reported_full: false,
             is_full: false,
             run_at: None,
             busy_until: now,
-            work_took: 0,
+            work_time: 0,
             syncs: SlowSyncDetector::default(),
             loading: None,
             loading_chunk: None,
             leaderless_since: Some(now),
-            reign: None,
+            leadership: None,
         }));
     }
 
@@ -435,7 +439,7 @@ impl Server {
         if now < self.slow_cpu_until {
             round = round.saturating_mul(100).min(200_000_000);
         }
-        let ServerState::Up(process) = &mut self.life else {
+        let ServerState::Up(process) = &mut self.state else {
             return Vec::new();
         };
         let work_before = process.node.total_work();
@@ -465,24 +469,24 @@ impl Server {
         }
         process.node.step(local, Input::Flush, &mut outputs);
         process.wakes_at = process.node.wake_at();
-        process.work_took = (process.node.total_work() - work_before) * self.knobs.work_price;
-        process.is_full = process.knows_full && reported.is_none();
-        process.knows_full = reported.unwrap_or(process.knows_full);
+        process.work_time = (process.node.total_work() - work_before) * self.knobs.work_price;
+        process.is_full = process.reported_full && reported.is_none();
+        process.reported_full = reported.unwrap_or(process.reported_full);
         // With a tiny queue a leader refuses its own commands again and again.
         if self.knobs.limits.proposals.is_none() {
             process.track_leadership(local);
         }
-        process.busy_until = now + round + process.work_took;
+        process.busy_until = now + round + process.work_time;
         outputs
     }
 
     /// When its process runs next, in true time; never if it only waits for others.
-    pub fn next_run(&self, now: Nanos) -> Option<Nanos> {
+    pub fn next_round_time(&self, now: Nanos) -> Option<Nanos> {
         let process = self.process_ref()?;
         if !process.inbox.is_empty() {
             return Some(process.busy_until.max(now));
         }
-        let wakes = [process.wakes_at, process.storage.wake_at()];
+        let wakes = [process.wakes_at, process.storage.trailing_seal_deadline()];
         let first: HostTime = wakes.into_iter().flatten().min()?;
         let at = self.clock.true_time_of(now, first);
         Some(at.max(process.busy_until).max(now + 1))

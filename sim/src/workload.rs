@@ -14,8 +14,8 @@ mod operation;
 pub mod operator;
 mod reenter;
 mod renew;
+mod request_timing;
 mod requests;
-mod timing;
 mod transfer;
 mod watch;
 
@@ -120,7 +120,7 @@ pub enum RequestNaming {
 #[derive(Debug)]
 pub enum ClientAction {
     /// Send a request to a server.
-    Ask {
+    Send {
         /// The server.
         server: usize,
         /// The tag of the request, which its answer repeats.
@@ -129,7 +129,7 @@ pub enum ClientAction {
         request: Box<Request>,
     },
     /// Tell a server that the client no longer waits for a request.
-    HangUp {
+    Disconnect {
         /// The server.
         server: usize,
         /// The request.
@@ -147,7 +147,7 @@ pub enum ClientAction {
         /// When to wake it.
         at: Nanos,
         /// Why it wakes.
-        why: WakeReason,
+        reason: WakeReason,
     },
     /// Write to the storage behind a lock.
     Write {
@@ -171,7 +171,7 @@ pub enum WakeReason {
         attempts: usize,
     },
     /// It stops waiting for an answer.
-    HangUp {
+    Disconnect {
         /// The request.
         request: u64,
     },
@@ -183,7 +183,7 @@ pub enum WakeReason {
         fence: Fence,
     },
     /// It no longer needs a lock.
-    LetGo {
+    Release {
         /// The fence of the grant.
         fence: Fence,
     },
@@ -203,7 +203,7 @@ struct Session {
     until: u64,
     closing: bool,
     /// The grants that operators took or revoked, as far as the client knows.
-    taken: Vec<TakenGrant>,
+    forced: Vec<TakenGrant>,
 }
 
 #[derive(Clone, Debug)]
@@ -215,7 +215,7 @@ struct HeldGrant {
     until: u64,
     /// When the client last asked for another time to live, by its own clock. The answers to
     /// earlier renewals no longer count.
-    ttl_asked: u64,
+    ttl_changed_at: u64,
     /// The highest number in an answer to a renewal.
     renewal: u32,
     releasing: bool,
@@ -237,7 +237,7 @@ pub struct ClientContext<'a> {
     /// The marks that were hit.
     pub marks: &'a mut Marks,
     /// The actions that the client asks for.
-    pub acts: &'a mut Vec<ClientAction>,
+    pub actions: &'a mut Vec<ClientAction>,
 }
 
 /// A simulated client.
@@ -246,24 +246,24 @@ pub struct Client {
     index: usize,
     /// The identity that the client proves to servers.
     principal: Principal,
-    life: u64,
+    crashes: u64,
     /// When the client starts again after a crash.
     dead_until: Nanos,
     /// When the client asks for an item again, at the end of a run.
     polls_at: Nanos,
-    kind: RequestNaming,
+    naming: RequestNaming,
     knobs: Rc<LoadKnobs>,
     keys: Rc<[Key]>,
     clock: Clock,
     rand: Rand,
     /// Draws for its changes of the configuration.
-    operator: Rand,
+    config_rand: Rand,
     /// Draws for the grants that it takes from others.
-    taker: Rand,
+    force_rand: Rand,
     /// Draws for lock delays.
-    loser: Rand,
+    delay_rand: Rand,
     /// Draws for conversions.
-    converter: Rand,
+    convert_rand: Rand,
     config_seen: ChangeId,
     home: usize,
     /// The highest position of the log in the answers that it has had.
@@ -272,20 +272,20 @@ pub struct Client {
     held: Vec<HeldGrant>,
     ops: BTreeMap<u64, Op>,
     attempts: BTreeMap<u64, Attempt>,
-    numbers: u64,
+    serial: u64,
     next_seq: u64,
     /// How often it read a lock.
-    looks: u64,
+    reads: u64,
     /// The last event of the lock history that it knows.
-    heard: EventId,
+    last_event: EventId,
     open_seqs: BTreeSet<u64>,
-    seen: Vec<(Key, Fence, Option<SessionId>)>,
+    seen_grants: Vec<(Key, Fence, Option<SessionId>)>,
     /// The versions of lock metadata that it saw.
-    cards: BTreeMap<Key, Version>,
+    versions: BTreeMap<Key, Version>,
     /// Waiters of other clients that it saw.
-    waiting: Vec<(Key, TicketId)>,
+    seen_waiters: Vec<(Key, TicketId)>,
     /// Re-entrant grants that were reported to a checker.
-    told: BTreeSet<Fence>,
+    reported: BTreeSet<Fence>,
     /// The number of requests with a final answer.
     pub acked: u64,
 }
@@ -320,18 +320,18 @@ impl Client {
         Self {
             index,
             principal: Principal::Local,
-            life: 0,
+            crashes: 0,
             dead_until: 0,
             polls_at: 0,
-            kind,
+            naming: kind,
             knobs,
             keys,
             clock,
             rand,
-            operator: Rand::nth_stream(seed, "operator", index),
-            taker: Rand::nth_stream(seed, "taker", index),
-            loser: Rand::nth_stream(seed, "loser", index),
-            converter: Rand::nth_stream(seed, "converter", index),
+            config_rand: Rand::nth_stream(seed, "operator", index),
+            force_rand: Rand::nth_stream(seed, "taker", index),
+            delay_rand: Rand::nth_stream(seed, "loser", index),
+            convert_rand: Rand::nth_stream(seed, "converter", index),
             config_seen: ChangeId::new(0),
             home,
             last_slot: Slot::new(0),
@@ -339,15 +339,15 @@ impl Client {
             held: Vec::new(),
             ops: BTreeMap::new(),
             attempts: BTreeMap::new(),
-            numbers: 0,
+            serial: 0,
             next_seq: 0,
             open_seqs: BTreeSet::new(),
-            looks: 0,
-            heard: EventId::default(),
-            seen: Vec::new(),
-            cards: BTreeMap::new(),
-            waiting: Vec::new(),
-            told: BTreeSet::new(),
+            reads: 0,
+            last_event: EventId::default(),
+            seen_grants: Vec::new(),
+            versions: BTreeMap::new(),
+            seen_waiters: Vec::new(),
+            reported: BTreeSet::new(),
             acked: 0,
         }
     }
@@ -362,14 +362,14 @@ impl Client {
 
     /// The number of its crashes. Events that were meant for an earlier life are ignored.
     pub const fn crash_count(&self) -> u64 {
-        self.life
+        self.crashes
     }
 
     /// The oldest request without a final answer, and when it was first sent.
-    pub fn oldest_pending(&self) -> Option<(String, Nanos)> {
+    pub fn oldest_open_request(&self) -> Option<(String, Nanos)> {
         let oldest = self.ops.values().min_by_key(|op| op.began)?;
         Some((
-            format!("client {}: {:?}", self.index, oldest.doing),
+            format!("client {}: {:?}", self.index, oldest.kind),
             oldest.began,
         ))
     }
@@ -379,8 +379,7 @@ impl Client {
         self.ops.is_empty() && self.held.iter().all(|held| held.forgotten)
     }
 
-    /// Whether the client has asked to close its session.
-    fn is_closing(&self) -> bool {
+    fn is_closing_session(&self) -> bool {
         self.session.as_ref().is_some_and(|session| session.closing)
     }
 
@@ -406,20 +405,20 @@ impl Client {
         }
     }
 
-    fn next_number(&mut self) -> u64 {
-        self.numbers += 1;
-        self.numbers
+    fn next_serial_number(&mut self) -> u64 {
+        self.serial += 1;
+        self.serial
     }
 
-    fn request_id(&mut self) -> RequestId {
-        let number = u128::from(self.next_number());
-        let life = u128::from(self.life) << 64;
+    fn next_request_id(&mut self) -> RequestId {
+        let number = u128::from(self.next_serial_number());
+        let life = u128::from(self.crashes) << 64;
         RequestId::new((self.index as u128 + 1) << 96 | life | number)
     }
 
     /// The name of a new request, by the kind of this client.
     fn next_identity(&mut self) -> Named {
-        match (self.kind, &self.session) {
+        match (self.naming, &self.session) {
             (RequestNaming::Session, Some(session)) => {
                 let id = session.id;
                 self.next_seq += 1;
@@ -432,7 +431,9 @@ impl Client {
                 }
             }
             (RequestNaming::Anonymous, _) => Named::None,
-            (RequestNaming::Session | RequestNaming::Keyed, _) => Named::Key(self.request_id()),
+            (RequestNaming::Session | RequestNaming::Keyed, _) => {
+                Named::Key(self.next_request_id())
+            }
         }
     }
 
@@ -441,11 +442,11 @@ impl Client {
         self.rand.seek_to_time(scene.now);
         match reason {
             WakeReason::Decide => self.choose_next_action(scene),
-            WakeReason::Retry { op, attempts } => self.retry(op, attempts, scene),
-            WakeReason::HangUp { request } => self.disconnect(request, scene),
+            WakeReason::Retry { op, attempts } => self.retry_after_timeout(op, attempts, scene),
+            WakeReason::Disconnect { request } => self.disconnect(request, scene),
             WakeReason::KeepAlive => self.keep_alive(scene),
             WakeReason::Renew { fence } => self.renew(fence, scene),
-            WakeReason::LetGo { fence } => self.release(fence, scene),
+            WakeReason::Release { fence } => self.release(fence, scene),
             WakeReason::Write { fence } => {
                 let local = self.local_time(scene.now);
                 let held = self.held.iter().find(|held| held.fence == fence);
@@ -454,7 +455,7 @@ impl Client {
                 {
                     for part in held.parts.iter() {
                         let key = part.key.clone();
-                        scene.acts.push(ClientAction::Write { key, fence });
+                        scene.actions.push(ClientAction::Write { key, fence });
                     }
                 }
             }
@@ -465,23 +466,23 @@ impl Client {
     pub fn crash(&mut self, scene: &mut ClientContext<'_>) {
         scene.marks.hit(Mark::ClientCrash);
         for held in self.held.drain(..) {
-            scene.checkers.beliefs.on_abandoned(ZONE, held.fence);
+            scene.checkers.validity.on_abandoned(ZONE, held.fence);
         }
         for op in std::mem::take(&mut self.ops).into_values() {
-            op.stop_relying(scene);
+            op.abandon_converting_grant(scene);
         }
-        let conn = self.conn();
+        let conn = self.connection_id();
         for (request, attempt) in std::mem::take(&mut self.attempts) {
             let tag = Tag { conn, request };
             let server = attempt.server;
-            scene.acts.push(ClientAction::HangUp { server, tag });
+            scene.actions.push(ClientAction::Disconnect { server, tag });
         }
         if self.session.is_some() {
             let servers = 0..scene.servers;
             let close = servers.map(|server| ClientAction::Close { server, conn });
-            scene.acts.extend(close);
+            scene.actions.extend(close);
         }
-        self.life += 1;
+        self.crashes += 1;
         self.last_slot = Slot::new(0);
         self.session = None;
         self.next_seq = 0;
@@ -489,21 +490,21 @@ impl Client {
         self.dead_until = scene.now + self.rand.exponential(500_000_000);
     }
 
-    fn conn(&self) -> u64 {
-        (self.index as u64) << 32 | self.life
+    fn connection_id(&self) -> u64 {
+        (self.index as u64) << 32 | self.crashes
     }
 
     fn schedule_release(&mut self, fence: Fence, scene: &mut ClientContext<'_>) -> Nanos {
         let hold = self.rand.exponential(self.knobs.hold);
-        scene.acts.push(ClientAction::Wake {
+        scene.actions.push(ClientAction::Wake {
             at: scene.now + hold,
-            why: WakeReason::LetGo { fence },
+            reason: WakeReason::Release { fence },
         });
         hold
     }
 
     /// The client got a grant, and believes in it as long as its clock allows.
-    fn hold_grant(
+    fn record_held_grant(
         &mut self,
         grant: &Grant,
         token: Token,
@@ -521,7 +522,10 @@ impl Client {
                 Some(session)
                     if !session.closing
                         && Some(session.id) == grant.session
-                        && session.taken.iter().all(|taken| taken.fence != grant.fence) =>
+                        && session
+                            .forced
+                            .iter()
+                            .all(|taken| taken.fence != grant.fence) =>
                 {
                     session.until
                 }
@@ -540,9 +544,9 @@ impl Client {
         scene: &mut ClientContext<'_>,
     ) {
         let until_true = self.valid_until(scene, until);
-        let (errors, beliefs) = (&mut scene.checkers.errors, &mut scene.checkers.beliefs);
+        let (errors, beliefs) = (&mut scene.checkers.errors, &mut scene.checkers.validity);
         let held = ((grant.zone, grant.fence), &grant.parts);
-        beliefs.on_held(scene.now, self.index, held, until_true, errors);
+        beliefs.on_grant_received(scene.now, self.index, held, until_true, errors);
         let forgotten = grant.life != Lifetime::Static && self.rand.chance(self.knobs.forget_ppm);
         let proof = Proof::of(grant, token);
         self.held.push(HeldGrant {
@@ -551,7 +555,7 @@ impl Client {
             life: grant.life,
             proof,
             until,
-            ttl_asked: 0,
+            ttl_changed_at: 0,
             renewal: 0,
             releasing: false,
             forgotten,
@@ -560,18 +564,18 @@ impl Client {
         let fence = grant.fence;
         let hold = self.schedule_release(fence, scene);
         let write = self.rand.below(2 * hold + 1);
-        scene.acts.push(ClientAction::Wake {
+        scene.actions.push(ClientAction::Wake {
             at: scene.now + write,
-            why: WakeReason::Write { fence },
+            reason: WakeReason::Write { fence },
         });
         if let Lifetime::Lease { ttl_ms } = grant.life {
             let pause = ttl_ms * 1_000_000 / 3;
             // After a wait or a conversion less time may be left.
             let is_late = until <= self.local_time(scene.now) + pause;
             let pause = if is_late { 0 } else { pause };
-            scene.acts.push(ClientAction::Wake {
+            scene.actions.push(ClientAction::Wake {
                 at: scene.now + pause,
-                why: WakeReason::Renew { fence },
+                reason: WakeReason::Renew { fence },
             });
         }
     }

@@ -2,21 +2,21 @@
 //! seed decides.
 
 mod clients;
-mod codec;
 mod delayed_requests;
 mod disk_damage;
-mod effects;
-mod event;
+mod event_queue;
 mod failure_patterns;
-mod final_queues;
+mod frame_corruption;
 mod handshake;
 mod liveness;
 mod members;
 mod nemesis;
-mod observe;
 mod rights;
+mod round_checks;
+mod server_outputs;
 mod snapshots;
-mod zones;
+mod waiter_liveness;
+mod zone_closures;
 
 use crate::Nanos;
 use crate::check::Violation;
@@ -32,7 +32,7 @@ use crate::scenario::{MS, Plan, PlannedFault, SECOND, TinyLimits};
 use crate::server::{DataLoss, Server, ServerState};
 use crate::workload::{Client, WakeReason};
 use delayed_requests::RequestDelays;
-use event::{Event, EventQueue};
+use event_queue::{Event, EventQueue};
 use failure_patterns::PatternState;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
@@ -71,7 +71,7 @@ pub struct World {
     plan: Plan,
     /// The faults of the plan that are still to come.
     faults: VecDeque<PlannedFault>,
-    wishes: Vec<VecDeque<Nanos>>,
+    decisions: Vec<VecDeque<Nanos>>,
     now: Nanos,
     queue: EventQueue,
     servers: Vec<Server>,
@@ -84,19 +84,19 @@ pub struct World {
     wire: Rand,
     crashes: Rand,
     /// The server of each request, and from when it can learn that the client has disconnected.
-    asked: BTreeMap<Tag, (usize, Nanos)>,
-    holds: RequestDelays,
+    requests: BTreeMap<Tag, (usize, Nanos)>,
+    delays: RequestDelays,
     /// The storages behind the locks. Each refuses a lower fence than it has seen.
     stores: BTreeMap<Key, Fence>,
     phase: Phase,
-    graphs: PatternState,
+    patterns: PatternState,
     /// The servers that must work in the liveness phase.
-    core: Vec<usize>,
+    healthy: Vec<usize>,
     rounds: u64,
     /// The leader that was isolated last, and when.
     leader_isolated: Option<(usize, Nanos)>,
     /// The number of operator requests so far, by which they are named.
-    orders: u64,
+    admin_requests: u64,
     /// When an operator will open the zone again; none if it was never closed.
     closed_until: Option<Nanos>,
     /// Users, and locks that each of them may not have at present.
@@ -144,7 +144,7 @@ impl World {
         let wishes = wishes.map(|wishes| wishes.0.iter().copied().collect());
         let mut world = Self {
             faults: plan.faults.iter().copied().collect(),
-            wishes: wishes.collect(),
+            decisions: wishes.collect(),
             now: 0,
             queue: EventQueue::default(),
             servers,
@@ -156,15 +156,15 @@ impl World {
             nemesis: Rand::stream(seed, "nemesis"),
             wire: Rand::stream(seed, "client wire"),
             crashes: Rand::stream(seed, "crashes"),
-            asked: BTreeMap::new(),
-            holds: RequestDelays::default(),
+            requests: BTreeMap::new(),
+            delays: RequestDelays::default(),
             stores: BTreeMap::new(),
             phase: Phase::Safety,
-            graphs: PatternState::new(seed),
-            core: Vec::new(),
+            patterns: PatternState::new(seed),
+            healthy: Vec::new(),
             rounds: 0,
             leader_isolated: None,
-            orders: 0,
+            admin_requests: 0,
             closed_until: None,
             denied: BTreeSet::new(),
             settled: Slot::new(0),
@@ -174,13 +174,14 @@ impl World {
         if world.plan.bad_clock.is_some() {
             world.checkers.errors.clock_slack = 2 * ELECTION_TIMEOUT.as_nanos() as Nanos;
         }
-        world.checkers.history.lateness.is_judged = world.plan.lateness;
+        world.checkers.replay.lease_ends.is_enabled = world.plan.lateness;
         let net = &world.plan.net;
-        world.checkers.history.callers.is_judged = net.duplicate_ppm == 0 && net.replay_ppm == 0;
+        world.checkers.replay.not_applied.is_enabled =
+            net.duplicate_ppm == 0 && net.replay_ppm == 0;
         match world.trace.verbosity() {
-            Verbosity::No => {}
+            Verbosity::Silent => {}
             Verbosity::All => println!("{:?}", world.plan), // all drawn options
-            Verbosity::Words => println!("{HEAD}"),
+            Verbosity::Transcript => println!("{HEAD}"),
         }
         world.schedule_initial_events();
         world
@@ -196,7 +197,7 @@ impl World {
         }
         self.schedule_next_fault();
         if self.plan.graphs {
-            self.schedule_pattern_step(SECOND, failure_patterns::PatternStep::Mend);
+            self.schedule_pattern_step(SECOND, failure_patterns::PatternStep::Repair);
         }
         if self.plan.users > 0 {
             self.queue.push(0, Event::Rights);
@@ -205,20 +206,20 @@ impl World {
             self.skew_follower_clock(bad, false);
         }
         let is_tiny = self.plan.host.limits != TinyLimits::default();
-        self.marks.sometimes(is_tiny, Mark::TinyLimits);
+        self.marks.hit_if(is_tiny, Mark::TinyLimits);
         self.queue.push(self.plan.safety, Event::Heal);
     }
 
     /// Schedules the next decision in a client's list.
     fn schedule_decision(&mut self, client: usize) {
-        if let Some(at) = self.wishes[client].front() {
-            self.queue.push(*at, Event::Wish { client });
+        if let Some(at) = self.decisions[client].front() {
+            self.queue.push(*at, Event::Decision { client });
         }
     }
 
     /// A client decides what to do next, if it may still begin something.
     fn on_client_decision(&mut self, client: usize) {
-        self.wishes[client].pop_front();
+        self.decisions[client].pop_front();
         self.schedule_decision(client);
         if self.phase != Phase::Draining {
             self.with_client(client, |client, scene| {
@@ -261,13 +262,12 @@ impl World {
         if self.checkers.errors.first().is_none() {
             self.check_final_state();
         }
-        let locks = &self.checkers.history.locks;
-        self.marks.sometimes(locks.shared > 0, Mark::ShareHeld);
-        self.marks.sometimes(locks.kept > 0, Mark::LeaseKept);
-        self.marks
-            .sometimes(locks.shortened > 0, Mark::LeaseShortened);
+        let locks = &self.checkers.replay.locks;
+        self.marks.hit_if(locks.shared > 0, Mark::ShareHeld);
+        self.marks.hit_if(locks.not_shortened > 0, Mark::LeaseKept);
+        self.marks.hit_if(locks.shortened > 0, Mark::LeaseShortened);
         let reproposed = self.checkers.votes.reproposal_count() > 0;
-        self.marks.sometimes(reproposed, Mark::Reproposed);
+        self.marks.hit_if(reproposed, Mark::Reproposed);
         Outcome {
             violation: self.checkers.errors.first().cloned(),
             acked: self.clients.iter().map(|client| client.acked).sum(),
@@ -305,17 +305,17 @@ impl World {
                 }
             }
             Event::PowerOn { server } => self.power_on(server),
-            Event::Ask {
+            Event::Request {
                 server,
                 tag,
                 request,
                 sent,
             } => self.deliver_request(server, tag, *request, sent),
-            Event::Gone { server, tag } => {
+            Event::Disconnected { server, tag } => {
                 if let Some(process) = self.servers[server].process_ref() {
                     self.checkers.open_requests.on_disconnected(process, tag);
-                    let last = self.checkers.history.applied_slot();
-                    self.checkers.history.callers.on_disconnected(tag, last);
+                    let last = self.checkers.replay.applied_slot();
+                    self.checkers.replay.not_applied.on_disconnected(tag, last);
                     let returns = false;
                     self.push_input(server, Input::Gone { tag, returns });
                 }
@@ -325,23 +325,27 @@ impl World {
                     self.push_input(server, Input::Closed { conn });
                 }
             }
-            Event::Told { client, tag, reply } => {
+            Event::Reply { client, tag, reply } => {
                 self.with_client(client, |client, scene| client.on_reply(tag, &reply, scene));
             }
-            Event::Client { client, life, why: reason } => {
+            Event::Client {
+                client,
+                crashes: life,
+                reason,
+            } => {
                 if self.clients[client].crash_count() == life {
                     self.with_client(client, |client, scene| client.wake(reason, scene));
                 }
             }
             Event::Store { key, fence } => self.write_with_fence(key, fence),
-            Event::Wish { client } => self.on_client_decision(client),
+            Event::Decision { client } => self.on_client_decision(client),
             Event::Fault => self.inject_next_fault(),
-            Event::Graph { number, step } => self.on_pattern_step(number, step),
+            Event::Pattern { number, step } => self.on_pattern_step(number, step),
             Event::Reopen => self.reopen_zone(),
             Event::Rights => self.reconcile_rights(),
             Event::Heal => self.begin_liveness_phase(),
             Event::Drain => self.drain_clients(),
-            Event::Settle => self.expect_convergence(),
+            Event::Settle => self.record_convergence_target(),
         }
     }
 
@@ -370,14 +374,14 @@ impl World {
 
     fn power_on(&mut self, index: usize) {
         let server = &mut self.servers[index];
-        if server.is_gone || !matches!(server.life, ServerState::Down) {
+        if server.is_removed || !matches!(server.state, ServerState::Down) {
             return;
         }
         if !server.is_founder() && !self.start_new_member(index) {
             return;
         }
         let server = &mut self.servers[index];
-        if server.door.lost == Some(DataLoss::Asks) {
+        if server.directories.lost == Some(DataLoss::Rebootstrap) {
             return self.attempt_bootstrap(index);
         }
         server.start += 1;
@@ -395,34 +399,33 @@ impl World {
             );
         }
         let drifts = self.servers[index].clock.is_drifting();
-        self.marks.sometimes(drifts, Mark::ClockDrift);
-        self.trace(index, "power on");
+        self.marks.hit_if(drifts, Mark::ClockDrift);
+        self.trace_event(index, "power on");
     }
 
-    /// Crashes a server.
-    fn crash(&mut self, index: usize, cause: Mark) {
+    fn crash_server(&mut self, index: usize, cause: Mark) {
         let server = &mut self.servers[index];
-        if matches!(server.life, ServerState::Down) {
+        if matches!(server.state, ServerState::Down) {
             return;
         }
         let opening = server.is_booting();
-        self.marks.sometimes(opening, Mark::CrashInOpen);
+        self.marks.hit_if(opening, Mark::CrashInOpen);
         if let Some(process) = server.process_ref() {
             self.marks
-                .sometimes(process.storage.is_syncing(), Mark::CrashInSync);
-            self.marks.sometimes(
+                .hit_if(process.storage.is_syncing(), Mark::CrashInSync);
+            self.marks.hit_if(
                 process.storage.is_writing_superblock(),
                 Mark::CrashInSuperblock,
             );
-            self.marks.sometimes(
+            self.marks.hit_if(
                 process.snapshots.has_unsynced_name(),
                 Mark::CrashBeforeFolderSync,
             );
         }
         self.marks.hit(Mark::Crash);
         self.marks.hit(cause);
-        self.marks.sometimes(server.is_leader(), Mark::LeaderCrash);
-        self.mark_absence(index);
+        self.marks.hit_if(server.is_leader(), Mark::LeaderCrash);
+        self.mark_member_change_fault(index);
         let server = &mut self.servers[index];
         let fate = match self.crashes.below(6) {
             0 => CrashMode::Lost,
@@ -431,10 +434,10 @@ impl World {
             _ => CrashMode::Mixed,
         };
         server.disk.crash(fate, &mut self.crashes, &mut self.marks);
-        server.life = ServerState::Down;
+        server.state = ServerState::Down;
         server.start += 1;
         server.crash_in = None;
-        if self.phase == Phase::Safety || self.core.contains(&index) {
+        if self.phase == Phase::Safety || self.healthy.contains(&index) {
             let down = MS + self.crashes.exponential(self.plan.nemesis.down_mean);
             self.queue
                 .push(self.now + down, Event::PowerOn { server: index });
@@ -444,7 +447,7 @@ impl World {
                 self.notify_link_state(peer, index, false);
             }
         }
-        self.trace(index, "crash");
+        self.trace_event(index, "crash");
     }
 
     /// Tells `server` after a short delay that its connection to `peer` was made or lost.
@@ -478,7 +481,7 @@ fn draw_clock(seed: u64, index: usize) -> Clock {
 
 impl World {
     /// Adds an event at a server to the trace.
-    fn trace(&mut self, index: usize, event: &str) {
+    fn trace_event(&mut self, index: usize, event: &str) {
         let hash = tenure_core::base::hash::hash64(event.as_bytes());
         self.trace.add_to_hash(&[self.now, index as u64, hash]);
         self.trace

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::process::Command;
-use tenure_sim::mutants::{list_patches, patch_hash, read_table, table_path, workspace_root};
+use tenure_sim::mutants::{
+    list_patches, patch_hash, read_results, results_table_path, workspace_root,
+};
 
 #[test]
 fn every_mutant_applies() {
@@ -16,14 +18,17 @@ fn every_mutant_applies() {
             .output()
             .expect("git runs");
         let stderr = String::from_utf8_lossy(&checked.stderr);
-        assert!(checked.status.success(), "{name} no longer applies: {stderr}");
+        assert!(
+            checked.status.success(),
+            "{name} no longer applies: {stderr}"
+        );
     }
 }
 
 /// After a change of a mutant, or for a new one, run `cargo mutants-table --only NAME`.
 #[test]
 fn each_mutant_as_it_is_has_died() {
-    let mut rows: BTreeMap<_, _> = read_table(&table_path())
+    let mut rows: BTreeMap<_, _> = read_results(&results_table_path())
         .into_iter()
         .map(|verdict| (verdict.name.clone(), verdict))
         .collect();
@@ -31,7 +36,11 @@ fn each_mutant_as_it_is_has_died() {
         let patch = fs::read_to_string(path).expect("a patch is text");
         let row = rows.remove(&name);
         let row = row.unwrap_or_else(|| panic!("{name} has no row"));
-        assert_eq!(row.patch, patch_hash(&patch), "{name} was another bug then");
+        assert_eq!(
+            row.patch_hash,
+            patch_hash(&patch),
+            "{name} was another bug then"
+        );
         assert!(row.killed_by.is_some(), "{name} lives");
     }
     let left: Vec<_> = rows.keys().collect();

@@ -101,7 +101,9 @@ fn restart(members: &mut Members, locks: u64, next: u64) {
             continue;
         }
         let process = members.process(1);
-        process.wait_for_line(PATIENCE, message, |line| line.contains(message).then_some(()));
+        process.wait_for_line(PATIENCE, message, |line| {
+            line.contains(message).then_some(())
+        });
         phases.push((name, begun.elapsed()));
     }
     wait_for_first_grant(members.client(1), next, begun);

@@ -66,7 +66,11 @@ fn two_of_three_wait_for_the_third_say_so_and_serve_no_client() {
     }
     let output = members.output();
     assert!(output.contains("all its members are up"), "{output}");
-    assert_eq!(output.matches("waiting for server 3").count(), 2, "{output}");
+    assert_eq!(
+        output.matches("waiting for server 3").count(),
+        2,
+        "{output}"
+    );
     members.start(3);
     let began = Instant::now();
     members.leader(PATIENCE);

@@ -292,7 +292,10 @@ async fn replace_all_certificates() {
         0
     );
     let reported = metric(&mut old_http, "tenure_api_key_end_seconds").await;
-    assert!(key_ends.contains(&reported), "{reported} is not in {key_ends:?}");
+    assert!(
+        key_ends.contains(&reported),
+        "{reported} is not in {key_ends:?}"
+    );
 
     let mut ends = now + 100 * DAY + DAY / 2..;
     let mut next = || (&new, ends.next().expect("it has no end"));

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::process::Command;
-use tenure_core::base::level::Level;
+use tenure_core::base::feature_level::Level;
 use tenure_tests::binary::tenure;
 use tenure_tests::http::{Http, Response};
 use tenure_tests::members::{Members, PATIENCE};

@@ -56,9 +56,9 @@ fn what_plain_http_clients_are_told_is_true_whatever_fails() {
         load.end(clients);
         assert_same_digests(&members, &[1, 2, 3]);
 
-        end.store(load.told.newest(), Ordering::SeqCst);
+        end.store(load.http_oracle.newest(), Ordering::SeqCst);
         let events = events.join().expect("a server reports the events");
-        let wrong = load.told.violations(&events);
+        let wrong = load.http_oracle.violations(&events);
         let (text, output) = (wrong.join("\n"), members.output());
         assert!(wrong.is_empty(), "seed {seed}:\n{text}\n{output}");
         load.assert_no_violations(&members);
@@ -145,7 +145,7 @@ fn spawn_pinned_client(
         ..load.servers.clone()
     };
     let (load, is_over) = (Arc::clone(load), Arc::clone(is_over));
-    let (oracle, name) = (Arc::clone(&load.told), format!("lone{number}"));
+    let (oracle, name) = (Arc::clone(&load.http_oracle), format!("lone{number}"));
     let mut seat = HttpClient::new(&servers, load.seed, name, oracle);
     thread::spawn(move || {
         for turn in 0_u64.. {

@@ -64,7 +64,7 @@ struct Read {
 #[derive(Debug)]
 pub(crate) struct Event {
     slot: u64,
-    what: String,
+    kind: String,
     lock: String,
     holder: String,
     is_exclusive: bool,
@@ -77,7 +77,7 @@ impl Event {
         let (slot, _) = row["at"].as_str()?.split_once('.')?;
         Some(Self {
             slot: slot.parse().ok()?,
-            what: text("event")?,
+            kind: text("event")?,
             lock: text("lock")?,
             holder: text("holder")?,
             is_exclusive: row["mode"] == "exclusive",
@@ -174,7 +174,7 @@ impl HttpOracle {
                 wrong.extend(locks.check_read(read));
             }
             wrong.extend(locks.apply(event));
-            if event.what == "granted" {
+            if event.kind == "granted" {
                 *granted.entry(&event.holder).or_default() += 1;
             }
         }
@@ -206,7 +206,7 @@ struct Locks<'a> {
 impl<'a> Locks<'a> {
     fn apply(&mut self, event: &'a Event) -> Option<String> {
         let held = self.held.entry(&event.lock).or_default();
-        match &*event.what {
+        match &*event.kind {
             "granted" => {
                 let excludes = event.is_exclusive || held.values().any(|excludes| *excludes);
                 let is_shared = held.is_empty() || !excludes;

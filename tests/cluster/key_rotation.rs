@@ -21,7 +21,9 @@ impl Cluster {
     /// Starts the last server, and waits until it logs this.
     fn start_last(&mut self, message: &str) {
         let last = self.serve(SERVERS);
-        last.wait_for_line(PATIENCE, message, |line| line.contains(message).then_some(()));
+        last.wait_for_line(PATIENCE, message, |line| {
+            line.contains(message).then_some(())
+        });
         self.servers.push(last);
     }
 
@@ -156,7 +158,12 @@ async fn run(port: u16, work: &Work) {
 
 /// Sends a request with a further header, until it succeeds. When the key is dropped, the servers
 /// connect to each other anew. So a request may find no quorum for a moment, and is repeated.
-async fn retry_request(stream: &mut Stream, request_line: &str, api_key: &str, header: &str) -> Value {
+async fn retry_request(
+    stream: &mut Stream,
+    request_line: &str,
+    api_key: &str,
+    header: &str,
+) -> Value {
     loop {
         let answer = answer_to(stream, request_line, api_key, header).await;
         let (head, body) = answer.split_once("\r\n\r\n").expect("it has a body");

@@ -27,7 +27,12 @@ fn a_thousand_lists_wait_for_their_client_and_are_all_answered() {
     let connect = || Native::connect(members.client(1), PATIENCE).expect("it listens");
     let (mut slow, mut other) = (connect(), connect());
     let mut request = |request: &ClientRequest| {
-        let answered = other.request(RequestId::default(), &RetryIdentity::None, request, PATIENCE);
+        let answered = other.request(
+            RequestId::default(),
+            &RetryIdentity::None,
+            request,
+            PATIENCE,
+        );
         answered.expect("it answers").message
     };
     for number in 0..LOCKS {

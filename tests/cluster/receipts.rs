@@ -88,7 +88,10 @@ fn the_client_in_the_manual_works_with_the_lock_and_releases_it() {
         .expect("Node.js is there");
     let stdout = String::from_utf8_lossy(&output.stdout);
     let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(stdout.starts_with("deploying under fence "), "{stdout}{errors}");
+    assert!(
+        stdout.starts_with("deploying under fence "),
+        "{stdout}{errors}"
+    );
 
     let mut http = Http::connect(members.http(leader), PATIENCE).expect("it listens");
     let lock = http.request("GET", "/v1/locks/deploy/prod", &[], PATIENCE);

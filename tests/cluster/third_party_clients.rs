@@ -42,7 +42,10 @@ fn openssl_gets_no_older_version_of_tls() {
             (output.status.success(), printed)
         };
         let (is_connected, printed) = connect("-tls1_3");
-        assert!(is_connected && printed.contains("Verification: OK"), "{printed}");
+        assert!(
+            is_connected && printed.contains("Verification: OK"),
+            "{printed}"
+        );
         let (is_connected, printed) = connect("-tls1_2");
         assert!(!is_connected, "{printed}");
     });

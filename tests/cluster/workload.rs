@@ -30,8 +30,7 @@ const LATE_WRITE_TIMEOUT: Duration = Duration::from_millis(1500);
 pub(crate) struct Load {
     pub(crate) servers: Servers,
     pub(crate) oracle: Oracle,
-    /// What the HTTP clients were told.
-    pub(crate) told: Arc<HttpOracle>,
+    pub(crate) http_oracle: Arc<HttpOracle>,
     pub(crate) stop: AtomicBool,
     pub(crate) seed: u64,
     pub(crate) begin: Instant,
@@ -55,7 +54,7 @@ pub(crate) fn begin(servers: Servers, seed: u64, clients: u64) -> (Arc<Load>, Ve
     let load = Arc::new(Load {
         servers,
         oracle: Oracle::default(),
-        told: Arc::default(),
+        http_oracle: Arc::default(),
         stop: AtomicBool::new(false),
         seed,
         begin: Instant::now(),
@@ -84,7 +83,7 @@ impl Load {
         let tally = self.oracle.tally();
         eprintln!("{:.1} s: {tally}", self.begin.elapsed().as_secs_f64());
         let mut wrong = self.oracle.violations();
-        wrong.extend(self.told.contradictions());
+        wrong.extend(self.http_oracle.contradictions());
         assert!(
             wrong.is_empty(),
             "seed {}:\n{}\n{}",
@@ -103,7 +102,7 @@ pub(crate) fn run(load: &Arc<Load>, number: u64) {
         load: Arc::clone(load),
         rng: Rng::new(Seed::new(seed)),
         seat: if number.is_multiple_of(2) || load.servers.native.is_empty() {
-            let oracle = Arc::clone(&load.told);
+            let oracle = Arc::clone(&load.http_oracle);
             ProtocolClient::Http(HttpClient::new(&load.servers, seed, name.clone(), oracle))
         } else {
             ProtocolClient::Native(Box::new(NativeClient::new(
@@ -280,7 +279,9 @@ impl Client {
                 }
                 self.oracle().count("released");
             }
-            Err(reason) => self.oracle().add_violation(format!("{}: {reason}", self.name)),
+            Err(reason) => self
+                .oracle()
+                .add_violation(format!("{}: {reason}", self.name)),
         }
     }
 

@@ -21,7 +21,7 @@ const LARGE: &str = "96m";
 struct Caller {
     native: Native,
     granted: Vec<(Grant, Token)>,
-    asked: u64,
+    requests: u64,
 }
 
 impl Caller {
@@ -29,16 +29,16 @@ impl Caller {
         Self {
             native: Native::connect(members.client(member), PATIENCE).expect("it listens"),
             granted: Vec::new(),
-            asked: 0,
+            requests: 0,
         }
     }
 
     /// Claims one more lock. Its long name fills the disk faster.
     fn take(&mut self, life: Lifetime) -> ServerMessage {
-        self.asked += 1;
-        let name = format!("{:01000}", self.asked);
+        self.requests += 1;
+        let name = format!("{:01000}", self.requests);
         let request = acquire(&name, Mode::Exclusive, life, Duration::ZERO, "");
-        let id = RequestId::new(u128::from(self.asked));
+        let id = RequestId::new(u128::from(self.requests));
         let answered = self
             .native
             .request(id, &RetryIdentity::None, &request, PATIENCE);
@@ -166,7 +166,7 @@ fn a_full_server_waits_for_room() {
         disk.resize(LARGE);
         members.leader(PATIENCE);
         let mut other = Caller::connect(&members, 1);
-        other.asked = 50_000;
+        other.requests = 50_000;
         other.take_until_granted();
         assert_released(&release(&mut other.native, 8, &grant, token));
         let message =
@@ -224,7 +224,7 @@ fn two_servers_go_on_without_a_full_one_that_catches_up_later() {
         let third = 5 - leader;
         members.kill(third);
         let mut caller = Caller::connect(&members, 1);
-        caller.asked = 50_000;
+        caller.requests = 50_000;
         caller.take_until_granted();
     });
 }

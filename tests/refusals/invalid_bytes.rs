@@ -61,7 +61,10 @@ fn garbage_ends_a_connection_and_nothing_else() {
         assert!(!received.is_empty(), "it says what is wrong");
         let received = closed_after(members.http(1), &garbage());
         let received = String::from_utf8_lossy(&received).into_owned();
-        assert!(received.is_empty() || received.contains("400"), "{received}");
+        assert!(
+            received.is_empty() || received.contains("400"),
+            "{received}"
+        );
     });
 }
 

@@ -54,7 +54,7 @@ fn is_wider(bound: &str, wide: Option<&Value>, narrow: Option<&Value>) -> bool {
 /// The direction of a value. A client may continue to send what it sent, and gets what it got.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Direction {
-    Asked,
+    Request,
     Answered,
 }
 
@@ -113,7 +113,11 @@ fn what_breaks_a_client_is_found() {
         if !value.is_null() {
             changed.insert(name.to_owned(), value);
         }
-        assert_ne!(compare(&old, &new), Vec::<String>::new(), "{pointer}/{name}");
+        assert_ne!(
+            compare(&old, &new),
+            Vec::<String>::new(),
+            "{pointer}/{name}"
+        );
     }
 }
 
@@ -155,7 +159,12 @@ impl Comparison<'_> {
                 .iter()
                 .find(|new| id(new) == id(old))
             {
-                Some(new) => self.schema(&location, &old["schema"], &new["schema"], Direction::Asked),
+                Some(new) => self.schema(
+                    &location,
+                    &old["schema"],
+                    &new["schema"],
+                    Direction::Request,
+                ),
                 None => self.require(false, &location, "is gone"),
             }
         }
@@ -170,7 +179,7 @@ impl Comparison<'_> {
         let (old_body, new_body) = (&old["requestBody"], &new["requestBody"]);
         let holds = new_body["required"] != true || old_body["required"] == true;
         self.require(holds, location, "a body must be there");
-        self.content(location, old_body, new_body, Direction::Asked);
+        self.content(location, old_body, new_body, Direction::Request);
         for (status, old) in members(&old["responses"]) {
             let location = format!("{location} {status}");
             match new["responses"].get(status) {
@@ -192,7 +201,7 @@ impl Comparison<'_> {
 
     fn schema(&mut self, location: &str, old: &Value, new: &Value, way: Direction) {
         let name = |schema: &Value| schema["$ref"].as_str().unwrap_or_default().to_owned();
-        let names = (name(old), name(new), way == Direction::Asked);
+        let names = (name(old), name(new), way == Direction::Request);
         let (old, new) = (resolved(self.old, old), resolved(self.new, new));
         if !names.0.is_empty() && !self.known.insert(names) {
             return;
@@ -200,7 +209,7 @@ impl Comparison<'_> {
         // A request must accept at least the values that it accepted, and an answer may contain at
         // most those that it contained.
         let (wide, narrow) = match way {
-            Direction::Asked => (new, old),
+            Direction::Request => (new, old),
             Direction::Answered => (old, new),
         };
         for bound in BOUNDS {
@@ -227,7 +236,12 @@ impl Comparison<'_> {
         }
         for inner in ["items", "additionalProperties"] {
             if old[inner].is_object() {
-                self.schema(&format!("{location}.{inner}"), &old[inner], &new[inner], way);
+                self.schema(
+                    &format!("{location}.{inner}"),
+                    &old[inner],
+                    &new[inner],
+                    way,
+                );
             }
         }
         self.choices(location, old, new, way);

@@ -20,7 +20,7 @@ use tenure_tests::release::Release;
 /// A copy of a stored data directory, and the answers from the time when it was written.
 pub(crate) struct Store {
     folder: tempfile::TempDir,
-    told: Value,
+    recording: Value,
     opened: Instant,
 }
 
@@ -44,7 +44,7 @@ impl Store {
         let recording = serde_json::from_str(&recording).expect("it is JSON");
         Self {
             folder,
-            told: recording,
+            recording,
             opened: Instant::now(),
         }
     }
@@ -77,12 +77,14 @@ impl Store {
     /// The state when the directory was written: the answer to a `GET` of each address, and the
     /// output of commands.
     pub(crate) fn recorded_views(&self) -> &serde_json::Map<String, Value> {
-        self.told["looks"].as_object().expect("they are listed")
+        self.recording["looks"]
+            .as_object()
+            .expect("they are listed")
     }
 
     /// A request from that time with its answer, by its name in `make.py`.
     pub(crate) fn recorded_exchange(&self, name: &str) -> &Value {
-        let exchange = &self.told["told"][name];
+        let exchange = &self.recording["told"][name];
         assert!(exchange.is_object(), "nothing is called `{name}`");
         exchange
     }
@@ -97,7 +99,7 @@ impl Store {
     /// A secret of the secure cluster: one of its `keys` or `tokens`, by its name in
     /// `make_secure.py`.
     pub(crate) fn secret(&self, kind: &str, name: &str) -> &str {
-        let secret = self.told[kind][name].as_str();
+        let secret = self.recording[kind][name].as_str();
         secret.unwrap_or_else(|| panic!("none of the {kind} is called `{name}`"))
     }
 
@@ -110,8 +112,10 @@ impl Store {
 
     /// The highest fence in any answer.
     pub(crate) fn highest_fence(&self) -> u64 {
-        let recorded = self.told["told"].as_object().expect("they are listed");
-        let fences = recorded.values().map(|recorded| recorded["answer"]["fence"].as_u64());
+        let recorded = self.recording["told"].as_object().expect("they are listed");
+        let fences = recorded
+            .values()
+            .map(|recorded| recorded["answer"]["fence"].as_u64());
         fences.max().flatten().expect("there are locks")
     }
 }

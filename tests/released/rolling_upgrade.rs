@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 use tenure_client::{Client, Fence, GrantEvent, Options};
-use tenure_core::base::level::Level;
+use tenure_core::base::feature_level::Level;
 use tenure_rt::block_on;
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE, wait_until};

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 #[derive(Debug)]
 pub struct Process {
     child: Child,
-    said: Arc<CapturedOutput>,
+    output: Arc<CapturedOutput>,
     is_over: Option<ExitStatus>,
 }
 
@@ -45,7 +45,7 @@ impl Process {
         output.capture(child.stderr.take().expect("it is piped"));
         Self {
             child,
-            said: output,
+            output,
             is_over: None,
         }
     }
@@ -79,7 +79,7 @@ impl Process {
     /// The process does not end within `timeout`.
     pub fn wait_for_exit(&mut self, timeout: Duration) -> ExitStatus {
         // Both outputs end with the process, unless it left children behind.
-        self.said.wait(timeout, "it to end", |lines| {
+        self.output.wait(timeout, "it to end", |lines| {
             (lines.open == 0).then_some(())
         });
         let status = self.child.wait().expect("it is a child");
@@ -97,7 +97,7 @@ impl Process {
 
     /// The output so far, from standard output and standard error.
     pub fn output(&self) -> String {
-        self.said.lock().lines.join("\n")
+        self.output.lock().lines.join("\n")
     }
 
     /// Waits for a line for which `find` returns a value.
@@ -111,7 +111,7 @@ impl Process {
         label: &str,
         find: impl Fn(&str) -> Option<T>,
     ) -> T {
-        self.said.wait(timeout, label, |lines| {
+        self.output.wait(timeout, label, |lines| {
             lines.lines.iter().find_map(|line| find(line))
         })
     }
@@ -124,14 +124,14 @@ impl Process {
         label: &str,
         find: impl Fn(&str) -> Option<T>,
     ) -> T {
-        self.said.wait(timeout, label, |lines| {
+        self.output.wait(timeout, label, |lines| {
             lines.lines.iter().skip(skip).find_map(|line| find(line))
         })
     }
 
     /// The number of lines so far.
     pub fn line_count(&self) -> usize {
-        self.said.lock().lines.len()
+        self.output.lock().lines.len()
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::output::print::OutputFormat;
 use clap::{Args, Subcommand};
-use parsers::{parse_grace, parse_wait, parse_zone};
+use parsers::{parse_session_grace, parse_wait_timeout, parse_zone};
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,14 +11,14 @@ use tenure_core::base::limits::TTL_MS_MAX;
 
 pub(crate) use claim::{ADVANCED, ClaimArgs, GrantProofArgs, ModeArgs};
 #[cfg(test)]
-pub(crate) use error_hints::tips;
+pub(crate) use error_hints::all_hint_texts;
 pub(crate) use error_hints::{add_hint, warn_of_verb_as_name};
 pub(crate) use list_parsers::{
     group_parser, pairs_parser, parse_short_name, selector_parser, sort_order_parser, tags_parser,
 };
 pub(crate) use parsers::{
-    parse_duration, parse_endpoint, parse_http_address, parse_lock_name, parse_lock_with_mode,
-    parse_number, parse_prefix, parse_session, parse_token, parse_ttl, path_parser,
+    parse_duration, parse_endpoint, parse_http_address, parse_lock_name, parse_lock_prefix,
+    parse_lock_with_mode, parse_number, parse_session_id, parse_token, parse_ttl, path_parser,
 };
 pub(crate) use serve::ServeArgs;
 pub(crate) use work::WorkArgs;
@@ -42,7 +42,7 @@ pub(crate) struct ServiceArgs {
     /// `tenure serve --dev`.
     #[arg(
         long,
-        env = env_unless_empty("TENURE_ENDPOINTS"),
+        env = env_var_unless_empty("TENURE_ENDPOINTS"),
         value_name = "HOST:PORT,…",
         value_delimiter = ',',
         value_parser = parse_endpoint
@@ -54,7 +54,7 @@ pub(crate) struct ServiceArgs {
     /// Zone (namespace) of the locks. Default: `default`.
     #[arg(
         long,
-        env = env_unless_empty("TENURE_ZONE"),
+        env = env_var_unless_empty("TENURE_ZONE"),
         value_name = "NAME",
         default_value = "default",
         hide_default_value = true,
@@ -67,14 +67,14 @@ pub(crate) struct ServiceArgs {
 }
 
 /// The variable of an option. An empty one counts as unset, as CI systems and Compose files set them.
-pub(crate) fn env_unless_empty(variable: &'static str) -> Option<&'static str> {
+pub(crate) fn env_var_unless_empty(variable: &'static str) -> Option<&'static str> {
     let is_empty = std::env::var_os(variable).is_some_and(|value| value.is_empty());
     (!is_empty).then_some(variable)
 }
 
 /// The path of `--root`, or else that of `TENURE_ROOT`. An API key in the environment goes before
 /// that variable, so that a user's command never runs as an operator by accident.
-pub(crate) fn resolve_root(flag: Option<PathBuf>) -> Option<PathBuf> {
+pub(crate) fn resolve_root_path(flag: Option<PathBuf>) -> Option<PathBuf> {
     let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty());
     let path = variable("TENURE_ROOT").filter(|_| variable("TENURE_API_KEY").is_none());
     flag.or(path.map(PathBuf::from))
@@ -93,16 +93,16 @@ pub(crate) struct LockArgs {
     #[command(flatten)]
     pub(crate) claim: ClaimArgs,
     /// Maximum time to wait for the lock. Default: until it is free.
-    #[arg(long, short, value_name = "TIME", value_parser = parse_wait, conflicts_with = "try_once")]
+    #[arg(long, short, value_name = "TIME", value_parser = parse_wait_timeout, conflicts_with = "try_once")]
     pub(crate) wait: Option<Duration>,
     /// Fail at once if the lock is not free.
     #[arg(long = "try")]
     pub(crate) try_once: bool,
     /// Keep the lock until this long after it was granted, however soon the command ends; tenure itself exits at once. At most 24h.
-    #[arg(long, value_name = "TIME", value_parser = parse_at_least, conflicts_with_all = ["grace", "expires"])]
+    #[arg(long, value_name = "TIME", value_parser = parse_min_hold_time, conflicts_with_all = ["grace", "expires"])]
     pub(crate) at_least: Option<Duration>,
     /// If this process dies or is cut off, free the lock after this time instead of the ttl. At least 2s.
-    #[arg(long, value_name = "TIME", value_parser = parse_grace, conflicts_with = "expires", help_heading = ADVANCED)]
+    #[arg(long, value_name = "TIME", value_parser = parse_session_grace, conflicts_with = "expires", help_heading = ADVANCED)]
     pub(crate) grace: Option<Duration>,
     /// Do not stop processes that the command leaves behind, such as a daemon. They run on without the lock.
     #[arg(long)]
@@ -111,7 +111,7 @@ pub(crate) struct LockArgs {
     pub(crate) run: RunArgs,
 }
 
-fn parse_at_least(text: &str) -> Result<Duration, String> {
+fn parse_min_hold_time(text: &str) -> Result<Duration, String> {
     match parse_duration(text)? {
         time if time <= Duration::from_millis(TTL_MS_MAX) => Ok(time),
         _ => Err("the maximum is 24h".to_owned()),
@@ -153,10 +153,10 @@ pub(crate) struct AcquireArgs {
     #[command(flatten)]
     pub(crate) claim: ClaimArgs,
     /// Maximum time to wait for the lock.
-    #[arg(long, short, value_name = "TIME", default_value = "0s", value_parser = parse_wait)]
+    #[arg(long, short, value_name = "TIME", default_value = "0s", value_parser = parse_wait_timeout)]
     pub(crate) wait: Duration,
     #[command(flatten)]
-    pub(crate) view: ViewArgs,
+    pub(crate) view: ServiceOutputArgs,
 }
 
 /// The arguments of `explain`.
@@ -200,7 +200,7 @@ pub(crate) struct ShowArgs {
     #[command(flatten)]
     pub(crate) freshness: FreshnessArgs,
     #[command(flatten)]
-    pub(crate) view: ViewArgs,
+    pub(crate) view: ServiceOutputArgs,
 }
 
 /// Whether an outdated answer is accepted.
@@ -213,7 +213,7 @@ pub(crate) struct FreshnessArgs {
 
 /// Whether JSON output has every kind of claim.
 #[derive(Clone, Copy, Debug, Args)]
-pub(crate) struct ReservedArgs {
+pub(crate) struct ShowReservedArgs {
     /// With --output json, include the claims for limits and items. Tables always have them.
     #[arg(long)]
     pub(crate) reserved: bool,
@@ -223,7 +223,7 @@ pub(crate) struct ReservedArgs {
 #[derive(Debug, Args)]
 pub(crate) struct LsArgs {
     /// Only locks whose path begins with PREFIX.
-    #[arg(value_name = "PREFIX", value_parser = parse_prefix)]
+    #[arg(value_name = "PREFIX", value_parser = parse_lock_prefix)]
     pub(crate) prefix: Option<String>,
     /// Only locks on matching pairs, such as 'env="prod" and shard>=5u8'.
     #[arg(long, value_name = "CONDITION", value_parser = selector_parser(), overrides_with = "selector")]
@@ -238,29 +238,29 @@ pub(crate) struct LsArgs {
     #[arg(long, value_name = "NAMES", value_parser = sort_order_parser(), overrides_with = "sort")]
     pub(crate) sort: Option<Order>,
     #[command(flatten)]
-    pub(crate) kinds: ReservedArgs,
+    pub(crate) kinds: ShowReservedArgs,
     #[command(flatten)]
     pub(crate) freshness: FreshnessArgs,
     #[command(flatten)]
-    pub(crate) view: ViewArgs,
+    pub(crate) view: ServiceOutputArgs,
 }
 
 /// The subcommands of `config`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigCommand {
     /// Print the configuration.
-    Show(ViewArgs),
+    Show(ServiceOutputArgs),
     /// Change settings of the cluster: members_min, leader_location or rights.
     Set(ConfigEditArgs),
     /// List the last changes and their authors, the newest first.
-    History(ViewArgs),
+    History(ServiceOutputArgs),
 }
 
 /// The subcommands of `member`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum MemberCommand {
     /// List the servers.
-    Ls(ViewArgs),
+    Ls(ServiceOutputArgs),
     /// Make another server the leader.
     Transfer {
         /// Number of the new leader. Default: the best-suited server.
@@ -359,7 +359,7 @@ pub(crate) struct ZoneArgs {
     #[arg(long, value_name = "CHANGE", value_parser = parse_number)]
     pub(crate) expect: Option<u64>,
     #[command(flatten)]
-    pub(crate) view: ViewArgs,
+    pub(crate) view: ServiceOutputArgs,
 }
 
 /// The arguments of a change to the shared configuration.
@@ -377,7 +377,7 @@ pub(crate) struct ConfigEditArgs {
 
 /// The options for reaching the service, and the format of the output.
 #[derive(Debug, Args)]
-pub(crate) struct ViewArgs {
+pub(crate) struct ServiceOutputArgs {
     #[command(flatten)]
     pub(crate) service: ServiceArgs,
     /// Print a table, or one JSON value per line.

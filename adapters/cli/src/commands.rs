@@ -3,7 +3,7 @@
 
 use crate::args::{
     AcquireArgs, ConfigCommand, ExplainArgs, LockArgs, LsArgs, MemberCommand, ReleaseArgs,
-    ServeArgs, ShowArgs, ViewArgs, WorkArgs, ZoneArgs,
+    ServeArgs, ServiceOutputArgs, ShowArgs, WorkArgs, ZoneArgs,
 };
 use crate::commands::admin::{config, doctor, member, snapshot, token_key, top, user};
 use crate::output::exit::Exit;
@@ -11,26 +11,26 @@ use clap::{Parser, Subcommand};
 use std::io::IsTerminal as _;
 use std::process::ExitCode;
 use std::sync::LazyLock;
-use tenure_core::base::level::Level;
+use tenure_core::base::feature_level::Level;
 
 pub(crate) mod acquire;
 pub(crate) mod admin;
 pub(crate) mod bench;
-pub(crate) mod force;
-pub(crate) mod history;
-pub(crate) mod items;
+pub(crate) mod force_unlock;
 pub(crate) mod limit;
 pub(crate) mod lock;
+pub(crate) mod lock_events;
+pub(crate) mod lock_metadata;
 pub(crate) mod login;
-pub(crate) mod man;
+pub(crate) mod man_and_completion;
 pub(crate) mod paged_list;
 pub(crate) mod parser;
-pub(crate) mod push;
+pub(crate) mod push_item;
+pub(crate) mod queue_items;
 pub(crate) mod renew;
 pub(crate) mod serve;
 pub(crate) mod sessions;
-pub(crate) mod verify;
-pub(crate) mod write;
+pub(crate) mod verify_fence;
 
 /// The version, and the highest level that this program knows.
 static VERSION: LazyLock<String> = LazyLock::new(|| {
@@ -72,26 +72,26 @@ Example:  T=$(tenure acquire deploy); …; tenure release deploy --token \"$T\""
     /// Remove a waiting client from the queue of a lock.
     Cancel(renew::CancelArgs),
     /// Revoke a lock, and give its holder time to finish.
-    Revoke(force::RevokeArgs),
+    Revoke(force_unlock::RevokeArgs),
     /// Take a lock from its holder at once.
     #[command(after_help = "\
 The holder may go on working. Only a system that checks fencing tokens refuses its writes.
 If the lock has a ttl, `tenure revoke` is safer.")]
-    ForceUnlock(force::ForceArgs),
+    ForceUnlock(force_unlock::ForceArgs),
     /// End a session, with all its locks and waiting claims.
-    Kill(force::KillArgs),
+    Kill(force_unlock::KillArgs),
     /// Show the holders and the queue of a lock.
     Show(ShowArgs),
     /// Show whether `acquire` would succeed, wait or be refused.
     Explain(ExplainArgs),
     /// Write a value, labels or taints on a lock.
-    Write(write::WriteArgs),
+    Write(lock_metadata::WriteArgs),
     /// Accept a fencing token unless a higher one was accepted before.
-    Gate(verify::GateArgs),
+    Gate(verify_fence::GateArgs),
     /// Check whether a client still holds a lock; exit with 1 if not.
-    Verify(verify::VerifyArgs),
+    Verify(verify_fence::VerifyArgs),
     /// Print the leader of an election, and each new one.
-    Observe(write::ObserveArgs),
+    Observe(lock_metadata::ObserveArgs),
     /// List the locks with holders or waiting clients.
     Ls(LsArgs),
     /// Watch the servers, and the locks with the longest queues.
@@ -102,19 +102,19 @@ If the lock has a ttl, `tenure revoke` is safer.")]
     #[command(subcommand)]
     Limit(limit::LimitCommand),
     /// Add an item to a work queue.
-    Push(push::PushArgs),
+    Push(push_item::PushArgs),
     /// Run a command for each item in a work queue.
     Work(WorkArgs),
     /// List work queues or their items; retry or drop items.
-    Items(items::ItemsArgs),
+    Items(queue_items::ItemsArgs),
     /// List client sessions and their locks.
     Sessions(sessions::SessionsArgs),
     /// List waiting clients (for work queues, see `items`).
     Queue(sessions::QueueArgs),
     /// Show past events of locks: grants, waits and releases.
-    History(history::HistoryArgs),
+    History(lock_events::HistoryArgs),
     /// Print events of locks as they happen.
-    Watch(history::WatchArgs),
+    Watch(lock_events::WatchArgs),
     /// Show and change the configuration that all servers share.
     #[command(subcommand)]
     Config(ConfigCommand),
@@ -126,7 +126,7 @@ If the lock has a ttl, `tenure revoke` is safer.")]
     /// Delete the saved API key.
     Logout,
     /// Show your user name and your permissions.
-    Whoami(ViewArgs),
+    Whoami(ServiceOutputArgs),
     /// Manage users, their API keys and their permissions.
     #[command(subcommand)]
     User(user::UserCommand),
@@ -146,9 +146,9 @@ Examples:
     /// Create or rotate the secret key that the servers share.
     TokenKey(token_key::TokenKeyArgs),
     /// Print a completion script for a shell.
-    Completion(man::CompletionArgs),
+    Completion(man_and_completion::CompletionArgs),
     /// Write the manual pages.
-    Man(man::ManArgs),
+    Man(man_and_completion::ManArgs),
 }
 
 impl CliCommand {
@@ -172,31 +172,33 @@ pub(crate) fn run(command: CliCommand) -> Result<ExitCode, Exit> {
             return block_on_command(lock::run_worker(&words)).map(ExitCode::from);
         }
         CliCommand::Limit(words) => block_on_command(limit::run(&words))?,
-        CliCommand::Push(words) => block_on_command(push::push(&words))?,
-        CliCommand::Items(words) => block_on_command(items::run(&words))?,
+        CliCommand::Push(words) => block_on_command(push_item::push(&words))?,
+        CliCommand::Items(words) => block_on_command(queue_items::run(&words))?,
         CliCommand::Acquire(words) => block_on_command(acquire::acquire(&words))?,
-        CliCommand::Explain(words) => block_on_command(acquire::explain(&words))?,
+        CliCommand::Explain(words) => block_on_command(acquire::explain_acquire(&words))?,
         CliCommand::Release(words) => block_on_command(acquire::release(&words))?,
         CliCommand::Renew(words) => block_on_command(renew::renew(&words))?,
-        CliCommand::Resize(words) => block_on_command(renew::resize(&words))?,
-        CliCommand::Cancel(words) => block_on_command(renew::cancel(&words))?,
-        CliCommand::Revoke(words) => block_on_command(force::revoke(&words))?,
-        CliCommand::ForceUnlock(words) => block_on_command(force::force_unlock(&words, None))?,
-        CliCommand::Kill(words) => block_on_command(force::kill_session(&words))?,
+        CliCommand::Resize(words) => block_on_command(renew::resize_capacity(&words))?,
+        CliCommand::Cancel(words) => block_on_command(renew::cancel_waiting_claim(&words))?,
+        CliCommand::Revoke(words) => block_on_command(force_unlock::revoke(&words))?,
+        CliCommand::ForceUnlock(words) => {
+            block_on_command(force_unlock::force_unlock(&words, None))?
+        }
+        CliCommand::Kill(words) => block_on_command(force_unlock::kill_session(&words))?,
         CliCommand::Sessions(words) => block_on_command(sessions::list_sessions(&words))?,
         CliCommand::Queue(words) => block_on_command(sessions::list_waiting_claims(&words))?,
         CliCommand::Show(words) => block_on_command(acquire::show_lock(&words))?,
         CliCommand::Ls(words) => block_on_command(acquire::list_locks(&words))?,
-        CliCommand::Write(words) => block_on_command(write::write_metadata(&words))?,
-        CliCommand::Gate(words) => block_on_command(verify::run_gate(&words))?,
-        CliCommand::Verify(words) => block_on_command(verify::verify(&words))?,
-        CliCommand::Observe(words) => block_on_command(write::observe_leader(&words))?,
-        CliCommand::History(words) => block_on_command(history::print_history(&words))?,
-        CliCommand::Watch(words) => block_on_command(history::watch_events(&words))?,
+        CliCommand::Write(words) => block_on_command(lock_metadata::write_metadata(&words))?,
+        CliCommand::Gate(words) => block_on_command(verify_fence::check_fence_at_gate(&words))?,
+        CliCommand::Verify(words) => block_on_command(verify_fence::verify(&words))?,
+        CliCommand::Observe(words) => block_on_command(lock_metadata::observe_leader(&words))?,
+        CliCommand::History(words) => block_on_command(lock_events::print_lock_history(&words))?,
+        CliCommand::Watch(words) => block_on_command(lock_events::watch_events(&words))?,
         CliCommand::Top(words) => block_on_command(top::run(&words))?,
         CliCommand::Doctor(words) => block_on_command(doctor::run(&words))?,
-        CliCommand::Completion(words) => man::print_completion(&words)?,
-        CliCommand::Man(words) => man::write_man_pages(&words)?,
+        CliCommand::Completion(words) => man_and_completion::print_completion(&words)?,
+        CliCommand::Man(words) => man_and_completion::write_man_pages(&words)?,
         CliCommand::Config(words) => block_on_command(config::run(&words))?,
         CliCommand::Member(words) => block_on_command(member::run(&words))?,
         CliCommand::Login(words) => block_on_command(login::login(&words))?,
@@ -204,7 +206,7 @@ pub(crate) fn run(command: CliCommand) -> Result<ExitCode, Exit> {
         CliCommand::Whoami(view) => block_on_command(user::whoami(&view))?,
         CliCommand::User(words) => block_on_command(user::run(&words))?,
         CliCommand::Snapshot(words) => block_on_command(snapshot::run(&words))?,
-        CliCommand::Zone(words) => block_on_command(config::run_zone(&words))?,
+        CliCommand::Zone(words) => block_on_command(config::run_zone_command(&words))?,
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -237,7 +239,7 @@ mod tests {
         let docs = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs"));
         let pages = docs.expect("it is there").flatten();
         let text = pages.filter_map(|page| std::fs::read_to_string(page.path()).ok());
-        let text: String = text.chain(args::tips()).collect();
+        let text: String = text.chain(args::all_hint_texts()).collect();
         let quoted = text.split("`tenure ").skip(1);
         let lines: Vec<&str> = quoted.filter_map(|rest| rest.split('`').next()).collect();
         assert!(lines.len() > 50);

@@ -3,7 +3,7 @@
 pub(crate) mod client;
 pub(crate) mod cluster_status;
 pub(crate) mod credentials;
-pub(crate) mod grant_end;
 pub(crate) mod http;
+pub(crate) mod lock_loss_reason;
 pub(crate) mod probe;
 pub(crate) mod saved_login;

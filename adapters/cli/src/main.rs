@@ -22,17 +22,17 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    if let Some(ended) = commands::lock::run_helper(std::env::args_os().skip(1)) {
-        return ended.map_or_else(|exit| report_exit(&exit), ExitCode::from);
+    if let Some(ended) = commands::lock::run_if_helper_process(std::env::args_os().skip(1)) {
+        return ended.map_or_else(|exit| log_exit_and_return_code(&exit), ExitCode::from);
     }
     let typed = commands::parser::leading_options::normalized_args();
-    if let Some(words) = commands::lock::parse_args(typed.iter().cloned()) {
+    if let Some(words) = commands::lock::parse_lock_args_only(typed.iter().cloned()) {
         let service = words.run.service.clone();
         let done = service.init_credentials().and_then(|()| {
             output::suggested_commands::remember_flags(&typed, Cli::command);
             run(CliCommand::Lock(words))
         });
-        return diagnose_and_exit(done, Some(service.endpoints()));
+        return diagnose_to_exit_code(done, Some(service.endpoints()));
     }
     let program = std::iter::once(OsString::from("tenure"));
     let words =
@@ -52,7 +52,7 @@ fn main() -> ExitCode {
         .try_get_one::<PathBuf>("root")
         .ok()
         .flatten();
-    let root = args::resolve_root(root.cloned());
+    let root = args::resolve_root_path(root.cloned());
     // To check a configuration file, `doctor` connects as the server of that file would.
     let has_file = matches!(
         innermost_matches(&words).try_get_one::<PathBuf>("config"),
@@ -67,13 +67,13 @@ fn main() -> ExitCode {
         // Only now: a command that repairs a wrong `--root` must not have that flag.
         output::suggested_commands::remember_flags(&typed, Cli::command);
         if matches!(cli.command, CliCommand::Serve(_)) {
-            signals::server::install_handlers()?;
+            signals::non_stop_signals::install_handlers()?;
         } else if !cli.command.handles_stop_signals() {
             signals::pid1::exit_on_stop_signals()?;
         }
         run(cli.command)
     });
-    diagnose_and_exit(
+    diagnose_to_exit_code(
         done,
         explicit.map(|explicit| connect::credentials::endpoints(&explicit)),
     )
@@ -81,7 +81,7 @@ fn main() -> ExitCode {
 
 /// The exit status after a command. If no server answered, the message gets the reason for each
 /// endpoint.
-fn diagnose_and_exit(done: Result<ExitCode, Exit>, endpoints: Option<Vec<String>>) -> ExitCode {
+fn diagnose_to_exit_code(done: Result<ExitCode, Exit>, endpoints: Option<Vec<String>>) -> ExitCode {
     done.unwrap_or_else(|mut exit| {
         if exit.code == Code::NoService
             && !exit.has_reason
@@ -93,7 +93,7 @@ fn diagnose_and_exit(done: Result<ExitCode, Exit>, endpoints: Option<Vec<String>
         {
             exit = diagnosed;
         }
-        report_exit(&exit)
+        log_exit_and_return_code(&exit)
     })
 }
 
@@ -118,7 +118,7 @@ fn endpoints_from_args(mut words: &ArgMatches) -> Option<Vec<String>> {
     Some(values.into_iter().flatten().cloned().collect())
 }
 
-fn report_exit(exit: &Exit) -> ExitCode {
+fn log_exit_and_return_code(exit: &Exit) -> ExitCode {
     if !exit.message.is_empty() {
         output::log::log_exit(exit);
     }

@@ -2,7 +2,7 @@
 
 pub(crate) mod escape;
 pub(crate) mod exit;
-pub(crate) mod json;
+pub(crate) mod json_fields;
 pub(crate) mod lock_view;
 pub(crate) mod log;
 pub(crate) mod print;

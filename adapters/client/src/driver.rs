@@ -1,7 +1,7 @@
 //! The task that owns the connection: sockets and timers around the core's client.
 
+use crate::api_key_file::{ApiKeyFile, authority_id_in_api_key, wait_until_replaced};
 use crate::error::Error;
-use crate::key_file::{KeyFile, authority_id_in_key, wait_until_replaced};
 use crate::latency::LatencyMonitor;
 use crate::options::{Endpoints, Options};
 use crate::unreachable::UnreachableDetector;
@@ -44,10 +44,10 @@ const GONE: GrantEvent = GrantEvent::Lost(Loss::Time);
 pub(crate) enum DriverMessage {
     Call {
         call: CallId,
-        want: Box<ClientCall>,
+        request: Box<ClientCall>,
         answer: oneshot::Sender<Result<CallResult, Failed>>,
         /// The permit of the call while it waits for the task.
-        place: OwnedSemaphorePermit,
+        permit: OwnedSemaphorePermit,
     },
     Abandon(CallId),
     /// A guard was dropped, or the caller of a claim went away before it got the grant.
@@ -58,7 +58,7 @@ pub(crate) enum DriverMessage {
     Check(Fence),
     Forget(Fence),
     /// A resumed session has all its guards.
-    Back,
+    Resumed,
     /// The client ends and leaves its session open.
     Leave,
     /// The program waits for the client to end, so unused handles do not keep it running.
@@ -74,7 +74,7 @@ pub(crate) type Handle = mpsc::Sender<Infallible>;
 pub(crate) struct CallResult {
     pub(crate) message: ServerMessage,
     /// The state of each grant in the answer, from this moment on.
-    pub(crate) news: Vec<watch::Receiver<GrantEvent>>,
+    pub(crate) grant_events: Vec<watch::Receiver<GrantEvent>>,
 }
 
 impl CallResult {
@@ -106,9 +106,9 @@ type SleepFuture = Pin<Box<dyn Future<Output = ()> + Send>>;
 struct CallWaiter {
     answer: oneshot::Sender<Result<CallResult, Failed>>,
     /// The grant that the call releases. Its news channel is dropped after the answer.
-    gives_back: Option<Fence>,
+    releases: Option<Fence>,
     /// Whether the call waits for events. [`crate::Client::finish`] does not wait for it.
-    watches: bool,
+    is_watch: bool,
 }
 
 /// The state of the connection.
@@ -121,12 +121,12 @@ enum ConnectionState {
 enum WakeReason {
     Connected(io::Result<Stream>),
     Exchanged(io::Result<Exchange>),
-    Time,
+    Timer,
 }
 
 /// The connection and the timer.
 struct DriverIo {
-    wire: ConnectionState,
+    connection: ConnectionState,
     input: BytesMut,
     output: BytesMut,
     timer: SleepFuture,
@@ -139,10 +139,10 @@ impl DriverIo {
     async fn wait(&mut self, wake: HostTime) -> WakeReason {
         if wake < self.timer_at {
             self.timer_at = wake;
-            self.timer = Box::pin(lease_clock::sleep_until_or_step(wake));
+            self.timer = Box::pin(lease_clock::sleep_until_or_clock_step(wake));
         }
         let (input, output) = (&mut self.input, &mut self.output);
-        let wire = &mut self.wire;
+        let wire = &mut self.connection;
         let bytes = async move {
             match wire {
                 ConnectionState::None => pending().await,
@@ -160,37 +160,37 @@ impl DriverIo {
             () = &mut self.timer => {}
         }
         (self.timer, self.timer_at) = (Box::pin(pending()), HostTime::MAX);
-        WakeReason::Time
+        WakeReason::Timer
     }
 }
 
 struct Driver {
     client: Client,
     endpoints: Endpoints,
-    api_key_file: Option<KeyFile>,
+    api_key_file: Option<ApiKeyFile>,
     dialer: Dialer,
-    measuring: LatencyMonitor,
+    latency: LatencyMonitor,
     inbox: mpsc::Receiver<DriverMessage>,
     handles: mpsc::Receiver<Infallible>,
     /// Whether the program waits for the client to end.
-    finishes: bool,
-    refusals: UnreachableDetector,
-    world: DriverIo,
-    answers: BTreeMap<CallId, CallWaiter>,
+    is_finishing: bool,
+    unreachable: UnreachableDetector,
+    io: DriverIo,
+    waiters: BTreeMap<CallId, CallWaiter>,
     guards: BTreeMap<Fence, watch::Sender<GrantEvent>>,
     /// Counts down the numbers of the task's own calls, whose answers are ignored.
-    own_calls: u64,
+    internal_call_id: u64,
     outputs: Vec<Output>,
     /// The newest version of the shared configuration.
     config: watch::Sender<Option<ConfigVersion>>,
     session: watch::Sender<Option<SessionText>>,
     /// Whether the locks of the session belong to another client: the session was left, or is not
     /// fully resumed.
-    is_away: bool,
+    is_detached: bool,
     /// Whether the session was left to another client.
     has_left: bool,
     /// How long the task settles open requests after the program dropped the client.
-    farewell: Duration,
+    shutdown_timeout: Duration,
     /// The number of clock steps after which the task last checked its grants.
     clock_steps: u64,
     /// Dropped when the task ends. The handles wait for that.
@@ -242,29 +242,33 @@ pub(crate) fn start(
             None => client,
         },
         session: teller_of_session,
-        is_away: resumed.is_some(),
+        is_detached: resumed.is_some(),
         has_left: false,
-        farewell,
-        refusals: UnreachableDetector::new(options.refusals, options.endpoints.len(), now),
+        shutdown_timeout: farewell,
+        unreachable: UnreachableDetector::new(
+            options.refusal_timeout,
+            options.endpoints.len(),
+            now,
+        ),
         endpoints: Endpoints::new(options.endpoints),
         api_key_file: options
             .api_key_file
-            .map(|path| KeyFile::new(path, options.look_every)),
+            .map(|path| ApiKeyFile::new(path, options.key_poll_interval)),
         dialer: options.dialer,
-        measuring: LatencyMonitor::new(options.measure_every),
+        latency: LatencyMonitor::new(options.measure_every),
         inbox,
         handles,
-        finishes: false,
-        world: DriverIo {
-            wire: ConnectionState::None,
+        is_finishing: false,
+        io: DriverIo {
+            connection: ConnectionState::None,
             input: BytesMut::new(),
             output: BytesMut::new(),
             timer: Box::pin(pending()),
             timer_at: HostTime::MAX,
         },
-        answers: BTreeMap::new(),
+        waiters: BTreeMap::new(),
         guards: BTreeMap::new(),
-        own_calls: u64::MAX,
+        internal_call_id: u64::MAX,
         outputs: Vec::new(),
         config: teller,
         clock_steps: lease_clock::wall_clock_steps(),
@@ -283,8 +287,8 @@ impl Driver {
         self.step_core(Input::Tick);
         loop {
             self.flush_outputs();
-            let is_unused = self.finishes && self.is_unused();
-            let (inbox, world) = (&mut self.inbox, &mut self.world);
+            let is_unused = self.is_finishing && self.is_unused();
+            let (inbox, world) = (&mut self.inbox, &mut self.io);
             let way = (&self.dialer, &*self.endpoints.addresses());
             select! {
                 biased;
@@ -294,7 +298,7 @@ impl Driver {
                     None => break,
                 },
                 () = wait_until_replaced(&mut self.api_key_file) => self.reconnect(),
-                measured = self.measuring.next_measurement(&mut self.client, way) => self.step_core(measured),
+                measured = self.latency.next_measurement(&mut self.client, way) => self.step_core(measured),
                 _ = self.handles.recv(), if is_unused => inbox.close(),
             }
         }
@@ -303,14 +307,14 @@ impl Driver {
 
     /// Whether no guard is left, and no call but those that wait for events.
     fn is_unused(&self) -> bool {
-        self.guards.is_empty() && self.answers.values().all(|waiting| waiting.watches)
+        self.guards.is_empty() && self.waiters.values().all(|waiting| waiting.is_watch)
     }
 
     fn on_wake(&mut self, woken: WakeReason) {
         match woken {
             WakeReason::Connected(result) => self.on_connect_result(result),
             WakeReason::Exchanged(result) => self.on_io_result(&result),
-            WakeReason::Time => {
+            WakeReason::Timer => {
                 self.recheck_after_clock_step();
                 self.step_core(Input::Tick);
             }
@@ -344,61 +348,68 @@ impl Driver {
         match command {
             DriverMessage::Call {
                 call,
-                want: request,
+                request,
                 answer,
-                place: permit,
+                permit,
             } => {
                 drop(permit);
                 let gives_back = match &*request {
                     ClientCall::Ask(ClientRequest::Transfer { proof, .. }) => Some(proof.fence),
-                    ClientCall::Ask(client_request) => client_request.gives_back().map(|proof| proof.fence),
+                    ClientCall::Ask(client_request) => {
+                        client_request.gives_back().map(|proof| proof.fence)
+                    }
                     _ => None,
                 };
                 let waiting = CallWaiter {
                     answer,
-                    gives_back,
-                    watches: matches!(*request, ClientCall::Ask(ClientRequest::Watch(_))),
+                    releases: gives_back,
+                    is_watch: matches!(*request, ClientCall::Ask(ClientRequest::Watch(_))),
                 };
-                self.answers.insert(call, waiting);
-                self.step_core(Input::Call { call, want: *request });
+                self.waiters.insert(call, waiting);
+                self.step_core(Input::Call {
+                    call,
+                    want: *request,
+                });
             }
             DriverMessage::Abandon(call) => {
-                self.answers.remove(&call);
+                self.waiters.remove(&call);
                 self.step_core(Input::Abandon { call });
             }
             DriverMessage::Release(fence) => self.release(fence),
-            DriverMessage::Fail(fence, client_request) => self.end_grant(fence, ClientCall::Ask(*client_request)),
+            DriverMessage::Fail(fence, client_request) => {
+                self.end_grant_with_call(fence, ClientCall::Ask(*client_request))
+            }
             DriverMessage::Check(fence) => self.step_core(Input::Check { fence }),
             DriverMessage::Forget(fence) => {
                 self.step_core(Input::Forget { fence });
-                self.drop_event_channel(fence);
+                self.drop_grant_channel(fence);
             }
-            DriverMessage::Back => self.is_away = false,
+            DriverMessage::Resumed => self.is_detached = false,
             DriverMessage::Leave => {
-                (self.is_away, self.has_left) = (true, true);
+                (self.is_detached, self.has_left) = (true, true);
                 for guard in self.guards.values() {
                     guard.send_replace(GONE);
                 }
                 self.inbox.close(); // commands that are already queued are still taken
             }
-            DriverMessage::Finish => self.finishes = true,
+            DriverMessage::Finish => self.is_finishing = true,
         }
     }
 
     /// Releases a grant whose guards are gone.
     fn release(&mut self, fence: Fence) {
-        self.end_grant(fence, ClientCall::Release { fence });
+        self.end_grant_with_call(fence, ClientCall::Release { fence });
     }
 
-    fn end_grant(&mut self, fence: Fence, by: ClientCall) {
-        if !self.is_away && self.client.valid_until(fence).is_some() {
+    fn end_grant_with_call(&mut self, fence: Fence, by: ClientCall) {
+        if !self.is_detached && self.client.valid_until(fence).is_some() {
             self.start_internal_call(by);
         }
-        self.drop_event_channel(fence);
+        self.drop_grant_channel(fence);
     }
 
     /// Removes the news channel of a grant that the client does not track any more.
-    fn drop_event_channel(&mut self, fence: Fence) {
+    fn drop_grant_channel(&mut self, fence: Fence) {
         if self.client.valid_until(fence).is_none() {
             self.guards.remove(&fence);
         }
@@ -406,39 +417,46 @@ impl Driver {
 
     /// Makes a call of the task itself.
     fn start_internal_call(&mut self, request: ClientCall) {
-        self.own_calls -= 1;
-        let call = CallId(self.own_calls);
-        self.step_core(Input::Call { call, want: request });
+        self.internal_call_id -= 1;
+        let call = CallId(self.internal_call_id);
+        self.step_core(Input::Call {
+            call,
+            want: request,
+        });
     }
 
     fn on_link_down(&mut self, link: LinkId) {
-        self.world.wire = ConnectionState::None;
+        self.io.connection = ConnectionState::None;
         self.step_core(Input::Down { link });
     }
 
     /// Connects anew, because the client has another API key.
     fn reconnect(&mut self) {
-        if let ConnectionState::Connecting(link, _) | ConnectionState::Up(link, _) = self.world.wire
+        if let ConnectionState::Connecting(link, _) | ConnectionState::Up(link, _) =
+            self.io.connection
         {
             self.on_link_down(link);
         }
     }
 
     fn on_connect_result(&mut self, result: io::Result<Stream>) {
-        let ConnectionState::Connecting(link, _) = self.world.wire else {
+        let ConnectionState::Connecting(link, _) = self.io.connection else {
             return;
         };
         match result {
             Ok(stream) => {
-                self.world.input.clear();
-                self.world.output = self.endpoints.probe_bytes().into();
-                self.world.wire = ConnectionState::Up(link, Box::new(stream));
+                self.io.input.clear();
+                self.io.output = self.endpoints.port_probe_bytes().into();
+                self.io.connection = ConnectionState::Up(link, Box::new(stream));
                 self.step_core(Input::Connected { link });
             }
             Err(error) => {
                 tracing::debug!(%error, "a server can't be reached");
                 self.on_link_down(link);
-                if self.refusals.on_connect_error(&error, lease_clock::now()) {
+                if self
+                    .unreachable
+                    .on_connect_error(&error, lease_clock::now())
+                {
                     self.step_core(Input::NoServer);
                 }
             }
@@ -446,18 +464,18 @@ impl Driver {
     }
 
     fn on_io_result(&mut self, result: &io::Result<Exchange>) {
-        let ConnectionState::Up(link, _) = self.world.wire else {
+        let ConnectionState::Up(link, _) = self.io.connection else {
             return;
         };
         match result {
             Ok(Exchange::Read(_)) => {
-                if let Some(server) = self.endpoints.on_bytes_received(&self.world.input) {
+                if let Some(server) = self.endpoints.redirect_if_http_port(&self.io.input) {
                     let connecting = self.endpoints.dial(&self.dialer, server);
-                    self.world.wire = ConnectionState::Connecting(link, connecting);
+                    self.io.connection = ConnectionState::Connecting(link, connecting);
                     return;
                 }
-                self.refusals.on_server_answered();
-                let bytes = self.world.input.split().freeze();
+                self.unreachable.on_server_answered();
+                let bytes = self.io.input.split().freeze();
                 self.step_core(Input::Received { link, bytes });
             }
             Ok(Exchange::Written) => {}
@@ -511,9 +529,9 @@ impl Driver {
     fn on_core_output(&mut self, output: Output) {
         match output {
             Output::Connect { link, server } => {
-                match self.api_key_file.as_mut().map(KeyFile::read) {
+                match self.api_key_file.as_mut().map(ApiKeyFile::read) {
                     Some(Ok(api_key)) => {
-                        if let Some(cluster) = authority_id_in_key(&api_key) {
+                        if let Some(cluster) = authority_id_in_api_key(&api_key) {
                             self.dialer = self.dialer.to_cluster(cluster);
                         }
                         self.client.use_api_key(ApiKey(api_key));
@@ -522,10 +540,10 @@ impl Driver {
                     None => {}
                 }
                 let connecting = self.endpoints.dial(&self.dialer, server);
-                self.world.wire = ConnectionState::Connecting(link, connecting);
+                self.io.connection = ConnectionState::Connecting(link, connecting);
             }
-            Output::Disconnect { .. } => self.world.wire = ConnectionState::None,
-            Output::Send { bytes, .. } => self.world.output.extend_from_slice(&bytes),
+            Output::Disconnect { .. } => self.io.connection = ConnectionState::None,
+            Output::Send { bytes, .. } => self.io.output.extend_from_slice(&bytes),
             Output::Answer { call, result } => self.complete_call(call, result),
             Output::Grant { fence, news } => self.publish_grant_event(fence, news),
             Output::SessionLost(loss) => {
@@ -535,12 +553,12 @@ impl Driver {
     }
 
     fn complete_call(&mut self, call: CallId, result: Result<ServerMessage, Failed>) {
-        let Some(waiting) = self.answers.remove(&call) else {
+        let Some(waiting) = self.waiters.remove(&call) else {
             return; // a call of the task itself
         };
-        let (answer, gives_back) = (waiting.answer, waiting.gives_back);
+        let (answer, gives_back) = (waiting.answer, waiting.releases);
         if let Some(fence) = gives_back {
-            self.drop_event_channel(fence);
+            self.drop_grant_channel(fence);
         }
         let grants = result.as_ref().map_or(&[][..], grants_in_message);
         let fences: Vec<Fence> = grants.iter().map(|grant| grant.fence).collect();
@@ -548,7 +566,10 @@ impl Driver {
             .iter()
             .map(|fence| self.subscribe_to_grant(*fence))
             .collect();
-        let reply = result.map(|message| CallResult { message, news });
+        let reply = result.map(|message| CallResult {
+            message,
+            grant_events: news,
+        });
         if answer.send(reply).is_err() {
             for fence in fences {
                 self.release(fence); // its caller went away
@@ -581,12 +602,12 @@ impl Driver {
     /// they expire. It releases the locks of guards and learns the outcome of abandoned claims, for
     /// at most [`Options::patience`].
     async fn shut_down(mut self) {
-        let timeout = self.farewell;
+        let timeout = self.shutdown_timeout;
         let finish = async {
             let mut closed = None;
             loop {
                 // The session may have been opened meanwhile.
-                let session = self.client.session().filter(|_| !self.is_away);
+                let session = self.client.session().filter(|_| !self.is_detached);
                 if session.is_some() && session != closed {
                     closed = session;
                     self.start_internal_call(ClientCall::CloseSession);
@@ -595,7 +616,7 @@ impl Driver {
                 if self.client.is_idle() {
                     return;
                 }
-                let woken = self.world.wait(self.client.wake_at()).await;
+                let woken = self.io.wait(self.client.wake_at()).await;
                 self.on_wake(woken);
             }
         };

@@ -11,9 +11,9 @@
 //! ```
 
 use crate::Failed;
+use crate::client_handle::Client;
 use crate::error::Error;
 use crate::guard::Guard;
-use crate::handle::Client;
 use crate::watch::Watching;
 use bytes::Bytes;
 use std::time::Duration;
@@ -47,7 +47,8 @@ impl Leader {
     fn from_lock_view(view: &LockView) -> Option<Self> {
         let metadata = view.card.as_ref();
         let mut holders = view.holders.iter();
-        let writer = holders.find(|holder| metadata.is_some_and(|metadata| metadata.fence == holder.fence));
+        let writer =
+            holders.find(|holder| metadata.is_some_and(|metadata| metadata.fence == holder.fence));
         let holder = writer.or(view.holders.first())?;
         let metadata = metadata.filter(|metadata| metadata.fence == holder.fence);
         Some(Self {
@@ -112,8 +113,8 @@ impl Election {
         Ok(Observing {
             election: self.clone(),
             watching,
-            known: None,
-            is_moved: true,
+            last_leader: None,
+            is_stale: true,
         })
     }
 }
@@ -124,9 +125,9 @@ pub struct Observing {
     election: Election,
     watching: Watching,
     /// The last reported leader, if any was reported.
-    known: Option<Option<Leader>>,
+    last_leader: Option<Option<Leader>>,
     /// Whether an event arrived after the last look at the lock.
-    is_moved: bool,
+    is_stale: bool,
 }
 
 impl Observing {
@@ -139,14 +140,14 @@ impl Observing {
     /// No server answered. It may be called again.
     pub async fn next(&mut self) -> Result<Option<Leader>, Error> {
         loop {
-            if !self.is_moved {
+            if !self.is_stale {
                 self.watching.next().await?;
-                self.is_moved = true;
+                self.is_stale = true;
             }
             let leader = self.election.leader().await?;
-            self.is_moved = false;
-            if self.known.as_ref() != Some(&leader) {
-                self.known = Some(leader.clone());
+            self.is_stale = false;
+            if self.last_leader.as_ref() != Some(&leader) {
+                self.last_leader = Some(leader.clone());
                 return Ok(leader);
             }
         }

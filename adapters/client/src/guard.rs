@@ -1,8 +1,8 @@
 //! The guard of a lock.
 
+use crate::client_handle::Client;
 use crate::driver::DriverMessage;
 use crate::error::Error;
-use crate::handle::Client;
 use crate::watch::Watching;
 use bytes::Bytes;
 use std::future::{Future, pending, poll_fn};
@@ -39,11 +39,11 @@ pub struct Guard {
     grant: Grant,
     token: Token,
     slot: Slot,
-    news: watch::Receiver<GrantEvent>,
+    events: watch::Receiver<GrantEvent>,
     /// The events of the lock. Requested only when a task waits for news, since they cost a call.
-    told: Option<GuardWatch>,
+    watch: Option<GuardWatch>,
     held: bool,
-    _place: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl Guard {
@@ -59,10 +59,10 @@ impl Guard {
             grant,
             token,
             slot,
-            news,
-            told: None,
+            events: news,
+            watch: None,
             held: true,
-            _place: permit,
+            _permit: permit,
         }
     }
 
@@ -94,19 +94,19 @@ impl Guard {
             fence: self.grant.fence,
             session: self.grant.session,
             token: self.token,
-            bound: self.client.key_binding(),
+            bound: self.client.token_binding_key(),
         }
     }
 
     /// The channel on which the guard hears of its lock.
     #[cfg(test)]
     pub(crate) fn event_receiver(&self) -> watch::Receiver<GrantEvent> {
-        self.news.clone()
+        self.events.clone()
     }
 
     /// The state of the lock, as the client knows it.
     pub fn news(&self) -> GrantEvent {
-        *self.news.borrow()
+        *self.events.borrow()
     }
 
     /// The time until which the lock counts as held, on the clock of `tenure_rt::lease_clock::now`.
@@ -123,7 +123,7 @@ impl Guard {
     /// client can know. While a task waits here, the client learns at once if an operator takes the
     /// lock, not only with the next renewal.
     pub async fn lost(&mut self) -> Loss {
-        let mut news = *self.news.borrow_and_update();
+        let mut news = *self.events.borrow_and_update();
         loop {
             if let GrantEvent::Lost(loss) = news {
                 return loss;
@@ -135,17 +135,17 @@ impl Guard {
     /// Waits until the state of the lock changes. [`GrantEvent::Revoked`] asks the holder to release the
     /// lock: doing so early lets other clients in, and at the given time the lock is lost anyway.
     pub async fn changed(&mut self) -> GrantEvent {
-        if self.told.is_none() {
-            self.told = GuardWatch::for_guard(self);
+        if self.watch.is_none() {
+            self.watch = GuardWatch::for_guard(self);
         }
         let fence = self.grant.fence;
         loop {
             select! { biased;
-                changed = self.news.changed() => return match changed {
+                changed = self.events.changed() => return match changed {
                     Ok(()) => self.news(),
                     Err(_) => GrantEvent::Lost(Loss::Time), // the client has ended
                 },
-                () = wait_for_grant_end(fence, &mut self.told) => {
+                () = wait_for_grant_end(fence, &mut self.watch) => {
                     self.client.notify_driver(DriverMessage::Check(fence));
                 }
             }
@@ -219,9 +219,9 @@ impl Guard {
         else {
             return Err(Error::Confused);
         };
-        match (answer, token, reply.news.pop()) {
+        match (answer, token, reply.grant_events.pop()) {
             (Answer::Granted(grant), Some(token), Some(news)) => {
-                (self.grant, self.token, self.slot, self.news) = (grant, token, slot, news);
+                (self.grant, self.token, self.slot, self.events) = (grant, token, slot, news);
             }
             (Answer::Converted { .. }, _, _) => self.grant.parts = requested,
             _ => return Err(Error::Confused),
@@ -258,14 +258,14 @@ impl Guard {
     /// No server answered in time, which is 1 s if the lock is lost. The client releases the lock as
     /// soon as one does.
     pub async fn release(self) -> Result<bool, Error> {
-        self.release_entries(false).await
+        self.release_one_or_all(false).await
     }
 
     /// Releases one entry of the grant, or `all`.
-    async fn release_entries(self, all: bool) -> Result<bool, Error> {
+    async fn release_one_or_all(self, all: bool) -> Result<bool, Error> {
         let proof = self.proof();
         match self
-            .send_end_request(ClientRequest::Release { proof, all })
+            .send_grant_end_request(ClientRequest::Release { proof, all })
             .await?
         {
             Answer::Released { already, .. } => Ok(already),
@@ -274,7 +274,10 @@ impl Guard {
     }
 
     /// Sends a request that gives the grant back.
-    pub(crate) async fn send_end_request(mut self, request: ClientRequest) -> Result<Answer, Error> {
+    pub(crate) async fn send_grant_end_request(
+        mut self,
+        request: ClientRequest,
+    ) -> Result<Answer, Error> {
         let is_lost = matches!(self.news(), GrantEvent::Lost(_));
         let call = self.client.start_call(ClientCall::Ask(request)).await?;
         self.held = false; // before that, dropping the guard releases it
@@ -315,7 +318,7 @@ impl Guard {
     ///
     /// No server answered yet. The client releases the lock as soon as one does.
     pub async fn release_all(self) -> Result<bool, Error> {
-        self.release_entries(true).await
+        self.release_one_or_all(true).await
     }
 
     /// Keeps the lock after this process has ended. The client neither renews nor releases it: it
@@ -334,7 +337,7 @@ impl Guard {
 #[derive(Debug)]
 struct GuardWatch {
     watching: Watching,
-    _place: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl GuardWatch {
@@ -344,7 +347,7 @@ impl GuardWatch {
         let lock = Scope::Lock(guard.grant.key().clone());
         let after = EventId::end_of(guard.slot);
         Some(Self {
-            _place: guard.client.permit_for_events()?,
+            _permit: guard.client.take_watch_permit()?,
             watching: Watching::new(guard.client.clone(), lock, after),
         })
     }

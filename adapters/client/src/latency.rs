@@ -17,8 +17,8 @@ type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 /// The measurements of one client.
 pub(crate) struct LatencyMonitor {
     /// The longest pause between two measurements. `None` if the client makes none.
-    every: Option<Duration>,
-    step: MeasurementPhase,
+    max_interval: Option<Duration>,
+    phase: MeasurementPhase,
 }
 
 enum MeasurementPhase {
@@ -30,7 +30,10 @@ enum MeasurementPhase {
 impl LatencyMonitor {
     pub(crate) const fn new(every: Option<Duration>) -> Self {
         let step = MeasurementPhase::Done;
-        Self { every, step }
+        Self {
+            max_interval: every,
+            phase: step,
+        }
     }
 
     /// Waits for the next measurement of all endpoints. Dropping the future loses nothing.
@@ -40,22 +43,22 @@ impl LatencyMonitor {
         way: (&Dialer, &[String]),
     ) -> Input {
         loop {
-            self.step = match &mut self.step {
+            self.phase = match &mut self.phase {
                 MeasurementPhase::Done => {
                     let pause = |every| client.pause_before_measuring(every);
-                    match self.every.and_then(pause) {
+                    match self.max_interval.and_then(pause) {
                         Some(pause) => MeasurementPhase::Pausing(Box::pin(clock::sleep(pause))),
                         None => MeasurementPhase::Pausing(Box::pin(pending())),
                     }
                 }
                 MeasurementPhase::Pausing(pause) => {
                     pause.await;
-                    MeasurementPhase::Probing(measure_all(client, way))
+                    MeasurementPhase::Probing(measure_all_endpoints(client, way))
                 }
                 MeasurementPhase::Probing(all) => {
                     let round_trips = all.await;
                     tracing::debug!(endpoints = ?way.1, ?round_trips, "measured the servers");
-                    self.step = MeasurementPhase::Done;
+                    self.phase = MeasurementPhase::Done;
                     return Input::Measured { round_trips };
                 }
             };
@@ -64,7 +67,7 @@ impl LatencyMonitor {
 }
 
 /// Measures each server in a task of its own, so that the client's other work adds no time.
-fn measure_all(
+fn measure_all_endpoints(
     client: &Client,
     (dialer, endpoints): (&Dialer, &[String]),
 ) -> BoxFuture<Vec<Option<Duration>>> {

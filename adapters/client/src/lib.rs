@@ -24,36 +24,36 @@
 //! `tenure_core::client::Client`, which makes all decisions: retries at other servers, renewals,
 //! and until when a lock counts as held.
 
+mod api_key_file;
+mod client_handle;
 mod driver;
 mod election;
 mod error;
 mod guard;
-mod handle;
-mod key_file;
 mod latency;
 mod limits;
-mod lock;
+mod lock_request;
 mod options;
 mod queries;
-mod queue;
 mod renewal;
-mod resume;
+mod resume_session;
 mod take_item;
 mod unreachable;
 mod watch;
+mod work_queue;
 
+pub use client_handle::{Client, Forced, Killed};
 pub use election::{Election, Leader, Leadership, Observing};
 pub use error::Error;
 pub use guard::{Guard, NotTransferred};
-pub use handle::{Client, Forced, Killed};
-pub use lock::LockRequest;
+pub use lock_request::LockRequest;
 pub use options::{Options, SessionOptions, api_key_in};
 pub use queries::{Seen, Servers};
-pub use queue::{PushRequest, Pushed};
 pub use renewal::{Renewal, Renewed};
-pub use resume::Resumed;
+pub use resume_session::Resumed;
 pub use take_item::{ItemGuard, TakeRequest};
 pub use watch::Watching;
+pub use work_queue::{PushRequest, Pushed};
 
 pub use tenure_core::base::ids::{Fence, ItemId, SessionId, Slot, TicketId, TraceId, Version};
 pub use tenure_core::base::time::{ClusterTime, HostTime};

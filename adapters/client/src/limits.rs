@@ -1,8 +1,8 @@
 //! Limits: rules that allow a number of claims at once for each combination of values.
 
+use crate::client_handle::Client;
 use crate::error::Error;
-use crate::handle::Client;
-use crate::lock::LockRequest;
+use crate::lock_request::LockRequest;
 use crate::queries::{Seen, seen};
 use tenure_core::client::ClientCall;
 use tenure_core::node::input::{ClientRequest, Query};

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_core::base::ids::{ClusterId, TraceId};
 use tenure_core::base::token::{ApiKey, PrivateKey};
-use tenure_core::base::values::{decode_text, trim_pasted};
+use tenure_core::base::value_parsers::{decode_text, trim_pasted_value};
 use tenure_core::client::{SessionSettings, Settings};
 use tenure_rt::clock::millis;
 use tenure_rt::net::Dialer;
@@ -32,9 +32,9 @@ const MEASURE_EVERY_MIN: Duration = Duration::from_millis(100);
 pub struct Options {
     pub(crate) endpoints: Vec<String>,
     pub(crate) settings: Settings,
-    pub(crate) refusals: Option<Duration>,
+    pub(crate) refusal_timeout: Option<Duration>,
     pub(crate) api_key_file: Option<PathBuf>,
-    pub(crate) look_every: Duration,
+    pub(crate) key_poll_interval: Duration,
     pub(crate) dialer: Dialer,
     pub(crate) measure_every: Option<Duration>,
 }
@@ -78,9 +78,9 @@ impl Options {
                 trace: TraceId::default(),
             },
             endpoints,
-            refusals: None,
+            refusal_timeout: None,
             api_key_file: None,
-            look_every: KEY_FILE_POLL_INTERVAL,
+            key_poll_interval: KEY_FILE_POLL_INTERVAL,
             dialer: Dialer::PLAIN,
             measure_every: Some(MEASURE_EVERY),
         }
@@ -121,7 +121,7 @@ impl Options {
     /// [`Self::patience`] ends such calls, since a server may be starting.
     #[must_use]
     pub const fn refusals(mut self, timeout: Duration) -> Self {
-        self.refusals = Some(timeout);
+        self.refusal_timeout = Some(timeout);
         self
     }
 
@@ -205,8 +205,9 @@ pub fn api_key_in(file: &Path) -> io::Result<String> {
         io::Error::new(kind, format!("{file}: {error}"))
     };
     let bytes = std::fs::read(file).map_err(|error| file_error(error.kind(), &error))?;
-    let key = decode_text(&bytes).map_err(|error| file_error(io::ErrorKind::InvalidData, &error))?;
-    match trim_pasted(key) {
+    let key =
+        decode_text(&bytes).map_err(|error| file_error(io::ErrorKind::InvalidData, &error))?;
+    match trim_pasted_value(key) {
         // Without a key, a server on loopback would allow everything.
         "" => Err(file_error(io::ErrorKind::InvalidData, &"it has no API key")),
         key => Ok(key.to_owned()),

@@ -1,13 +1,13 @@
 //! Requests that change nothing.
 
+use crate::client_handle::Client;
 use crate::error::Error;
-use crate::handle::Client;
 use crate::watch::Watching;
 use tenure_core::base::ids::{NodeId, Slot, TicketId};
 use tenure_core::base::limits::WATCH_MS_MAX;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::client::ClientCall;
-use tenure_core::node::input::{ClientRequest, Query, Verify, Watch, Watched};
+use tenure_core::node::input::{ClientRequest, Query, Verify, Watch, WatchTarget};
 use tenure_core::protocol::key::Key;
 use tenure_core::query::{
     EventId, EventPage, EventQuery, Listing, LockView, Page, PositionView, Scope, Verdict,
@@ -133,9 +133,12 @@ impl Client {
         ticket: TicketId,
         position: u64,
     ) -> Result<Seen<Option<PositionView>>, Error> {
-        let target = Watched::Position { ticket, position };
+        let target = WatchTarget::Position { ticket, position };
         let wait_ms = WATCH_MS_MAX;
-        let request = ClientRequest::Watch(Watch { what: target, wait_ms });
+        let request = ClientRequest::Watch(Watch {
+            what: target,
+            wait_ms,
+        });
         seen!(self, request, Position)
     }
 
@@ -193,7 +196,7 @@ impl Client {
                 self.history(query).await?.value.upto
             }
         };
-        Ok(Watching::new(self.internal_clone(), of, after))
+        Ok(Watching::new(self.uncounted_clone(), of, after))
     }
 
     pub(crate) async fn fetch_event_page(

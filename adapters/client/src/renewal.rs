@@ -1,7 +1,7 @@
 //! Renewals of a lease by its proof.
 
+use crate::client_handle::Client;
 use crate::error::Error;
-use crate::handle::Client;
 use std::time::Duration;
 use tenure_core::client::ClientCall;
 use tenure_core::node::input::Proof;

@@ -1,9 +1,9 @@
 //! A worker's request for an item of a work queue, and the guard of that item.
 
+use crate::client_handle::Client;
 use crate::error::Error;
 use crate::guard::Guard;
-use crate::handle::Client;
-use crate::lock::LockRequest;
+use crate::lock_request::LockRequest;
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 use tenure_core::base::limits::REASON_BYTES_MAX;
@@ -95,7 +95,7 @@ impl TakeRequest {
     /// No item was ready in time (`codes::NO_ITEM`), or no server answered.
     pub async fn acquire(self) -> Result<ItemGuard, Error> {
         let parts = LockSet::next_item(&self.queue, self.selector.as_ref(), self.order)?;
-        let request = self.request.with_first_key(parts.first().key.clone());
+        let request = self.request.with_first_lock_key(parts.first().key.clone());
         let (guard, item) = request.send_claim().await?;
         // The answer to a repeated request has no item if the grant has ended since.
         let item = *item.ok_or(Failed::TooLate)?;
@@ -128,7 +128,7 @@ impl ItemGuard {
     pub async fn done(self) -> Result<(), Error> {
         let proof = self.guard.proof();
         self.guard
-            .send_end_request(ClientRequest::Complete { proof })
+            .send_grant_end_request(ClientRequest::Complete { proof })
             .await
             .map(drop)
     }
@@ -160,7 +160,7 @@ impl ItemGuard {
         let fitting = ends.take_while(|(end, _)| *end <= REASON_BYTES_MAX);
         let reason = fitting.map(|(_, letter)| letter).collect();
         let report = ClientRequest::fail_attempt(self.guard.proof(), exit_status, reason);
-        match self.guard.send_end_request(report).await? {
+        match self.guard.send_grant_end_request(report).await? {
             Answer::AttemptFailed { retry_ms, .. } => Ok(retry_ms.map(Duration::from_millis)),
             _ => Err(Error::Confused),
         }

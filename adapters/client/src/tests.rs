@@ -9,7 +9,7 @@ use std::future::Future;
 use std::time::Duration;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::config::{Change, Config, Policy};
-use tenure_core::protocol::key::path_prefix;
+use tenure_core::protocol::key::encode_path_prefix;
 use tenure_rt::{block_on, clock, spawn};
 
 mod api_key;
@@ -98,7 +98,7 @@ fn a_lock_is_taken_seen_and_given_back() {
 
 fn page(prefix: &str, after: Option<Key>, limit: usize) -> Listing {
     Listing {
-        prefix: path_prefix(prefix),
+        prefix: encode_path_prefix(prefix),
         after,
         limit,
         ..Listing::default()

@@ -8,35 +8,35 @@ use tenure_core::base::time::HostTime;
 #[derive(Debug)]
 pub(crate) struct UnreachableDetector {
     /// How long connections may be refused. `None` means no limit.
-    patience: Option<Duration>,
-    began: HostTime,
+    timeout: Option<Duration>,
+    started_at: HostTime,
     servers: usize,
-    in_a_row: usize,
+    refusal_count: usize,
 }
 
 impl UnreachableDetector {
     pub(crate) const fn new(timeout: Option<Duration>, servers: usize, now: HostTime) -> Self {
         Self {
-            patience: timeout,
-            began: now,
+            timeout,
+            started_at: now,
             servers,
-            in_a_row: 0,
+            refusal_count: 0,
         }
     }
 
     /// A server answered. So refusals do not count from here on: the servers may only be away for a
     /// while.
     pub(crate) const fn on_server_answered(&mut self) {
-        self.patience = None;
+        self.timeout = None;
     }
 
     /// Counts a failed connection. Returns whether to give up.
     pub(crate) fn on_connect_error(&mut self, error: &io::Error, now: HostTime) -> bool {
-        self.in_a_row = match error.kind() {
-            io::ErrorKind::ConnectionRefused => self.in_a_row + 1,
+        self.refusal_count = match error.kind() {
+            io::ErrorKind::ConnectionRefused => self.refusal_count + 1,
             _ => 0,
         };
-        let is_over = |timeout| now.since(self.began) >= timeout;
-        self.in_a_row >= self.servers && self.patience.is_some_and(is_over)
+        let is_over = |timeout| now.since(self.started_at) >= timeout;
+        self.refusal_count >= self.servers && self.timeout.is_some_and(is_over)
     }
 }

@@ -1,13 +1,13 @@
 //! The events of locks.
 
+use crate::client_handle::Client;
 use crate::error::Error;
-use crate::handle::Client;
 use crate::queries::Seen;
 use std::fmt;
 use std::fmt::{Debug, Formatter};
 use std::pin::Pin;
 use tenure_core::base::limits::HISTORY_PAGE_MAX;
-use tenure_core::node::input::{ClientRequest, Watch, Watched};
+use tenure_core::node::input::{ClientRequest, Watch, WatchTarget};
 use tenure_core::query::{EventId, EventPage, EventQuery, Scope};
 
 /// How long one request for events may wait at the server, which forgets a client that is gone
@@ -20,17 +20,17 @@ type PageFuture = Pin<Box<dyn Future<Output = Result<Seen<EventPage>, Error>> + 
 /// remember.
 pub struct Watching {
     client: Client,
-    of: Scope,
+    scope: Scope,
     after: EventId,
     /// The request that is under way. It survives a dropped [`Self::next`], so a loop that also
     /// waits for other things sends no second request.
-    asked: Option<PageFuture>,
+    in_flight: Option<PageFuture>,
 }
 
 impl Debug for Watching {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let mut debug = f.debug_struct("Watching");
-        debug.field("of", &self.of).field("after", &self.after);
+        debug.field("of", &self.scope).field("after", &self.after);
         debug.finish_non_exhaustive()
     }
 }
@@ -40,9 +40,9 @@ impl Watching {
         let in_flight = None;
         Self {
             client,
-            of,
+            scope: of,
             after,
-            asked: in_flight,
+            in_flight,
         }
     }
 
@@ -60,21 +60,21 @@ impl Watching {
     /// No server answered. It may be called again and continues where it was.
     pub async fn next(&mut self) -> Result<Seen<EventPage>, Error> {
         loop {
-            let in_flight = self.asked.get_or_insert_with(|| {
+            let in_flight = self.in_flight.get_or_insert_with(|| {
                 let query = EventQuery {
-                    of: self.of.clone(),
+                    of: self.scope.clone(),
                     after: Some(self.after),
                     limit: HISTORY_PAGE_MAX,
                 };
                 let request = ClientRequest::Watch(Watch {
-                    what: Watched::Locks(query),
+                    what: WatchTarget::Locks(query),
                     wait_ms: WAIT_MS,
                 });
                 let client = self.client.clone();
                 Box::pin(async move { client.fetch_event_page(request).await })
             });
             let answered = in_flight.await;
-            self.asked = None;
+            self.in_flight = None;
             let seen = answered?;
             self.after = seen.value.upto;
             if seen.value.is_cut || !seen.value.transitions.is_empty() {

@@ -34,7 +34,7 @@ impl ActiveSegment {
 
     /// Puts a group into the page cache.
     pub(crate) fn write_group(&self, group: &WriteGroup) -> io::Result<()> {
-        write_head_last(group, |slices, offset| {
+        write_group_header_last(group, |slices, offset| {
             Ok(retry_on_intr(|| pwritev(&self.file, slices, offset))?)
         })
     }
@@ -51,7 +51,7 @@ impl ActiveSegment {
 ///
 /// The first write consists of whole pages, so the kernel need not read any of them from the disk, even
 /// if it has reclaimed them.
-fn write_head_last(
+fn write_group_header_last(
     group: &WriteGroup,
     mut write: impl FnMut(&[IoSlice<'_>], u64) -> io::Result<usize>,
 ) -> io::Result<()> {
@@ -74,7 +74,7 @@ fn write_head_last(
 
 #[cfg(test)]
 mod tests {
-    use super::write_head_last;
+    use super::write_group_header_last;
     use tenure_core::base::ids::{RecordNo, SegmentNo};
     use tenure_core::wal::writer::WriteGroup;
 
@@ -88,7 +88,7 @@ mod tests {
         };
         for most in [8, 1000, 4096, 8192] {
             let mut file = vec![0; 3 * 4096];
-            let stored = write_head_last(&group, |slices, offset| {
+            let stored = write_group_header_last(&group, |slices, offset| {
                 let bytes = slices.iter().flat_map(|slice| slice.iter()).take(most);
                 let targets = file[offset as usize..].iter_mut().zip(bytes);
                 let written = targets.map(|(target, byte)| *target = *byte).count();

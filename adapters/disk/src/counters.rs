@@ -1,7 +1,7 @@
 //! Counters of the disk's work, for metrics and to choose the thread that syncs.
 
 use crate::error::DiskError;
-use crate::{files, segments, snapshots};
+use crate::{segments, snapshots, traced_fs};
 use rustix::fs::statvfs;
 use std::io;
 use std::path::Path;
@@ -62,7 +62,7 @@ pub(crate) fn free_bytes(folder: &Path) -> io::Result<u64> {
 }
 
 fn used_bytes(folder: &Path) -> Result<u64, DiskError> {
-    let files = files::list(folder)?.into_iter();
+    let files = traced_fs::list_folder(folder)?.into_iter();
     // Skips files that are removed meanwhile.
     let sizes = files.filter_map(|file| file.metadata().ok());
     Ok(sizes.map(|file| file.len()).sum())

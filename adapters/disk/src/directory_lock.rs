@@ -1,7 +1,7 @@
 //! The lock that allows one server for each data directory.
 
 use crate::error::DiskError;
-use crate::files::FILE_MODE;
+use crate::traced_fs::FILE_MODE;
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -20,7 +20,7 @@ impl DirectoryLock {
     /// # Errors
     ///
     /// Another process has locked it, or a system call failed.
-    pub fn take(dir: &Path) -> Result<Self, DiskError> {
+    pub fn acquire(dir: &Path) -> Result<Self, DiskError> {
         let mut lock = Self(Vec::new());
         lock.lock_file(dir, dir, File::open(dir), File::try_lock)?;
         let (path, mut options) = (dir.join(NAME), OpenOptions::new());
@@ -30,9 +30,9 @@ impl DirectoryLock {
         Ok(lock)
     }
 
-    /// Like [`DirectoryLock::take`], without a change of the directory. Other readers may lock it
+    /// Like [`DirectoryLock::acquire`], without a change of the directory. Other readers may lock it
     /// too: on NFS an exclusive lock needs a file that is open for writing (flock(2)).
-    pub(crate) fn take_for_reading(dir: &Path) -> Result<Self, DiskError> {
+    pub(crate) fn acquire_for_reading(dir: &Path) -> Result<Self, DiskError> {
         let mut lock = Self(Vec::new());
         lock.lock_file(dir, dir, File::open(dir), File::try_lock_shared)?;
         let path = dir.join(NAME);

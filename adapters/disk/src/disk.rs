@@ -4,19 +4,19 @@ use crate::active_segment::ActiveSegment;
 use crate::counters::Counters;
 use crate::directory_lock::DirectoryLock;
 use crate::error::DiskError;
-use crate::files::{TracedFs, check_in_place};
 use crate::group_write::{GroupWrite, SealedWrite};
-use crate::log_end_file::EndFile;
+use crate::log_end_file::LogEndFile;
 use crate::log_read::LogRead;
 use crate::segments::Segments;
-use crate::spare_segments::Spares;
+use crate::spare_segments::SpareSegments;
 use crate::superblock::SuperblockFile;
+use crate::traced_fs::{TracedFs, check_not_unlinked};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Ballot, RecordNo, Slot};
-use tenure_core::base::level::Level;
 use tenure_core::config::Membership;
 use tenure_core::node::input::DiskSpace;
 use tenure_core::replica::record::Record;
@@ -31,11 +31,11 @@ pub struct Disk {
     pub(crate) dir: PathBuf,
     pub(crate) segments: Segments,
     pub(crate) superblock_file: Arc<SuperblockFile>,
-    pub(crate) end_file: Arc<EndFile>,
+    pub(crate) end_file: Arc<LogEndFile>,
     pub(crate) names_checked_at: Instant,
     pub(crate) writer: LogWriter,
     pub(crate) active: ActiveSegment,
-    pub(crate) spares: Spares,
+    pub(crate) spares: SpareSegments,
     pub(crate) shared: Arc<DiskState>,
     pub(crate) files: TracedFs,
     /// Released last.
@@ -56,7 +56,7 @@ pub(crate) struct DiskState {
     /// The slot of the newest durable snapshot. Zero if there is none.
     newest_snapshot: AtomicU64,
     /// When a snapshot was last written to. `None` if none is being written.
-    kept_at: Mutex<Option<Instant>>,
+    snapshot_written_at: Mutex<Option<Instant>>,
 }
 
 /// A snapshot without a write for this time does not count as being written.
@@ -64,7 +64,7 @@ const KEEPS: Duration = Duration::from_secs(2);
 
 impl DiskState {
     /// Passes on the result of a write or a sync. After an error the disk refuses every call.
-    pub(crate) fn fail_on_error<T>(&self, result: Result<T, DiskError>) -> Result<T, DiskError> {
+    pub(crate) fn poison_on_error<T>(&self, result: Result<T, DiskError>) -> Result<T, DiskError> {
         result.inspect_err(|_| self.failed.store(true, Ordering::SeqCst))
     }
 
@@ -83,7 +83,7 @@ impl DiskState {
         lock(&self.superblock)
     }
 
-    pub(crate) fn set_unsynced(&self, group: Option<WriteGroup>) {
+    pub(crate) fn set_unsynced_group(&self, group: Option<WriteGroup>) {
         *lock(&self.unsynced) = group;
     }
 
@@ -93,15 +93,15 @@ impl DiskState {
 
     /// Sets when a snapshot was last written to. `None` means that it is finished or given up.
     pub(crate) fn set_snapshot_write_time(&self, at: Option<Instant>) {
-        *lock(&self.kept_at) = at;
+        *lock(&self.snapshot_written_at) = at;
     }
 
     /// Whether a snapshot is being written. If space is scarce, it goes before a spare segment.
     pub(crate) fn is_writing_snapshot(&self) -> bool {
-        lock(&self.kept_at).is_some_and(|at| at.elapsed() < KEEPS)
+        lock(&self.snapshot_written_at).is_some_and(|at| at.elapsed() < KEEPS)
     }
 
-    pub(crate) fn newest_snapshot(&self) -> Slot {
+    pub(crate) fn newest_snapshot_slot(&self) -> Slot {
         Slot::new(self.newest_snapshot.load(Ordering::SeqCst))
     }
 }
@@ -142,7 +142,7 @@ impl SuperblockWriter {
         ballot: Ballot,
         membership: Option<Membership>,
     ) -> Result<(), DiskError> {
-        self.apply_change(|durable| durable.promise(ballot, membership))?;
+        self.apply_change(|durable| durable.begin_promise(ballot, membership))?;
         self.shared.counters().promises += 1;
         Ok(())
     }
@@ -153,7 +153,7 @@ impl SuperblockWriter {
     ///
     /// As for [`SuperblockWriter::store_promise`].
     pub fn store_level(&self, level: Level) -> Result<(), DiskError> {
-        self.apply_change(|durable| durable.store_level(level))
+        self.apply_change(|durable| durable.begin_storing_level(level))
     }
 
     fn apply_change(
@@ -162,8 +162,8 @@ impl SuperblockWriter {
     ) -> Result<(), DiskError> {
         self.shared.check_not_failed()?;
         let before = self.shared.superblock().take();
-        let pending = change(before.ok_or(DiskError::SuperblockAway)?);
-        let after = self.shared.fail_on_error(self.file.write(pending))?;
+        let pending = change(before.ok_or(DiskError::SuperblockBusy)?);
+        let after = self.shared.poison_on_error(self.file.write(pending))?;
         *self.shared.superblock() = Some(after);
         Ok(())
     }
@@ -184,9 +184,9 @@ impl Disk {
         Ok(self.writer.append(number, record)?)
     }
 
-    /// Whether [`Disk::append`] with this record, or [`Disk::seal`] for a trailing seal, would wait for
+    /// Whether [`Disk::append`] with this record, or [`Disk::seal_group`] for a trailing seal, would wait for
     /// a segment that is still being made.
-    pub fn is_segment_pending(&mut self, record: Option<&Record>) -> bool {
+    pub fn is_awaiting_segment(&mut self, record: Option<&Record>) -> bool {
         let payload = record.map_or(0, payload_bytes);
         self.writer.may_need_next_segment(payload) && self.spares.is_next_unfinished()
     }
@@ -197,20 +197,20 @@ impl Disk {
     /// # Errors
     ///
     /// The previous group is not synced yet, or the disk failed.
-    pub fn seal(&mut self) -> Result<SealedWrite, DiskError> {
+    pub fn seal_group(&mut self) -> Result<SealedWrite, DiskError> {
         self.shared.check_not_failed()?;
         if lock(&self.shared.unsynced).is_some() {
             return Err(DiskError::NotSynced);
         }
         let group = if self.writer.is_empty() {
-            self.trailing_seal()?
+            self.build_trailing_seal()?
         } else {
             self.writer.seal()
         };
-        let write = group.map(|group| self.plan_write(group)).transpose();
+        let write = group.map(|group| self.plan_group_write(group)).transpose();
         Ok(SealedWrite {
             // The writer has already counted the group, so it can't be sealed again.
-            write: self.shared.fail_on_error(write)?,
+            write: self.shared.poison_on_error(write)?,
             shared: Arc::clone(&self.shared),
         })
     }
@@ -249,7 +249,7 @@ impl Disk {
         Ok(LogRead {
             dir: self.dir.clone(),
             segments: self.segments.clone(),
-            plan: self.writer.index().plan_read(from, upto),
+            plan: self.writer.slot_index().plan_read(from, upto),
             unsynced: lock(&self.shared.unsynced).clone(),
         })
     }
@@ -261,11 +261,12 @@ impl Disk {
     /// # Errors
     ///
     /// The disk failed, or a file that the server writes to was removed.
-    pub fn space(&mut self) -> Result<DiskSpace, DiskError> {
+    pub fn space_status(&mut self) -> Result<DiskSpace, DiskError> {
         self.check_not_failed()?;
         if self.names_checked_at.elapsed() >= CHECK_NAMES_EVERY {
             self.names_checked_at = Instant::now();
-            self.shared.fail_on_error(self.check_files_in_place())?;
+            self.shared
+                .poison_on_error(self.check_files_not_unlinked())?;
         }
         let is_low = self.spares.is_low();
         Ok(if is_low {
@@ -303,36 +304,37 @@ impl Disk {
         CounterReader(Arc::clone(&self.shared))
     }
 
-    fn trailing_seal(&mut self) -> Result<Option<WriteGroup>, DiskError> {
+    fn build_trailing_seal(&mut self) -> Result<Option<WriteGroup>, DiskError> {
         if self.writer.may_need_next_segment(0) {
             match self.wait_for_segment() {
                 Err(error) if error.is_full() => return Ok(None),
                 needed => needed?,
             }
         }
-        Ok(self.writer.trailing_seal())
+        Ok(self.writer.make_trailing_seal())
     }
 
     /// Reports any failure so far, also of the thread that makes segments.
     fn check_not_failed(&mut self) -> Result<(), DiskError> {
         self.shared.check_not_failed()?;
-        self.shared.fail_on_error(self.spares.check_sync_failure())
+        self.shared
+            .poison_on_error(self.spares.check_sync_failure())
     }
 
-    fn check_files_in_place(&self) -> Result<(), DiskError> {
-        self.superblock_file.check_in_place()?;
-        check_in_place(self.active.file_and_path())?;
-        self.end_file.check_in_place()
+    fn check_files_not_unlinked(&self) -> Result<(), DiskError> {
+        self.superblock_file.check_not_unlinked()?;
+        check_not_unlinked(self.active.file_and_path())?;
+        self.end_file.check_not_unlinked()
     }
 
     fn wait_for_segment(&mut self) -> Result<(), DiskError> {
         match self.spares.wait_for_next() {
-            Err(error) if error.is_failed_sync() => self.shared.fail_on_error(Err(error)),
+            Err(error) if error.is_failed_sync() => self.shared.poison_on_error(Err(error)),
             needed => needed,
         }
     }
 
-    fn plan_write(&mut self, group: WriteGroup) -> Result<GroupWrite, DiskError> {
+    fn plan_group_write(&mut self, group: WriteGroup) -> Result<GroupWrite, DiskError> {
         let mut previous = None;
         if group.segment != self.active.number() {
             let (number, file) = self.spares.take_next()?;
@@ -340,7 +342,7 @@ impl Disk {
             let next = ActiveSegment::new(number, file, &self.segments);
             previous = Some(std::mem::replace(&mut self.active, next));
         }
-        self.shared.set_unsynced(Some(group.clone()));
+        self.shared.set_unsynced_group(Some(group.clone()));
         Ok(GroupWrite {
             group,
             segment: self.active.clone(),

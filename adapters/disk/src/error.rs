@@ -6,7 +6,7 @@ use tenure_core::base::ids::{ClusterId, NodeId};
 use tenure_core::wal::damage::LogDamage;
 use tenure_core::wal::end_marker::LogEnd;
 use tenure_core::wal::recovery::SnapshotMissing;
-use tenure_core::wal::snapshot::SnapshotDamage;
+use tenure_core::wal::snapshot_file::SnapshotDamage;
 use tenure_core::wal::superblock::SuperblockError;
 use tenure_core::wal::writer::AppendError;
 
@@ -117,15 +117,15 @@ pub enum DiskError {
     NotSynced,
     /// A promise was made while a truncation had the superblock, which is a mistake of the caller.
     #[error("the superblock is being changed already")]
-    SuperblockAway,
+    SuperblockBusy,
     /// A write or a sync failed earlier. Only a restart shows what the disk holds.
     #[error("the disk failed earlier: restart the server to check its data")]
     Failed,
     /// A system call failed.
-    #[error("{} can't be {doing}: {error}", path.display())]
+    #[error("{} can't be {action}: {error}", path.display())]
     Io {
         /// What failed, as a participle: `synced`.
-        doing: &'static str,
+        action: &'static str,
         /// The file.
         path: PathBuf,
         /// The error of the system.
@@ -138,7 +138,7 @@ impl DiskError {
     /// For `map_err` after a system call on `path`.
     pub(crate) fn io(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         move |error| Self::Io {
-            doing,
+            action: doing,
             path: path.to_owned(),
             error,
         }
@@ -156,7 +156,7 @@ impl DiskError {
     /// the kernel reports the failure once and calls the next sync a success (Rebello et al., "Can
     /// Applications Recover from fsync Failures?", ATC 2020).
     pub fn is_failed_sync(&self) -> bool {
-        matches!(self, Self::Io { doing: SYNCED, .. }) && !self.is_full()
+        matches!(self, Self::Io { action: SYNCED, .. }) && !self.is_full()
     }
 
     /// Whether there is no room. Then what was written can be given up and tried again later.
@@ -172,7 +172,7 @@ impl DiskError {
     }
 
     /// Whether this user lacks the right to a file.
-    pub fn is_denied(&self) -> bool {
+    pub fn is_permission_denied(&self) -> bool {
         self.kind() == ErrorKind::PermissionDenied
     }
 
@@ -197,7 +197,7 @@ impl DiskError {
             | Self::OtherNode { .. }
             | Self::Append(_)
             | Self::NotSynced
-            | Self::SuperblockAway
+            | Self::SuperblockBusy
             | Self::Failed => ErrorKind::Other,
         }
     }

@@ -4,8 +4,8 @@ use crate::active_segment::ActiveSegment;
 use crate::directory_lock::DirectoryLock;
 use crate::disk::DiskState;
 use crate::error::DiskError;
-use crate::files::{TracedFs, check_in_place};
-use crate::log_end_file::EndFile;
+use crate::log_end_file::LogEndFile;
+use crate::traced_fs::{TracedFs, check_not_unlinked};
 use std::sync::Arc;
 use std::time::Instant;
 use tenure_core::base::ids::RecordNo;
@@ -27,7 +27,7 @@ pub(crate) struct GroupWrite {
     /// The segment before, if this group leaves it. Closing it may wait for the disk too.
     pub(crate) previous: Option<ActiveSegment>,
     pub(crate) end: LogEnd,
-    pub(crate) end_file: Arc<EndFile>,
+    pub(crate) end_file: Arc<LogEndFile>,
     pub(crate) files: TracedFs,
     /// Keeps the directory locked, so that no process opens it while the sync can still fail.
     pub(crate) _lock: Arc<DirectoryLock>,
@@ -50,17 +50,18 @@ impl SealedWrite {
         let Some(write) = self.write else {
             return Ok(None);
         };
-        self.shared.fail_on_error(write.run(&self.shared))?;
-        self.shared.set_unsynced(None);
+        self.shared
+            .poison_on_error(write.write_and_sync(&self.shared))?;
+        self.shared.set_unsynced_group(None);
         Ok(Some(write.group.through))
     }
 }
 
 impl GroupWrite {
-    fn run(&self, shared: &DiskState) -> Result<(), DiskError> {
+    fn write_and_sync(&self, shared: &DiskState) -> Result<(), DiskError> {
         let (group, target @ (_, path)) = (&self.group, self.segment.file_and_path());
         if self.previous.is_some() {
-            check_in_place(target)?;
+            check_not_unlinked(target)?;
         }
         let stored = self.segment.write_group(group);
         stored.map_err(DiskError::io("written", path))?;
@@ -70,7 +71,8 @@ impl GroupWrite {
         self.files.sync(target)?;
         let bytes = u64::try_from(group.bytes.len()).unwrap_or(u64::MAX);
         shared.counters().record_sync(bytes, began.elapsed());
-        self.end_file.record(self.end, shared.newest_snapshot())?;
+        self.end_file
+            .record_durable_end(self.end, shared.newest_snapshot_slot())?;
         if group.offset == 0 {
             self.end_file.sync()?;
         }

@@ -28,7 +28,7 @@ mod counters;
 mod directory_lock;
 mod disk;
 mod error;
-mod files;
+mod file_events;
 mod group_write;
 mod log_end_file;
 mod log_read;
@@ -38,20 +38,20 @@ mod segments;
 mod snapshots;
 mod spare_segments;
 mod superblock;
-mod trace;
+mod traced_fs;
 mod truncation;
 
 pub use counters::{Counters, DiskUsage};
 pub use directory_lock::DirectoryLock;
 pub use disk::{CounterReader, Disk, SuperblockWriter};
 pub use error::DiskError;
-pub use files::{FILE_MODE, create_private_folder};
+pub use file_events::FileEvent;
 pub use group_write::SealedWrite;
 pub use log_read::LogRead;
 pub use opening::{DirectoryOwner, DiskOpener, DiskOptions, StoredLog};
 pub use snapshots::{SnapshotFiles, SnapshotOutcome};
 pub use tenure_core::node::input::DiskSpace;
-pub use trace::FileEvent;
+pub use traced_fs::{FILE_MODE, create_private_folder};
 pub use truncation::Truncation;
 
 /// The files and folders that this crate keeps in a data directory.

@@ -5,7 +5,7 @@
 //! after the end of a process, and has at least the right segment after a power failure.
 
 use crate::error::DiskError;
-use crate::files::{self, TracedFs};
+use crate::traced_fs::{self, TracedFs};
 use std::fs::{self, File};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -15,9 +15,8 @@ use tenure_core::wal::end_marker::{EndMarker, FILE_BYTES, LogEnd};
 
 pub(crate) const NAME: &str = "log-end";
 
-/// The open file.
 #[derive(Debug)]
-pub(crate) struct EndFile {
+pub(crate) struct LogEndFile {
     file: File,
     path: PathBuf,
     files: TracedFs,
@@ -25,7 +24,7 @@ pub(crate) struct EndFile {
     is_second_next: AtomicBool,
 }
 
-impl EndFile {
+impl LogEndFile {
     /// What the data directory `dir` has reached. `None` without the file, which version 0.1 does
     /// not write.
     pub(crate) fn read(
@@ -62,12 +61,12 @@ impl EndFile {
             incarnation: reached.incarnation,
             is_second_next: AtomicBool::new(false),
         };
-        opened.record(reached.end, reached.snapshot)?;
+        opened.record_durable_end(reached.end, reached.snapshot)?;
         Ok(opened)
     }
 
     /// Records that the log is durable up to `end`, and a snapshot of slot `snapshot`.
-    pub(crate) fn record(&self, end: LogEnd, snapshot: Slot) -> Result<(), DiskError> {
+    pub(crate) fn record_durable_end(&self, end: LogEnd, snapshot: Slot) -> Result<(), DiskError> {
         let reached = EndMarker {
             incarnation: self.incarnation,
             end,
@@ -83,13 +82,13 @@ impl EndFile {
         self.files.sync((&self.file, &self.path))
     }
 
-    pub(crate) fn check_in_place(&self) -> Result<(), DiskError> {
-        files::check_in_place((&self.file, &self.path))
+    pub(crate) fn check_not_unlinked(&self) -> Result<(), DiskError> {
+        traced_fs::check_not_unlinked((&self.file, &self.path))
     }
 }
 
 /// Checks that the log in `dir`, which ends at `found`, has all that it had `reached`.
-pub(crate) fn check_end(
+pub(crate) fn check_log_end_not_lost(
     dir: &Path,
     reached: Option<EndMarker>,
     found: LogEnd,

@@ -6,7 +6,7 @@ use std::fs::File;
 use std::path::PathBuf;
 use tenure_core::base::ids::SegmentNo;
 use tenure_core::entry::Entry;
-use tenure_core::wal::index::{LogPiece, ReadPlan};
+use tenure_core::wal::slot_index::{LogPiece, ReadPlan};
 use tenure_core::wal::writer::WriteGroup;
 
 /// A planned read of the log. No truncation may begin before it has ended.
@@ -26,7 +26,7 @@ impl LogRead {
     /// # Errors
     ///
     /// A segment can't be read, or is damaged.
-    pub fn run(mut self) -> Result<Vec<Entry>, DiskError> {
+    pub fn read_entries(mut self) -> Result<Vec<Entry>, DiskError> {
         let mut open: Option<(SegmentNo, File)> = None;
         while let Some(piece) = self.plan.next_piece() {
             let number = piece.segment;
@@ -46,7 +46,7 @@ impl LogRead {
         let unsynced = self.unsynced.as_ref();
         let tail = unsynced.filter(|group| group.segment == number && group.offset < end);
         let len = tail.map_or(piece.len, |group| group.offset.saturating_sub(piece.offset));
-        let synced = self.segments.read(number, file, piece.offset, len)?;
+        let synced = self.segments.read_range(number, file, piece.offset, len)?;
         let joined = tail.map(|group| {
             let from = piece.offset.saturating_sub(group.offset);
             [&synced, &group.bytes[from as usize..]].concat()

@@ -4,13 +4,13 @@ use crate::active_segment::ActiveSegment;
 use crate::directory_lock::DirectoryLock;
 use crate::disk::{Disk, DiskState};
 use crate::error::DiskError;
-use crate::files::{self, TracedFs, create_private_folder};
-use crate::log_end_file::{self, EndFile, check_end};
+use crate::file_events::FileEvent;
+use crate::log_end_file::{self, LogEndFile, check_log_end_not_lost};
 use crate::segments::{Segments, Urgency};
 use crate::snapshots::{self, SnapshotFiles};
-use crate::spare_segments::{AHEAD, Spares};
+use crate::spare_segments::{AHEAD, SpareSegments};
 use crate::superblock::SuperblockFile;
-use crate::trace::FileEvent;
+use crate::traced_fs::{self, TracedFs, create_private_folder};
 use bytes::Bytes;
 use std::fs::File;
 use std::panic::resume_unwind;
@@ -19,8 +19,8 @@ use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 use std::thread;
 use std::time::{Duration, Instant};
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{ClusterId, Incarnation, NodeId, SegmentNo, SnapshotId};
-use tenure_core::base::level::Level;
 use tenure_core::machine::Machine;
 use tenure_core::replica::record::RecoveredState;
 use tenure_core::wal::end_marker::EndMarker;
@@ -100,7 +100,7 @@ impl Disk {
         config: Bytes,
         options: &DiskOptions,
     ) -> Result<(), DiskError> {
-        Self::format_with(dir, identity, config, None, options)
+        Self::format_with_snapshot(dir, identity, config, None, options)
     }
 
     /// Like [`Disk::format`], with a snapshot of `state`. The superblock gets its name last, so a
@@ -109,7 +109,7 @@ impl Disk {
     /// # Errors
     ///
     /// As for [`Disk::format`]; or there is no room for the snapshot.
-    pub fn format_with(
+    pub fn format_with_snapshot(
         dir: &Path,
         identity: LogIdentity,
         config: Bytes,
@@ -121,7 +121,7 @@ impl Disk {
         for folder in [dir, segments.folder()] {
             create_private_folder(folder).map_err(DiskError::io("made", folder))?;
         }
-        let lock = Arc::new(DirectoryLock::take(dir)?);
+        let lock = Arc::new(DirectoryLock::acquire(dir)?);
         if Self::is_formatted(dir) {
             return Err(DiskError::AlreadyFormatted(dir.to_owned()));
         }
@@ -135,10 +135,10 @@ impl Disk {
             segments.remove(number)?;
         }
         let first = superblock::format_with_level(options.level, identity, config);
-        SuperblockFile::make(&unfinished, first, files.clone())?;
+        SuperblockFile::create(&unfinished, first, files.clone())?;
         files.sync_folder(dir)?;
         let number = SegmentNo::new(1);
-        segments.make(
+        segments.create_segment(
             number,
             options.sizes.segment_bytes(number),
             &Urgency::raised(),
@@ -146,7 +146,7 @@ impl Disk {
         if state.is_some() || was_interrupted {
             let (files, lock) = (files.clone(), Arc::clone(&lock));
             SnapshotFiles::open(dir, identity.cluster, files, Arc::default(), lock)?
-                .write_initial(state)?;
+                .write_initial_snapshot(state)?;
         }
         files.rename(&unfinished, &dir.join(SUPERBLOCK))?;
         files.sync_folder(dir)?;
@@ -184,9 +184,9 @@ pub struct DiskOpener {
     file: SuperblockFile,
     superblock: DurableSuperblock,
     /// What an earlier start has left in the directory at least, if that is known.
-    reached: Option<EndMarker>,
+    end_marker: Option<EndMarker>,
     shared: Arc<DiskState>,
-    keeper: SnapshotFiles,
+    snapshots: SnapshotFiles,
     newest: Option<SnapshotId>,
     /// The log above the newest snapshot, if it was already read.
     log: Option<Result<RecoveredLog, DiskError>>,
@@ -214,12 +214,12 @@ impl DiskOpener {
         let files = TracedFs::new(options.trace.clone());
         let segments = Segments::new(dir, files.clone());
         check_formatted(dir)?;
-        let lock = Arc::new(DirectoryLock::take(dir)?);
+        let lock = Arc::new(DirectoryLock::acquire(dir)?);
         let file = SuperblockFile::open(&dir.join(SUPERBLOCK), files.clone())?;
         let pending = file.read(dir, options.since_1970)?;
         let identity = pending.superblock().identity;
         check_owner(dir, owner, identity)?;
-        let reached = EndFile::read(dir, identity.incarnation)?;
+        let reached = LogEndFile::read(dir, identity.incarnation)?;
         let superblock = file.write(pending)?;
         let shared = Arc::new(DiskState::default());
         let keeper = SnapshotFiles::open(dir, owner.cluster, files, shared.clone(), lock.clone())?;
@@ -231,9 +231,9 @@ impl DiskOpener {
             segments,
             file,
             superblock,
-            reached,
+            end_marker: reached,
             shared,
-            keeper,
+            snapshots: keeper,
             newest,
             log: None,
         })
@@ -246,8 +246,8 @@ impl DiskOpener {
 
     /// Whether the directory records the end of its log. It does once it was opened, unless that was
     /// by version 0.1.
-    pub const fn has_log_end(&self) -> bool {
-        self.reached.is_some()
+    pub const fn has_log_end_file(&self) -> bool {
+        self.end_marker.is_some()
     }
 
     /// The superblock.
@@ -259,7 +259,7 @@ impl DiskOpener {
     /// it. With much state each takes about as long. Only [`DiskOpener::finish`] uses the log, after
     /// it has checked that the snapshot was read to its end.
     pub fn restore_during_log_scan<T>(&mut self, restore: impl FnOnce(&mut Self) -> T) -> T {
-        let Ok(recovery) = self.recovery_above(self.newest) else {
+        let Ok(recovery) = self.recovery_after_snapshot(self.newest) else {
             return restore(self); // `finish` reports why the log can't be read
         };
         let (dir, segments) = (self.dir.clone(), self.segments.clone());
@@ -276,10 +276,10 @@ impl DiskOpener {
     }
 
     /// The recovery of the log above the snapshot `whole`.
-    fn recovery_above(&self, whole: Option<SnapshotId>) -> Result<Recovery, DiskError> {
+    fn recovery_after_snapshot(&self, whole: Option<SnapshotId>) -> Result<Recovery, DiskError> {
         let superblock = self.superblock();
         let slot = |id: Option<SnapshotId>| id.map(|id| id.slot).unwrap_or_default();
-        let stored = self.reached.map(|reached| reached.snapshot);
+        let stored = self.end_marker.map(|reached| reached.snapshot);
         let named = slot(self.newest).max(stored.unwrap_or_default());
         let floor = SnapshotFloor::from_snapshots(superblock, slot(whole), named);
         let floor =
@@ -299,20 +299,20 @@ impl DiskOpener {
         mut take: impl FnMut(&[u8]) -> Result<(), String>,
     ) -> Result<u32, DiskError> {
         self.newest
-            .map_or(Ok(0), |id| self.keeper.read_chunks(id, &mut take))
+            .map_or(Ok(0), |id| self.snapshots.read_chunks(id, &mut take))
     }
 
     /// The second newest snapshot with the number of its chunks, if the end of its file is valid.
     /// Its chunks are checked when a peer requests the first of them.
     pub fn older_snapshot(&self) -> Option<(SnapshotId, u32)> {
-        let named = self.keeper.list().ok()?;
+        let named = self.snapshots.list().ok()?;
         let older = *named.get(1)?;
-        Some((older, self.keeper.read_chunk_count(older).ok()?))
+        Some((older, self.snapshots.read_chunk_count(older).ok()?))
     }
 
     /// The error for a newest snapshot from which the state can't be restored.
     pub fn snapshot_error(&self, reason: String) -> DiskError {
-        let path = self.newest.map(|id| self.keeper.path(id));
+        let path = self.newest.map(|id| self.snapshots.path(id));
         DiskError::SnapshotRefused(path.unwrap_or_else(|| self.dir.clone()), reason)
     }
 
@@ -323,21 +323,21 @@ impl DiskOpener {
     /// The log begins above the snapshot, is damaged, or has lost its end; or a system call failed.
     pub fn finish(mut self) -> Result<(Disk, SnapshotFiles, RecoveredState), DiskError> {
         let log = self.read_log()?;
-        check_end(&self.dir, self.reached, log.tail.end())?;
+        check_log_end_not_lost(&self.dir, self.end_marker, log.tail.end())?;
         let first = self.superblock().first_segment;
         let found = repair_log_end(&self.segments, &log, first, self.options.sizes)?;
         let reached = EndMarker {
             incarnation: self.superblock().identity.incarnation,
             end: log.tail.end(),
-            snapshot: self.shared.newest_snapshot(),
+            snapshot: self.shared.newest_snapshot_slot(),
         };
         let files = TracedFs::new(self.options.trace);
-        let end_file = EndFile::open(&self.dir, reached, files.clone())?;
+        let end_file = LogEndFile::open(&self.dir, reached, files.clone())?;
         let (recovered, writer) = log.tail.confirm_durable();
-        let number = writer.segment();
+        let number = writer.current_segment();
         let active = ActiveSegment::new(number, self.segments.open(number)?, &self.segments);
         let (segments, sizes) = (self.segments.clone(), self.options.sizes);
-        let spares = Spares::new(segments, sizes, number.next(), found, self.shared.clone());
+        let spares = SpareSegments::new(segments, sizes, number.next(), found, self.shared.clone());
         *self.shared.superblock() = Some(self.superblock);
         let mut disk = Disk {
             dir: self.dir,
@@ -353,16 +353,16 @@ impl DiskOpener {
             _lock: self.lock,
         };
         // A trailing seal protects the last recovered records.
-        disk.seal()?.sync()?;
-        Ok((disk, self.keeper, recovered))
+        disk.seal_group()?.sync()?;
+        Ok((disk, self.snapshots, recovered))
     }
 
     /// Reads the log above the snapshot that was read, unless [`DiskOpener::restore_during_log_scan`]
     /// has.
     fn read_log(&mut self) -> Result<RecoveredLog, DiskError> {
-        let whole = self.newest.filter(|id| self.keeper.is_verified(*id));
+        let whole = self.newest.filter(|id| self.snapshots.is_verified(*id));
         // Fails if no snapshot covers the removed part of the log, even if the log was read.
-        let recovery = self.recovery_above(whole)?;
+        let recovery = self.recovery_after_snapshot(whole)?;
         let read = self.log.take();
         read.unwrap_or_else(|| recover_log(&self.dir, &self.segments, self.superblock(), recovery))
     }
@@ -381,7 +381,7 @@ fn check_formatted(dir: &Path) -> Result<(), DiskError> {
     let snapshots = dir.join(snapshots::FOLDER);
     let has_data = dir.join(log_end_file::NAME).exists()
         || (segments.folder().is_dir() && !segments.list()?.is_empty())
-        || (snapshots.is_dir() && !files::list(&snapshots)?.is_empty());
+        || (snapshots.is_dir() && !traced_fs::list_folder(&snapshots)?.is_empty());
     if has_data && !dir.join(UNFINISHED).exists() {
         return Err(DiskError::SuperblockMissing(dir.to_owned()));
     }
@@ -424,7 +424,7 @@ fn recover_log(
         if number != next {
             return Err(damaged(recovery.missing_segment_damage(next)));
         }
-        let bytes = segments.read_from_disk(number)?;
+        let bytes = segments.read_bypassing_cache(number)?;
         let erased = has_only_stray_bytes(&bytes).then(|| vec![0; bytes.len()]);
         to_erase.extend(erased.is_some().then_some(number));
         let bytes = erased.as_deref().unwrap_or(&bytes);
@@ -444,7 +444,7 @@ fn repair_log_end(
 ) -> Result<Vec<(SegmentNo, File)>, DiskError> {
     segments.remove_unfinished_and_sync()?;
     for number in to_erase {
-        segments.zero_range(*number, 0, segments.len(*number)?)?;
+        segments.zero_range(*number, 0, segments.segment_len(*number)?)?;
     }
     if let Some(zero) = tail.zero {
         segments.zero_range(zero.segment, zero.offset, zero.len)?;
@@ -459,7 +459,7 @@ fn repair_log_end(
             continue;
         }
         let fits = number == next && spares.len() < AHEAD;
-        if fits && segments.len(number)? == sizes.segment_bytes(number) {
+        if fits && segments.segment_len(number)? == sizes.segment_bytes(number) {
             spares.push((number, segments.open(number)?));
             next = number.next();
         } else {

@@ -5,8 +5,8 @@
 
 use crate::counters::free_bytes;
 use crate::error::DiskError;
-use crate::files::{self, TracedFs, advise};
 use crate::mmap::Mapping;
+use crate::traced_fs::{self, TracedFs, advise_page_cache};
 use rustix::fs::Advice;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -93,7 +93,7 @@ impl Segments {
             let number = path.file_stem()?.to_str()?.parse().ok()?;
             (path.extension()? == extension).then_some((SegmentNo::new(number), path))
         };
-        let paths = files::list(&self.folder)?.into_iter();
+        let paths = traced_fs::list_folder(&self.folder)?.into_iter();
         let mut named: Vec<_> = paths.filter_map(numbered).collect();
         named.sort();
         Ok(named)
@@ -106,7 +106,7 @@ impl Segments {
     }
 
     /// Makes a segment: writes zeros to every byte, syncs the file, and then gives it its name.
-    pub(crate) fn make(
+    pub(crate) fn create_segment(
         &self,
         number: SegmentNo,
         bytes: u64,
@@ -155,7 +155,7 @@ impl Segments {
         Ok(file)
     }
 
-    pub(crate) fn len(&self, number: SegmentNo) -> Result<u64, DiskError> {
+    pub(crate) fn segment_len(&self, number: SegmentNo) -> Result<u64, DiskError> {
         let path = self.path(number);
         let found = fs::metadata(&path).map_err(DiskError::io("read", &path))?;
         Ok(found.len())
@@ -165,18 +165,17 @@ impl Segments {
     /// are marked clean although their bytes never reached the disk (Rebello et al., "Can
     /// Applications Recover from fsync Failures?", ATC 2020). Pages that a killed process left
     /// dirty are written first.
-    pub(crate) fn read_from_disk(&self, number: SegmentNo) -> Result<Mapping, DiskError> {
+    pub(crate) fn read_bypassing_cache(&self, number: SegmentNo) -> Result<Mapping, DiskError> {
         let path = self.path(number);
         let file = self.open(number)?;
         if !self.files.is_read_only() {
             file.sync_data().map_err(DiskError::io("synced", &path))?;
         }
-        advise((&file, &path), Advice::DontNeed)?;
-        self.read(number, &file, 0, self.len(number)?)
+        advise_page_cache((&file, &path), Advice::DontNeed)?;
+        self.read_range(number, &file, 0, self.segment_len(number)?)
     }
 
-    /// Reads a part of a segment.
-    pub(crate) fn read(
+    pub(crate) fn read_range(
         &self,
         number: SegmentNo,
         file: &File,
@@ -217,7 +216,7 @@ impl Segments {
 /// Switches off read-ahead, which would leave large folios in the page cache, as large writes of
 /// zeros would.
 fn disable_read_ahead(file: &File, path: &Path) -> Result<(), DiskError> {
-    advise((file, path), Advice::Random)
+    advise_page_cache((file, path), Advice::Random)
 }
 
 fn map_full_error(path: &Path, bytes: u64, error: DiskError) -> DiskError {

@@ -11,7 +11,7 @@
 use crate::directory_lock::DirectoryLock;
 use crate::disk::DiskState;
 use crate::error::DiskError;
-use crate::files::{self, TracedFs, advise, create_private_folder};
+use crate::traced_fs::{self, TracedFs, advise_page_cache, create_private_folder};
 use crate::truncation::Truncation;
 use bytes::Bytes;
 use rustix::fs::Advice;
@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::time::Instant;
 use tenure_core::base::ids::{ClusterId, Slot, SnapshotId};
 use tenure_core::machine::Machine;
-use tenure_core::wal::snapshot::{
+use tenure_core::wal::snapshot_file::{
     ChunkIndex, END_BYTES, SnapshotEncoder, SnapshotReader, read_chunk_count,
 };
 
@@ -43,7 +43,7 @@ pub enum SnapshotOutcome {
     /// The snapshot is durable, under its name.
     Durable,
     /// There is no room for the snapshot, or some of its chunks are missing. Nothing of it is left.
-    GivenUp(String),
+    Aborted(String),
 }
 
 /// The snapshots of a data directory.
@@ -56,12 +56,12 @@ pub struct SnapshotFiles {
     shared: Arc<DiskState>,
     writing: Option<UnfinishedSnapshot>,
     /// Why the last snapshot was given up.
-    given_up: Option<String>,
+    abort_reason: Option<String>,
     /// The snapshots that this process has written, or read to their end.
-    whole: BTreeMap<SnapshotId, ChunkIndex>,
+    verified: BTreeMap<SnapshotId, ChunkIndex>,
     damaged: BTreeSet<SnapshotId>,
     /// Segments that the superblock does not name any more.
-    let_go: Vec<PathBuf>,
+    obsolete_segments: Vec<PathBuf>,
     /// Keeps the directory locked while snapshots are written.
     _lock: Arc<DirectoryLock>,
 }
@@ -72,7 +72,7 @@ struct UnfinishedSnapshot {
     path: PathBuf,
     file: File,
     encoder: SnapshotEncoder,
-    at: u64,
+    offset: u64,
     synced: u64,
 }
 
@@ -87,8 +87,8 @@ impl SnapshotFiles {
         lock: Arc<DirectoryLock>,
     ) -> Result<Self, DiskError> {
         let keeper = Self::new(dir, cluster, files, shared, lock);
-        keeper.make_folders()?;
-        for path in files::list(&keeper.unfinished)? {
+        keeper.create_folders()?;
+        for path in traced_fs::list_folder(&keeper.unfinished)? {
             keeper.files.remove(&path)?;
         }
         // A killed process may have left a name that is only in the cache. It is treated as
@@ -112,15 +112,15 @@ impl SnapshotFiles {
             files,
             shared,
             writing: None,
-            given_up: None,
-            whole: BTreeMap::new(),
+            abort_reason: None,
+            verified: BTreeMap::new(),
             damaged: BTreeSet::new(),
-            let_go: Vec::new(),
+            obsolete_segments: Vec::new(),
             _lock: lock,
         }
     }
 
-    fn make_folders(&self) -> Result<(), DiskError> {
+    fn create_folders(&self) -> Result<(), DiskError> {
         for folder in [&self.folder, &self.unfinished] {
             create_private_folder(folder).map_err(DiskError::io("made", folder))?;
         }
@@ -149,7 +149,7 @@ impl SnapshotFiles {
         };
         match writing.and_then(|writing| self.append_chunk(writing, slot, index, bytes)) {
             Err(error) if error.is_full() => self.on_disk_full(slot, &error)?,
-            written => self.writing = Some(self.shared.fail_on_error(written)?),
+            written => self.writing = Some(self.shared.poison_on_error(written)?),
         }
         Ok(())
     }
@@ -163,8 +163,8 @@ impl SnapshotFiles {
         if newest.is_none_or(|newest| self.damaged.contains(&newest)) {
             return Ok(());
         }
-        let pruned = self.prune(1, &[]);
-        self.shared.fail_on_error(pruned)
+        let pruned = self.prune_old_snapshots(1, &[]);
+        self.shared.poison_on_error(pruned)
     }
 
     /// Gives up the snapshot that is being written.
@@ -193,37 +193,40 @@ impl SnapshotFiles {
         self.shared.check_not_failed()?;
         self.shared.set_snapshot_write_time(None);
         let Some(writing) = self.writing.take() else {
-            let reason = self.given_up.take();
+            let reason = self.abort_reason.take();
             let reason = reason.unwrap_or_else(|| format!("snapshot {id} was never started"));
-            return Ok(SnapshotOutcome::GivenUp(reason));
+            return Ok(SnapshotOutcome::Aborted(reason));
         };
-        let (slot, found) = (writing.encoder.slot(), writing.encoder.next_chunk());
+        let (slot, found) = (writing.encoder.slot(), writing.encoder.next_chunk_number());
         if (slot, found) != (id.slot, chunks) {
             let reason =
                 format!("snapshot {id} has {chunks} chunks, but {found} of slot {slot} arrived");
             self.remove_unfinished(Some((slot, reason.clone())))?;
-            return Ok(SnapshotOutcome::GivenUp(reason));
+            return Ok(SnapshotOutcome::Aborted(reason));
         }
         let contents = match self.sync_and_rename(writing, id) {
             Err(error) if error.is_full() => {
                 self.on_disk_full(slot, &error)?;
-                return Ok(SnapshotOutcome::GivenUp(error.to_string()));
+                return Ok(SnapshotOutcome::Aborted(error.to_string()));
             }
-            finished => self.shared.fail_on_error(finished)?,
+            finished => self.shared.poison_on_error(finished)?,
         };
         self.damaged.remove(&id);
-        self.whole.insert(id, contents);
+        self.verified.insert(id, contents);
         self.shared.on_snapshot_durable(id.slot);
-        let pruned = self.prune(KEPT, keep);
+        let pruned = self.prune_old_snapshots(KEPT, keep);
         self.shared
-            .fail_on_error(pruned)
+            .poison_on_error(pruned)
             .map(|()| SnapshotOutcome::Durable)
     }
 
     /// Makes a snapshot of `state` the only one, in a directory that is being created. Snapshots that
     /// an interrupted restore left are removed in any case.
-    pub(crate) fn write_initial(&mut self, state: Option<&mut Machine>) -> Result<(), DiskError> {
-        self.prune(0, &[])?;
+    pub(crate) fn write_initial_snapshot(
+        &mut self,
+        state: Option<&mut Machine>,
+    ) -> Result<(), DiskError> {
+        self.prune_old_snapshots(0, &[])?;
         let Some(state) = state else {
             return Ok(());
         };
@@ -232,7 +235,9 @@ impl SnapshotFiles {
             state.write_snapshot(|index, bytes| self.write_chunk(slot, index, bytes))?;
         match self.finish_snapshot(id, chunks, &[])? {
             SnapshotOutcome::Durable => Ok(()),
-            SnapshotOutcome::GivenUp(reason) => Err(DiskError::SnapshotRefused(self.path(id), reason)),
+            SnapshotOutcome::Aborted(reason) => {
+                Err(DiskError::SnapshotRefused(self.path(id), reason))
+            }
         }
     }
 
@@ -244,13 +249,13 @@ impl SnapshotFiles {
     pub fn load_chunk(&mut self, id: SnapshotId, index: u32) -> Result<Option<Bytes>, DiskError> {
         self.shared.check_not_failed()?;
         let path = self.path(id);
-        if !self.whole.contains_key(&id) {
+        if !self.verified.contains_key(&id) {
             if self.damaged.contains(&id) || !path.exists() {
                 return Ok(None);
             }
             self.read_chunks(id, &mut |_| Ok(()))?;
         }
-        let contents = &self.whole[&id];
+        let contents = &self.verified[&id];
         let Some(range) = contents.chunk_range(index) else {
             return Ok(None);
         };
@@ -261,7 +266,7 @@ impl SnapshotFiles {
         let payload = match contents.checked_payload(index, &bytes) {
             Ok(payload) => payload.len(),
             Err(damage) => {
-                self.whole.remove(&id);
+                self.verified.remove(&id);
                 self.damaged.insert(id);
                 return Err(DiskError::SnapshotDamaged(path, damage));
             }
@@ -277,10 +282,12 @@ impl SnapshotFiles {
     /// # Errors
     ///
     /// The disk failed.
-    pub fn truncate(&mut self, truncation: &mut Truncation) -> Result<(), DiskError> {
+    pub fn commit_truncation(&mut self, truncation: &mut Truncation) -> Result<(), DiskError> {
         self.shared.check_not_failed()?;
-        self.let_go
-            .extend(self.shared.fail_on_error(truncation.run())?);
+        self.obsolete_segments.extend(
+            self.shared
+                .poison_on_error(truncation.commit_to_superblock())?,
+        );
         Ok(())
     }
 
@@ -292,12 +299,12 @@ impl SnapshotFiles {
     /// The disk failed.
     pub fn remove_truncated(&mut self) -> Result<(), DiskError> {
         self.shared.check_not_failed()?;
-        let let_go = std::mem::take(&mut self.let_go);
+        let let_go = std::mem::take(&mut self.obsolete_segments);
         for segment in &let_go {
-            self.shared.fail_on_error(self.files.remove(segment))?;
+            self.shared.poison_on_error(self.files.remove(segment))?;
         }
         match let_go.last().and_then(|segment| segment.parent()) {
-            Some(folder) => self.shared.fail_on_error(self.files.sync_folder(folder)),
+            Some(folder) => self.shared.poison_on_error(self.files.sync_folder(folder)),
             None => Ok(()),
         }
     }
@@ -317,7 +324,7 @@ impl SnapshotFiles {
 
     /// The snapshots in `snap/`, the newest first. Files with other names are ignored.
     pub(crate) fn list(&self) -> Result<Vec<SnapshotId>, DiskError> {
-        let paths = files::list(&self.folder)?;
+        let paths = traced_fs::list_folder(&self.folder)?;
         let names = paths.iter().filter_map(|path| path.file_name()?.to_str());
         let mut found: Vec<_> = names.filter_map(parse_file_name).collect();
         found.sort();
@@ -336,14 +343,14 @@ impl SnapshotFiles {
             self.damaged.insert(id);
         })?;
         let chunks = contents.chunk_count();
-        self.whole.insert(id, contents);
+        self.verified.insert(id, contents);
         self.shared.on_snapshot_durable(id.slot);
         Ok(chunks)
     }
 
     /// Whether this process has written the snapshot, or read it to its end.
     pub(crate) fn is_verified(&self, id: SnapshotId) -> bool {
-        self.whole.contains_key(&id)
+        self.verified.contains_key(&id)
     }
 
     pub(crate) fn path(&self, id: SnapshotId) -> PathBuf {
@@ -358,7 +365,7 @@ impl SnapshotFiles {
     fn create_unfinished(&self, slot: Slot) -> Result<UnfinishedSnapshot, DiskError> {
         // If they were removed, this snapshot may be the only way to save the state.
         if !(self.folder.exists() && self.unfinished.exists()) {
-            self.make_folders()?;
+            self.create_folders()?;
         }
         let path = self.unfinished.join(format!("{slot}.snap"));
         let file = self.files.create(&path)?;
@@ -367,7 +374,7 @@ impl SnapshotFiles {
             path,
             file,
             encoder,
-            at: 0,
+            offset: 0,
             synced: 0,
         };
         self.append_bytes(&mut writing, &header)?;
@@ -381,16 +388,16 @@ impl SnapshotFiles {
         index: u32,
         bytes: &[u8],
     ) -> Result<UnfinishedSnapshot, DiskError> {
-        if (slot, index) != (writing.encoder.slot(), writing.encoder.next_chunk()) {
+        if (slot, index) != (writing.encoder.slot(), writing.encoder.next_chunk_number()) {
             // An earlier chunk is missing. The snapshot stays unfinished, and `finish_snapshot`
             // reports the missing chunks.
             return Ok(writing);
         }
         let head = writing.encoder.add_chunk(bytes);
         self.append_bytes(&mut writing, &[&head, bytes].concat())?;
-        if writing.at - writing.synced >= SYNC_EVERY {
+        if writing.offset - writing.synced >= SYNC_EVERY {
             self.files.sync((&writing.file, &writing.path))?;
-            writing.synced = writing.at;
+            writing.synced = writing.offset;
         }
         Ok(writing)
     }
@@ -401,8 +408,8 @@ impl SnapshotFiles {
         bytes: &[u8],
     ) -> Result<(), DiskError> {
         let target = (&writing.file, &*writing.path);
-        self.files.write(target, writing.at, bytes)?;
-        writing.at += u64::try_from(bytes.len()).unwrap_or(u64::MAX);
+        self.files.write(target, writing.offset, bytes)?;
+        writing.offset += u64::try_from(bytes.len()).unwrap_or(u64::MAX);
         Ok(())
     }
 
@@ -414,7 +421,7 @@ impl SnapshotFiles {
     ) -> Result<ChunkIndex, DiskError> {
         let target = (&writing.file, &*writing.path);
         let (end, contents) = writing.encoder.finish(id.hash);
-        self.files.write(target, writing.at, &end)?;
+        self.files.write(target, writing.offset, &end)?;
         self.files.sync(target)?;
         self.files.rename(&writing.path, &self.path(id))?;
         self.files.sync_folder(&self.folder)?;
@@ -425,17 +432,17 @@ impl SnapshotFiles {
     fn remove_unfinished(&mut self, reason: Option<(Slot, String)>) -> Result<(), DiskError> {
         let begun = self.writing.take().map(|writing| writing.encoder.slot());
         let slot = reason.as_ref().map(|(slot, _)| *slot).or(begun);
-        self.given_up = reason.map(|(_, reason)| reason);
+        self.abort_reason = reason.map(|(_, reason)| reason);
         let Some(slot) = slot else {
             return Ok(());
         };
         let path = self.unfinished.join(format!("{slot}.snap"));
-        self.shared.fail_on_error(self.files.remove(&path))
+        self.shared.poison_on_error(self.files.remove(&path))
     }
 
     /// Removes all snapshots but the newest `keep` and those in `also`. Damaged ones do not count
     /// as newest.
-    fn prune(&mut self, keep: usize, also: &[SnapshotId]) -> Result<(), DiskError> {
+    fn prune_old_snapshots(&mut self, keep: usize, also: &[SnapshotId]) -> Result<(), DiskError> {
         let named = self.list()?;
         let good = named.iter().filter(|id| !self.damaged.contains(id));
         let mut retained: Vec<SnapshotId> = good.take(keep).copied().collect();
@@ -444,7 +451,7 @@ impl SnapshotFiles {
         for id in named {
             if !retained.contains(&id) {
                 self.files.remove(&self.path(id))?;
-                self.whole.remove(&id);
+                self.verified.remove(&id);
                 self.damaged.remove(&id);
                 removed = true;
             }
@@ -463,7 +470,7 @@ impl SnapshotFiles {
         let path = self.path(id);
         let io = || DiskError::io("read", &path);
         let file = File::open(&path).map_err(io())?;
-        advise((&file, &path), Advice::DontNeed)?;
+        advise_page_cache((&file, &path), Advice::DontNeed)?;
         let len = file.metadata().map_err(io())?.len();
         let damaged = |damage| DiskError::SnapshotDamaged(path.clone(), damage);
         let mut reader = SnapshotReader::new(self.cluster, id, len);

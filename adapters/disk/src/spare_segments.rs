@@ -34,32 +34,32 @@ type CreateResult = Result<File, (DiskError, FailureCost)>;
 #[derive(Clone, Copy, Debug)]
 enum FailureCost {
     Nothing,
-    Zeros,
+    ZerosWritten,
 }
 
 /// The segments that are made in advance.
-pub(crate) struct Spares {
+pub(crate) struct SpareSegments {
     segments: Segments,
     sizes: SegmentSizes,
     /// The number of the segment after the ready ones.
     next: SegmentNo,
     ready: VecDeque<(SegmentNo, File)>,
-    making: Option<Receiver<CreateResult>>,
+    creating: Option<Receiver<CreateResult>>,
     /// That of the segment which is being made.
     urgency: Urgency,
     /// The last failed attempt to make a segment.
-    failed: Option<SpareRetry>,
+    retry: Option<SpareRetry>,
     shared: Arc<DiskState>,
 }
 
 struct SpareRetry {
     error: DiskError,
-    at: Instant,
-    /// How long after `at` the next attempt begins.
-    wait: Duration,
+    failed_at: Instant,
+    /// How long after `failed_at` the next attempt begins.
+    backoff: Duration,
 }
 
-impl Spares {
+impl SpareSegments {
     /// Begins with the segments that a start found, in a row. The first one has the number `first`.
     pub(crate) fn new(
         segments: Segments,
@@ -74,12 +74,12 @@ impl Spares {
             sizes,
             next,
             ready: found.into(),
-            making: None,
+            creating: None,
             urgency: Urgency::default(),
-            failed: None,
+            retry: None,
             shared,
         };
-        spares.top_up();
+        spares.replenish();
         spares
     }
 
@@ -91,7 +91,7 @@ impl Spares {
     pub(crate) fn check_sync_failure(&mut self) -> Result<(), DiskError> {
         self.poll_creation();
         let broken = |failed: &mut SpareRetry| failed.error.is_failed_sync();
-        self.failed
+        self.retry
             .take_if(broken)
             .map_or(Ok(()), |failed| Err(failed.error))
     }
@@ -100,13 +100,13 @@ impl Spares {
     /// time to time.
     pub(crate) fn is_low(&mut self) -> bool {
         self.retry_if_due();
-        self.ready.len() < AHEAD - 1 && self.failed.is_some()
+        self.ready.len() < AHEAD - 1 && self.retry.is_some()
     }
 
-    /// Whether [`Spares::wait_for_next`] would wait.
+    /// Whether [`SpareSegments::wait_for_next`] would wait.
     pub(crate) fn is_next_unfinished(&mut self) -> bool {
         self.poll_creation();
-        self.ready.is_empty() && self.failed.is_none()
+        self.ready.is_empty() && self.retry.is_none()
     }
 
     /// Waits for the next segment, unless the last attempt to make one failed.
@@ -118,7 +118,7 @@ impl Spares {
             return Ok(());
         }
         self.retry_if_due();
-        let Some(failed) = &mut self.failed else {
+        let Some(failed) = &mut self.retry else {
             panic!("a missing segment was created, or its creation failed");
         };
         if failed.error.is_full() {
@@ -132,8 +132,8 @@ impl Spares {
     }
 
     fn retry_if_due(&mut self) {
-        let due = |failed: &SpareRetry| failed.at.elapsed() >= failed.wait;
-        let is_due = self.making.is_none() && self.failed.as_ref().is_some_and(due);
+        let due = |failed: &SpareRetry| failed.failed_at.elapsed() >= failed.backoff;
+        let is_due = self.creating.is_none() && self.retry.as_ref().is_some_and(due);
         if is_due && !self.shared.is_writing_snapshot() {
             self.begin_creation();
         }
@@ -145,14 +145,14 @@ impl Spares {
         let Some(taken) = self.ready.pop_front() else {
             panic!("`need` has provided a segment");
         };
-        self.top_up();
+        self.replenish();
         self.raise_urgency_if_low();
         Ok(taken)
     }
 
     /// Waits for the segment that is being made.
     pub(crate) fn wait_for_creation(&mut self) {
-        if let Some(making) = self.making.take() {
+        if let Some(making) = self.creating.take() {
             self.urgency.raise();
             let made = making.recv().unwrap_or_else(|_| Err(thread_ended_error()));
             self.on_created(made);
@@ -161,41 +161,45 @@ impl Spares {
 
     /// Takes the result of the segment that is being made, without waiting.
     fn poll_creation(&mut self) {
-        if let Some(making) = &self.making {
+        if let Some(making) = &self.creating {
             match making.try_recv() {
                 Ok(made) => self.on_created(made),
                 Err(TryRecvError::Empty) => return,
                 Err(TryRecvError::Disconnected) => self.on_created(Err(thread_ended_error())),
             }
-            self.top_up();
+            self.replenish();
         }
     }
 
     fn on_created(&mut self, made: CreateResult) {
-        self.making = None;
+        self.creating = None;
         match made {
             Ok(file) => {
                 self.ready.push_back((self.next, file));
                 self.next = self.next.next();
-                self.failed = None;
+                self.retry = None;
             }
-            Err((error, cost)) => self.failed = Some(self.plan_retry(error, cost)),
+            Err((error, cost)) => self.retry = Some(self.plan_retry(error, cost)),
         }
     }
 
     /// If zeros were written in vain, they took space from other programs. So the pause grows.
     fn plan_retry(&self, error: DiskError, cost: FailureCost) -> SpareRetry {
-        let before = self.failed.as_ref().map_or(AGAIN, |failed| failed.wait);
+        let before = self.retry.as_ref().map_or(AGAIN, |failed| failed.backoff);
         let wait = match cost {
             FailureCost::Nothing => AGAIN,
-            FailureCost::Zeros => (before * 2).min(AGAIN_MAX),
+            FailureCost::ZerosWritten => (before * 2).min(AGAIN_MAX),
         };
         let at = Instant::now();
-        SpareRetry { error, at, wait }
+        SpareRetry {
+            error,
+            failed_at: at,
+            backoff: wait,
+        }
     }
 
-    fn top_up(&mut self) {
-        if self.ready.len() < AHEAD && self.making.is_none() && self.failed.is_none() {
+    fn replenish(&mut self) {
+        if self.ready.len() < AHEAD && self.creating.is_none() && self.retry.is_none() {
             self.begin_creation();
         }
     }
@@ -209,7 +213,7 @@ impl Spares {
 
     /// Begins to make the next segment. An earlier failure is reported until one succeeds.
     fn begin_creation(&mut self) {
-        assert!(self.making.is_none(), "one segment is created at a time");
+        assert!(self.creating.is_none(), "one segment is created at a time");
         let (sender, made) = sync_channel(1);
         let (segments, number, bytes) = (
             self.segments.clone(),
@@ -226,7 +230,7 @@ impl Spares {
             .name("log-spare".to_owned())
             .spawn(work)
         {
-            Ok(_detached) => self.making = Some(made),
+            Ok(_detached) => self.creating = Some(made),
             Err(error) => {
                 let error = DiskError::io("started for", &path)(error);
                 self.on_created(Err((error, FailureCost::Nothing)));
@@ -247,8 +251,8 @@ fn create_segment(
             FailureCost::Nothing,
         ));
     }
-    let made = segments.make(number, bytes, urgency);
-    made.map_err(|error| (error, FailureCost::Zeros))
+    let made = segments.create_segment(number, bytes, urgency);
+    made.map_err(|error| (error, FailureCost::ZerosWritten))
 }
 
 fn thread_ended_error() -> (DiskError, FailureCost) {

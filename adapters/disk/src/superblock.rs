@@ -1,7 +1,7 @@
 //! The file of the superblock.
 
 use crate::error::DiskError;
-use crate::files::{self, TracedFs};
+use crate::traced_fs::{self, TracedFs};
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -21,7 +21,7 @@ pub(crate) struct SuperblockFile {
 
 impl SuperblockFile {
     /// Makes the file at `path`, a temporary name that a start ignores.
-    pub(crate) fn make(
+    pub(crate) fn create(
         path: &Path,
         first: PendingSuperblock,
         files: TracedFs,
@@ -66,8 +66,8 @@ impl SuperblockFile {
         opened.map_err(|error| DiskError::Superblock(dir.to_owned(), error))
     }
 
-    pub(crate) fn check_in_place(&self) -> Result<(), DiskError> {
-        files::check_in_place((&self.file, &self.path))
+    pub(crate) fn check_not_unlinked(&self) -> Result<(), DiskError> {
+        traced_fs::check_not_unlinked((&self.file, &self.path))
     }
 
     /// Writes a change to one copy after the other, and syncs each before the next.

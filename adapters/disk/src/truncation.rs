@@ -24,10 +24,10 @@ pub struct Truncation {
 impl Truncation {
     /// Changes the superblock first, since it must never name a segment that is gone. Returns the
     /// segments that may then be removed.
-    pub(crate) fn run(&mut self) -> Result<Vec<PathBuf>, DiskError> {
+    pub(crate) fn commit_to_superblock(&mut self) -> Result<Vec<PathBuf>, DiskError> {
         let before = self.superblock.take().ok_or(DiskError::Failed)?;
         let old = before.superblock().first_segment;
-        let pending = before.truncate(self.first, self.snapshot);
+        let pending = before.begin_log_truncation(self.first, self.snapshot);
         self.superblock = Some(self.file.write(pending)?);
         let gone = (old.get()..self.first.get()).map(SegmentNo::new);
         Ok(gone.map(|number| self.segments.path(number)).collect())
@@ -39,7 +39,7 @@ impl Disk {
     /// in the superblock. From then on those segments are not read any more. Returns `None` if
     /// nothing would change, or while another change of the superblock is under way.
     ///
-    /// Pass the result to [`crate::SnapshotFiles::truncate`], and then to [`Disk::end_truncate`]. Until
+    /// Pass the result to [`crate::SnapshotFiles::commit_truncation`], and then to [`Disk::end_truncate`]. Until
     /// then the superblock can't change.
     ///
     /// # Panics
@@ -56,7 +56,7 @@ impl Disk {
     ) -> Result<Option<Truncation>, DiskError> {
         self.shared.check_not_failed()?;
         assert!(
-            upto <= snapshot.slot && snapshot.slot <= self.shared.newest_snapshot(),
+            upto <= snapshot.slot && snapshot.slot <= self.shared.newest_snapshot_slot(),
             "what goes from the log stands in a durable snapshot of this server (rule 5)"
         );
         let first = self.writer.first_needed_segment(upto);
@@ -69,7 +69,7 @@ impl Disk {
         let Some(superblock) = self.shared.superblock().take_if(removes) else {
             return Ok(None);
         };
-        self.writer.forget_before(first);
+        self.writer.unindex_segments_before(first);
         Ok(Some(Truncation {
             file: Arc::clone(&self.superblock_file),
             superblock: Some(superblock),

@@ -25,7 +25,7 @@ impl ArrivalClock {
     #[must_use]
     pub fn start() -> Self {
         let ticks = Arc::new(Mutex::new(PauseDetector::new(clock::now())));
-        drop(spawn(run_ticker(Arc::downgrade(&ticks))));
+        drop(spawn(run_pause_detector(Arc::downgrade(&ticks))));
         Self(ticks)
     }
 
@@ -36,7 +36,7 @@ impl ArrivalClock {
     }
 }
 
-async fn run_ticker(ticks: Weak<Mutex<PauseDetector>>) {
+async fn run_pause_detector(ticks: Weak<Mutex<PauseDetector>>) {
     loop {
         clock::sleep(TICK).await;
         let Some(ticks) = ticks.upgrade() else {

@@ -16,7 +16,7 @@ pub(crate) struct Connections {
     pub(crate) metrics: RequestMetrics,
     open: BTreeMap<u64, Connection>,
     /// The connections with replies that were not flushed.
-    touched: Vec<u64>,
+    unflushed: Vec<u64>,
     /// The connections that have become congested, until the node is told.
     congested: Vec<u64>,
 }
@@ -24,20 +24,20 @@ pub(crate) struct Connections {
 struct Connection {
     replies: Box<dyn Replies>,
     /// The requests whose last reply is still to come.
-    waiting: SequenceMap<TimedRequest>,
-    touched: bool,
+    requests: SequenceMap<TimedRequest>,
+    is_unflushed: bool,
     is_congested: bool,
 }
 
 struct TimedRequest {
     since: HostTime,
     /// The metric for the time until the next reply.
-    measured: Histogram,
+    latency: Histogram,
     zone: ZoneId,
     /// Whether the request waits in a queue, or for events.
     may_take_long: bool,
     /// Whether the caller leaves after one more reply.
-    leaves: bool,
+    ends_after_reply: bool,
 }
 
 impl Connections {
@@ -45,7 +45,7 @@ impl Connections {
         Self {
             metrics,
             open: BTreeMap::new(),
-            touched: Vec::new(),
+            unflushed: Vec::new(),
             congested: Vec::new(),
         }
     }
@@ -53,8 +53,8 @@ impl Connections {
     pub(crate) fn open(&mut self, conn: u64, replies: Box<dyn Replies>) {
         let caller = Connection {
             replies,
-            waiting: SequenceMap::default(),
-            touched: false,
+            requests: SequenceMap::default(),
+            is_unflushed: false,
             is_congested: false,
         };
         let old = self.open.insert(conn, caller);
@@ -66,13 +66,13 @@ impl Connections {
         let operation = &request.ask;
         let waiting = TimedRequest {
             since: now,
-            measured: self.metrics.latency_for(operation).clone(),
+            latency: self.metrics.latency_histogram(operation).clone(),
             zone: request.zone,
             may_take_long: matches!(operation, ClientRequest::Watch(_)),
-            leaves: false,
+            ends_after_reply: false,
         };
         let caller = self.open.get_mut(&tag.conn);
-        caller.is_some_and(|caller| caller.waiting.insert(tag.request, waiting))
+        caller.is_some_and(|caller| caller.requests.insert(tag.request, waiting))
     }
 
     /// Forgets the request `tag`: at once, or after one more reply if the caller `returns`. The
@@ -80,17 +80,17 @@ impl Connections {
     pub(crate) fn abandon_request(&mut self, tag: Tag, returns: bool) -> Option<HostTime> {
         let caller = self.open.get_mut(&tag.conn)?;
         if !returns {
-            return Some(caller.waiting.remove(tag.request)?.since);
+            return Some(caller.requests.remove(tag.request)?.since);
         }
-        let waiting = caller.waiting.get_mut(tag.request)?;
-        waiting.leaves = true;
+        let waiting = caller.requests.get_mut(tag.request)?;
+        waiting.ends_after_reply = true;
         Some(waiting.since)
     }
 
     /// Forgets one open request of a connection that has ended, and returns it with the time at which
     /// it came. If there is none, it forgets the connection.
-    pub(crate) fn close_next_request(&mut self, conn: u64) -> Option<(Tag, HostTime)> {
-        let Some((request, waiting)) = self.open.get_mut(&conn)?.waiting.pop_first() else {
+    pub(crate) fn pop_request_of_closed(&mut self, conn: u64) -> Option<(Tag, HostTime)> {
+        let Some((request, waiting)) = self.open.get_mut(&conn)?.requests.pop_first() else {
             self.open.remove(&conn);
             return None;
         };
@@ -98,44 +98,43 @@ impl Connections {
     }
 
     /// Passes a reply to its connection, if the request is still open.
-    pub(crate) fn deliver(&mut self, tag: Tag, reply: Reply, now: HostTime) {
+    pub(crate) fn deliver_reply(&mut self, tag: Tag, reply: Reply, now: HostTime) {
         let Some(caller) = self.open.get_mut(&tag.conn) else {
             return;
         };
-        let Some(waiting) = caller.waiting.get_mut(tag.request) else {
+        let Some(waiting) = caller.requests.get_mut(tag.request) else {
             return;
         };
         let took = now.since(waiting.since).as_secs_f64();
         if is_final_reply(&reply) {
-            waiting.measured.observe(took);
+            waiting.latency.observe(took);
             self.metrics.count_refusal(&reply);
-            caller.waiting.remove(tag.request);
-        } else if waiting.leaves {
-            caller.waiting.remove(tag.request);
+            caller.requests.remove(tag.request);
+        } else if waiting.ends_after_reply {
+            caller.requests.remove(tag.request);
         } else if !waiting.may_take_long {
-            waiting.measured.observe(took);
-            waiting.measured = self.metrics.zones.wait_histogram(waiting.zone).clone();
+            waiting.latency.observe(took);
+            waiting.latency = self.metrics.zones.wait_histogram(waiting.zone).clone();
             waiting.may_take_long = true;
         }
         caller.replies.deliver(tag.request, reply);
-        if !caller.touched {
-            caller.touched = true;
-            self.touched.push(tag.conn);
+        if !caller.is_unflushed {
+            caller.is_unflushed = true;
+            self.unflushed.push(tag.conn);
         }
     }
 
     /// Whether a caller waits for an answer that may come soon. Requests in a wait queue do not
     /// count.
-    pub(crate) fn has_pending_replies(&self) -> bool {
-        let mut waiting = self.open.values().flat_map(|it| it.waiting.values());
+    pub(crate) fn is_reply_expected_soon(&self) -> bool {
+        let mut waiting = self.open.values().flat_map(|it| it.requests.values());
         waiting.any(|waiting| !waiting.may_take_long)
     }
 
-    /// Sends the delivered replies.
-    pub(crate) fn flush(&mut self) {
-        for conn in self.touched.drain(..) {
+    pub(crate) fn flush_replies(&mut self) {
+        for conn in self.unflushed.drain(..) {
             if let Some(caller) = self.open.get_mut(&conn) {
-                caller.touched = false;
+                caller.is_unflushed = false;
                 caller.replies.flush();
                 if caller.replies.is_congested() && !caller.is_congested {
                     caller.is_congested = true;
@@ -146,7 +145,7 @@ impl Connections {
     }
 
     /// The inputs that tell the node which connections have become congested.
-    pub(crate) fn take_congested(&mut self) -> impl Iterator<Item = Input> {
+    pub(crate) fn take_congestion_inputs(&mut self) -> impl Iterator<Item = Input> {
         let (conns, is_congested) = (self.congested.drain(..), true);
         conns.map(move |conn| Input::Congestion { conn, is_congested })
     }

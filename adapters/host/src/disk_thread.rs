@@ -17,7 +17,7 @@ pub(crate) enum JobThread {
     Inline,
     /// On the caller's thread, while a standby thread is ready to replace it. Otherwise on the disk
     /// thread.
-    Covered,
+    WithStandby,
     /// On the disk thread.
     Thread,
 }
@@ -47,16 +47,18 @@ impl<T: Send + 'static> DiskThread<T> {
     }
 
     /// Begins `job`. [`DiskThread::take_done`] has the result later.
-    pub(crate) fn begin(
+    pub(crate) fn begin_job(
         &mut self,
         thread: JobThread,
         job: impl FnOnce() -> io::Result<T> + Send + 'static,
     ) -> io::Result<()> {
         let (sender, receiver) = oneshot::channel();
         let name = self.name;
-        self.begin_async(
-            async move { receiver.await.unwrap_or_else(|_| Err(thread_ended_error(name))) },
-        );
+        self.begin_async_job(async move {
+            receiver
+                .await
+                .unwrap_or_else(|_| Err(thread_ended_error(name)))
+        });
         // The receiver is gone when the server stops.
         let call: BlockingCall = Box::new(move || drop(sender.send(job())));
         match thread {
@@ -64,13 +66,15 @@ impl<T: Send + 'static> DiskThread<T> {
                 call();
                 Ok(())
             }
-            JobThread::Covered => standby::submit(call).or_else(|call| self.send(call)),
-            JobThread::Thread => self.send(call),
+            JobThread::WithStandby => {
+                standby::submit_blocking_call(call).or_else(|call| self.send_to_thread(call))
+            }
+            JobThread::Thread => self.send_to_thread(call),
         }
     }
 
     /// Begins a job that waits without blocking a thread.
-    pub(crate) fn begin_async(
+    pub(crate) fn begin_async_job(
         &mut self,
         job: impl Future<Output = io::Result<T>> + Send + 'static,
     ) {
@@ -80,18 +84,18 @@ impl<T: Send + 'static> DiskThread<T> {
 
     /// Waits until [`DiskThread::take_done`] has a result. Never returns if there is no job.
     pub(crate) async fn wait_done(&mut self) {
-        poll_fn(|context| self.poll(context)).await;
+        poll_fn(|context| self.poll_job(context)).await;
     }
 
     /// The result of a finished job.
     pub(crate) fn take_done(&mut self) -> Option<io::Result<T>> {
-        match self.poll(&mut Context::from_waker(Waker::noop())) {
+        match self.poll_job(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(()) => self.done.take(),
             Poll::Pending => None,
         }
     }
 
-    fn poll(&mut self, context: &mut Context<'_>) -> Poll<()> {
+    fn poll_job(&mut self, context: &mut Context<'_>) -> Poll<()> {
         if self.done.is_none() {
             let Some(running) = &mut self.running else {
                 return Poll::Pending;
@@ -102,7 +106,7 @@ impl<T: Send + 'static> DiskThread<T> {
         Poll::Ready(())
     }
 
-    fn send(&mut self, call: BlockingCall) -> io::Result<()> {
+    fn send_to_thread(&mut self, call: BlockingCall) -> io::Result<()> {
         let name = self.name;
         let calls = match &self.calls {
             Some(calls) => calls,

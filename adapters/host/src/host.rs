@@ -1,20 +1,20 @@
 //! The loop that runs the node.
 
-use crate::backlog::Backlog;
 use crate::client_connections::Connections;
 use crate::disk_thread::{DiskThread, JobThread};
-use crate::log::Log;
 use crate::metrics::{Metrics, NodeMetrics};
 use crate::node_sender::{AgeCounts, CallerEvent, Inbox, PeerEvent};
-use crate::peers::Peers;
+use crate::peer_transport::Peers;
 use crate::published_config::Publisher;
+use crate::request_backlog::Backlog;
 use crate::snapshot_thread::{JobResult, SnapshotJob, SnapshotThread};
-use crate::syncer::{SyncMode, Syncer};
+use crate::storage_traits::Log;
+use crate::wal_syncer::{SyncMode, Syncer};
 use std::collections::VecDeque;
 use std::io;
 use std::time::Duration;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Ballot, ClusterId, NodeId, RecordNo, Slot, SnapshotId};
-use tenure_core::base::level::Level;
 use tenure_core::base::time::HostTime;
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
@@ -33,8 +33,8 @@ use wal::SuperblockChange;
 
 mod api_key_expiry;
 mod audit;
-mod events;
-mod intake;
+mod operator_events;
+mod round_inputs;
 mod snapshots;
 #[cfg(test)]
 mod tests;
@@ -91,10 +91,10 @@ pub enum HostError {
     )]
     Superseded(ClusterId),
     /// The disk failed.
-    #[error("stopped, because the log can't be {doing}: {error}")]
+    #[error("stopped, because the log can't be {action}: {error}")]
     Disk {
         /// What failed, as a participle: "written", "synced", ….
-        doing: &'static str,
+        action: &'static str,
         /// The error of the disk.
         error: io::Error,
     },
@@ -135,7 +135,7 @@ pub struct Host<N, L: Log, P> {
     superblock: DiskThread<SuperblockChange>,
     /// Its result is the first slot, and the entries from there on.
     loader: DiskThread<(Slot, Vec<Entry>)>,
-    place_of_jobs: JobThread,
+    job_thread: JobThread,
     metrics: NodeMetrics,
     audit: AuditLog,
     api_keys: KeyExpiryWarnings,
@@ -148,7 +148,7 @@ pub struct Host<N, L: Log, P> {
     /// limits how many it sends before the log is durable, and sends none while the disk is full.
     to_append: VecDeque<(RecordNo, Record)>,
     /// Whether the disk has no room for the first of these records.
-    waits_for_room: bool,
+    is_disk_full: bool,
     /// When to try that record again, if its segment is still being made.
     append_again_at: Option<HostTime>,
     /// The last record of the open group.
@@ -160,13 +160,13 @@ pub struct Host<N, L: Log, P> {
     /// The level that the node asked to store, likewise.
     level_to_store: Option<Level>,
     /// The level of the machine that was logged last.
-    level: Option<Level>,
+    logged_level: Option<Level>,
     /// Whether a truncation has the superblock.
     truncating: bool,
     /// The truncation that follows.
-    truncate: Option<(Slot, SnapshotId)>,
+    next_truncation: Option<(Slot, SnapshotId)>,
     /// An event of the snapshot thread that ended a wait.
-    event: Option<JobResult<L::Truncation>>,
+    snapshot_result: Option<JobResult<L::Truncation>>,
     /// The space on the disk, as last reported to the node.
     space: DiskSpace,
     /// Wakes the loop at the earliest of its deadlines.
@@ -174,16 +174,16 @@ pub struct Host<N, L: Log, P> {
     status: watch::Sender<Status>,
     stopping: bool,
     /// Set when the server was asked to stop: until then it waits for another leader.
-    leaving: Option<HostTime>,
+    handover_until: Option<HostTime>,
     /// Whether this server keeps leading, because no other took over.
-    stays: bool,
+    keeps_leading: bool,
     failed: Option<HostError>,
     /// Events that were taken from the inbox, and come before all that it still has.
     from_peer: Option<PeerEvent>,
     from_caller: Option<CallerEvent>,
     backlog: Backlog,
     /// Questions about age, which are answered after all earlier inputs, with a slice each round.
-    asked_age: Vec<(Option<OldTokenCount>, oneshot::Sender<AgeCounts>)>,
+    age_queries: Vec<(Option<OldTokenCount>, oneshot::Sender<AgeCounts>)>,
 }
 
 impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
@@ -201,7 +201,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             syncer: Syncer::new(options.sync, metrics.syncs),
             superblock: DiskThread::new("superblock"),
             loader: DiskThread::new("log-read"),
-            place_of_jobs: options.sync.job_thread(),
+            job_thread: options.sync.job_thread(),
             metrics: metrics.node,
             audit: AuditLog::default(),
             api_keys: KeyExpiryWarnings::default(),
@@ -209,27 +209,27 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             inputs: Vec::new(),
             outputs: Vec::new(),
             to_append: VecDeque::new(),
-            waits_for_room: false,
+            is_disk_full: false,
             append_again_at: None,
             appended: None,
             trailing_seal_at: None,
             promise: None,
             level_to_store: None,
-            level: None,
+            logged_level: None,
             truncating: false,
-            truncate: None,
-            event: None,
+            next_truncation: None,
+            snapshot_result: None,
             space: DiskSpace::Enough,
             alarm: Alarm::default(),
             status: watch::Sender::default(),
             stopping: false,
-            leaving: None,
-            stays: false,
+            handover_until: None,
+            keeps_leading: false,
             failed: None,
             from_peer: None,
             from_caller: None,
             backlog: Backlog::default(),
-            asked_age: Vec::new(),
+            age_queries: Vec::new(),
         }
     }
 
@@ -239,7 +239,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         self.callers
             .metrics
             .zones
-            .add_zones(publisher.current().shared());
+            .create_zone_series(publisher.current().shared());
         self.publisher = Some(publisher);
         self
     }
@@ -269,13 +269,13 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             let began = clock::now();
             self.run_round()?;
             // The sync of a fast disk is part of the round.
-            if standby::has_pending_call() {
-                standby::run_pending_call().await;
+            if standby::has_submitted_call() {
+                standby::run_submitted_call().await;
                 self.take_sync_result()?;
                 self.run_round()?;
                 // Each sync may cause another, as when a single server ends many leases. So the
                 // result of this one waits until other tasks and inputs have had their turn.
-                standby::run_pending_call().await;
+                standby::run_submitted_call().await;
             }
             self.metrics.longest_round.observe(began, clock::now());
             if self.can_stop() {
@@ -309,19 +309,19 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             self.handle_outputs()?;
         }
         let now = clock::now();
-        self.audit.flush_suppressed(now);
-        let age_queries = std::mem::take(&mut self.asked_age);
+        self.audit.flush_suppressed_count(now);
+        let age_queries = std::mem::take(&mut self.age_queries);
         if let Some(view) = self.node.view() {
             self.metrics.update(&view, now);
-            events::log_level(&mut self.level, &view);
-            let ends = &self.metrics.api_key_end;
-            self.api_keys.check_expiry(&view, now, ends);
+            operator_events::log_machine_level(&mut self.logged_level, &view);
+            let ends = &self.metrics.api_key_expiry;
+            self.api_keys.report_expiring_keys(&view, now, ends);
             let now = (view.applied, view.machine.stamp());
             for (mut count, reply_to) in age_queries {
                 match count.as_mut().map_or(Some(0), |it| it.resume(view.machine)) {
                     // The caller may be gone.
                     Some(older) => drop(reply_to.send(AgeCounts { now, older })),
-                    None => self.asked_age.push((count, reply_to)),
+                    None => self.age_queries.push((count, reply_to)),
                 }
             }
         }
@@ -334,27 +334,33 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         for output in outputs.drain(..) {
             match output {
                 Output::Send { to, message } => self.peers.send(to, &message),
-                Output::Reply { tag, reply } => self.callers.deliver(tag, reply, now),
+                Output::Reply { tag, reply } => self.callers.deliver_reply(tag, reply, now),
                 Output::Append { number, record } => self.to_append.push_back((number, record)),
                 Output::Promise { ballot, membership } => self.promise = Some((ballot, membership)),
                 Output::StoreLevel { level } => self.level_to_store = Some(level),
-                Output::Load { from, upto } => self.begin_load(from, upto)?,
+                Output::Load { from, upto } => self.begin_entry_load(from, upto)?,
                 Output::SnapshotChunk {
                     slot,
                     index,
                     bytes,
                     received,
-                } => self.store_chunk((slot, index), bytes, received),
+                } => self.queue_chunk_write((slot, index), bytes, received),
                 // If the thread has too many jobs, the machine is dropped here.
-                Output::Retire(machine) => drop(self.snapshots.begin(SnapshotJob::Retire(machine))),
+                Output::Retire(machine) => {
+                    drop(self.snapshots.try_queue_job(SnapshotJob::Retire(machine)))
+                }
                 // If the thread does not take this job, the next snapshot drops the abandoned one.
-                Output::SnapshotAbandoned => drop(self.snapshots.begin(SnapshotJob::GiveUp)),
-                Output::SnapshotDone { id, chunks, keep } => self.end_snapshot(id, chunks, keep),
-                Output::Truncate { upto, snapshot } => self.truncate = Some((upto, snapshot)),
-                Output::LoadChunk { id, index } => self.load_chunk(id, index),
+                Output::SnapshotAbandoned => drop(self.snapshots.try_queue_job(SnapshotJob::Abort)),
+                Output::SnapshotDone { id, chunks, keep } => {
+                    self.queue_snapshot_finish(id, chunks, keep)
+                }
+                Output::Truncate { upto, snapshot } => {
+                    self.next_truncation = Some((upto, snapshot))
+                }
+                Output::LoadChunk { id, index } => self.queue_chunk_load(id, index),
                 Output::Configured { config } => self.on_config_changed(*config),
                 Output::Event(note) => {
-                    self.metrics.count_event(&note);
+                    self.metrics.count_operator_event(&note);
                     self.on_operator_event(note);
                 }
                 Output::Halt { reason } => self.halt(reason)?,
@@ -363,8 +369,8 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         self.outputs = outputs;
         // Messages first, so that the peers' disks work at the same time as this one.
         self.peers.flush();
-        self.callers.flush();
-        self.change_superblock()?;
+        self.callers.flush_replies();
+        self.begin_superblock_change()?;
         self.sync_appended()
     }
 
@@ -386,25 +392,25 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
 
     /// Takes everything that is ready. Waits if nothing is, unless the host may stop already.
     async fn gather_inputs(&mut self) -> Result<(), HostError> {
-        self.take_ready()?;
-        let is_idle = self.inputs.is_empty() && self.asked_age.is_empty();
+        self.take_ready_inputs()?;
+        let is_idle = self.inputs.is_empty() && self.age_queries.is_empty();
         if is_idle && !self.stopping && !self.can_stop() {
             self.wait_for_input().await;
-            self.take_ready()?;
+            self.take_ready_inputs()?;
         }
         Ok(())
     }
 
     /// Takes everything that is ready, without waiting.
-    fn take_ready(&mut self) -> Result<(), HostError> {
+    fn take_ready_inputs(&mut self) -> Result<(), HostError> {
         self.take_sync_result()?;
         self.take_superblock_result()?;
         self.take_load_result()?;
         self.take_snapshot_results()?;
         self.check_disk_space()?;
-        self.take_from_peers();
-        self.take_from_callers();
-        self.callers.flush();
+        self.take_peer_events();
+        self.take_caller_events();
+        self.callers.flush_replies();
         self.handle_deadlines()
     }
 
@@ -413,7 +419,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         if self.node.wake_at().is_some_and(|when| when <= now) {
             self.inputs.push(Input::Tick);
         }
-        self.run_due_writes(now)
+        self.retry_appends_and_seal(now)
     }
 
     /// Waits for a peer, a caller, the disk or the next deadline, and keeps what arrived.
@@ -423,7 +429,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             self.node.wake_at(),
             trailing,
             self.append_again_at,
-            self.leaving,
+            self.handover_until,
         ];
         let wake_at = wakes.into_iter().flatten().min();
         let wake_at = wake_at.unwrap_or(HostTime::MAX);
@@ -431,7 +437,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             () = self.syncer.wait_done() => {}
             () = self.superblock.wait_done() => {}
             () = self.loader.wait_done() => {}
-            event = self.snapshots.wait_result() => self.event = Some(event),
+            event = self.snapshots.wait_result() => self.snapshot_result = Some(event),
             told = self.inbox.peers.recv() => match told {
                 Some(told) => self.from_peer = Some(told),
                 // All senders were dropped, so no further input can arrive.
@@ -450,12 +456,15 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         let halted = self.failed.is_some() && is_disk_idle;
         let leads = self.status.borrow().leading.is_some();
         // It visits the open requests, so only a server that is leaving asks.
-        let is_done = || (!leads || self.stays) && !self.callers.has_pending_replies();
+        let is_done = || (!leads || self.keeps_leading) && !self.callers.is_reply_expected_soon();
         let leaves = |until| clock::now() >= until || is_done();
-        halted || self.leaving.is_some_and(leaves)
+        halted || self.handover_until.is_some_and(leaves)
     }
 }
 
 const fn disk_error(doing: &'static str) -> impl FnOnce(io::Error) -> HostError {
-    move |error| HostError::Disk { doing, error }
+    move |error| HostError::Disk {
+        action: doing,
+        error,
+    }
 }

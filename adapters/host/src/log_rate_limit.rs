@@ -14,32 +14,32 @@ pub struct LogRateLimiter(Mutex<LogRateWindow>);
 #[derive(Debug, Default)]
 struct LogRateWindow {
     number: u64,
-    told: u32,
-    untold: u64,
+    logged: u32,
+    suppressed: u64,
 }
 
 impl LogRateLimiter {
     /// How many were left out since the last line; none if this one is to be, too.
-    pub fn try_log(&self, now: HostTime) -> Option<u64> {
+    pub fn try_admit_line(&self, now: HostTime) -> Option<u64> {
         let mut second = lock(&self.0);
         let number = window_number(now);
         if second.number != number {
-            (second.number, second.told) = (number, 0);
+            (second.number, second.logged) = (number, 0);
         }
-        if second.told == LINES_PER_SECOND {
-            second.untold += 1;
+        if second.logged == LINES_PER_SECOND {
+            second.suppressed += 1;
             return None;
         }
-        second.told += 1;
-        Some(std::mem::take(&mut second.untold))
+        second.logged += 1;
+        Some(std::mem::take(&mut second.suppressed))
     }
 
     /// How many were left out, once their second is over: for a log in which no other line may follow.
-    pub fn take_suppressed(&self, now: HostTime) -> u64 {
+    pub fn take_suppressed_count(&self, now: HostTime) -> u64 {
         let mut second = lock(&self.0);
         match second.number == window_number(now) {
             true => 0,
-            false => std::mem::take(&mut second.untold),
+            false => std::mem::take(&mut second.suppressed),
         }
     }
 }
@@ -59,19 +59,19 @@ mod tests {
         let at = |millis: u64| HostTime::from_nanos(millis * 1_000_000);
         let logged = |from: u64| {
             (0..50)
-                .filter(|more| lines.try_log(at(from + more)).is_some())
+                .filter(|more| lines.try_admit_line(at(from + more)).is_some())
                 .count()
         };
         assert_eq!(logged(7_000), usize::try_from(LINES_PER_SECOND).unwrap());
-        assert_eq!(lines.try_log(at(8_000)), Some(40));
-        assert_eq!(lines.try_log(at(8_001)), Some(0));
+        assert_eq!(lines.try_admit_line(at(8_000)), Some(40));
+        assert_eq!(lines.try_admit_line(at(8_001)), Some(0));
         logged(9_000);
         assert_eq!(
-            lines.take_suppressed(at(9_999)),
+            lines.take_suppressed_count(at(9_999)),
             0,
             "there may be more of them"
         );
-        assert_eq!(lines.take_suppressed(at(10_000)), 40);
-        assert_eq!(lines.take_suppressed(at(10_001)), 0);
+        assert_eq!(lines.take_suppressed_count(at(10_000)), 40);
+        assert_eq!(lines.take_suppressed_count(at(10_001)), 0);
     }
 }

@@ -15,7 +15,7 @@ use prometheus::{
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tenure_core::base::level::Level;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::time::HostTime;
 use tenure_core::node::NodeView;
 use tenure_core::node::input::{ClientRequest, DiskSpace};
@@ -23,15 +23,15 @@ use tenure_core::node::output::{OperatorEvent, Reply};
 use tenure_core::protocol::answer::Answer;
 use tenure_core::wire::codes::{self, Code};
 
-mod client_labels;
 mod contention;
+mod lock_queue_sampler;
 mod longest_round;
 mod refused_connections;
 mod syncs;
 mod work_queues;
 mod zones;
 
-use client_labels::SampledMetrics;
+use lock_queue_sampler::SampledMetrics;
 use longest_round::LongestRound;
 pub use refused_connections::{ConnectionRefusal, RefusedConnections};
 pub(crate) use syncs::SyncMetrics;
@@ -107,12 +107,12 @@ pub(crate) struct NodeMetrics {
     /// In the order of [`NodeView::queued`].
     queues: [IntGauge; 4],
     /// Messages of peers that wait for the node.
-    pub(crate) heard: IntGauge,
+    pub(crate) peer_inbox: IntGauge,
     /// The time from a proposal of this leader to its decision.
     decisions: Histogram,
     sampled: Arc<SampledMetrics>,
     disk_full: IntGauge,
-    pub(crate) api_key_end: IntGauge,
+    pub(crate) api_key_expiry: IntGauge,
     elections: IntCounter,
     wrong_proofs: IntCounter,
     clock_faults: IntCounter,
@@ -161,7 +161,7 @@ impl NodeMetrics {
             changes_seen: 0,
             queues: ["log", "line", "reads", "watches"]
                 .map(|queue| queues.with_label_values(&[queue])),
-            heard: queues.with_label_values(&["peers"]),
+            peer_inbox: queues.with_label_values(&["peers"]),
             decisions: register_histogram(
                 registry,
                 "tenure_log_decision_duration_seconds",
@@ -172,7 +172,7 @@ impl NodeMetrics {
                 "tenure_disk_full",
                 "Whether this server refuses new work because its disk is full.",
             ),
-            api_key_end: gauge(
+            api_key_expiry: gauge(
                 "tenure_api_key_end_seconds",
                 "Unix time at which the first API key ends; 0 without one.",
             ),
@@ -194,22 +194,23 @@ impl NodeMetrics {
         self.sampled.sample_if_due(view, now);
         self.leads.set(i64::from(view.role == "leader"));
         self.knows_leader.set(i64::from(view.leader.is_some()));
-        self.gives_locks.set(i64::from(view.gives_locks));
-        self.decided.set(as_gauge(view.decided.get()));
-        self.applied.set(as_gauge(view.applied.get()));
+        self.gives_locks.set(i64::from(view.grants_locks));
+        self.decided.set(to_gauge_value(view.decided.get()));
+        self.applied.set(to_gauge_value(view.applied.get()));
         let has_level = view.applied.get() > 0;
         self.level
             .set(i64::from(has_level) * i64::from(view.machine.level().get()));
-        self.locks.set(as_gauge(view.machine.locks_len()));
-        self.grants.set(as_gauge(view.machine.grants_len()));
-        self.tickets.set(as_gauge(view.machine.tickets_len()));
-        self.sessions.set(as_gauge(view.machine.sessions_len()));
+        self.locks.set(to_gauge_value(view.machine.locks_len()));
+        self.grants.set(to_gauge_value(view.machine.grants_len()));
+        self.tickets.set(to_gauge_value(view.machine.tickets_len()));
+        self.sessions
+            .set(to_gauge_value(view.machine.sessions_len()));
         let count = view.machine.recorded_event_count();
         let before = std::mem::replace(&mut self.changes_seen, count);
         self.changes
             .inc_by(count.checked_sub(before).unwrap_or(count));
         for (gauge, length) in self.queues.iter().zip(view.queued) {
-            gauge.set(as_gauge(length));
+            gauge.set(to_gauge_value(length));
         }
     }
 
@@ -217,7 +218,7 @@ impl NodeMetrics {
         self.disk_full.set(i64::from(space != DiskSpace::Enough));
     }
 
-    pub(crate) fn count_event(&self, note: &OperatorEvent) {
+    pub(crate) fn count_operator_event(&self, note: &OperatorEvent) {
         match note {
             OperatorEvent::Leading { .. } => self.elections.inc(),
             OperatorEvent::WrongProof { times, .. } => self.wrong_proofs.inc_by(*times),
@@ -300,7 +301,7 @@ impl RequestMetrics {
     }
 
     /// The metric for the time until the first answer to `request`.
-    pub(crate) const fn latency_for(&self, request: &ClientRequest) -> &Histogram {
+    pub(crate) const fn latency_histogram(&self, request: &ClientRequest) -> &Histogram {
         match request {
             ClientRequest::Acquire(_) => &self.acquire,
             ClientRequest::Release { .. }
@@ -426,6 +427,6 @@ impl<F: Fn() + Send + Sync> Collector for ScrapeCollector<F> {
 }
 
 /// Converts a number for a gauge, and limits it to the largest value.
-pub fn as_gauge(number: impl TryInto<i64>) -> i64 {
+pub fn to_gauge_value(number: impl TryInto<i64>) -> i64 {
     number.try_into().unwrap_or(i64::MAX)
 }

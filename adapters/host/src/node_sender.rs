@@ -5,7 +5,7 @@ use crate::metrics::RefusedConnections;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use tenure_core::base::ids::{Boot, NodeId, Slot, Tag};
-use tenure_core::base::limits::capacity_with_reserve;
+use tenure_core::base::limits::fair_queue_capacity;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::collections::fair_queue::{Lane, LaneCounts};
 use tenure_core::node::Secrets;
@@ -50,7 +50,7 @@ pub struct Stopped;
 /// An event from the connection of a peer.
 pub(crate) enum PeerEvent {
     /// A message, with the boot of the peer that sent it.
-    Said(NodeId, Boot, Message),
+    Message(NodeId, Boot, Message),
     /// The connection was made, or broke.
     Link(NodeId, bool),
     /// The server is asked to stop.
@@ -74,7 +74,7 @@ pub(crate) enum CallerEvent {
     /// The token keys have changed, and the IDs of the cluster's certificate authorities.
     Secrets(Secrets, Vec<String>),
     /// Asks how many grants and sessions are older than a moment.
-    Age(Option<LogInstant>, oneshot::Sender<AgeCounts>),
+    CountOlder(Option<LogInstant>, oneshot::Sender<AgeCounts>),
 }
 
 /// Counts a request for its lane, until the host has taken it from the queue.
@@ -105,7 +105,7 @@ impl Drop for QueuePermit {
 /// A position in the log, and the cluster's time there.
 pub type LogInstant = (Slot, ClusterTime);
 
-/// The answer to [`NodeSender::count_older_than`].
+/// The answer to [`NodeSender::count_older_grants_sessions`].
 #[derive(Clone, Debug)]
 pub struct AgeCounts {
     /// The current moment.
@@ -135,7 +135,7 @@ impl NodeSender {
     /// Makes a sender, and the inbox of its host.
     pub fn new() -> (Self, Inbox) {
         let (peers, from_peers) = mpsc::channel(PEER_QUEUE);
-        let (callers, from_callers) = mpsc::channel(capacity_with_reserve(CALLER_QUEUE));
+        let (callers, from_callers) = mpsc::channel(fair_queue_capacity(CALLER_QUEUE));
         let sender = Self {
             peers,
             callers,
@@ -151,7 +151,7 @@ impl NodeSender {
     }
 
     /// The metric that counts refused connections.
-    pub const fn refused_connections(&self) -> &RefusedConnections {
+    pub const fn refused_connections_metric(&self) -> &RefusedConnections {
         &self.refused
     }
 
@@ -166,7 +166,7 @@ impl NodeSender {
         boot: Boot,
         message: Message,
     ) -> Result<(), Stopped> {
-        self.send_peer_event(PeerEvent::Said(from, boot, message))
+        self.send_peer_event(PeerEvent::Message(from, boot, message))
             .await
     }
 
@@ -185,7 +185,7 @@ impl NodeSender {
     }
 
     /// Asks the host to stop, because this server can't serve.
-    pub async fn fail(&self, error: HostError) {
+    pub async fn stop_with_error(&self, error: HostError) {
         self.send_shutdown(PeerEvent::Fail(error)).await;
     }
 
@@ -201,7 +201,7 @@ impl NodeSender {
     /// # Errors
     ///
     /// The server is stopping.
-    pub async fn open(&self, replies: Box<dyn Replies>) -> Result<Conn, Stopped> {
+    pub async fn open_connection(&self, replies: Box<dyn Replies>) -> Result<Conn, Stopped> {
         let id = self.conns.fetch_add(1, Ordering::Relaxed);
         self.send_caller_event(CallerEvent::Open(id, replies))
             .await?;
@@ -230,9 +230,13 @@ impl NodeSender {
     /// # Errors
     ///
     /// The server is stopping.
-    pub async fn count_older_than(&self, than: Option<LogInstant>) -> Result<AgeCounts, Stopped> {
+    pub async fn count_older_grants_sessions(
+        &self,
+        than: Option<LogInstant>,
+    ) -> Result<AgeCounts, Stopped> {
         let (sender, receiver) = oneshot::channel();
-        self.send_caller_event(CallerEvent::Age(than, sender)).await?;
+        self.send_caller_event(CallerEvent::CountOlder(than, sender))
+            .await?;
         receiver.await.map_err(|_| Stopped)
     }
 
@@ -262,14 +266,14 @@ impl Conn {
     pub fn try_submit(&self, request: u64, body: impl Into<Box<Request>>) -> Result<(), QueueFull> {
         let body = body.into();
         let permit = QueuePermit::try_acquire(&self.lanes, body.lane())?;
-        let request = CallerEvent::Request(self.tag(request), body, Some(permit));
+        let request = CallerEvent::Request(self.request_tag(request), body, Some(permit));
         self.callers.try_send(request).map_err(|_| QueueFull)
     }
 
     /// Passes on a request, as [`Self::try_submit`], and waits while the queue is full.
     pub async fn submit(&self, request: u64, body: Request) {
         self.send_event(CallerEvent::Request(
-            self.tag(request),
+            self.request_tag(request),
             Box::new(body),
             None,
         ))
@@ -280,7 +284,7 @@ impl Conn {
     /// told that its claim waits and that it may ask again later. This needs one more reply, which
     /// confirms that the log has the claim.
     pub async fn abandon_request(&self, request: u64, returns: bool) {
-        let tag = self.tag(request);
+        let tag = self.request_tag(request);
         self.send_event(CallerEvent::Gone { tag, returns }).await;
     }
 
@@ -299,7 +303,7 @@ impl Conn {
         drop(self.callers.send(event).await);
     }
 
-    const fn tag(&self, request: u64) -> Tag {
+    const fn request_tag(&self, request: u64) -> Tag {
         Tag {
             conn: self.id,
             request,

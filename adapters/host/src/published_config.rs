@@ -1,7 +1,7 @@
 //! The shared configuration and the stored level, as the host publishes them to the connections.
 
 use std::sync::Arc;
-use tenure_core::base::level::Level;
+use tenure_core::base::feature_level::Level;
 use tenure_core::config::Config;
 use tenure_rt::sync::watch;
 

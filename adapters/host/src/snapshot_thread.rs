@@ -3,7 +3,7 @@
 //! This thread also restores the snapshot of a peer, before its file gets its name. A named file
 //! that can't be restored would prevent the next start of the server.
 
-use crate::log::{SnapshotOutcome, SnapshotStore};
+use crate::storage_traits::{SnapshotOutcome, SnapshotStore};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::io;
@@ -26,18 +26,18 @@ const JOBS_MAX: usize = SNAPSHOT_CHUNKS_OPEN + 5 + LOADS_MAX;
 /// A job for the thread.
 pub(crate) enum SnapshotJob<T> {
     Chunk(Slot, u32, Bytes, Option<Box<SnapshotRestorePlan>>),
-    Done(SnapshotId, u32, Vec<SnapshotId>),
-    GiveUp,
+    Finish(SnapshotId, u32, Vec<SnapshotId>),
+    Abort,
     Load(SnapshotId, u32),
     Truncate(T),
-    Tidy,
+    RemoveTruncated,
     Retire(RetiredMachine),
 }
 
 /// The result of a job.
 pub(crate) enum JobResult<T> {
     Stored(Slot, u32),
-    Kept(SnapshotId, SnapshotOutcome),
+    Finished(SnapshotId, SnapshotOutcome),
     Loaded(SnapshotId, u32, io::Result<Option<Bytes>>),
     Truncated(T),
     /// A job without a result has ended.
@@ -48,9 +48,9 @@ pub(crate) enum JobResult<T> {
 /// The handle of the thread.
 pub(crate) struct SnapshotThread<T> {
     jobs: Option<SyncSender<SnapshotJob<T>>>,
-    events: mpsc::Receiver<JobResult<T>>,
+    results: mpsc::Receiver<JobResult<T>>,
     /// The kinds of the jobs under way. The thread ends them in this order.
-    open: VecDeque<Discriminant<SnapshotJob<T>>>,
+    in_flight: VecDeque<Discriminant<SnapshotJob<T>>>,
     stopping: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
@@ -62,7 +62,11 @@ impl<T> SnapshotJob<T> {
         match self {
             Self::Chunk(..) => SNAPSHOT_CHUNKS_OPEN,
             Self::Load(..) => LOADS_MAX,
-            Self::Done(..) | Self::GiveUp | Self::Truncate(_) | Self::Tidy | Self::Retire(_) => 1,
+            Self::Finish(..)
+            | Self::Abort
+            | Self::Truncate(_)
+            | Self::RemoveTruncated
+            | Self::Retire(_) => 1,
         }
     }
 }
@@ -72,8 +76,8 @@ impl<T: Send + 'static> SnapshotThread<T> {
     pub(crate) fn unstarted() -> Self {
         Self {
             jobs: None,
-            events: mpsc::channel(JOBS_MAX).1,
-            open: VecDeque::with_capacity(JOBS_MAX),
+            results: mpsc::channel(JOBS_MAX).1,
+            in_flight: VecDeque::with_capacity(JOBS_MAX),
             stopping: Arc::default(),
             thread: None,
         }
@@ -100,26 +104,26 @@ impl<T: Send + 'static> SnapshotThread<T> {
         let thread = thread::Builder::new().name("snapshots".to_owned());
         self.thread = Some(thread.spawn(work)?);
         self.jobs = Some(hand);
-        self.events = events;
+        self.results = events;
         Ok(())
     }
 
     /// Whether no job is under way, so that the next one begins at once.
     pub(crate) fn is_idle(&self) -> bool {
-        self.open.is_empty()
+        self.in_flight.is_empty()
     }
 
     /// Passes a job to the thread. Returns false if there is no thread, or if too many jobs of this
     /// kind are under way.
-    pub(crate) fn begin(&mut self, job: SnapshotJob<T>) -> bool {
+    pub(crate) fn try_queue_job(&mut self, job: SnapshotJob<T>) -> bool {
         let Some(jobs) = &self.jobs else {
             return false;
         };
         let kind = discriminant(&job);
-        if self.open.iter().filter(|open| **open == kind).count() >= job.max_in_flight() {
+        if self.in_flight.iter().filter(|open| **open == kind).count() >= job.max_in_flight() {
             return false;
         }
-        self.open.push_back(kind);
+        self.in_flight.push_back(kind);
         // The queue has room for all jobs that may be under way, so this fails only if the thread
         // is gone.
         jobs.try_send(job).is_ok()
@@ -127,7 +131,7 @@ impl<T: Send + 'static> SnapshotThread<T> {
 
     /// The result of a finished job, if there is one.
     pub(crate) fn take_result(&mut self) -> Option<JobResult<T>> {
-        match self.events.try_recv() {
+        match self.results.try_recv() {
             Ok(event) => Some(self.on_job_done(event)),
             Err(TryRecvError::Empty) => None,
             Err(TryRecvError::Disconnected) => self.jobs.is_some().then(thread_ended_result),
@@ -136,7 +140,7 @@ impl<T: Send + 'static> SnapshotThread<T> {
 
     /// Waits for the result of a job. Without a thread it never returns.
     pub(crate) async fn wait_result(&mut self) -> JobResult<T> {
-        match self.events.recv().await {
+        match self.results.recv().await {
             Some(event) => self.on_job_done(event),
             None if self.jobs.is_some() => thread_ended_result(),
             None => std::future::pending().await,
@@ -144,7 +148,7 @@ impl<T: Send + 'static> SnapshotThread<T> {
     }
 
     fn on_job_done(&mut self, event: JobResult<T>) -> JobResult<T> {
-        self.open.pop_front();
+        self.in_flight.pop_front();
         event
     }
 }
@@ -159,7 +163,7 @@ impl<T> Drop for SnapshotThread<T> {
         // Waits for the job under way. The data directory is free only afterwards.
         self.stopping.store(true, Ordering::Relaxed);
         self.jobs = None;
-        self.events.close();
+        self.results.close();
         if let Some(thread) = self.thread.take()
             && thread.join().is_err()
         {
@@ -172,16 +176,19 @@ fn run_job<T>(keeper: &mut dyn SnapshotStore<T>, job: SnapshotJob<T>) -> JobResu
     let (doing, event) = match job {
         SnapshotJob::Chunk(slot, index, bytes, received) => {
             if let Some(received) = received {
-                keeper.begin_receive(*received);
+                keeper.begin_peer_snapshot(*received);
             }
             let written = keeper.write_chunk(slot, index, &bytes);
             ("written", written.map(|()| JobResult::Stored(slot, index)))
         }
-        SnapshotJob::Done(id, chunks, keep) => {
+        SnapshotJob::Finish(id, chunks, keep) => {
             let outcome = keeper.finish_snapshot(id, chunks, &keep);
-            ("made durable", outcome.map(|outcome| JobResult::Kept(id, outcome)))
+            (
+                "made durable",
+                outcome.map(|outcome| JobResult::Finished(id, outcome)),
+            )
         }
-        SnapshotJob::GiveUp => (
+        SnapshotJob::Abort => (
             "given up",
             keeper.abort_snapshot().map(|()| JobResult::Done),
         ),
@@ -189,10 +196,10 @@ fn run_job<T>(keeper: &mut dyn SnapshotStore<T>, job: SnapshotJob<T>) -> JobResu
             return JobResult::Loaded(id, index, keeper.load_chunk(id, index));
         }
         SnapshotJob::Truncate(mut truncation) => {
-            let done = keeper.truncate(&mut truncation);
+            let done = keeper.commit_truncation(&mut truncation);
             ("truncated", done.map(|()| JobResult::Truncated(truncation)))
         }
-        SnapshotJob::Tidy => (
+        SnapshotJob::RemoveTruncated => (
             "truncated",
             keeper.remove_truncated().map(|()| JobResult::Done),
         ),

@@ -64,11 +64,11 @@ impl Events {
 pub(crate) struct Script {
     events: Events,
     next: RecordNo,
-    asked: Vec<(RecordNo, tenure_core::base::ids::Tag)>,
+    requests: Vec<(RecordNo, tenure_core::base::ids::Tag)>,
     /// Why it halts at request [`HALTING`], which it answers in the same step.
     halts: Option<HaltReason>,
     /// The time that it got with the latest request.
-    asked_at: Arc<Mutex<HostTime>>,
+    request_time: Arc<Mutex<HostTime>>,
     /// The number of loaded pieces of the log since request [`LOADING`].
     pieces: u64,
 }
@@ -93,7 +93,7 @@ impl NodeInterface for Script {
     fn step(&mut self, now: HostTime, input: Input, out: &mut Vec<Output>) {
         match input {
             Input::Request { tag, .. } => {
-                *self.asked_at.lock().expect("no test panics in it") = now;
+                *self.request_time.lock().expect("no test panics in it") = now;
                 if let Some(reason) = self.halts.take_if(|_| tag.request == HALTING) {
                     let reply = Reply::Failed(Failure::Busy);
                     out.push(Output::Reply { tag, reply });
@@ -105,7 +105,7 @@ impl NodeInterface for Script {
                     return self.load(out);
                 }
                 self.next = self.next.next();
-                self.asked.push((self.next, tag));
+                self.requests.push((self.next, tag));
                 out.push(Output::Append {
                     number: self.next,
                     record: Record::DecidedHint { upto: Slot::new(1) },
@@ -117,13 +117,13 @@ impl NodeInterface for Script {
             }
             Input::Durable { through } => {
                 self.events.add(format!("durable {through}"));
-                for (number, tag) in &self.asked {
+                for (number, tag) in &self.requests {
                     if *number <= through {
                         let reply = Reply::Failed(Failure::Busy);
                         out.push(Output::Reply { tag: *tag, reply });
                     }
                 }
-                self.asked.retain(|(number, _)| *number > through);
+                self.requests.retain(|(number, _)| *number > through);
             }
             Input::Gone { tag, .. } => self.events.add(format!("gone {}", tag.request)),
             Input::Closed { .. } => self.events.add("closed"),
@@ -161,7 +161,7 @@ pub(crate) struct Disk {
     /// Records in the open group, and how many fit.
     open: usize,
     open_max: usize,
-    has_room: Arc<AtomicBool>,
+    has_space: Arc<AtomicBool>,
     is_full: Arc<AtomicBool>,
     is_broken: Arc<AtomicBool>,
     /// One result for each sync that may end, if syncs must wait.
@@ -182,22 +182,22 @@ impl Log for Disk {
             return Ok(Appended::GroupFull);
         }
         if self.is_full.load(Ordering::Relaxed) {
-            return Ok(Appended::NoRoom);
+            return Ok(Appended::DiskFull);
         }
         self.open += 1;
         self.events.add(format!("append {number}"));
-        Ok(Appended::Yes)
+        Ok(Appended::Added)
     }
 
-    fn space(&mut self) -> io::Result<DiskSpace> {
-        Ok(if self.has_room.load(Ordering::Relaxed) {
+    fn disk_space(&mut self) -> io::Result<DiskSpace> {
+        Ok(if self.has_space.load(Ordering::Relaxed) {
             DiskSpace::Enough
         } else {
             DiskSpace::Low
         })
     }
 
-    fn seal(&mut self) -> io::Result<FakeGroup> {
+    fn seal_group(&mut self) -> io::Result<FakeGroup> {
         self.open = 0;
         self.events.add("seal");
         Ok(FakeGroup {
@@ -218,7 +218,7 @@ impl Log for Disk {
         is_broken.then(broken).map_or(Ok(()), Err)
     }
 
-    fn load(&mut self, _: Slot, _: Slot) -> DiskJob<Vec<Entry>> {
+    fn load_entries(&mut self, _: Slot, _: Slot) -> DiskJob<Vec<Entry>> {
         Box::new(|| Ok(Vec::new()))
     }
 }
@@ -261,9 +261,9 @@ impl Replies for RecordingReplies {
 
 pub(crate) struct Rig {
     events: Events,
-    asked_at: Arc<Mutex<HostTime>>,
+    request_time: Arc<Mutex<HostTime>>,
     pub(crate) sender: NodeSender,
-    has_room: Arc<AtomicBool>,
+    has_space: Arc<AtomicBool>,
     is_full: Arc<AtomicBool>,
     /// Whether the file that is being prepared fails at the end.
     is_broken: Arc<AtomicBool>,
@@ -291,10 +291,10 @@ pub(crate) fn start_with(
     let (let_sync, gate) = channel();
     let request_time = Arc::new(Mutex::new(clock::now()));
     let node = Script {
-        asked_at: Arc::clone(&request_time),
+        request_time: Arc::clone(&request_time),
         events: events.clone(),
         next: RecordNo::new(0),
-        asked: Vec::new(),
+        requests: Vec::new(),
         halts,
         pieces: 0,
     };
@@ -305,7 +305,7 @@ pub(crate) fn start_with(
         events: events.clone(),
         open: 0,
         open_max: 20,
-        has_room: Arc::clone(&has_space),
+        has_space: Arc::clone(&has_space),
         is_full: Arc::clone(&is_full),
         is_broken: Arc::clone(&is_broken),
         gate: gated.then(|| Arc::new(Mutex::new(gate))),
@@ -327,9 +327,9 @@ pub(crate) fn start_with(
 
     Rig {
         events,
-        asked_at: request_time,
+        request_time,
         sender,
-        has_room: has_space,
+        has_space,
         is_full,
         is_broken,
         let_sync,
@@ -339,7 +339,10 @@ pub(crate) fn start_with(
 
 pub(crate) async fn caller(rig: &Rig) -> Conn {
     let ears = Box::new(RecordingReplies(rig.events.clone()));
-    rig.sender.open(ears).await.expect("the host runs")
+    rig.sender
+        .open_connection(ears)
+        .await
+        .expect("the host runs")
 }
 
 pub(crate) fn request() -> Request {
@@ -403,8 +406,11 @@ fn the_clock_is_read_after_the_input_was_received() {
             let before = clock::now();
             conn.try_submit(number, request()).expect("there is room");
             rig.events.wait_for(&format!("reply {number}"), 1).await;
-            let request_time = *rig.asked_at.lock().expect("no test panics in it");
-            assert!(request_time >= before, "{request_time:?}, asked for at {before:?}");
+            let request_time = *rig.request_time.lock().expect("no test panics in it");
+            assert!(
+                request_time >= before,
+                "{request_time:?}, asked for at {before:?}"
+            );
         }
         rig.sender.stop().await;
         assert!(matches!(rig.end.await, Ok(Ok(()))));
@@ -482,13 +488,13 @@ fn the_node_hears_of_the_room_before_it_is_asked() {
     test(async {
         let rig = start(SyncMode::Inline, false);
         let conn = caller(&rig).await;
-        rig.has_room.store(false, Ordering::Relaxed);
+        rig.has_space.store(false, Ordering::Relaxed);
         conn.try_submit(1, request()).expect("there is room");
         rig.events.wait_for("reply 1", 1).await;
         let events = rig.events.all();
         let position = |name: &str| events.iter().position(|event| event == name);
         assert!(position("space Low") < position("append 1"), "{events:?}");
-        rig.has_room.store(true, Ordering::Relaxed);
+        rig.has_space.store(true, Ordering::Relaxed);
         conn.try_submit(2, request()).expect("there is room");
         rig.events.wait_for("reply 2", 1).await;
         assert_eq!(rig.events.count("space Low"), 1, "once");

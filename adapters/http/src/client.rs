@@ -34,7 +34,7 @@ pub struct HttpRequest<'a> {
     /// The last change of the configuration that the caller has read, for `If-Match`.
     pub expect: Option<u64>,
     /// The idempotency key, by which the server recognizes a retry.
-    pub key: Option<&'a str>,
+    pub idempotency_key: Option<&'a str>,
     /// The trace to which the request belongs (W3C Trace Context). It is passed on unchanged.
     pub traceparent: Option<&'a str>,
     /// The API key of the user.
@@ -52,21 +52,21 @@ impl HttpRequest<'_> {
             path,
             form: &[],
             expect: None,
-            key: None,
+            idempotency_key: None,
             traceparent: None,
             api_key: None,
             sent_after: None,
         }
     }
 
-    fn form_request(&self, host: &str) -> io::Result<Request<Full<Bytes>>> {
+    fn build_form_request(&self, host: &str) -> io::Result<Request<Full<Bytes>>> {
         let pairs = self.form.iter();
         let pairs = pairs.map(|(name, value)| format!("{name}={}", percent_encode(value)));
         let body = pairs.collect::<Vec<_>>().join("&");
-        self.body_request(host, "application/x-www-form-urlencoded", body)
+        self.build_body_request(host, "application/x-www-form-urlencoded", body)
     }
 
-    fn body_request(
+    fn build_body_request(
         &self,
         host: &str,
         kind: &str,
@@ -75,7 +75,7 @@ impl HttpRequest<'_> {
         let is_trace = |text: &&str| TraceId::of_traceparent(text).is_some();
         let optional = [
             ("if-match", self.expect.map(|it| format!("\"{it}\""))),
-            ("idempotency-key", self.key.map(str::to_owned)),
+            ("idempotency-key", self.idempotency_key.map(str::to_owned)),
             ("sent-after", self.sent_after.map(|it| it.to_string())),
             (
                 "traceparent",
@@ -140,7 +140,12 @@ pub async fn send_to_host(
         ..*request
     };
     loop {
-        let answer = send_on_stream(connect(dialer, &addresses).await?, name, &request).await;
+        let answer = send_on_stream(
+            connect_first_reachable(dialer, &addresses).await?,
+            name,
+            &request,
+        )
+        .await;
         let (status, document) =
             answer.map_err(|error| io::Error::new(error.kind(), AnswerLost(error)))?;
         match document["sent_after"].as_u64() {
@@ -165,7 +170,7 @@ pub async fn send_to_address(
 
 /// Connects to the first address that can be reached. A name may also have addresses that are gone,
 /// or to which this machine has no route.
-async fn connect(dialer: &Dialer, addresses: &[SocketAddr]) -> io::Result<Stream> {
+async fn connect_first_reachable(dialer: &Dialer, addresses: &[SocketAddr]) -> io::Result<Stream> {
     let count = u32::try_from(addresses.len()).unwrap_or(u32::MAX);
     dialer.dial_any(addresses, CONNECT_TIMEOUT * count).await
 }
@@ -180,8 +185,8 @@ pub async fn fetch_text(
     name: &str,
     request: &HttpRequest<'_>,
 ) -> io::Result<(u16, String)> {
-    let stream = connect(dialer, &resolve_all(name).await?).await?;
-    let mut answer = Download::start_on_stream(stream, request.form_request(name)?).await?;
+    let stream = connect_first_reachable(dialer, &resolve_all(name).await?).await?;
+    let mut answer = Download::start_on_stream(stream, request.build_form_request(name)?).await?;
     let body = answer.read_to_end().await?;
     Ok((answer.status(), String::from_utf8_lossy(&body).into_owned()))
 }
@@ -196,8 +201,8 @@ impl Download {
     ///
     /// No server answers, or the answer is not HTTP.
     pub async fn start(dialer: &Dialer, name: &str, request: &HttpRequest<'_>) -> io::Result<Self> {
-        let stream = connect(dialer, &resolve_all(name).await?).await?;
-        Self::start_on_stream(stream, request.form_request(name)?).await
+        let stream = connect_first_reachable(dialer, &resolve_all(name).await?).await?;
+        Self::start_on_stream(stream, request.build_form_request(name)?).await
     }
 
     async fn start_on_stream(stream: Stream, request: Request<Full<Bytes>>) -> io::Result<Self> {
@@ -297,7 +302,7 @@ pub async fn post_json(
     outgoing: &HttpRequest<'_>,
     json: &str,
 ) -> io::Result<u16> {
-    let request = outgoing.body_request(host, "application/json", json.to_owned())?;
+    let request = outgoing.build_body_request(host, "application/json", json.to_owned())?;
     Ok(Download::start_on_stream(stream, request).await?.status())
 }
 
@@ -306,13 +311,13 @@ async fn send_on_stream(
     host: &str,
     request: &HttpRequest<'_>,
 ) -> io::Result<(u16, Value)> {
-    let answer = Download::start_on_stream(stream, request.form_request(host)?).await?;
+    let answer = Download::start_on_stream(stream, request.build_form_request(host)?).await?;
     Ok((answer.status(), answer.read_json().await?))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{HttpRequest, connect, percent_encode, send_to_host};
+    use super::{HttpRequest, connect_first_reachable, percent_encode, send_to_host};
     use bytes::BytesMut;
     use std::net::{Ipv4Addr, SocketAddr};
     use tenure_rt::net::{Dialer, Listener};
@@ -326,8 +331,12 @@ mod tests {
             let gone = Listener::bind(any).await.and_then(|gone| gone.local_addr());
             let there = listener.local_addr().expect("it listens");
             let both = [gone.expect("it listened"), there];
-            assert!(connect(&Dialer::PLAIN, &both[..1]).await.is_err());
-            connect(&Dialer::PLAIN, &both).await.is_ok()
+            assert!(
+                connect_first_reachable(&Dialer::PLAIN, &both[..1])
+                    .await
+                    .is_err()
+            );
+            connect_first_reachable(&Dialer::PLAIN, &both).await.is_ok()
         });
         assert!(connected.expect("there is a runtime"));
     }
@@ -391,12 +400,12 @@ mod tests {
             path: "/v1/config",
             form: &[("by", "ann b")],
             expect: Some(7),
-            key: Some("k-1"),
+            idempotency_key: Some("k-1"),
             traceparent: Some("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"),
             api_key: Some("tnr_a_b"),
             sent_after: Some(9),
         };
-        let request = outgoing.form_request("h:1").unwrap();
+        let request = outgoing.build_form_request("h:1").unwrap();
         let headers = request.headers();
         assert_eq!(headers["if-match"], "\"7\"");
         assert_eq!(headers["idempotency-key"], "k-1");

@@ -3,20 +3,20 @@
 use crate::client::percent_encode;
 use crate::metrics::HttpMetrics;
 use crate::request::authentication::ClientCertificate;
-use crate::request::credentials::on_behalf_of;
-use crate::request::cursor::Cursors;
+use crate::request::credentials::parse_on_behalf_of;
+use crate::request::cursor::CursorCodec;
 use crate::request::head::{RequestHead, RequestZone, single_header_text};
-use crate::request::keys;
+use crate::request::lock_keys;
 use crate::request::params::Params;
 use crate::request::path::percent_decode;
-use crate::request::trace::TraceIdGenerator;
-use crate::response::explain;
+use crate::request::trace_id::TraceIdGenerator;
+use crate::response::dry_run;
 use crate::response::memory_limit::ResponseMemoryLimit;
 use crate::response::problem::Problem;
 use crate::state::event_cache::EventPageCache;
-use crate::state::gateway::{Call, Gateway, NoAnswer};
 use crate::state::keyring::SharedKeyring;
 use crate::state::liveness::LivenessProbe;
+use crate::state::node_gateway::{Call, Gateway, NoAnswer};
 use crate::state::round_robin::RoundRobin;
 use crate::state::status_cache::StatusCache;
 use crate::transport::disconnect::CountGuard;
@@ -30,7 +30,7 @@ use std::time::Duration;
 use tenure_core::base::ids::{Slot, SnapshotId, TraceId, ZoneId};
 use tenure_core::base::time::HostTime;
 use tenure_core::base::token::{Bound, Token, TokenText};
-use tenure_core::base::values;
+use tenure_core::base::value_parsers;
 use tenure_core::config::{Config, Identity, Principal};
 use tenure_core::node::input::{ClientRequest, Query, Request, RequestTiming};
 use tenure_core::node::output::{Failure, Reply};
@@ -61,20 +61,20 @@ pub(crate) struct AppState {
     /// The data that is derived from the token key.
     pub(crate) keyring: SharedKeyring,
     /// The certificates that an operator provided.
-    pub(crate) given: OperatorCerts,
+    pub(crate) operator_certs: OperatorCerts,
     pub(crate) snapshot_path: SnapshotPath,
     pub(crate) metrics: HttpMetrics,
     pub(crate) trace_ids: TraceIdGenerator,
-    pub(crate) survey: StatusCache,
+    pub(crate) status_cache: StatusCache,
     /// Pages of events that listeners share.
-    pub(crate) pages: EventPageCache,
+    pub(crate) event_cache: EventPageCache,
     pub(crate) answer_limit: ResponseMemoryLimit,
-    pub(crate) turns: RoundRobin,
+    pub(crate) round_robin: RoundRobin,
     /// [`WAIT_MARGIN`], or a shorter time in tests.
     pub(crate) wait_margin: Duration,
-    pub(crate) pulse: LivenessProbe,
+    pub(crate) liveness: LivenessProbe,
     /// The maximum number of connections.
-    pub(crate) places_max: usize,
+    pub(crate) connections_max: usize,
 }
 
 /// A request without its fields: what its address, its headers and its connection say.
@@ -86,17 +86,17 @@ pub(crate) struct Context {
     name: Range<usize>,
     /// The lock that the address names.
     key: Option<Key>,
-    cursors: Cursors,
+    cursors: CursorCodec,
     /// Whether this server asks for itself, and not for the client.
-    is_itself: bool,
+    is_internal: bool,
     /// Whether the request is only to be explained.
-    explains: bool,
+    is_dry_run: bool,
     /// The key and the signature of a claim that is signed.
     claimant: Option<Box<Bound>>,
     /// When the request arrived. The time for a change counts from here, also after a query.
     arrived: Option<HostTime>,
     /// The number of the renewal that a renewal follows.
-    follows: Option<u32>,
+    previous_renewal: Option<u32>,
     /// Whether an earlier answer to the request was dropped, because it found no room.
     is_repeated: bool,
     /// The warnings about the fields.
@@ -113,17 +113,17 @@ impl Context {
     ) -> Result<Self, Problem> {
         let path = head.parts.uri.path();
         let lock = path.starts_with("/v1/locks/").then(|| &path[name.clone()]);
-        let key = lock.map(keys::parse_path_key).transpose()?;
+        let key = lock.map(lock_keys::parse_lock_key_in_path).transpose()?;
         Ok(Self {
-            arrived: Some(state.gateway.earliest_arrival()),
+            arrived: Some(state.gateway.earliest_arrival_time()),
             state,
             name,
             key,
-            cursors: Cursors::default(),
-            is_itself: false,
-            explains: explain::take_explain_flag(&mut head.parts),
+            cursors: CursorCodec::default(),
+            is_internal: false,
+            is_dry_run: dry_run::take_explain_flag(&mut head.parts),
             claimant: None,
-            follows: None,
+            previous_renewal: None,
             is_repeated: false,
             warnings: Vec::new(),
             head: Arc::new(head),
@@ -134,20 +134,20 @@ impl Context {
     pub(crate) fn read_fields<P: Params>(&mut self, body: &[u8]) -> Result<Box<P>, Problem> {
         let fields = P::read(&self.head.parts, body, &mut self.warnings)?;
         if P::NAMES.contains(&"cursor") {
-            self.cursors = Cursors::from_request(self.cursor_zone(), &self.head.parts, body)?;
+            self.cursors =
+                CursorCodec::from_request(self.zone_label_for_cursors(), &self.head.parts, body)?;
         }
         Ok(fields)
     }
 
-    /// The warnings about the fields that were read.
-    pub(crate) fn warnings(&self) -> Vec<String> {
+    pub(crate) fn field_warnings(&self) -> Vec<String> {
         self.warnings.clone()
     }
 
     /// The zone in the cursors of a list. For users it is the zone's name, which does not show
     /// whether the zone exists. For other clients it is the number, which servers of the first
     /// release accept too.
-    fn cursor_zone(&self) -> String {
+    fn zone_label_for_cursors(&self) -> String {
         if self.principal() == Principal::Local {
             return self.zone().to_string();
         }
@@ -162,7 +162,6 @@ impl Context {
         &self.state
     }
 
-    /// The current configuration.
     pub(crate) fn config(&self) -> Arc<Config> {
         self.state.config.current()
     }
@@ -171,24 +170,23 @@ impl Context {
         &self.head.parts.headers
     }
 
-    /// The name in the address, still escaped.
-    fn escaped_name(&self) -> &str {
+    fn escaped_path_name(&self) -> &str {
         &self.head.parts.uri.path()[self.name.clone()]
     }
 
     pub(crate) fn path_name(&self) -> Result<String, Problem> {
-        percent_decode(self.escaped_name())
+        percent_decode(self.escaped_path_name())
     }
 
     /// The first name in the address, and the second one if it has two.
     pub(crate) fn path_names(&self) -> Result<(String, Option<String>), Problem> {
-        let mut parts = self.escaped_name().split('/');
+        let mut parts = self.escaped_path_name().split('/');
         let first = percent_decode(parts.next().unwrap_or_default())?;
         Ok((first, parts.next_back().map(percent_decode).transpose()?))
     }
 
     /// The address of a lock in the zone of this request.
-    pub(crate) fn lock_path(&self, key: &Key) -> String {
+    pub(crate) fn url_path_of_lock(&self, key: &Key) -> String {
         let (config, lock) = (self.config(), percent_encode(&key.to_string()));
         let is_named = self.head.zone.is_some();
         match config
@@ -209,13 +207,13 @@ impl Context {
     }
 
     /// The cursors of the list that is asked for.
-    pub(crate) const fn cursors(&self) -> &Cursors {
+    pub(crate) const fn cursors(&self) -> &CursorCodec {
         &self.cursors
     }
 
     /// What the client proved about its identity.
     pub(crate) fn principal(&self) -> Principal {
-        match self.is_itself {
+        match self.is_internal {
             true => Principal::Itself,
             false => self.head.principal,
         }
@@ -223,10 +221,10 @@ impl Context {
 
     /// The client whose rights decide about the request. A query of this server itself is for no
     /// user.
-    pub(crate) fn identity(&self) -> Identity {
+    pub(crate) fn effective_identity(&self) -> Identity {
         Identity {
             principal: self.principal(),
-            on_behalf_of: on_behalf_of(self.headers()).filter(|_| !self.is_itself),
+            on_behalf_of: parse_on_behalf_of(self.headers()).filter(|_| !self.is_internal),
         }
     }
 
@@ -247,16 +245,16 @@ impl Context {
     }
 
     pub(crate) const fn is_dry_run(&self) -> bool {
-        self.explains
+        self.is_dry_run
     }
 
     /// The identity that the connection proved.
-    pub(crate) fn user(&self) -> AuthenticatedUser {
-        self.head.source.user()
+    pub(crate) fn connection_user(&self) -> AuthenticatedUser {
+        self.head.source.connection_user()
     }
 
     pub(crate) fn client_ip(&self) -> Option<IpAddr> {
-        self.head.source.address()
+        self.head.source.client_ip()
     }
 
     /// The ID of the request in the logs.
@@ -265,7 +263,7 @@ impl Context {
     }
 
     /// The client's certificate. Answers that continue end when it is no longer valid.
-    pub(crate) fn certificate(&self) -> ClientCertificate {
+    pub(crate) fn client_certificate(&self) -> ClientCertificate {
         ClientCertificate::from_request(self.principal(), &self.head.source)
     }
 
@@ -278,25 +276,28 @@ impl Context {
     /// learns by it.
     pub(crate) fn for_internal_query(&self) -> Self {
         Self {
-            is_itself: true,
+            is_internal: true,
             ..self.clone()
         }
     }
 
     /// The context of a claim with this key and signature.
-    pub(crate) fn with_claimant(self, claimant: Option<Box<Bound>>) -> Self {
+    pub(crate) fn with_claim_signature(self, claimant: Option<Box<Bound>>) -> Self {
         Self { claimant, ..self }
     }
 
     /// The context for the renewals that this server makes for as long as the client is connected.
-    pub(crate) fn without_arrival(self) -> Self {
+    pub(crate) fn without_arrival_time(self) -> Self {
         let arrived = None;
         Self { arrived, ..self }
     }
 
     /// The context of a renewal that follows the one with this number.
     pub(crate) fn with_previous_renewal(self, follows: Option<u32>) -> Self {
-        Self { follows, ..self }
+        Self {
+            previous_renewal: follows,
+            ..self
+        }
     }
 
     /// The context for one attempt to answer the request.
@@ -307,13 +308,13 @@ impl Context {
         }
     }
 
-    pub(crate) const fn is_repeated(&self) -> bool {
+    pub(crate) const fn is_repeated_attempt(&self) -> bool {
         self.is_repeated
     }
 
     /// Refuses a client that may not see what all zones share. For requests that do not ask the
     /// node, nothing else would check this.
-    pub(crate) async fn require_global_view(&self) -> Result<(), Problem> {
+    pub(crate) async fn require_global_read_right(&self) -> Result<(), Problem> {
         if self.principal() != Principal::Local {
             self.query_node(ClientRequest::Stale(Query::Config)).await?;
         }
@@ -326,7 +327,7 @@ impl Context {
         client: RetryIdentity,
         request: ClientRequest,
     ) -> Result<(Answer, Slot), Problem> {
-        let mut call = self.start_call(client, request)?;
+        let mut call = self.start_node_call(client, request)?;
         let (answer, _, slot) = next_answer_with_token(&mut call).await?;
         Ok((answer, slot))
     }
@@ -344,12 +345,12 @@ impl Context {
     ) -> Result<Reply, Problem> {
         if let ClientRequest::Read(query) | ClientRequest::Stale(query) = &request
             && query.is_list()
-            && let Some(permit) = self.head.source.page_permit()
+            && let Some(permit) = self.head.source.list_permit()
             && !permit.acquire().await
         {
             return Err(Problem::from_failure(&Failure::Busy));
         }
-        let mut call = self.start_call(client, request)?;
+        let mut call = self.start_node_call(client, request)?;
         match call.next_reply().await {
             Ok(Reply::Failed(failure)) => Err(Problem::from_failure(&failure)),
             Ok(reply) => Ok(reply),
@@ -358,17 +359,16 @@ impl Context {
         }
     }
 
-    /// Sends a request to the node.
-    pub(crate) fn start_call(
+    pub(crate) fn start_node_call(
         &self,
         client: RetryIdentity,
         operation: ClientRequest,
     ) -> Result<Call<'_>, Problem> {
-        let operation = match self.explains {
-            true => explain::to_dry_run(operation),
+        let operation = match self.is_dry_run {
+            true => dry_run::to_dry_run(operation),
             false => operation,
         };
-        let identity = self.identity();
+        let identity = self.effective_identity();
         let request = Request {
             zone: self.zone(),
             principal: identity.principal,
@@ -380,7 +380,7 @@ impl Context {
             timing: RequestTiming {
                 arrived: self.arrived,
                 sent_after: parse_sent_after(self.headers())?,
-                follows: self.follows,
+                follows: self.previous_renewal,
             },
             ask: match self.unknown_zone_name() {
                 Some(zone) => ClientRequest::Elsewhere {
@@ -390,7 +390,7 @@ impl Context {
                 None => operation,
             },
         };
-        let call = self.state.gateway.call(request);
+        let call = self.state.gateway.send_to_node(request);
         call.map_err(|_| Problem::from_failure(&Failure::Busy))
     }
 }
@@ -400,7 +400,7 @@ fn parse_sent_after(headers: &HeaderMap) -> Result<Option<Slot>, Problem> {
     const NAME: &str = "Sent-After";
     let invalid = || Problem::bad_value(NAME, "expected the `Lock-Index` of an answer, or 0");
     let index = |text| {
-        values::parse_integer(text)
+        value_parsers::parse_integer(text)
             .map(Slot::new)
             .ok_or_else(invalid)
     };
@@ -451,7 +451,9 @@ pub(crate) async fn next_answer_with_secret(
 macro_rules! respond {
     ($decided:expr, $expected:pat => $body:expr) => {
         match $decided {
-            ($expected, slot) => Ok($crate::response::document::ok_at_slot(slot, &$body)),
+            ($expected, slot) => Ok($crate::response::json_document::json_ok_at_slot(
+                slot, &$body,
+            )),
             (answer, slot) => Err($crate::context::answer_to_problem(answer, slot)),
         }
     };
@@ -476,7 +478,7 @@ pub(crate) fn reply_to_problem(reply: Reply) -> Problem {
     match reply {
         Reply::Failed(failure) => Problem::from_failure(&failure),
         Reply::DryRun { outcome, slot, .. } => {
-            Problem::Explained(Box::new(explain::dry_run_response(outcome, &[], slot)))
+            Problem::Explained(Box::new(dry_run::dry_run_response(outcome, &[], slot)))
         }
         reply => {
             tracing::error!(?reply, "the node's answer does not match the request");

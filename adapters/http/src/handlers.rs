@@ -1,11 +1,12 @@
 //! The operations of the API, by topic. `routes.rs` has the table of all of them.
 
 pub(crate) mod acquire;
+pub(crate) mod backup;
 pub(crate) mod cluster;
 pub(crate) mod config;
 pub(crate) mod event_stream;
 pub(crate) mod events;
-pub(crate) mod force;
+pub(crate) mod force_unlock;
 pub(crate) mod health;
 pub(crate) mod limits;
 pub(crate) mod lock_actions;
@@ -13,9 +14,8 @@ pub(crate) mod lock_bodies;
 pub(crate) mod locks;
 pub(crate) mod members;
 pub(crate) mod retry_identity;
+pub(crate) mod server_status;
 pub(crate) mod sessions;
-pub(crate) mod snapshot;
-pub(crate) mod status;
 pub(crate) mod tickets;
 pub(crate) mod users;
 pub(crate) mod work_queues;

@@ -6,7 +6,7 @@
 //!             routes  └────────┘ └── replies <────────────────┘  one batch a round of the host
 //! ```
 //! `Router::serve` has the steps of a request. `api/routes.rs` has a row for each operation,
-//! `request/params/table.rs` one for each field, and `context.rs` what the handlers share. Modules
+//! `request/params/field_table.rs` one for each field, and `context.rs` what the handlers share. Modules
 //! import each other in one direction only.
 //!
 //! This code does not wait for the disk and takes no decisions. It turns each request into one
@@ -26,9 +26,9 @@ mod transport;
 mod ui;
 
 pub use context::SnapshotPath;
-pub use handlers::health::readiness::OnReadiness;
+pub use handlers::health::readiness_monitor::OnReadiness;
 pub use request::authentication::ClusterTlsInfo;
-pub use serve::{HttpServerConfig, ServeError, check_address, serve, serve_not_ready};
+pub use serve::{HttpServerConfig, ServeError, require_loopback_address, serve, serve_not_ready};
 pub use state::keyring::{Keyring, SharedKeyring, token_key_ids};
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use tenure_rt::clock;
 /// The metrics of this server, including those of HTTP.
 pub(crate) struct HttpMetrics {
     pub(crate) registry: Registry,
-    began: HostTime,
+    started_at: HostTime,
     responses: IntCounterVec,
     /// Limits how often failures are logged.
     pub(crate) failures: LogRateLimiter,
@@ -24,7 +24,7 @@ impl HttpMetrics {
         Self {
             responses: register(&registry, IntCounterVec::new(responses, &["status"])),
             registry,
-            began: clock::now(),
+            started_at: clock::now(),
             failures: LogRateLimiter::default(),
         }
     }
@@ -35,6 +35,6 @@ impl HttpMetrics {
 
     /// How long this server has been running.
     pub(crate) fn uptime(&self) -> Duration {
-        clock::now().since(self.began)
+        clock::now().since(self.started_at)
     }
 }

@@ -3,10 +3,10 @@
 pub(crate) mod authentication;
 pub(crate) mod credentials;
 pub(crate) mod cursor;
-pub(crate) mod fields;
+pub(crate) mod field_reader;
 pub(crate) mod head;
-pub(crate) mod keys;
+pub(crate) mod lock_keys;
 pub(crate) mod params;
 pub(crate) mod path;
-pub(crate) mod trace;
+pub(crate) mod trace_id;
 pub(crate) mod willow_json;

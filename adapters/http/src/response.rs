@@ -1,7 +1,7 @@
 //! Builds responses: documents, errors, receipts and streamed bodies.
 
-pub(crate) mod document;
-pub(crate) mod explain;
+pub(crate) mod dry_run;
+pub(crate) mod json_document;
 pub(crate) mod limit_bodies;
 pub(crate) mod memory_limit;
 pub(crate) mod problem;

@@ -2,15 +2,15 @@
 
 use crate::api::router::Router;
 use crate::context::{AppState, SnapshotPath, WAIT_MARGIN};
-use crate::handlers::health::readiness::{self, OnReadiness};
+use crate::handlers::health::readiness_monitor::{self, OnReadiness};
 use crate::metrics::HttpMetrics;
-use crate::request::trace::TraceIdGenerator;
+use crate::request::trace_id::TraceIdGenerator;
 use crate::response::memory_limit::ResponseMemoryLimit;
 use crate::serve::connection::{IDLE_TIMEOUT, connection_builder, serve_connection};
 use crate::state::event_cache::EventPageCache;
-use crate::state::gateway::Gateway;
 use crate::state::keyring::SharedKeyring;
 use crate::state::liveness::{HANGS_AFTER, LivenessProbe};
+use crate::state::node_gateway::Gateway;
 use crate::state::round_robin::RoundRobin;
 use crate::state::status_cache::StatusCache;
 use crate::transport::body::Body;
@@ -72,7 +72,7 @@ pub enum ServeError {
 /// # Errors
 ///
 /// The address can be reached from other machines.
-pub const fn check_address(address: SocketAddr) -> Result<(), ServeError> {
+pub const fn require_loopback_address(address: SocketAddr) -> Result<(), ServeError> {
     if is_local(address) {
         Ok(())
     } else {
@@ -89,7 +89,7 @@ pub struct HttpServerConfig {
     /// The connection to the node.
     pub sender: NodeSender,
     /// Limits the number of connections.
-    pub places: ConnectionLimit,
+    pub connection_limit: ConnectionLimit,
     /// The address of this server for its peers.
     pub peer: String,
     /// The data that is derived from the token key.
@@ -97,7 +97,7 @@ pub struct HttpServerConfig {
     /// Connects to other servers.
     pub dialer: Dialer,
     /// The certificates that an operator provided.
-    pub given: OperatorCerts,
+    pub operator_certs: OperatorCerts,
     /// The metrics for `/metrics`.
     pub registry: Registry,
     /// Finds the snapshots for backups.
@@ -113,15 +113,15 @@ pub struct HttpServerConfig {
 ///
 /// The address is not loopback, or the server is stopping already.
 pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), ServeError> {
-    let (sender, limit) = (served.sender, served.places);
+    let (sender, limit) = (served.sender, served.connection_limit);
     if !listener.has_tls() {
-        check_address(listener.local_addr()?)?;
+        require_loopback_address(listener.local_addr()?)?;
     }
     let (gateway, mut node_ends) = Gateway::open(&sender).await?;
-    let refused = sender.refused_connections().clone();
+    let refused = sender.refused_connections_metric().clone();
     // Otherwise the listener would keep the host's inbox open.
     drop(sender);
-    let max = limit.max();
+    let max = limit.max_connections();
     let state = Arc::new(AppState {
         gateway,
         config: served.config,
@@ -129,20 +129,20 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
         peer: served.peer,
         dialer: served.dialer,
         keyring: served.keyring,
-        given: served.given,
+        operator_certs: served.operator_certs,
         snapshot_path: served.snapshot_path,
         metrics: HttpMetrics::new(served.registry),
         trace_ids: TraceIdGenerator::default(),
-        survey: StatusCache::default(),
-        pages: EventPageCache::default(),
+        status_cache: StatusCache::default(),
+        event_cache: EventPageCache::default(),
         answer_limit: ResponseMemoryLimit::new(),
-        turns: RoundRobin::default(),
+        round_robin: RoundRobin::default(),
         wait_margin: WAIT_MARGIN,
-        pulse: LivenessProbe::new(HANGS_AFTER),
-        places_max: max,
+        liveness: LivenessProbe::new(HANGS_AFTER),
+        connections_max: max,
     });
     if let Some(report) = served.on_readiness {
-        drop(spawn(readiness::monitor_readiness(
+        drop(spawn(readiness_monitor::monitor_readiness(
             Arc::clone(&state),
             report,
         )));
@@ -160,13 +160,13 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
         let Some(permit) = limit.try_acquire() else {
             refused.count(ConnectionRefusal::HttpFull);
             tracing::warn!(%from, "the limit of {max} HTTP clients is reached: refusing a new connection");
-            answer_once((incoming, from), &full, for_the_rest.try_acquire());
+            answer_once_and_close((incoming, from), &full, for_the_rest.try_acquire());
             continue;
         };
         let (router, refused) = (router.clone(), refused.clone());
         drop(spawn(async move {
             if !handshake_and_serve(incoming, from, router).await {
-                refused.count(ConnectionRefusal::HttpGarbage);
+                refused.count(ConnectionRefusal::HttpBadProtocol);
             }
             drop(permit);
         }));
@@ -177,12 +177,12 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
 
 /// Serves one connection. Returns false if the client did not speak HTTP.
 async fn handshake_and_serve(incoming: Incoming, from: SocketAddr, router: Router) -> bool {
-    match incoming.handshake_unless_prefix(PLAIN_PROBE).await {
+    match incoming.handshake_unless_plaintext(PLAIN_PROBE).await {
         Ok(HandshakeOutcome::Client(stream)) => {
             serve_connection(stream, from, router, IDLE_TIMEOUT).await
         }
-        Ok(HandshakeOutcome::Exempt(stream)) => {
-            let answered = Box::pin(answer_probe(stream, router));
+        Ok(HandshakeOutcome::Plaintext(stream)) => {
+            let answered = Box::pin(answer_plaintext_probe(stream, router));
             clock::timeout(BRIEF_TIMEOUT, answered)
                 .await
                 .is_some_and(|done| done.is_ok())
@@ -196,7 +196,7 @@ async fn handshake_and_serve(incoming: Incoming, from: SocketAddr, router: Route
 
 /// Answers a [`PLAIN_PROBE`] with the status alone, and closes the connection, so that no other
 /// request is served without TLS.
-async fn answer_probe(stream: Stream, router: Router) -> io::Result<()> {
+async fn answer_plaintext_probe(stream: Stream, router: Router) -> io::Result<()> {
     let caller = stream.peer_identity().clone();
     let service = service_fn(move |mut request: Request<IncomingBody>| {
         request.headers_mut().remove(AUTHORIZATION);
@@ -230,13 +230,13 @@ pub async fn serve_not_ready(
     let limit = ConnectionLimit::for_one_protocol(BRIEF_CONNECTIONS_MAX);
     loop {
         let connected = listener.accept().await;
-        answer_once(connected, &router, limit.try_acquire());
+        answer_once_and_close(connected, &router, limit.try_acquire());
     }
 }
 
 /// Answers one request and closes the connection. Without a free place it closes the connection at
 /// once.
-fn answer_once(
+fn answer_once_and_close(
     (incoming, from): (Incoming, SocketAddr),
     router: &Router,
     permit: Option<ConnectionPermit>,
@@ -248,12 +248,14 @@ fn answer_once(
     drop(spawn(async move {
         let served = async {
             let stream = match incoming
-                .for_one_answer()
-                .handshake_unless_prefix(PLAIN_PROBE)
+                .limit_to_one_response()
+                .handshake_unless_plaintext(PLAIN_PROBE)
                 .await?
             {
                 HandshakeOutcome::Client(stream) => stream,
-                HandshakeOutcome::Exempt(stream) => return answer_probe(stream, router).await,
+                HandshakeOutcome::Plaintext(stream) => {
+                    return answer_plaintext_probe(stream, router).await;
+                }
             };
             let caller = stream.peer_identity().clone();
             let service = service_fn(move |request: Request<IncomingBody>| {

@@ -3,6 +3,6 @@
 pub(crate) mod body;
 pub(crate) mod disconnect;
 pub(crate) mod idle_timeout;
-pub(crate) mod page_limit;
+pub(crate) mod list_concurrency;
 pub(crate) mod request_source;
 pub(crate) mod send_guard;

@@ -4,9 +4,9 @@
 //! The files are plain ES modules with Preact and `htm`, so there is no build step. Names are
 //! inserted as text, never as markup.
 
-use crate::request::head::check_head;
-use crate::request::keys::to_hex;
-use crate::response::document::response_with_headers;
+use crate::request::head::check_size_and_path;
+use crate::request::lock_keys::to_hex;
+use crate::response::json_document::response_with_headers;
 use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::{Body, Response};
 use http::header::{
@@ -84,7 +84,7 @@ pub(crate) fn serve_file(head: &Parts) -> HandlerResult {
 }
 
 fn asset_response(file: &Asset, head: &Parts) -> HandlerResult {
-    check_head(head)?;
+    check_size_and_path(head)?;
     let fixed = [
         (CONTENT_TYPE, file.content_type()),
         (CACHE_CONTROL, "no-cache"),

@@ -15,16 +15,16 @@ use tenure_core::base::time::HostTime;
 pub fn now() -> HostTime {
     use rustix::time::ClockId;
     static SLEPT: AtomicI64 = AtomicI64::new(i64::MIN);
-    let hardware = read_nanos(ClockId::MonotonicRaw);
+    let hardware = read_clock_nanos(ClockId::MonotonicRaw);
     let (boot, monotonic) = (
-        read_nanos(ClockId::Boottime),
-        read_nanos(ClockId::Monotonic),
+        read_clock_nanos(ClockId::Boottime),
+        read_clock_nanos(ClockId::Monotonic),
     );
     add_suspended_time(hardware, boot, monotonic, &SLEPT)
 }
 
 #[cfg(not(madsim))]
-fn read_nanos(clock: rustix::time::ClockId) -> i64 {
+fn read_clock_nanos(clock: rustix::time::ClockId) -> i64 {
     let spec = rustix::time::clock_gettime(clock);
     spec.tv_sec * 1_000_000_000 + spec.tv_nsec
 }
@@ -91,17 +91,17 @@ type Sleep = Pin<Box<dyn Future<Output = ()> + Send>>;
 /// is set again.
 #[derive(Default)]
 pub struct Alarm {
-    set: Option<(HostTime, Sleep)>,
+    armed: Option<(HostTime, Sleep)>,
 }
 
 impl Alarm {
     /// Waits until [`now`] is at least `when`, or a shorter time. The caller must check what is
     /// due, and wait again. The future may be dropped at any time.
     pub async fn wait_until(&mut self, when: HostTime) {
-        let set = self.set.take().filter(|(at, _)| *at <= when);
+        let set = self.armed.take().filter(|(at, _)| *at <= when);
         let set = set.unwrap_or_else(|| (when, Box::pin(sleep_until(when)) as Sleep));
-        self.set.insert(set).1.as_mut().await;
-        self.set = None;
+        self.armed.insert(set).1.as_mut().await;
+        self.armed = None;
     }
 }
 

@@ -7,8 +7,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 /// protocol cannot take all of them. The protocols share the others.
 #[derive(Clone, Debug)]
 pub struct ConnectionLimit {
-    own: Arc<Semaphore>,
-    common: Arc<Semaphore>,
+    reserved: Arc<Semaphore>,
+    shared: Arc<Semaphore>,
     max: usize,
 }
 
@@ -30,20 +30,20 @@ impl ConnectionLimit {
 
     fn new(own: usize, common: &Arc<Semaphore>) -> Self {
         Self {
-            own: Arc::new(Semaphore::new(own)),
-            common: Arc::clone(common),
+            reserved: Arc::new(Semaphore::new(own)),
+            shared: Arc::clone(common),
             max: own + common.available_permits(),
         }
     }
 
     /// Takes a place, if one is free.
     pub fn try_acquire(&self) -> Option<ConnectionPermit> {
-        let mut kinds = [&self.own, &self.common].into_iter();
+        let mut kinds = [&self.reserved, &self.shared].into_iter();
         kinds.find_map(|kind| Arc::clone(kind).try_acquire_owned().ok())
     }
 
     /// The maximum number of connections for this protocol.
-    pub const fn max(&self) -> usize {
+    pub const fn max_connections(&self) -> usize {
         self.max
     }
 }

@@ -43,7 +43,7 @@ pub struct OutputLimits {
     /// With more bytes than this, nothing is read from the other side until it reads its answers.
     /// There must be no such limit between two sides that both send more than answers, since they
     /// would wait for each other forever.
-    pub deaf_above_bytes: Option<usize>,
+    pub pause_read_bytes: Option<usize>,
 }
 
 /// Splits a connection into its two ends.
@@ -100,7 +100,7 @@ impl WriteEnd {
     pub async fn wait_drained(&self) {
         poll_fn(|_| {
             let mut shared = lock(&self.0);
-            if !shared.is_drained() {
+            if !shared.is_output_drained() {
                 return Poll::Pending;
             }
             shared.was_congested = false;
@@ -129,10 +129,10 @@ impl ReadEnd {
     pub async fn read(&mut self, input: &mut BytesMut) -> io::Result<usize> {
         poll_fn(|context| {
             let mut shared = lock(&self.0);
-            let was_drained = shared.is_drained();
+            let was_drained = shared.is_output_drained();
             let read = shared.poll_read(context, input);
             shared.free_large_buffer();
-            if shared.is_drained() && !was_drained {
+            if shared.is_output_drained() && !was_drained {
                 context.waker().wake_by_ref();
             }
             read
@@ -150,7 +150,7 @@ impl Drop for ReadEnd {
 }
 
 impl DuplexState {
-    fn is_drained(&self) -> bool {
+    fn is_output_drained(&self) -> bool {
         self.was_congested && self.output.is_empty()
     }
 
@@ -181,7 +181,7 @@ impl DuplexState {
             drop(self.stream.poll_write_all(context, &mut self.output));
             return Poll::Ready(Err(kind.into()));
         }
-        let deaf_above = self.limits.deaf_above_bytes.unwrap_or(usize::MAX);
+        let deaf_above = self.limits.pause_read_bytes.unwrap_or(usize::MAX);
         if self.output.len() > deaf_above {
             ready!(self.poll_write(context))?;
         }

@@ -29,7 +29,7 @@ struct SuspendAwareClock {
     boot: HostTime,
     wall: Duration,
     now: HostTime,
-    owed: Duration,
+    uncounted: Duration,
     steps: u64,
 }
 
@@ -39,7 +39,7 @@ impl SuspendAwareClock {
             boot,
             wall,
             now: boot,
-            owed: Duration::ZERO,
+            uncounted: Duration::ZERO,
             steps: 0,
         }
     }
@@ -50,9 +50,12 @@ impl SuspendAwareClock {
         let went = boot.since(self.boot);
         let ahead = wall.saturating_sub(self.wall).saturating_sub(went);
         (self.boot, self.wall) = (boot, wall);
-        let caught_up = self.owed.min(went);
+        let caught_up = self.uncounted.min(went);
         self.now = self.now.plus(went + caught_up);
-        self.owed = self.owed.saturating_sub(caught_up).saturating_add(ahead);
+        self.uncounted = self
+            .uncounted
+            .saturating_sub(caught_up)
+            .saturating_add(ahead);
         self.steps += u64::from(ahead >= STEP);
         self.now
     }
@@ -86,8 +89,8 @@ pub fn wall_clock_steps() -> u64 {
 }
 
 /// How long a task may sleep until the clocks must be read again, if `left` remains.
-fn sleep_limit(left: Duration) -> Duration {
-    match with_clock(|longer| longer.owed < STEP) {
+fn max_sleep_interval(left: Duration) -> Duration {
+    match with_clock(|longer| longer.uncounted < STEP) {
         true => left.min(POLL_EVERY),
         false => left.min(POLL_EVERY) / 2,
     }
@@ -95,20 +98,20 @@ fn sleep_limit(left: Duration) -> Duration {
 
 /// Waits until [`now`] is at least `when`. After a suspend this takes at most a second longer.
 pub async fn sleep_until(when: HostTime) {
-    while sleep_once(when).await {}
+    while sleep_one_interval(when).await {}
 }
 
 /// Like [`sleep_until`], but also returns when the wall clock makes a step forward.
-pub async fn sleep_until_or_step(when: HostTime) {
+pub async fn sleep_until_or_clock_step(when: HostTime) {
     let before = wall_clock_steps();
-    while wall_clock_steps() == before && sleep_once(when).await {}
+    while wall_clock_steps() == before && sleep_one_interval(when).await {}
 }
 
 /// Sleeps for a while. Returns whether `when` had not been reached before.
-async fn sleep_once(when: HostTime) -> bool {
+async fn sleep_one_interval(when: HostTime) -> bool {
     let left = when.since(now());
     if !left.is_zero() {
-        clock::sleep(sleep_limit(left)).await;
+        clock::sleep(max_sleep_interval(left)).await;
     }
     !left.is_zero()
 }

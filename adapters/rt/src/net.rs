@@ -12,7 +12,7 @@ use std::net::SocketAddr;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
-use tenure_core::base::values::Address;
+use tenure_core::base::value_parsers::Address;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -56,8 +56,8 @@ pub struct Incoming {
 impl Incoming {
     /// Restricts the connection to a single answer over HTTP/1.1.
     #[must_use]
-    pub fn for_one_answer(self) -> Self {
-        let tls = self.tls.as_ref().map(TlsAcceptor::for_one_answer);
+    pub fn limit_to_one_response(self) -> Self {
+        let tls = self.tls.as_ref().map(TlsAcceptor::limit_to_one_response);
         Self { tls, ..self }
     }
 
@@ -83,7 +83,7 @@ impl Incoming {
     /// # Errors
     ///
     /// As for [`Incoming::handshake`].
-    pub async fn handshake_unless_prefix(self, start: &[u8]) -> io::Result<HandshakeOutcome> {
+    pub async fn handshake_unless_plaintext(self, start: &[u8]) -> io::Result<HandshakeOutcome> {
         let is_exempt = match &self.tls {
             Some(tls) => tls.has_plaintext_prefix(&self.inner, start).await?,
             None => false,
@@ -92,19 +92,19 @@ impl Incoming {
             return self.handshake().await.map(HandshakeOutcome::Client);
         }
         let anonymous = PeerIdentity::fixed(AuthenticatedUser::Anonymous);
-        Ok(HandshakeOutcome::Exempt(Stream::new(
+        Ok(HandshakeOutcome::Plaintext(Stream::new(
             PlainOrTls::Plain(self.inner),
             anonymous,
         )))
     }
 }
 
-/// The result of [`Incoming::handshake_unless_prefix`].
+/// The result of [`Incoming::handshake_unless_plaintext`].
 pub enum HandshakeOutcome {
     /// A client that speaks the protocol of the port.
     Client(Stream),
     /// A client without TLS at a port with TLS. Nothing secret may be sent to it.
-    Exempt(Stream),
+    Plaintext(Stream),
 }
 
 impl Listener {
@@ -356,7 +356,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Transport for T {}
 pub struct Stream {
     inner: PlainOrTls,
     /// The identity of the other end.
-    caller: PeerIdentity,
+    identity: PeerIdentity,
     /// Whether bytes were written and not flushed. In the simulator a flush without any bytes sends
     /// an empty packet, and two servers that flush after each read would do so forever.
     dirty: bool,
@@ -366,7 +366,7 @@ impl Stream {
     const fn new(inner: PlainOrTls, caller: PeerIdentity) -> Self {
         Self {
             inner,
-            caller,
+            identity: caller,
             dirty: false,
         }
     }
@@ -400,7 +400,7 @@ impl Stream {
 
     /// The identity of the other end.
     pub const fn peer_identity(&self) -> &PeerIdentity {
-        &self.caller
+        &self.identity
     }
 
     /// Writes `output`, and meanwhile appends received bytes to `input`. Returns as soon as

@@ -15,7 +15,7 @@ use std::io;
 use std::task::Poll;
 
 #[cfg(not(madsim))]
-mod threads;
+mod thread_takeover;
 
 /// A call that may block.
 pub type BlockingCall = Box<dyn FnOnce() + Send>;
@@ -25,7 +25,7 @@ thread_local! {
     static NEXT_CALL: RefCell<Option<Option<BlockingCall>>> = const { RefCell::new(None) };
 }
 
-/// Like [`crate::block_on`], for a `main` that uses [`submit`].
+/// Like [`crate::block_on`], for a `main` that uses [`submit_blocking_call`].
 ///
 /// # Errors
 ///
@@ -33,7 +33,7 @@ thread_local! {
 #[cfg(not(madsim))]
 pub fn block_on<F: Future<Output: Send> + Send>(main: F) -> io::Result<F::Output> {
     let (mut main, mut output) = (std::pin::pin!(main), None);
-    threads::run(&mut |context| match output {
+    thread_takeover::run_with_standby(&mut |context| match output {
         Some(_) => Poll::Ready(()),
         None => main.as_mut().poll(context).map(|it| output = Some(it)),
     })?;
@@ -56,7 +56,7 @@ pub fn block_on<F: Future<Output: Send> + Send>(main: F) -> io::Result<F::Output
 /// # Errors
 ///
 /// Returns the call if the caller is not part of that future, or if another call waits or runs.
-pub fn submit(call: BlockingCall) -> Result<(), BlockingCall> {
+pub fn submit_blocking_call(call: BlockingCall) -> Result<(), BlockingCall> {
     NEXT_CALL.with_borrow_mut(|next| match next {
         Some(free @ None) => {
             *free = Some(call);
@@ -67,15 +67,15 @@ pub fn submit(call: BlockingCall) -> Result<(), BlockingCall> {
 }
 
 /// Whether a submitted call has not begun yet.
-pub fn has_pending_call() -> bool {
+pub fn has_submitted_call() -> bool {
     NEXT_CALL.with_borrow(|next| matches!(next, Some(Some(_))))
 }
 
 /// Lets the submitted call begin. Returns when it has ended, or when the standby thread has taken
 /// over. Other tasks do not run in between.
-pub async fn run_pending_call() {
+pub async fn run_submitted_call() {
     // This needs no waker: a thread that enters the runtime polls the main future first.
-    poll_fn(|_| match has_pending_call() {
+    poll_fn(|_| match has_submitted_call() {
         true => Poll::Pending,
         false => Poll::Ready(()),
     })

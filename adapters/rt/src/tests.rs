@@ -22,7 +22,7 @@ async fn pair() -> (Stream, Stream) {
 fn limits(output_bytes_max: usize) -> duplex::OutputLimits {
     duplex::OutputLimits {
         output_bytes_max,
-        deaf_above_bytes: None,
+        pause_read_bytes: None,
     }
 }
 
@@ -197,7 +197,7 @@ fn a_peer_that_does_not_read_is_not_read_from() {
         let (a, mut b) = pair().await;
         let deaf = duplex::OutputLimits {
             output_bytes_max: 64 << 20,
-            deaf_above_bytes: Some(1 << 20),
+            pause_read_bytes: Some(1 << 20),
         };
         let (writer, mut reader) = duplex::split(a, deaf);
         let much = 32 << 20;

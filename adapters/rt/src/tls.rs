@@ -6,22 +6,22 @@
 
 mod authority;
 mod client_authorities;
+mod external_hosts;
 #[cfg(not(madsim))]
 mod handshake_limit;
 mod operator_certs;
 mod peer_identity;
 mod pem;
 mod pinned_clients;
-mod public_roots;
 mod stream;
 mod verifier;
 mod x509;
 
 pub use authority::{Authorities, AuthorityId, IssueError};
+pub use external_hosts::ExternalTlsError;
 pub use operator_certs::{CertError, OperatorCerts};
 pub use peer_identity::{AuthenticatedUser, PeerIdentity};
 pub use pinned_clients::PinnedCertificate;
-pub use public_roots::ExternalTlsError;
 pub(crate) use stream::TlsStream;
 
 use authority::RenewingCertificate;
@@ -92,13 +92,13 @@ impl LocalCertificate {
 #[derive(Debug)]
 struct CertificateSelector {
     own: LocalCertificate,
-    given: OperatorCerts,
+    operator_certs: OperatorCerts,
 }
 
 impl ResolvesServerCert for CertificateSelector {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         let is_ours = hello.server_name() == Some(CertificateRole::Server.host_name());
-        let operator_cert = self.given.server_cert().filter(|_| !is_ours);
+        let operator_cert = self.operator_certs.server_cert().filter(|_| !is_ours);
         Some(operator_cert.unwrap_or_else(|| self.own.0.current()))
     }
 }
@@ -139,7 +139,7 @@ impl TlsAcceptor {
     pub fn new(server: &LocalCertificate, operator_certs: &OperatorCerts, port: Port) -> Self {
         let authorities = server.0.authorities.clone();
         let clients = ClientVerifier {
-            believed: TrustedAuthorities::Own(authorities.clone()),
+            trusted: TrustedAuthorities::Own(authorities.clone()),
             only_servers: port == Port::Peers,
         };
         let config = ServerConfig::builder_with_provider(Arc::clone(crypto_provider()))
@@ -148,7 +148,7 @@ impl TlsAcceptor {
             .with_client_cert_verifier(Arc::new(clients));
         let mut config = config.with_cert_resolver(Arc::new(CertificateSelector {
             own: server.clone(),
-            given: operator_certs.clone(),
+            operator_certs: operator_certs.clone(),
         }));
         // Resuming a session saves little, and its state would have to be stored.
         config.session_storage = Arc::new(NoServerSessionStorage {});
@@ -160,7 +160,7 @@ impl TlsAcceptor {
             config: Arc::new(config),
             checker: CertificateChecker {
                 authorities,
-                given: operator_certs.clone(),
+                operator_certs: operator_certs.clone(),
             },
             port,
             allows_plain_http: false,
@@ -176,7 +176,7 @@ impl TlsAcceptor {
     }
 
     /// Restricts a connection to a single answer over HTTP/1.1.
-    pub(crate) fn for_one_answer(&self) -> Self {
+    pub(crate) fn limit_to_one_response(&self) -> Self {
         let mut restricted = self.clone();
         Arc::make_mut(&mut restricted.config).alpn_protocols = vec![b"http/1.1".to_vec()];
         restricted
@@ -218,7 +218,10 @@ impl Connector {
         let config = Self::config_builder(TrustedAuthorities::Own(authorities.clone()));
         let operator_certs = OperatorCerts::default();
         Self {
-            checker: Some(CertificateChecker { authorities, given: operator_certs }),
+            checker: Some(CertificateChecker {
+                authorities,
+                operator_certs,
+            }),
             ..Self::from_config(config.with_client_cert_resolver(Arc::new(me.clone())))
         }
     }
@@ -252,9 +255,7 @@ impl Connector {
         Self::from_config(config)
     }
 
-    fn config_builder(
-        trusted: TrustedAuthorities,
-    ) -> ConfigBuilder<ClientConfig, WantsClientCert> {
+    fn config_builder(trusted: TrustedAuthorities) -> ConfigBuilder<ClientConfig, WantsClientCert> {
         ClientConfig::builder_with_provider(Arc::clone(crypto_provider()))
             .with_protocol_versions(&[&version::TLS13])
             .expect("the algorithms are those of TLS 1.3")
@@ -278,19 +279,21 @@ const NO_TLS: &str = "it does not use TLS";
 const FOREIGN: &str = "it does not belong to this cluster: it has another token key, or another machine intercepts the connection";
 
 /// Whether a handshake failed because the other side has another token key.
-pub fn is_other_cluster(error: &io::Error) -> bool {
-    has_message(error, FOREIGN)
+pub fn is_other_cluster_error(error: &io::Error) -> bool {
+    has_error_text(error, FOREIGN)
 }
 
 /// Whether a handshake failed because the other side does not use TLS. It sent something else, or
 /// closed the connection at once.
 pub(crate) fn is_peer_without_tls(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionReset, UnexpectedEof};
-    matches!(error.kind(), UnexpectedEof | ConnectionReset) || has_message(error, NO_TLS)
+    matches!(error.kind(), UnexpectedEof | ConnectionReset) || has_error_text(error, NO_TLS)
 }
 
-fn has_message(error: &io::Error, text: &str) -> bool {
-    error.get_ref().is_some_and(|inner| inner.to_string() == text)
+fn has_error_text(error: &io::Error, text: &str) -> bool {
+    error
+        .get_ref()
+        .is_some_and(|inner| inner.to_string() == text)
 }
 
 /// The error of a failed handshake, with a text that helps an operator.

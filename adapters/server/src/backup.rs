@@ -15,8 +15,10 @@ use tenure_core::config::SharedConfig;
 use tenure_core::machine::snapshot::{RestoreError, SnapshotRestorer};
 use tenure_core::machine::{Limits, Machine, RestoreClockError, RestoreTimes};
 use tenure_core::node::Secrets;
-use tenure_core::wal::backup::{BackupHeader, HEADER_BYTES, HeaderError, KeyFingerprint};
-use tenure_core::wal::snapshot::{SnapshotDamage, SnapshotReader};
+use tenure_core::wal::backup_header::{
+    BackupHeader, HEADER_BYTES, HeaderError, TokenKeyFingerprint,
+};
+use tenure_core::wal::snapshot_file::{SnapshotDamage, SnapshotReader};
 use tenure_rt::clock;
 
 pub use offline::{OfflineBackupError, save_from_data_dir};
@@ -76,7 +78,7 @@ impl Backup {
     /// # Errors
     ///
     /// As for [`Backup::read`].
-    pub fn read_open(file: &File, name: &Path) -> Result<Self, BackupError> {
+    pub fn read_from_file(file: &File, name: &Path) -> Result<Self, BackupError> {
         Self::from_read_result(name, read_backup(file))
     }
 
@@ -111,9 +113,11 @@ impl Backup {
     /// # Errors
     ///
     /// A system call failed.
-    pub fn copy_with_age(&self, age: Duration, to: &mut File) -> io::Result<()> {
+    pub fn copy_backdated(&self, age: Duration, to: &mut File) -> io::Result<()> {
         let mut header = self.header;
-        header.taken = header.taken.min(clock::since_1970().saturating_sub(age));
+        header.created_at = header
+            .created_at
+            .min(clock::since_1970().saturating_sub(age));
         let mut from = File::open(&self.path)?;
         read_head(&mut from)?;
         to.write_all(&header.encode())?;
@@ -122,14 +126,14 @@ impl Backup {
 
     /// The first state of the new cluster `genesis`, whose token keys are `secrets`. Logs what is
     /// lost.
-    pub(crate) fn restore(
+    pub(crate) fn into_restored_machine(
         self,
         genesis: &SharedConfig,
         secrets: &Secrets,
     ) -> Result<Machine, BackupError> {
-        let mut losses = self.restore_losses();
-        losses.extend(self.key_change_loss(secrets));
-        let (taken, now) = (self.header.taken, clock::since_1970());
+        let mut losses = self.restore_loss_warnings();
+        losses.extend(self.token_key_change_warning(secrets));
+        let (taken, now) = (self.header.created_at, clock::since_1970());
         let from_future = self.future_date_message(now);
         let successor = self
             .machine
@@ -149,8 +153,8 @@ impl Backup {
 }
 
 /// The mark of the first of these token keys.
-fn first_key_mark(secrets: &Secrets) -> KeyFingerprint {
-    KeyFingerprint::from_key_id(token_key::signing_key_id(&token_key::key_id(secrets)))
+fn token_key_fingerprint(secrets: &Secrets) -> TokenKeyFingerprint {
+    TokenKeyFingerprint::from_key_id(token_key::signing_key_id(&token_key::key_id(secrets)))
 }
 
 /// Whether a file has other content than a backup, whole or damaged.
@@ -158,9 +162,9 @@ fn first_key_mark(secrets: &Secrets) -> KeyFingerprint {
 /// # Errors
 ///
 /// The file can't be read.
-pub fn has_other_content(path: &Path) -> io::Result<bool> {
+pub fn is_non_backup_file(path: &Path) -> io::Result<bool> {
     let head = read_head(&mut File::open(path)?)?;
-    Ok(!head.is_empty() && matches!(BackupHeader::decode(&head), Err(HeaderError::Foreign)))
+    Ok(!head.is_empty() && matches!(BackupHeader::decode(&head), Err(HeaderError::NotABackup)))
 }
 
 fn read_head(file: &mut impl Read) -> io::Result<Vec<u8>> {
@@ -193,7 +197,7 @@ fn read_backup(mut file: &File) -> Result<(BackupHeader, Machine), BackupProblem
     while !reader.is_done() {
         bytes.resize(reader.bytes_needed()?, 0);
         file.read_exact(&mut bytes)?;
-        progress.add(bytes.len());
+        progress.add_bytes(bytes.len());
         if let Some(chunk) = reader.feed(&bytes)? {
             restore.read_chunk(chunk)?;
         }

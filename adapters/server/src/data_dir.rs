@@ -2,8 +2,8 @@
 
 pub(crate) mod bootstrap_file;
 pub(crate) mod disk_usage;
-pub(crate) mod file_log;
 pub(crate) mod members_file;
 pub(crate) mod open;
 pub(crate) mod permissions;
 pub(crate) mod small_files;
+pub(crate) mod wal_adapter;

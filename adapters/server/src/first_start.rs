@@ -9,12 +9,12 @@ use crate::console::progress;
 use crate::data_dir::{bootstrap_file, members_file};
 use crate::join;
 use crate::server::StartError;
-use crate::settings::{ClusterSource, Settings, TokenKey};
+use crate::settings::{ClusterSource, Settings, TokenKeyLocation};
 use crate::token_key::{self, TokenKeyError};
 use std::io;
 use std::path::Path;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{ClusterId, Incarnation, NodeId};
-use tenure_core::base::level::Level;
 use tenure_core::config::bootstrap::Bootstrap;
 use tenure_core::config::{Config, Member, SharedConfig};
 use tenure_core::machine::Machine;
@@ -23,12 +23,14 @@ use tenure_disk::{DirectoryLock, DirectoryOwner, Disk, DiskOptions};
 use tenure_rt::net::{Dialer, Listener};
 use tenure_rt::select;
 use tenure_rt::sync::watch;
-use tenure_tcp::native;
+use tenure_tcp::native_server;
 
-pub use other_cluster::OtherClusterError;
-pub(crate) use other_cluster::{check_not_superseded, mark_superseded, watch_for_successor};
+pub use cluster_mismatch::OtherClusterError;
+pub(crate) use cluster_mismatch::{
+    check_not_superseded, poll_for_successor_cluster, write_superseded_marker,
+};
 
-mod other_cluster;
+mod cluster_mismatch;
 
 /// The number of a server that founds a cluster alone.
 const FOUNDER: NodeId = NodeId::new(1);
@@ -40,17 +42,17 @@ pub(crate) struct BootstrapListeners<'l> {
     /// Connects to the other servers.
     pub(crate) dialer: Dialer,
     /// A text that says for which servers this one waits.
-    pub(crate) waits: &'l watch::Sender<String>,
+    pub(crate) wait_reason: &'l watch::Sender<String>,
 }
 
 /// The owner of the data directory. Determines one if there is no data yet.
-pub(crate) async fn determine_owner(
+pub(crate) async fn determine_data_dir_owner(
     settings: &Settings,
     lobby: BootstrapListeners<'_>,
 ) -> Result<DirectoryOwner, StartError> {
     let dir = &settings.data;
     if let Some(owner) = Disk::read_owner(dir)? {
-        return check_existing_owner(settings, owner, &lobby.dialer).await;
+        return check_data_dir_owner(settings, owner, &lobby.dialer).await;
     }
     let mut restored = None;
     let (node, genesis, incarnation) = match &settings.origin {
@@ -62,7 +64,7 @@ pub(crate) async fn determine_owner(
         }
         // The server's disk may have been lost. Then no other server could say that the cluster
         // exists already.
-        ClusterSource::Listed(_) => return Err(StartError::Alone(dir.clone())),
+        ClusterSource::Listed(_) => return Err(StartError::SoleMemberEmpty(dir.clone())),
         ClusterSource::Bootstrap(Some(config)) | ClusterSource::Dev(config) => {
             (config.me(), config.shared().clone(), random_incarnation()?)
         }
@@ -79,7 +81,7 @@ pub(crate) async fn determine_owner(
             let ours = existing_token_key(settings)?;
             let joined =
                 join::join(how, &settings.member, ours.as_ref(), settings.require_keys).await?;
-            if let (None, Some(received), TokenKey::Own(path)) =
+            if let (None, Some(received), TokenKeyLocation::Own(path)) =
                 (&ours, &joined.token_key, &settings.token_key)
             {
                 token_key::store_key(path, received)?;
@@ -87,7 +89,7 @@ pub(crate) async fn determine_owner(
             members_file::save_config(dir, &joined.config);
             (joined.node, joined.genesis, random_incarnation()?)
         }
-        ClusterSource::Remembered => return Err(StartError::Empty(dir.clone())),
+        ClusterSource::FromDataDir => return Err(StartError::Empty(dir.clone())),
     };
     let cluster = genesis.cluster();
     let owner = DirectoryOwner { cluster, node };
@@ -97,9 +99,9 @@ pub(crate) async fn determine_owner(
         level: if joins { Level::FIRST } else { Level::LATEST },
         ..DiskOptions::default()
     };
-    other_cluster::forget_superseded(dir)?;
+    cluster_mismatch::remove_superseded_marker(dir)?;
     let (identity, config) = (owner.identity(incarnation), genesis.encode());
-    let format = |state| Disk::format_with(dir, identity, config, state, &options);
+    let format = |state| Disk::format_with_snapshot(dir, identity, config, state, &options);
     match restored.as_mut() {
         Some(state) => {
             progress::show_while_blocking("Restoring the backup", || format(Some(state)))?
@@ -115,7 +117,7 @@ pub(crate) async fn determine_owner(
 }
 
 /// The expected owner of a data directory that belongs to `found`, if the settings fit it.
-async fn check_existing_owner(
+async fn check_data_dir_owner(
     settings: &Settings,
     found: DirectoryOwner,
     dialer: &Dialer,
@@ -125,7 +127,7 @@ async fn check_existing_owner(
     check_not_superseded(dir)?;
     match &settings.origin {
         ClusterSource::Bootstrap(_) => Err(StartError::NotEmpty(dir.clone())),
-        ClusterSource::Restore(_) => Err(StartError::RestoreOver(dir.clone())),
+        ClusterSource::Restore(_) => Err(StartError::RestoreNotEmpty(dir.clone())),
         // A server that has replaced a listed member keeps its file, but has a later number.
         ClusterSource::Listed(config)
             if found.cluster == config.cluster()
@@ -138,10 +140,10 @@ async fn check_existing_owner(
             node: config.me(),
         }),
         ClusterSource::Join(how) => {
-            other_cluster::check_invitation((dir, found.cluster), how, dialer).await?;
+            cluster_mismatch::check_join_target_cluster((dir, found.cluster), how, dialer).await?;
             Ok(found)
         }
-        ClusterSource::Remembered => Ok(found),
+        ClusterSource::FromDataDir => Ok(found),
     }
 }
 
@@ -149,7 +151,7 @@ async fn check_existing_owner(
 /// answer to its join. A server that founds a cluster alone makes it later.
 pub(crate) fn existing_token_key(settings: &Settings) -> Result<Option<Secrets>, TokenKeyError> {
     match &settings.token_key {
-        TokenKey::Own(path) if !path.exists() => Ok(None),
+        TokenKeyLocation::Own(path) if !path.exists() => Ok(None),
         key => token_key::load(key).map(Some),
     }
 }
@@ -161,11 +163,11 @@ fn restore_from_backup(
     file: &Path,
 ) -> Result<(SharedConfig, Machine), StartError> {
     let backup = Backup::read(file)?;
-    let no_key = || StartError::RestoreKey(settings.token_key.path().to_owned());
+    let no_key = || StartError::RestoreWithoutKey(settings.token_key.path().to_owned());
     let secrets = existing_token_key(settings)?.ok_or_else(no_key)?;
     let cluster = backup.header().cluster.successor(random_bytes()?);
     let genesis = single_member_config(cluster, &settings.member)?;
-    let state = backup.restore(&genesis, &secrets)?;
+    let state = backup.into_restored_machine(&genesis, &secrets)?;
     Ok((genesis, state))
 }
 
@@ -180,18 +182,18 @@ async fn bootstrap_with_peers(
     token_key::load(&settings.token_key)?;
     let dir = &settings.data;
     tenure_disk::create_private_folder(dir)?;
-    let lock = DirectoryLock::take(dir)?;
+    let lock = DirectoryLock::acquire(dir)?;
     let stored = bootstrap_file::load(dir)?;
-    let bootstrap = Bootstrap::begin(config.clone(), stored, random_incarnation()?)?;
-    let incarnation = bootstrap.record().incarnation;
+    let bootstrap = Bootstrap::start_or_resume(config.clone(), stored, random_incarnation()?)?;
+    let incarnation = bootstrap.record_to_persist().incarnation;
     let keep = |record: &_| bootstrap_file::store_record(dir, record);
     let founders = select! { biased;
-        founders = tenure_tcp::bootstrap_cluster((lobby.for_peers, lobby.dialer), bootstrap, keep, lobby.waits) => founders?,
-        never = native::reject_while_waiting(lobby.for_clients, lobby.waits.subscribe()) => match never {},
+        founders = tenure_tcp::bootstrap_cluster((lobby.for_peers, lobby.dialer), bootstrap, keep, lobby.wait_reason) => founders?,
+        never = native_server::reject_while_not_ready(lobby.for_clients, lobby.wait_reason.subscribe()) => match never {},
     };
     // Store this before the data directory belongs to a cluster, because it decides later which
     // servers may connect.
-    members_file::save_peers(dir, &founders.others(config.me()))?;
+    members_file::save_peer_incarnations(dir, &founders.others(config.me()))?;
     drop(lock);
     Ok(incarnation)
 }

@@ -1,6 +1,6 @@
 //! Runs HTTP on its own thread and runtime, so that parsing requests does not delay the node.
 
-use crate::console::catch_up;
+use crate::console::catch_up_progress;
 use crate::security::cert_folder::CertificateFolder;
 use crate::security::key_rotation::KeyRotation;
 use std::io;
@@ -24,9 +24,9 @@ type HandshakeMode = Option<Option<TlsAcceptor>>;
 /// An HTTP listener before the server is ready.
 pub(crate) struct HttpListener {
     /// How to make handshakes. Until this is known, connections wait.
-    greets: watch::Sender<HandshakeMode>,
+    handshake_mode: watch::Sender<HandshakeMode>,
     serve: oneshot::Sender<HttpTasks>,
-    waits: watch::Sender<String>,
+    wait_reason: watch::Sender<String>,
     ended: oneshot::Receiver<()>,
 }
 
@@ -61,23 +61,23 @@ impl HttpListener {
         let gone = || io::Error::other("the HTTP thread has ended");
         listens.await.unwrap_or_else(|_| Err(gone()))?;
         Ok(Self {
-            greets,
+            handshake_mode: greets,
             serve,
-            waits,
+            wait_reason: waits,
             ended,
         })
     }
 
     /// Makes handshakes from now on, with TLS if there is an acceptor.
     pub(crate) fn start_accepting(self, acceptor: Option<TlsAcceptor>) -> Self {
-        self.greets.send_replace(Some(acceptor));
+        self.handshake_mode.send_replace(Some(acceptor));
         self
     }
 
     /// What this server waits for before it is ready. Clients get this text as soon as it is not
     /// empty.
-    pub(crate) const fn wait_reason(&self) -> &watch::Sender<String> {
-        &self.waits
+    pub(crate) const fn not_ready_reason_sender(&self) -> &watch::Sender<String> {
+        &self.wait_reason
     }
 
     /// Starts to serve requests, and to follow the file of the token key.
@@ -128,7 +128,7 @@ async fn run_http_thread(
     };
     drop(spawn(rotation.watch_key_file()));
     let (config, dialer) = (served.config.clone(), served.dialer.clone());
-    drop(spawn(catch_up::show_progress(
+    drop(spawn(catch_up_progress::show_progress(
         config,
         dialer,
         served.registry.clone(),

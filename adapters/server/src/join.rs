@@ -12,15 +12,15 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::NodeId;
-use tenure_core::base::level::Level;
-use tenure_core::base::values::{Invitation, trim_pasted};
+use tenure_core::base::value_parsers::{Invitation, trim_pasted_value};
 use tenure_core::config::{ConfigRelation, Member, SharedConfig};
 use tenure_core::node::Secrets;
 use tenure_http::client::{HttpRequest, send_to_address};
 use tenure_rt::clock;
 use tenure_rt::net::{Dialer, resolve_all};
-use tenure_rt::tls::{IssueError, OperatorCerts, is_other_cluster};
+use tenure_rt::tls::{IssueError, OperatorCerts, is_other_cluster_error};
 
 /// How long to look for a member that answers.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
@@ -41,7 +41,7 @@ pub enum JoinError {
         "this server has no data yet: to join a cluster it needs a `token_file` with an invitation \
          (`tenure member invite`), or the `id` that `tenure member add` printed"
     )]
-    Unproved,
+    NoCredential,
     /// The server cannot get the token key with which it could authenticate: it was added by its
     /// number, or the key is being rotated.
     #[error(
@@ -74,7 +74,7 @@ pub(crate) struct JoinResponse {
     /// The token key of the cluster, if the answer contains it.
     pub(crate) token_key: Option<Secrets>,
     /// Whether an operator must still approve this server.
-    waits: bool,
+    needs_approval: bool,
 }
 
 /// Asks one member after another, until one answers. Repeating this is safe, because the cluster
@@ -86,10 +86,10 @@ pub(crate) async fn join(
     ours: Option<&Secrets>,
     requires_keys: bool,
 ) -> Result<JoinResponse, JoinError> {
-    let proof = credential_field(how.proof.as_ref().ok_or(JoinError::Unproved)?)?;
+    let proof = credential_form_field(how.proof.as_ref().ok_or(JoinError::NoCredential)?)?;
     let dialer = match ours {
         Some(secrets) => ServerTls::new(secrets, member, requires_keys, OperatorCerts::default())?
-            .with_keys_required(requires_keys)
+            .with_api_keys_required(requires_keys)
             .dialer(),
         None if proof.0 == "secret" => {
             let authority = proof.1.get(32..).unwrap_or_default();
@@ -117,7 +117,10 @@ pub(crate) async fn join(
     loop {
         let last = match try_all_addresses(&dialer, how, &request, key_id.as_deref()).await? {
             Ok(joined) if ours.is_some() || joined.token_key.is_some() => return Ok(joined),
-            Ok(JoinResponse { waits: false, .. }) => return Err(JoinError::NoKey),
+            Ok(JoinResponse {
+                needs_approval: false,
+                ..
+            }) => return Err(JoinError::NoKey),
             Ok(JoinResponse { node, .. }) => {
                 format!("server {node} waits for approval: run `tenure member approve {node}`")
             }
@@ -132,7 +135,7 @@ pub(crate) async fn join(
     }
 }
 
-fn credential_field(proof: &JoinCredential) -> Result<(&'static str, String), JoinError> {
+fn credential_form_field(proof: &JoinCredential) -> Result<(&'static str, String), JoinError> {
     match proof {
         JoinCredential::Id(id) => Ok(("id", id.to_string())),
         JoinCredential::TokenFile(path) => Ok(("secret", read_invitation(path)?)),
@@ -147,7 +150,7 @@ fn credential_field(proof: &JoinCredential) -> Result<(&'static str, String), Jo
 /// The file cannot be read, or has other content.
 pub fn read_invitation(path: &Path) -> Result<String, JoinError> {
     let secret = read_secret_file(path).and_then(|text| {
-        let secret = trim_pasted(&text);
+        let secret = trim_pasted_value(&text);
         let message = match secret.is_empty() {
             true => "it is empty: write the output of `tenure member invite` into it",
             false => {
@@ -178,7 +181,7 @@ async fn try_all_addresses(
         };
         for address in addresses {
             if let Some(ours) = key_id {
-                let theirs = token_key::fetch_key_id(dialer, address, name).await;
+                let theirs = token_key::fetch_server_key_id(dialer, address, name).await;
                 if theirs.is_some_and(|theirs| theirs != ours) {
                     return Err(JoinError::OtherKey(address));
                 }
@@ -191,7 +194,7 @@ async fn try_all_addresses(
                     None => format!("{address}: invalid answer"),
                 },
                 Some(Ok((status, problem))) => classify_refusal(address, status, &problem)?,
-                Some(Err(error)) if is_other_cluster(&error) && key_id.is_some() => {
+                Some(Err(error)) if is_other_cluster_error(&error) && key_id.is_some() => {
                     return Err(JoinError::OtherKey(address));
                 }
                 Some(Err(error)) => format!("{address}: {error}"),
@@ -246,7 +249,7 @@ fn parse_response(body: &Value) -> Option<JoinResponse> {
         genesis,
         config,
         token_key: token_key.and_then(|text| token_key::parse(text).ok()),
-        waits: body["waits"] == true,
+        needs_approval: body["waits"] == true,
     })
 }
 

@@ -3,26 +3,28 @@
 pub mod backup;
 pub mod console;
 mod data_dir;
-mod discovery;
 mod first_start;
 mod http_thread;
 mod join;
+mod member_discovery;
 pub mod notify;
-mod peer_silence;
+mod peer_silence_metric;
 mod root_access;
 mod security;
 mod server;
 pub mod settings;
 pub mod token_key;
 
-pub use data_dir::open::check_data;
+pub use data_dir::open::verify_data_dir;
 pub use first_start::OtherClusterError;
 pub use join::{JoinError, read_invitation};
-pub use peer_silence::SILENCE_METRIC;
+pub use peer_silence_metric::SILENCE_METRIC;
 pub use root_access::{RootAccess, RootError};
 pub use security::cert_folder::{CertFileError, reload_certificates};
 pub use server::{Server, StartError};
-pub use settings::{ClusterSource, Join, JoinCredential, Settings, SettingsError, TokenKey};
+pub use settings::{
+    ClusterSource, Join, JoinCredential, Settings, SettingsError, TokenKeyLocation,
+};
 pub use tenure_disk::{CounterReader, Counters, create_private_folder};
 pub use tenure_host::{HostError, Status};
 pub use tenure_http::client;

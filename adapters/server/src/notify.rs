@@ -3,17 +3,17 @@
 //! The server writes its state into a [`Reporter`], and never waits. Each program is told by a
 //! thread of its own, which goes on while the main thread reads a long log or restarts the server.
 
-mod state;
+mod server_state;
 mod systemd;
 mod webhook;
 
-pub use state::Reporter;
+pub use server_state::Reporter;
 pub use systemd::NOTIFY_SOCKET;
 pub(crate) use webhook::POSTED;
 pub use webhook::WebhookError;
 
 use crate::settings::Settings;
-use state::ServerState;
+use server_state::ServerState;
 use std::io;
 use std::sync::mpsc;
 use std::time::Duration;
@@ -47,7 +47,7 @@ impl Notifier {
             ended,
         };
         if let Some(systemd) = SystemdSocket::from_env() {
-            notifier.spawn("systemd", |states| systemd.send_states(states))?;
+            notifier.spawn_subscriber_thread("systemd", |states| systemd.send_states(states))?;
         }
         Ok(notifier)
     }
@@ -60,7 +60,7 @@ impl Notifier {
     pub fn add_webhook(&self, settings: &Settings) -> Result<(), WebhookError> {
         if let Some(webhook) = &settings.webhook {
             let poster = WebhookPoster::new(webhook, settings.member.clone())?;
-            self.spawn("webhook", |states| poster.post_states(states))?;
+            self.spawn_subscriber_thread("webhook", |states| poster.post_states(states))?;
         }
         Ok(())
     }
@@ -70,7 +70,7 @@ impl Notifier {
         &self.reporter
     }
 
-    fn spawn<F: Future<Output = ()>>(
+    fn spawn_subscriber_thread<F: Future<Output = ()>>(
         &self,
         name: &'static str,
         follow: impl FnOnce(watch::Receiver<ServerState>) -> F + Send + 'static,

@@ -2,7 +2,7 @@
 //! server that has no majority and cannot know the current users.
 
 use crate::data_dir::members_file;
-use crate::settings::{Settings, SettingsError, TokenKey};
+use crate::settings::{Settings, SettingsError, TokenKeyLocation};
 use crate::token_key::{self, TokenKeyError};
 use std::path::{Path, PathBuf};
 use tenure_core::base::ids::ClusterId;
@@ -67,16 +67,16 @@ impl RootAccess {
                 if token_key::is_missing(&key) {
                     return Err(RootError::NoKey);
                 }
-                (path.to_owned(), TokenKey::Shared(key), None)
+                (path.to_owned(), TokenKeyLocation::Shared(key), None)
             }
         };
         let authorities = Authorities::from_secrets(&token_key::load(&token_key)?)?;
         let root = LocalCertificate::for_root(&authorities)?;
-        let known = last_config(&data);
+        let known = last_known_config(&data);
         let is_unknown = known.is_none() && own.is_none();
         let is_denied = |folder: &PathBuf| members_file::is_access_denied(folder);
         Ok(Self {
-            are_members_denied: is_unknown && data_directories(&data).iter().any(is_denied),
+            are_members_denied: is_unknown && candidate_data_dirs(&data).iter().any(is_denied),
             cluster: known.as_ref().map(SharedConfig::cluster),
             dialer: Dialer::with(Connector::for_local_cluster(&root), OnLoopback::Either),
             authorities: authorities.ids().iter().map(ToString::to_string).collect(),
@@ -99,16 +99,15 @@ fn add_local_addresses(mut members: Vec<Member>, own: Option<Member>) -> Vec<Mem
     members
 }
 
-/// The configuration that a server last knew.
-fn last_config(data: &Path) -> Option<SharedConfig> {
-    let folders = data_directories(data);
+fn last_known_config(data: &Path) -> Option<SharedConfig> {
+    let folders = candidate_data_dirs(data);
     folders
         .iter()
         .find_map(|folder| members_file::load_config(folder))
 }
 
 /// `data`, and what it contains: several development servers have folders next to their common key.
-fn data_directories(data: &Path) -> Vec<PathBuf> {
+fn candidate_data_dirs(data: &Path) -> Vec<PathBuf> {
     let inside = std::fs::read_dir(data).into_iter().flatten().flatten();
     let mut folders: Vec<PathBuf> = inside.map(|entry| entry.path()).collect();
     folders.sort();

@@ -2,7 +2,7 @@
 //! derived from the token key.
 
 use crate::token_key;
-use tenure_core::base::values::Address;
+use tenure_core::base::value_parsers::Address;
 use tenure_core::config::Member;
 use tenure_core::node::Secrets;
 use tenure_http::{ClusterTlsInfo, Keyring};
@@ -20,7 +20,7 @@ pub(crate) struct ServerTls {
     authorities: Authorities,
     server: LocalCertificate,
     /// The certificates that an operator provided.
-    given: OperatorCerts,
+    operator_certs: OperatorCerts,
     /// Whether this server's own ports use TLS.
     speaks_tls: bool,
     requires_keys: bool,
@@ -44,7 +44,7 @@ impl ServerTls {
         Ok(Self {
             server: LocalCertificate::for_server(&authorities, hosts)?,
             authorities,
-            given: operator_certs,
+            operator_certs,
             speaks_tls,
             requires_keys: false,
         })
@@ -52,14 +52,14 @@ impl ServerTls {
 
     /// Whether programs on this machine must prove who they are. Then they may use the HTTP port
     /// without TLS: see [`TlsAcceptor::with_plain_http`].
-    pub(crate) const fn with_keys_required(mut self, requires_keys: bool) -> Self {
+    pub(crate) const fn with_api_keys_required(mut self, requires_keys: bool) -> Self {
         self.requires_keys = requires_keys;
         self
     }
 
     /// Makes the handshakes at this port. None if the port does not use TLS.
     pub(crate) fn acceptor(&self, port: Port) -> Option<TlsAcceptor> {
-        let acceptor = || TlsAcceptor::new(&self.server, &self.given, port);
+        let acceptor = || TlsAcceptor::new(&self.server, &self.operator_certs, port);
         let acceptor = self.speaks_tls.then(acceptor)?;
         Some(acceptor.with_plain_http(self.requires_keys))
     }
@@ -88,7 +88,7 @@ impl ServerTls {
     /// The data for the HTTP API that is derived from these secrets. If `all_sign` with the new key,
     /// clients recognize the servers by its authority, otherwise by the old one. New API keys name
     /// it, and `/ca.crt` has its certificate.
-    pub(crate) fn keyring(&self, secrets: &Secrets, all_sign: bool) -> Keyring {
+    pub(crate) fn build_keyring(&self, secrets: &Secrets, all_sign: bool) -> Keyring {
         let is_only = secrets.second_key_role().is_none();
         let (named, certificate) = match all_sign {
             true => (self.authorities.signing_id(), self.authorities.pem()),
@@ -127,7 +127,10 @@ mod tests {
                 }
             }));
             for requires_keys in [false, true] {
-                let dialer = security.clone().with_keys_required(requires_keys).dialer();
+                let dialer = security
+                    .clone()
+                    .with_api_keys_required(requires_keys)
+                    .dialer();
                 assert_eq!(dialer.connect(address).await.is_err(), requires_keys);
             }
         })

@@ -1,25 +1,25 @@
 //! A running server, which connects all parts.
 
 use crate::console::stderr_writer;
-use crate::data_dir::file_log::FileLog;
+use crate::data_dir::wal_adapter::FileLog;
 use crate::data_dir::{disk_usage, members_file, open};
 use crate::first_start::{self, BootstrapListeners};
 use crate::http_thread::{HttpListener, HttpThread};
 use crate::notify::{self, Reporter};
-use crate::peer_silence::TimedMesh;
+use crate::peer_silence_metric::TimedMesh;
 use crate::security::ServerTls;
 use crate::security::cert_folder::{self, CertificateFolder};
 use crate::security::key_rotation::{self, KeyRotation};
 use crate::settings::{ClusterSource, Join, Settings};
-use crate::{discovery, token_key};
+use crate::{member_discovery, token_key};
 use prometheus::Registry;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::pin::Pin;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Ballot, Boot, Fence, NodeId, Seed, Slot};
-use tenure_core::base::level::Level;
-use tenure_core::base::values::Address;
+use tenure_core::base::value_parsers::Address;
 use tenure_core::config::{Config, SharedConfig};
 use tenure_core::node::{self, Node, Secrets};
 use tenure_core::replica::record::RecoveredState;
@@ -35,7 +35,7 @@ use tenure_rt::net::{Dialer, Listener, is_local, resolve};
 use tenure_rt::sync::watch;
 use tenure_rt::tls::{IssueError, OperatorCerts, Port};
 use tenure_rt::{clock, open_file_limit, select, spawn};
-use tenure_tcp::{Contacts, DiscoveryHandle, Mesh, StorePeers, native};
+use tenure_tcp::{DiscoveryHandle, Mesh, PeerAddresses, StorePeers, native_server};
 
 pub use error::StartError;
 
@@ -56,8 +56,8 @@ type BoxedFuture<'f, T> = Pin<Box<dyn Future<Output = T> + Send + 'f>>;
 pub struct Server {
     host: Host<Node, FileLog, TimedMesh>,
     sender: NodeSender,
-    counting: CounterReader,
-    web: HttpThread,
+    disk_counters: CounterReader,
+    http: HttpThread,
     has_tls: bool,
     data: PathBuf,
 }
@@ -70,7 +70,7 @@ impl Server {
     ///
     /// See [`StartError`].
     pub async fn start(settings: &Settings) -> Result<Self, StartError> {
-        Self::start_reporting(settings, &Reporter::default()).await
+        Self::start_with_reporter(settings, &Reporter::default()).await
     }
 
     /// Like [`Server::start`], for a server that writes its state into `report`.
@@ -78,7 +78,7 @@ impl Server {
     /// # Errors
     ///
     /// See [`StartError`].
-    pub fn start_reporting<'s>(
+    pub fn start_with_reporter<'s>(
         settings: &'s Settings,
         report: &'s Reporter,
     ) -> BoxedFuture<'s, Result<Self, StartError>> {
@@ -98,11 +98,11 @@ impl Server {
 
         let (sender, inbox) = NodeSender::new();
         let genesis = stored_genesis(&disk, settings)?;
-        let newest = members_file::load(&settings.data, &genesis);
+        let newest = members_file::load_config_if_newer(&settings.data, &genesis);
         let config = &startup_config(owner.node, &genesis, newest.as_ref(), &recovered);
         report.on_data_opened(config, &disk, recovered.boot);
-        let contacts = known_contacts(settings, newest.as_ref());
-        let (handshake, store) = peer_admission(settings, &disk, config, recovered.boot)?;
+        let contacts = known_peer_addresses(settings, newest.as_ref());
+        let (handshake, store) = build_peer_admission(settings, &disk, config, recovered.boot)?;
         let (publisher, published) = tenure_host::config_channel(config.clone());
         let level = disk.superblock().map_or(Level::LATEST, |block| block.level);
         publisher.set_stored_level(level);
@@ -116,10 +116,11 @@ impl Server {
         );
         let finder = mesh.discovery_handle();
         serve_native_clients(listening.clients, &published, &sender, for_natives);
-        let keeping = members_file::persist_configs(settings.data.clone(), published.clone());
+        let keeping =
+            members_file::persist_config_changes(settings.data.clone(), published.clone());
         drop(spawn(keeping));
 
-        let (registry, metrics) = build_metrics(settings, &sender, &listening.given);
+        let (registry, metrics) = build_metrics(settings, &sender, &listening.operator_certs);
         let mesh = TimedMesh::new(mesh, published.clone(), &registry);
         let (rotation, keyrings) =
             KeyRotation::new(settings, (&secrets, &security), &published, &sender);
@@ -127,33 +128,33 @@ impl Server {
             config: published,
             genesis: genesis.encode(),
             sender: sender.clone(),
-            places: for_http,
+            connection_limit: for_http,
             peer: settings.member.peer.clone(),
             keyring: keyrings,
             dialer: security.dialer(),
-            given: listening.given.clone(),
+            operator_certs: listening.operator_certs.clone(),
             registry,
-            snapshot_path: snapshot_path(settings.data.clone()),
+            snapshot_path: snapshot_path_resolver(settings.data.clone()),
             on_readiness: report.readiness_callback(),
         };
-        let web = listening.web.serve(served, rotation);
-        check_key_with_peers(settings, config, (&secrets, &security)).await?;
+        let web = listening.http.serve(served, rotation);
+        check_token_key_with_peers(settings, config, (&secrets, &security)).await?;
 
         let is_new = recovered.promised == Ballot::ZERO && recovered.decided == Slot::default();
         let (origin, now) = (initial_state(genesis), clock::now());
         let node = Node::boot(config, origin, recovered, restored, &secrets, seed, now);
         let node = node.with_stored_level(level);
-        let node = node.with_authorities(security.authority_ids());
+        let node = node.with_accepted_ca_ids(security.authority_ids());
         let (counting, log) = (disk.counter_reader(), FileLog::new(disk, keeper));
         let host = Host::new(node, log, mesh, inbox, host_options(config, metrics));
         let host = host.with_publisher(publisher);
-        find_members(settings, (security.dialer(), finder), host.status(), is_new);
+        spawn_member_discovery(settings, (security.dialer(), finder), host.status(), is_new);
         report.on_listening();
         Ok(Self {
             host,
             sender,
-            counting,
-            web,
+            disk_counters: counting,
+            http: web,
             has_tls: listening.has_tls,
             data: settings.data.clone(),
         })
@@ -170,17 +171,17 @@ impl Server {
     }
 
     /// The connection to the node, for further clients, and to stop the server.
-    pub fn sender(&self) -> NodeSender {
+    pub fn node_sender(&self) -> NodeSender {
         self.sender.clone()
     }
 
     /// Counts the operations of the disk while the server runs.
     pub fn disk_counters(&self) -> CounterReader {
-        self.counting.clone()
+        self.disk_counters.clone()
     }
 
     /// The leader, as far as this server knows.
-    pub fn status(&self) -> watch::Receiver<Status> {
+    pub fn leader_status(&self) -> watch::Receiver<Status> {
         self.host.status()
     }
 
@@ -199,9 +200,9 @@ impl Server {
         Box::pin(async move {
             let ended = self.host.run().await;
             if let Err(HostError::Superseded(by)) = &ended {
-                first_start::mark_superseded(&self.data, *by);
+                first_start::write_superseded_marker(&self.data, *by);
             }
-            self.web.join().await;
+            self.http.join().await;
             ended
         })
     }
@@ -215,7 +216,7 @@ fn host_options(config: &Config, metrics: Metrics) -> HostOptions {
     }
 }
 
-fn snapshot_path(data: PathBuf) -> SnapshotPath {
+fn snapshot_path_resolver(data: PathBuf) -> SnapshotPath {
     Box::new(move |id| SnapshotFiles::path_in(&data, id))
 }
 
@@ -234,7 +235,7 @@ async fn first_start(
     listening: Listeners,
     report: &Reporter,
 ) -> Result<(Listeners, Option<ServerTls>, DirectoryOwner), StartError> {
-    token_key::make_for_new_cluster(settings)?;
+    token_key::create_for_new_cluster(settings)?;
     let secure = |secrets| listening.build_tls(&secrets, settings);
     let early = first_start::existing_token_key(settings)?
         .map(secure)
@@ -244,9 +245,10 @@ async fn first_start(
         false => listening,
     };
     let dialer = early.as_ref().map_or(Dialer::PLAIN, ServerTls::dialer);
-    let founds = report.report_bootstrap_waits(listening.web.wait_reason().subscribe());
+    let founds =
+        report.report_bootstrap_waits(listening.http.not_ready_reason_sender().subscribe());
     let owner = select! { biased;
-        owner = first_start::determine_owner(settings, listening.bootstrap_listeners(dialer)) => owner?,
+        owner = first_start::determine_data_dir_owner(settings, listening.bootstrap_listeners(dialer)) => owner?,
         never = founds => match never {},
     };
     report.on_reading_data();
@@ -256,7 +258,7 @@ async fn first_start(
 /// Divides the allowed number of open files into places for native and HTTP clients.
 fn connection_limits(allowed: usize) -> Result<[ConnectionLimit; 2], StartError> {
     match allowed.saturating_sub(OWN_DESCRIPTORS) {
-        0 | 1 => Err(StartError::Descriptors(allowed)),
+        0 | 1 => Err(StartError::FileLimitTooLow(allowed)),
         most => Ok(ConnectionLimit::for_two_protocols(most.min(CLIENTS_MAX))),
     }
 }
@@ -270,19 +272,19 @@ fn serve_native_clients(
     limit: ConnectionLimit,
 ) {
     if config.current().takes_clients() {
-        let serving = native::serve(listener, config.clone(), sender.clone(), limit);
+        let serving = native_server::serve(listener, config.clone(), sender.clone(), limit);
         drop(spawn(serving));
     }
 }
 
 /// Compares the token keys with those of the other servers. They can ask this server for its own at
 /// the same time, because HTTP is served already, but no client gets an answer before the node runs.
-async fn check_key_with_peers(
+async fn check_token_key_with_peers(
     settings: &Settings,
     config: &Config,
     (secrets, security): (&Secrets, &ServerTls),
 ) -> Result<(), StartError> {
-    if key_rotation::has_missed_steps(config, secrets, &security.dialer()).await {
+    if key_rotation::has_missed_rotation_steps(config, secrets, &security.dialer()).await {
         return Err(StartError::OldKey(settings.token_key.path().to_owned()));
     }
     Ok(())
@@ -299,14 +301,14 @@ fn build_metrics(
     register(&registry, Ok(stderr_writer::LEFT_OUT.clone()));
     register(&registry, Ok(notify::POSTED.clone()));
     cert_folder::register_expiry_metric(&registry, certs.clone());
-    sender.refused_connections().register(&registry);
+    sender.refused_connections_metric().register(&registry);
     let metrics = Metrics::new(&registry);
     (registry, metrics)
 }
 
 /// Looks for the members at the addresses of `[join]` while this server knows no leader. A server that
 /// has run before also asks there for a cluster that replaces its own.
-fn find_members(
+fn spawn_member_discovery(
     settings: &Settings,
     (dialer, finder): (Dialer, DiscoveryHandle),
     status: watch::Receiver<Status>,
@@ -315,14 +317,16 @@ fn find_members(
     if let ClusterSource::Join(Join { addresses, .. }) = &settings.origin {
         for name in addresses.iter().filter(|_| !is_new) {
             let at = (dialer.clone(), name.clone());
-            drop(spawn(first_start::watch_for_successor(
+            drop(spawn(first_start::poll_for_successor_cluster(
                 at,
                 finder.clone(),
                 status.clone(),
             )));
         }
         let at = (dialer, addresses.clone());
-        drop(spawn(discovery::discover_members(at, finder, status)));
+        drop(spawn(member_discovery::discover_members(
+            at, finder, status,
+        )));
     }
 }
 
@@ -330,12 +334,12 @@ fn find_members(
 struct Listeners {
     peers: Listener,
     clients: Listener,
-    web: HttpListener,
+    http: HttpListener,
     /// Whether this server uses TLS. It does if other machines can reach it, or if its settings say
     /// so.
     has_tls: bool,
     /// The certificates that an operator provided.
-    given: OperatorCerts,
+    operator_certs: OperatorCerts,
 }
 
 impl Listeners {
@@ -348,22 +352,23 @@ impl Listeners {
         let found = [peers, clients, http];
         let remote = found.iter().filter(|(_, at)| !is_local(*at)).count();
         if remote != 0 && remote != found.len() {
-            return Err(StartError::Mixed);
+            return Err(StartError::MixedAddresses);
         }
-        let operator_certs = OperatorCerts::with_names(settings.names.clone());
+        let operator_certs = OperatorCerts::with_host_names(settings.names.clone());
         let folder = settings.certificates.as_deref();
-        let folder = folder.map(|path| CertificateFolder::open(path, &operator_certs, settings.look_every));
+        let folder = folder
+            .map(|path| CertificateFolder::open(path, &operator_certs, settings.poll_interval));
         let folder = folder.transpose()?;
         let has_tls = remote != 0 || settings.tls || settings.require_keys;
         if let Some(folder) = folder.as_ref().filter(|_| !has_tls) {
-            folder.warn_unused();
+            folder.warn_unused_without_tls();
         }
         Ok(Self {
             peers: listen(peers, Listener::bind).await?,
             clients: listen(clients, Listener::bind).await?,
-            web: listen(http, |address| HttpListener::listen(address, folder)).await?,
+            http: listen(http, |address| HttpListener::listen(address, folder)).await?,
             has_tls,
-            given: operator_certs,
+            operator_certs,
         })
     }
 
@@ -373,7 +378,7 @@ impl Listeners {
         Self {
             peers: self.peers.with_tls(acceptor(Port::Peers)),
             clients: self.clients.with_tls(acceptor(Port::Clients)),
-            web: self.web.start_accepting(acceptor(Port::Http)),
+            http: self.http.start_accepting(acceptor(Port::Http)),
             ..self
         }
     }
@@ -394,8 +399,13 @@ impl Listeners {
     }
 
     fn build_tls(&self, secrets: &Secrets, settings: &Settings) -> Result<ServerTls, IssueError> {
-        let security = ServerTls::new(secrets, &settings.member, self.has_tls, self.given.clone())?;
-        Ok(security.with_keys_required(settings.require_keys))
+        let security = ServerTls::new(
+            secrets,
+            &settings.member,
+            self.has_tls,
+            self.operator_certs.clone(),
+        )?;
+        Ok(security.with_api_keys_required(settings.require_keys))
     }
 
     const fn bootstrap_listeners(&self, dialer: Dialer) -> BootstrapListeners<'_> {
@@ -403,7 +413,7 @@ impl Listeners {
             for_peers: &self.peers,
             for_clients: &self.clients,
             dialer,
-            waits: self.web.wait_reason(),
+            wait_reason: self.http.not_ready_reason_sender(),
         }
     }
 }
@@ -420,7 +430,7 @@ async fn resolve_listen_address(
         return Ok((purpose, SocketAddr::new(ip, port)));
     }
     let found = resolve(address).await.map_err(|error| StartError::Listen {
-        what: purpose,
+        purpose,
         address: address.to_owned(),
         error,
     })?;
@@ -443,7 +453,7 @@ async fn listen<T, F: Future<Output = io::Result<T>>>(
     bind: impl FnOnce(SocketAddr) -> F,
 ) -> Result<T, StartError> {
     bind(address).await.map_err(|error| StartError::Listen {
-        what: purpose,
+        purpose,
         address: address.to_string(),
         error,
     })
@@ -463,7 +473,7 @@ fn startup_config(
 }
 
 /// Admits peers. A peer that was admitted earlier must still have the same data directory.
-fn peer_admission(
+fn build_peer_admission(
     settings: &Settings,
     disk: &Disk,
     config: &Config,
@@ -472,7 +482,7 @@ fn peer_admission(
     let own = disk.superblock().map(|block| block.identity);
     let (own, data) = (own.unwrap_or_default(), settings.data.clone());
     let mut handshake = PeerHandshake::new(config.clone(), own.incarnation, boot);
-    for (node, incarnation) in members_file::open_peers(&data, own, true)? {
+    for (node, incarnation) in members_file::load_or_create_peers_file(&data, own, true)? {
         handshake.restore_incarnation(node, incarnation, Boot::new(0));
     }
     let store: StorePeers =
@@ -482,13 +492,13 @@ fn peer_admission(
 
 /// Addresses of the other members: those of the file, which may be newer than the log, and the
 /// latest known ones.
-fn known_contacts(settings: &Settings, newest: Option<&SharedConfig>) -> Contacts {
+fn known_peer_addresses(settings: &Settings, newest: Option<&SharedConfig>) -> PeerAddresses {
     let listed = settings
         .origin
         .listed_members()
         .map_or(&[][..], Config::members);
     let known = newest.map_or(&[][..], SharedConfig::members);
-    let mut contacts = Contacts::default();
+    let mut contacts = PeerAddresses::default();
     for member in listed.iter().chain(known) {
         contacts.add(member.node, member.peer.clone());
     }

@@ -24,7 +24,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_core::base::hash::{hash64, hash64_seeded};
 use tenure_core::base::ids::{ClusterId, NodeId};
-use tenure_core::base::values::{self, Address, PathError, check_path, trim_pasted};
+use tenure_core::base::value_parsers::{
+    self, Address, PathError, check_no_shell_syntax, trim_pasted_value,
+};
 use tenure_core::config::{Config, Member};
 
 mod cluster_source;
@@ -32,7 +34,7 @@ mod host_names;
 mod toml_hint;
 mod webhook;
 
-pub use cluster_source::{ClusterSource, Join, JoinCredential, TokenKey};
+pub use cluster_source::{ClusterSource, Join, JoinCredential, TokenKeyLocation};
 pub use host_names::parse_host_name;
 pub use webhook::Webhook;
 
@@ -67,7 +69,7 @@ pub struct Settings {
     /// The directory for the log and the superblock.
     pub data: PathBuf,
     /// The file with the cluster's token key.
-    pub token_key: TokenKey,
+    pub token_key: TokenKeyLocation,
     /// The address at which this server listens, if others reach it at another one. This is so in a
     /// container, or behind a router that translates addresses.
     pub bind: Option<IpAddr>,
@@ -81,7 +83,7 @@ pub struct Settings {
     /// Further hosts by which clients reach this server. Its certificate names them.
     pub names: Vec<String>,
     /// How often the files of certificates and of the token key are read.
-    pub look_every: Duration,
+    pub poll_interval: Duration,
     /// Where this server posts its readiness.
     pub webhook: Option<Webhook>,
 }
@@ -98,15 +100,15 @@ struct SettingsFile {
     require_keys: Option<bool>,
     names: Option<Vec<String>>,
     token_key: Option<PathBuf>,
-    members: Option<BTreeMap<String, Listed>>,
-    listen: Option<Listed>,
+    members: Option<BTreeMap<String, ListedMember>>,
+    listen: Option<ListedMember>,
     join: Option<JoinFile>,
     notify: Option<webhook::WebhookFile>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Listed {
+struct ListedMember {
     peer: String,
     client: String,
     http: String,
@@ -130,7 +132,8 @@ impl Settings {
     /// The file is missing or invalid.
     pub fn load(path: &Path) -> Result<Self, SettingsError> {
         let bytes = std::fs::read(path).map_err(|error| SettingsError::new(path, error))?;
-        let text = values::decode_text(&bytes).map_err(|error| SettingsError::new(path, error))?;
+        let text =
+            value_parsers::decode_text(&bytes).map_err(|error| SettingsError::new(path, error))?;
         Self::parse(text, path)
     }
 
@@ -142,7 +145,7 @@ impl Settings {
     /// The text is invalid.
     pub fn parse(text: &str, path: &Path) -> Result<Self, SettingsError> {
         let file: SettingsFile =
-            toml::from_str(text).map_err(|error| parse_error(&error, text, path))?;
+            toml::from_str(text).map_err(|error| toml_to_settings_error(&error, text, path))?;
         let settings = file.to_settings(path.parent().unwrap_or(Path::new(".")));
         settings.map_err(|message| SettingsError::new(path, message))
     }
@@ -152,7 +155,7 @@ impl Settings {
         origin: ClusterSource,
         member: Member,
         data: PathBuf,
-        token_key: TokenKey,
+        token_key: TokenKeyLocation,
     ) -> Self {
         Self {
             origin,
@@ -164,7 +167,7 @@ impl Settings {
             require_keys: false,
             certificates: None,
             names: Vec::new(),
-            look_every: RELOAD_EVERY,
+            poll_interval: RELOAD_EVERY,
             webhook: None,
         }
     }
@@ -174,7 +177,7 @@ impl Settings {
     /// # Errors
     ///
     /// The settings already say something else about the cluster. The text explains it.
-    pub fn bootstrap(&mut self) -> Result<(), &'static str> {
+    pub fn set_bootstrap(&mut self) -> Result<(), &'static str> {
         self.origin = ClusterSource::Bootstrap(match &self.origin {
             ClusterSource::Listed(config) if config.members().len() == 1 => Some(config.clone()),
             ClusterSource::Listed(_) | ClusterSource::Dev(_) => {
@@ -187,7 +190,7 @@ impl Settings {
                     "--bootstrap creates a cluster, and `[join]` joins an existing one: use only one of them",
                 );
             }
-            ClusterSource::Remembered => None,
+            ClusterSource::FromDataDir => None,
             ClusterSource::Bootstrap(_) | ClusterSource::Restore(_) => return Ok(()),
         });
         Ok(())
@@ -198,8 +201,8 @@ impl Settings {
     /// # Errors
     ///
     /// The settings name another cluster. The text says what to do.
-    pub fn restore(&mut self, file: PathBuf) -> Result<(), &'static str> {
-        if self.origin != ClusterSource::Remembered {
+    pub fn set_restore_file(&mut self, file: PathBuf) -> Result<(), &'static str> {
+        if self.origin != ClusterSource::FromDataDir {
             return Err(
                 "--restore creates a new cluster of one server, which others join: use `[listen]`, without `cluster`, `id`, `[members]` and `[join]`",
             );
@@ -213,7 +216,7 @@ impl Settings {
     /// # Errors
     ///
     /// The cluster could not reach this server. The text says what to do.
-    pub fn join(&mut self, mut join: Join) -> Result<(), &'static str> {
+    pub fn set_join(&mut self, mut join: Join) -> Result<(), &'static str> {
         let is_loopback = |at: &String| Address::parse(at).is_ok_and(|at| at.is_loopback());
         if is_loopback(&self.member.peer) && !join.addresses.iter().any(is_loopback) {
             return Err(
@@ -239,7 +242,7 @@ impl Settings {
         (listen, advertise): (&Address, Option<&str>),
         origin: ClusterSource,
         data: PathBuf,
-        token_key: TokenKey,
+        token_key: TokenKeyLocation,
     ) -> Result<Self, String> {
         let (bind, http) = match advertise {
             Some(host) => {
@@ -262,14 +265,14 @@ impl Settings {
             http: http.into(),
             ..Member::default()
         };
-        check_reachable(&member, bind)?;
+        check_advertised_addresses(&member, bind)?;
         let settings = Self::new(origin, member, data, token_key);
         Ok(Self { bind, ..settings })
     }
 
     /// The settings of a single development server on loopback.
-    pub fn dev(data: &Path, port: u16) -> Self {
-        Self::dev_member(data, port, 1, 1, None)
+    pub fn for_dev_server(data: &Path, port: u16) -> Self {
+        Self::for_dev_member(data, port, 1, 1, None)
     }
 
     /// The settings of member `id` of `servers` development servers. The ports of each are ten
@@ -278,7 +281,7 @@ impl Settings {
     /// # Panics
     ///
     /// There are too many members, or the ports are too high.
-    pub fn dev_member(
+    pub fn for_dev_member(
         data: &Path,
         port: u16,
         id: u16,
@@ -300,8 +303,8 @@ impl Settings {
         });
         let me = NodeId::new(id.into());
         let config = Config::new(cluster_id_from_name("dev"), me, members.collect());
-        let own = || TokenKey::in_data_dir(data);
-        let shared = |path: &Path| TokenKey::Shared(path.to_owned());
+        let own = || TokenKeyLocation::in_data_dir(data);
+        let shared = |path: &Path| TokenKeyLocation::Shared(path.to_owned());
         let config = config.expect("one to nine members, and this is one of them");
         let (member, token_key) = (local_member(&config), token_key.map_or_else(own, shared));
         Self::new(
@@ -319,9 +322,9 @@ impl Settings {
             ClusterSource::Listed(_) | ClusterSource::Dev(_) | ClusterSource::Join(_) => {
                 self.origin
             }
-            ClusterSource::Bootstrap(_) | ClusterSource::Restore(_) | ClusterSource::Remembered => {
-                ClusterSource::Remembered
-            }
+            ClusterSource::Bootstrap(_)
+            | ClusterSource::Restore(_)
+            | ClusterSource::FromDataDir => ClusterSource::FromDataDir,
         };
         Self { origin, ..self }
     }
@@ -344,7 +347,9 @@ impl SettingsFile {
             return Err(format!("`data`: {data} is a file, not a directory"));
         }
         let token_key = match (&self.token_key, &origin) {
-            (Some(file), _) => TokenKey::Shared(resolve_path_field(folder, "token_key", file)?),
+            (Some(file), _) => {
+                TokenKeyLocation::Shared(resolve_path_field(folder, "token_key", file)?)
+            }
             (None, ClusterSource::Listed(config)) if config.members().len() > 1 => {
                 let message = "several members need one `token_key` file, the same for all of \
                                them: create it with `tenure token-key FILE`";
@@ -352,24 +357,25 @@ impl SettingsFile {
             }
             // The server that founded the cluster made its key itself.
             (None, ClusterSource::Join(join))
-                if join.needs_key(&data, self.require_keys == Some(true)) =>
+                if join.needs_external_token_key(&data, self.require_keys == Some(true)) =>
             {
                 return Err(JoinError::NoKey.to_string());
             }
-            (None, _) => TokenKey::in_data_dir(&data),
+            (None, _) => TokenKeyLocation::in_data_dir(&data),
         };
         let mut settings = Settings::new(origin, member, data, token_key);
         if let Some(text) = &self.bind {
             let no_ip = |_| format!("`bind = \"{text}\"` is not an IP address");
-            settings.bind = Some(trim_pasted(text).parse().map_err(no_ip)?);
+            settings.bind = Some(trim_pasted_value(text).parse().map_err(no_ip)?);
         }
-        check_reachable(&settings.member, settings.bind)?;
+        check_advertised_addresses(&settings.member, settings.bind)?;
         settings.require_keys = self.require_keys.unwrap_or_default();
         if let Some(tls) = &self.tls {
             settings.certificates = Some(resolve_path_field(folder, "tls", tls)?);
         }
         for name in self.names.iter().flatten() {
-            let host = parse_host_name(name).map_err(|reason| format!("`names`: {name:?}: {reason}"))?;
+            let host =
+                parse_host_name(name).map_err(|reason| format!("`names`: {name:?}: {reason}"))?;
             settings.names.push(host);
         }
         let webhook = self.notify.as_ref().map(|notify| notify.to_webhook(folder));
@@ -380,7 +386,7 @@ impl SettingsFile {
     fn cluster_source(&self, folder: &Path) -> Result<(ClusterSource, Member), String> {
         match (&self.members, &self.listen, &self.join) {
             (Some(members), None, None) => {
-                let config = self.listed_config(members, folder)?;
+                let config = self.config_from_member_list(members, folder)?;
                 let member = local_member(&config);
                 Ok((ClusterSource::Listed(Box::new(config)), member))
             }
@@ -392,16 +398,16 @@ impl SettingsFile {
                 }
                 let member = listen.to_member(NodeId::new(0), "listen")?;
                 let join = join.as_ref().map(|join| join.to_join(folder)).transpose()?;
-                Ok((join.map_or(ClusterSource::Remembered, ClusterSource::Join), member))
+                Ok((join.map_or(ClusterSource::FromDataDir, ClusterSource::Join), member))
             }
             (None, None, _) => Err("`[listen]` is missing: the addresses of this server; or list all `[members]` of a new cluster".into()),
             (Some(_), _, _) => Err("`[members]` creates a cluster, and can't be used with `[listen]` or `[join]`".into()),
         }
     }
 
-    fn listed_config(
+    fn config_from_member_list(
         &self,
-        listed: &BTreeMap<String, Listed>,
+        listed: &BTreeMap<String, ListedMember>,
         folder: &Path,
     ) -> Result<Config, String> {
         let missing = |word| format!("`{word}` is missing");
@@ -466,7 +472,7 @@ impl JoinFile {
     }
 }
 
-impl Listed {
+impl ListedMember {
     fn to_member(&self, node: NodeId, section: &str) -> Result<Member, String> {
         self.check_addresses(section)?;
         Ok(Member {
@@ -503,7 +509,7 @@ impl Listed {
 }
 
 /// Checks that other machines can reach the server at the addresses that it announces.
-fn check_reachable(member: &Member, bind: Option<IpAddr>) -> Result<(), String> {
+fn check_advertised_addresses(member: &Member, bind: Option<IpAddr>) -> Result<(), String> {
     let addresses = [&member.http, &member.client, &member.peer];
     let ips = addresses.map(|at| Address::parse(at).ok()?.ip());
     if let Some(ip) = bind.filter(IpAddr::is_loopback) {
@@ -544,7 +550,7 @@ fn resolve_path_field(folder: &Path, name: &str, written: &Path) -> Result<PathB
 /// The path is probably a mistake, and does not exist.
 pub fn resolve_path(folder: &Path, written: &Path) -> Result<PathBuf, PathError> {
     let path = folder.join(written);
-    match written.to_str().map_or(Ok(()), check_path) {
+    match written.to_str().map_or(Ok(()), check_no_shell_syntax) {
         Err(error @ (PathError::Empty | PathError::Secret)) => Err(error),
         // Earlier versions accepted every path, and their files must still work.
         Err(error) if !path.exists() => Err(error),
@@ -561,7 +567,7 @@ fn cluster_id_from_name(name: &str) -> ClusterId {
     ClusterId(both.to_be_bytes())
 }
 
-fn parse_error(error: &toml::de::Error, text: &str, path: &Path) -> SettingsError {
+fn toml_to_settings_error(error: &toml::de::Error, text: &str, path: &Path) -> SettingsError {
     let start = error.span().map_or(0, |span| span.start);
     let before = text.get(..start).unwrap_or_default();
     let mut message = error.message().replace('\n', " ");

@@ -7,7 +7,7 @@
 //! from later, and `old` was until the last step.
 
 use crate::server::StartError;
-use crate::settings::{ClusterSource, Settings, TokenKey};
+use crate::settings::{ClusterSource, Settings, TokenKeyLocation};
 use rustix::fs::{XattrFlags, getxattr, setxattr};
 use rustix::io::Errno;
 use std::ffi::OsStr;
@@ -18,13 +18,13 @@ use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_core::base::token::from_hex;
-use tenure_core::base::values::{self, trim_pasted};
+use tenure_core::base::value_parsers::{self, trim_pasted_value};
 use tenure_core::node::{SecondKeyRole, Secrets};
 use tenure_disk::{Disk, FILE_MODE, create_private_folder};
 use tenure_http::client::{HttpRequest, send_to_address};
 use tenure_rt::clock;
 use tenure_rt::net::Dialer;
-use tenure_rt::tls::is_other_cluster;
+use tenure_rt::tls::is_other_cluster_error;
 
 /// How long another server may take to report the ID of its key.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -49,10 +49,10 @@ pub enum TokenKeyError {
     Missing(PathBuf),
     /// The file has other content.
     #[error("token key {0}: {1}. Restore the file, or copy it from another server")]
-    Garbage(PathBuf, KeyParseError),
+    Malformed(PathBuf, KeyParseError),
     /// Another step of the rotation is next. The text says what the file has, and what to do.
     #[error("token key {0} has {1}")]
-    Step(PathBuf, &'static str),
+    WrongStep(PathBuf, &'static str),
 }
 
 /// For `map_err` after a system call for the key in `path`.
@@ -68,16 +68,16 @@ pub enum KeyParseError {
     Empty,
     /// The line of the first key has other content. Lines are numbered from 1.
     #[error("line {0} is not 64 hex digits")]
-    Line(usize),
+    InvalidFirst(usize),
     /// The line of the second key has other content.
     #[error("line {0} is not 64 hex digits and `new` or `old`")]
-    Second(usize),
+    InvalidSecond(usize),
     /// The text has more than two keys.
     #[error("it has more than two lines")]
-    Many,
+    TooMany,
     /// Both keys are the same.
     #[error("it has the same key twice")]
-    Twice,
+    Duplicate,
 }
 
 /// The path of a key in the data directory, which this server made or got from the cluster.
@@ -90,7 +90,7 @@ pub(crate) fn path_in_data_dir(data: &Path) -> PathBuf {
 /// # Errors
 ///
 /// The file is missing or unreadable.
-pub fn load(key: &TokenKey) -> Result<Secrets, TokenKeyError> {
+pub fn load(key: &TokenKeyLocation) -> Result<Secrets, TokenKeyError> {
     match key.path() {
         path if is_missing(path) => Err(TokenKeyError::Missing(path.to_owned())),
         path => read(path),
@@ -104,12 +104,12 @@ pub(crate) fn is_missing(path: &Path) -> bool {
 
 /// Creates the key of a server that is about to found a cluster alone, unless it has one. This comes
 /// before its data, so a server with data and without a key has lost it.
-pub(crate) fn make_for_new_cluster(settings: &Settings) -> Result<(), StartError> {
+pub(crate) fn create_for_new_cluster(settings: &Settings) -> Result<(), StartError> {
     let founds = matches!(
         settings.origin,
         ClusterSource::Bootstrap(_) | ClusterSource::Dev(_)
     );
-    if let TokenKey::Own(path) = &settings.token_key
+    if let TokenKeyLocation::Own(path) = &settings.token_key
         && founds
         && !path.exists()
         && Disk::read_owner(&settings.data)?.is_none()
@@ -133,14 +133,18 @@ pub(crate) fn signing_key_id(name: &str) -> &str {
 /// The ID of the token keys of the server at `address`, if it reports one. It consists of the IDs of
 /// the keys that sign receipts, which are derived from the token keys. If the server's certificate
 /// belongs to an unknown authority, the ID is empty.
-pub async fn fetch_key_id(dialer: &Dialer, address: SocketAddr, name: &str) -> Option<String> {
+pub async fn fetch_server_key_id(
+    dialer: &Dialer,
+    address: SocketAddr,
+    name: &str,
+) -> Option<String> {
     let request = HttpRequest::get("/.well-known/jwks.json");
     let answer = clock::timeout(
         ANSWER_TIMEOUT,
         send_to_address(dialer, (address, name), &request),
     );
     let (status, keys) = match answer.await? {
-        Err(error) if is_other_cluster(&error) => return Some(String::new()),
+        Err(error) if is_other_cluster_error(&error) => return Some(String::new()),
         answer => answer.ok()?,
     };
     let ids = keys["keys"].as_array()?.iter();
@@ -223,35 +227,35 @@ fn sync_folder(path: &Path) -> io::Result<()> {
 /// Reads an existing file.
 pub(crate) fn read(path: &Path) -> Result<Secrets, TokenKeyError> {
     let text = read_secret_file(path).map_err(io_error(path))?;
-    parse(&text).map_err(|wrong| TokenKeyError::Garbage(path.to_owned(), wrong))
+    parse(&text).map_err(|wrong| TokenKeyError::Malformed(path.to_owned(), wrong))
 }
 
 pub(crate) fn read_secret_file(path: &Path) -> io::Result<String> {
     let bytes = fs::read(path)?;
-    Ok(values::decode_text(&bytes)
+    Ok(value_parsers::decode_text(&bytes)
         .map_err(io::Error::other)?
         .to_owned())
 }
 
 /// Parses the text of a file. Editors may have added whitespace and quotes.
 pub(crate) fn parse(text: &str) -> Result<Secrets, KeyParseError> {
-    let lines = (1..).zip(text.lines().map(trim_pasted));
+    let lines = (1..).zip(text.lines().map(trim_pasted_value));
     let lines: Vec<(usize, &str)> = lines.filter(|(_, line)| !line.is_empty()).collect();
-    let first = |(line, digits)| from_hex(digits).ok_or(KeyParseError::Line(line));
+    let first = |(line, digits)| from_hex(digits).ok_or(KeyParseError::InvalidFirst(line));
     match lines[..] {
         [] => Err(KeyParseError::Empty),
         [only] => first(only).map(Secrets::new),
         [one, (line, text)] => {
             let (one, two) = (
                 first(one)?,
-                parse_second_key(text).ok_or(KeyParseError::Second(line))?,
+                parse_second_key(text).ok_or(KeyParseError::InvalidSecond(line))?,
             );
             match one == two.1 {
-                true => Err(KeyParseError::Twice),
+                true => Err(KeyParseError::Duplicate),
                 false => Ok(Secrets::new(one).with_second_key(two.0, two.1)),
             }
         }
-        [..] => Err(KeyParseError::Many),
+        [..] => Err(KeyParseError::TooMany),
     }
 }
 
@@ -310,7 +314,7 @@ impl RotationStep {
     }
 
     fn next_secrets(self, path: &Path, now: &Secrets) -> Result<Secrets, TokenKeyError> {
-        let wrong = |has| TokenKeyError::Step(path.to_owned(), has);
+        let wrong = |has| TokenKeyError::WrongStep(path.to_owned(), has);
         let first = now.token_key();
         match (self, second_key(now)) {
             (Self::Add, None) => {
@@ -343,19 +347,19 @@ fn replace_file(path: &Path, secrets: &Secrets) -> io::Result<()> {
     let written = write_new_file(&unfinished, secrets)
         .and_then(|()| chown(&unfinished, Some(before.uid()), Some(before.gid())))
         // With a list, the group's bits are its mask. Without the list they would be the group's.
-        .and_then(|()| copy_readers(path, &unfinished))
+        .and_then(|()| copy_acl(path, &unfinished))
         .and_then(|()| fs::set_permissions(&unfinished, before.permissions()))
         .and_then(|()| fs::rename(&unfinished, path));
     if written.is_err() {
         drop(fs::remove_file(&unfinished)); // the first error is reported
     }
     written
-        .and_then(|()| remove_unfinished(path))
+        .and_then(|()| remove_temp_files(path))
         .and_then(|()| sync_folder(path))
 }
 
 /// Removes the files with keys that killed processes have left beside this one.
-fn remove_unfinished(path: &Path) -> io::Result<()> {
+fn remove_temp_files(path: &Path) -> io::Result<()> {
     let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else {
         return Ok(());
     };
@@ -374,7 +378,7 @@ fn remove_unfinished(path: &Path) -> io::Result<()> {
 }
 
 /// Lets the accounts that may read the token key in `path` also read `file`, which this user owns.
-pub(crate) fn share_with_readers(path: &Path, file: &Path) -> io::Result<()> {
+pub(crate) fn copy_read_permissions(path: &Path, file: &Path) -> io::Result<()> {
     const READ_BY_OTHERS: u32 = 0o044;
     let key = fs::metadata(path)?;
     let readers = key.mode() & READ_BY_OTHERS;
@@ -384,13 +388,13 @@ pub(crate) fn share_with_readers(path: &Path, file: &Path) -> io::Result<()> {
     if fs::metadata(file)?.gid() != key.gid() {
         chown(file, None, Some(key.gid()))?;
     }
-    copy_readers(path, file)?;
+    copy_acl(path, file)?;
     fs::set_permissions(file, Permissions::from_mode(FILE_MODE | readers))
 }
 
 /// Copies the access control list, if there is one. The server's account may be able to read the
 /// file only by that.
-fn copy_readers(from: &Path, to: &Path) -> io::Result<()> {
+fn copy_acl(from: &Path, to: &Path) -> io::Result<()> {
     let mut list = vec![0_u8; ACL_BYTES_MAX];
     match getxattr(from, ACL, &mut list[..]) {
         Ok(bytes) => Ok(setxattr(to, ACL, &list[..bytes], XattrFlags::empty())?),

@@ -13,7 +13,7 @@ use tenure_rt::clock::millis;
 pub struct Claim {
     pub(crate) key: Key,
     pub(crate) mode: Mode,
-    pub(crate) life: Lifetime,
+    pub(crate) lifetime: Lifetime,
     pub(crate) wait: Duration,
     pub(crate) holder: String,
     pub(crate) overlaps: bool,
@@ -35,7 +35,7 @@ impl Claim {
         Self {
             key,
             mode: Mode::Exclusive,
-            life: Lifetime::Lease {
+            lifetime: Lifetime::Lease {
                 ttl_ms: TTL_MS_DEFAULT,
             },
             wait: Duration::ZERO,
@@ -66,13 +66,13 @@ impl Claim {
     /// A lease that lasts for `ttl` after the grant and each renewal: 0.5 s to 24 h.
     pub fn ttl(mut self, ttl: Duration) -> Self {
         let ttl_ms = millis(ttl);
-        self.life = Lifetime::Lease { ttl_ms };
+        self.lifetime = Lifetime::Lease { ttl_ms };
         self
     }
 
     /// A static lock, which lasts until it is released.
     pub const fn forever(mut self) -> Self {
-        self.life = Lifetime::Static;
+        self.lifetime = Lifetime::Static;
         self
     }
 

@@ -1,6 +1,6 @@
 //! The errors, which are the same for all implementations.
 
-use crate::views::Holder;
+use crate::result_types::Holder;
 use tenure_core::wire::codes::{self, Code, Outcome};
 
 /// Why a call failed.

@@ -2,9 +2,9 @@
 
 use crate::claim::Claim;
 use crate::error::Error;
+use crate::result_types::{Held, Lock, Verdict};
 use crate::service::LockService;
-use crate::views::{Held, Lock, Verdict};
-use documents::{parse_fence, parse_holder, parse_holders, parse_lock};
+use parse_responses::{parse_fence, parse_holder, parse_holders, parse_lock};
 use serde_json::Value;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -20,7 +20,7 @@ use tenure_rt::clock::{self, millis};
 use tenure_rt::net::Dialer;
 use tenure_rt::select;
 
-mod documents;
+mod parse_responses;
 
 /// How long a call is tried. The waiting time of a claim is added.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -44,7 +44,7 @@ const READY_TIMEOUT: Duration = Duration::from_secs(2);
 pub struct Http {
     servers: Arc<[String]>,
     /// The index of the server that answered last.
-    at: Arc<AtomicUsize>,
+    current: Arc<AtomicUsize>,
     key: Option<PrivateKey>,
     api_key: Option<ApiKey>,
     dialer: Dialer,
@@ -73,7 +73,7 @@ impl Http {
         }
         Ok(Self {
             servers,
-            at: Arc::default(),
+            current: Arc::default(),
             key: None,
             api_key: None,
             dialer: Dialer::PLAIN,
@@ -125,7 +125,7 @@ impl Http {
         let mut form = vec![("token", token.as_str())];
         form.extend(signature.as_deref().map(|by_key| ("signature", by_key)));
         form.extend(ttl.map(|ttl| ("ttl", ttl)));
-        let path = lock_path(held.key());
+        let path = lock_url_path(held.key());
         self.send_with_failover(build_request(method, &path, &form), TIMEOUT)
             .await
     }
@@ -141,15 +141,20 @@ impl Http {
         let api_key = self.api_key.as_ref().map(|key| &*key.0);
         let request = HttpRequest { api_key, ..request };
         let until = clock::now().plus(timeout);
-        let (mut outcome, mut reason) = (Outcome::NotApplied, "no server answered in time".to_owned());
+        let (mut outcome, mut reason) =
+            (Outcome::NotApplied, "no server answered in time".to_owned());
         for attempt in 1.. {
-            let at = self.at.load(Ordering::Relaxed) % self.servers.len();
+            let at = self.current.load(Ordering::Relaxed) % self.servers.len();
             let left = until.since(clock::now());
             if left.is_zero() {
                 break;
             }
             // Boxed, since callers keep many of these calls in one future.
-            let answer = Box::pin(send_while_ready(&self.dialer, &self.servers[at], &request));
+            let answer = Box::pin(send_while_server_ready(
+                &self.dialer,
+                &self.servers[at],
+                &request,
+            ));
             let answer = clock::timeout(left, answer).await;
             match answer {
                 Some(Ok((200, document))) => return Ok(document),
@@ -173,12 +178,12 @@ impl Http {
                     break;
                 }
             }
-            self.at.store(at + 1, Ordering::Relaxed);
+            self.current.store(at + 1, Ordering::Relaxed);
             if attempt % self.servers.len() == 0 {
                 clock::sleep_until(clock::now().plus(PAUSE).min(until)).await;
             }
         }
-        Err(unavailable(outcome, &reason))
+        Err(unavailable_error(outcome, &reason))
     }
 
     /// The position after the events of a lock so far. With `since`, first waits for an event after
@@ -198,7 +203,7 @@ impl Http {
 
 /// Sends a request to a server, and gives up if the server stops being ready: it may hang, or be
 /// disconnected from the others.
-async fn send_while_ready(
+async fn send_while_server_ready(
     dialer: &Dialer,
     server: &str,
     request: &HttpRequest<'_>,
@@ -233,7 +238,7 @@ async fn wait_until_not_ready(dialer: &Dialer, server: &str) {
 
 impl LockService for Http {
     async fn acquire(&self, claim: Claim) -> Result<Held, Error> {
-        let ttl = match claim.life {
+        let ttl = match claim.lifetime {
             Lifetime::Lease { ttl_ms } => ttl_ms.to_string(),
             Lifetime::Static | Lifetime::Fixed { .. } => "none".to_owned(),
             Lifetime::Session => return Err(Error::Invalid("a session's lock has no ttl".into())),
@@ -244,7 +249,7 @@ impl LockService for Http {
             form.push(("holder", &claim.holder));
         }
         let expires;
-        if let Lifetime::Fixed { ms } = claim.life {
+        if let Lifetime::Fixed { ms } = claim.lifetime {
             expires = ms.to_string();
             form.push(("expires", &expires));
         }
@@ -260,9 +265,9 @@ impl LockService for Http {
         } else {
             form.push(("mode", claim.mode.name()));
         }
-        let (path, key) = (lock_path(&claim.key), new_idempotency_key()?);
+        let (path, key) = (lock_url_path(&claim.key), new_idempotency_key()?);
         let mut request = build_request("POST", &path, &form);
-        request.key = Some(&key);
+        request.idempotency_key = Some(&key);
         let document = self
             .send_with_failover(request, TIMEOUT.saturating_add(claim.wait))
             .await?;
@@ -294,7 +299,7 @@ impl LockService for Http {
 
     async fn query(&self, key: &Key) -> Result<Lock, Error> {
         let document = self
-            .send_with_failover(HttpRequest::get(&lock_path(key)), TIMEOUT)
+            .send_with_failover(HttpRequest::get(&lock_url_path(key)), TIMEOUT)
             .await?;
         parse_lock(&document).ok_or_else(unexpected_answer)
     }
@@ -306,7 +311,7 @@ impl LockService for Http {
         let fence = fence.to_string();
         let mut form = vec![("fence", fence.as_str())];
         form.extend(token.as_deref().map(|token| ("token", token)));
-        let path = format!("{}:verify", lock_path(&grant.key));
+        let path = format!("{}:verify", lock_url_path(&grant.key));
         let document = self
             .send_with_failover(build_request("POST", &path, &form), TIMEOUT)
             .await?;
@@ -343,7 +348,7 @@ const fn build_request<'a>(
     }
 }
 
-fn lock_path(key: &Key) -> String {
+fn lock_url_path(key: &Key) -> String {
     format!("/v1/locks/{}", percent_encode(&key.to_string()))
 }
 
@@ -351,7 +356,7 @@ fn lock_path(key: &Key) -> String {
 fn new_idempotency_key() -> Result<String, Error> {
     let half = || {
         let random = getrandom::u64();
-        random.map_err(|error| unavailable(Outcome::NotApplied, &error.to_string()))
+        random.map_err(|error| unavailable_error(Outcome::NotApplied, &error.to_string()))
     };
     Ok(format!("{:016x}{:016x}", half()?, half()?))
 }
@@ -364,14 +369,14 @@ fn problem_to_error(problem: &Value) -> Error {
     Error::from_code(code, name, text, by)
 }
 
-fn unavailable(outcome: Outcome, text: &str) -> Error {
+fn unavailable_error(outcome: Outcome, text: &str) -> Error {
     let text = text.to_owned();
     Error::Unavailable { outcome, text }
 }
 
 fn unexpected_answer() -> Error {
     let text = "the server's answer does not match the request";
-    unavailable(Outcome::Unknown, text)
+    unavailable_error(Outcome::Unknown, text)
 }
 
 #[cfg(test)]

@@ -32,8 +32,8 @@
 mod claim;
 mod error;
 mod memory;
+mod result_types;
 mod service;
-mod views;
 
 #[cfg(feature = "http")]
 mod http;
@@ -43,8 +43,8 @@ mod native;
 pub use claim::Claim;
 pub use error::Error;
 pub use memory::Memory;
+pub use result_types::{Held, Holder, Lock, Verdict, Waiter};
 pub use service::LockService;
-pub use views::{Held, Holder, Lock, Verdict, Waiter};
 
 #[cfg(feature = "http")]
 pub use http::Http;

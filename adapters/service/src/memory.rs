@@ -2,8 +2,8 @@
 
 use crate::claim::Claim;
 use crate::error::Error;
+use crate::result_types::{Held, Holder, Lock, Verdict};
 use crate::service::LockService;
-use crate::views::{Held, Holder, Lock, Verdict};
 use bytes::Bytes;
 use state::{AnswerSender, InProcessState, release_operation};
 use std::fmt;
@@ -74,11 +74,11 @@ impl Memory {
 
     /// Moves the time forward. Leases and waits that end on the way do so in their order.
     pub fn advance(&self, time: Duration) {
-        self.state().advance(time);
+        self.lock_state().advance_time(time);
         self.notify_watchers();
     }
 
-    fn state(&self) -> MutexGuard<'_, InProcessState> {
+    fn lock_state(&self) -> MutexGuard<'_, InProcessState> {
         // The state is consistent after every step, so a panic of one caller does not harm the
         // others.
         tenure_rt::lock(&self.shared.state)
@@ -90,7 +90,7 @@ impl Memory {
     }
 
     fn execute(&self, operation: Operation, ended: Option<AnswerSender>) -> Result<Answer, Error> {
-        let decided = self.state().execute(operation, ended);
+        let decided = self.lock_state().execute(operation, ended);
         self.notify_watchers();
         decided.map_err(|reason| Error::Invalid(reason.to_owned()))
     }
@@ -99,12 +99,12 @@ impl Memory {
     fn verify_proof(&self, proof: &Proof, act: SignedAction<'_>) -> Result<(), Error> {
         let signed = self.key.as_ref().and_then(|key| proof.signed(key, act));
         let proof = signed.as_ref().unwrap_or(proof);
-        let is_right = self.state().proofs.is_valid_proof(ZONE, proof, act);
+        let is_right = self.lock_state().proofs.is_valid_proof(ZONE, proof, act);
         is_right.then_some(()).ok_or(Error::BadProof)
     }
 
-    fn grant_to_held(&self, grant: &Grant) -> Held {
-        let token = self.state().proofs.grant_token(grant);
+    fn held_from_grant(&self, grant: &Grant) -> Held {
+        let token = self.lock_state().proofs.grant_token(grant);
         let key = self.key.as_ref().map(PrivateKey::public);
         let text = TokenText {
             fence: grant.fence,
@@ -127,7 +127,7 @@ impl LockService for Memory {
         let acquire = Acquire {
             wait_ms: millis(claim.wait),
             holder: Bytes::from(claim.holder),
-            ..Acquire::of(parts, claim.life)
+            ..Acquire::of(parts, claim.lifetime)
         };
         let (ended, end) = oneshot::channel();
         let mut answer = self.execute(Operation::Acquire(acquire), Some(ended))?;
@@ -135,12 +135,14 @@ impl LockService for Memory {
             let mut waiting = TicketGuard {
                 memory: self,
                 ticket,
-                end,
+                result: end,
             };
-            answer = (&mut waiting.end).await.map_err(|_| unexpected_answer())?;
+            answer = (&mut waiting.result)
+                .await
+                .map_err(|_| unexpected_answer())?;
         }
         match answer {
-            Answer::Granted(grant) => Ok(self.grant_to_held(&grant)),
+            Answer::Granted(grant) => Ok(self.held_from_grant(&grant)),
             answer => Err(answer_to_error(&answer)),
         }
     }
@@ -166,21 +168,21 @@ impl LockService for Memory {
     }
 
     async fn query(&self, key: &Key) -> Result<Lock, Error> {
-        let state = self.state();
-        let view = query::inspect(&state.machine, ZONE, key, state.now);
+        let state = self.lock_state();
+        let view = query::inspect_lock(&state.machine, ZONE, key, state.now);
         Ok(Lock::from(&view))
     }
 
     async fn verify(&self, grant: Verify) -> Result<Verdict, Error> {
-        let state = self.state();
+        let state = self.lock_state();
         if !state
             .proofs
-            .is_shown_token_valid(&state.machine, ZONE, &grant)
+            .is_presented_token_valid(&state.machine, ZONE, &grant)
         {
             return Err(Error::BadProof);
         }
         let (key, fence) = (&grant.key, grant.fence);
-        let verdict = query::verify(&state.machine, ZONE, key, fence, state.now);
+        let verdict = query::verify_fence(&state.machine, ZONE, key, fence, state.now);
         Ok(Verdict::from(&verdict))
     }
 
@@ -201,13 +203,13 @@ impl LockService for Memory {
 struct TicketGuard<'a> {
     memory: &'a Memory,
     ticket: TicketId,
-    end: oneshot::Receiver<Answer>,
+    result: oneshot::Receiver<Answer>,
 }
 
 impl Drop for TicketGuard<'_> {
     fn drop(&mut self) {
         let ticket = self.ticket;
-        let operation = match self.end.try_recv() {
+        let operation = match self.result.try_recv() {
             // The claim was granted, and its caller did not read the answer.
             Ok(Answer::Granted(grant)) => release_operation(&grant),
             // The claim was refused, or its caller has the answer.

@@ -2,8 +2,8 @@
 
 use crate::claim::Claim;
 use crate::error::Error;
+use crate::result_types::{Held, Holder, Lock, Verdict};
 use crate::service::LockService;
-use crate::views::{Held, Holder, Lock, Verdict};
 use std::time::Duration;
 use tenure_client::{Client, Error as ClientError, Failed, Options};
 use tenure_core::node::input::Verify;
@@ -45,7 +45,7 @@ impl LockService for Native {
         if claim.overlaps {
             request = request.overlapping();
         }
-        let request = match claim.life {
+        let request = match claim.lifetime {
             Lifetime::Lease { ttl_ms } => request.ttl(Duration::from_millis(ttl_ms)),
             Lifetime::Static => request.forever(),
             Lifetime::Fixed { ms } => request.expires(Duration::from_millis(ms)),

@@ -2,7 +2,7 @@
 
 use crate::claim::Claim;
 use crate::error::Error;
-use crate::views::{Held, Lock, Verdict};
+use crate::result_types::{Held, Lock, Verdict};
 use std::future::Future;
 use std::time::Duration;
 use tenure_core::node::input::Verify;

@@ -20,7 +20,7 @@ use tenure_core::config::bootstrap::{
 use tenure_core::wire::peer::HelloRefusal;
 use tenure_rt::net::{Dialer, Incoming, Listener};
 use tenure_rt::sync::{Notify, watch};
-use tenure_rt::tls::is_other_cluster;
+use tenure_rt::tls::is_other_cluster_error;
 use tenure_rt::{clock, lock, select, spawn};
 
 /// The pause before all servers are asked again. While none has news, it doubles up to
@@ -51,7 +51,7 @@ pub enum BootstrapError {
     },
     /// The disk cannot store a record that must not be forgotten.
     #[error("the state of the new cluster can't be stored: {0}")]
-    Memory(#[from] io::Error),
+    Store(#[from] io::Error),
 }
 
 /// Founds a cluster with all other servers of the list, however long that takes, and answers their
@@ -68,12 +68,12 @@ pub async fn bootstrap_cluster(
     waits: &watch::Sender<String>,
 ) -> Result<Founders, BootstrapError> {
     // The record must be durable before the first message.
-    keep(bootstrap.record())?;
+    keep(bootstrap.record_to_persist())?;
     let shared = Arc::new(BootstrapState {
         bootstrap: Mutex::new(bootstrap),
-        heard: Mutex::default(),
+        member_states: Mutex::default(),
         dialer,
-        news: Notify::new(),
+        changed: Notify::new(),
     });
     select! { biased;
         founders = shared.poll_until_agreed(&mut keep, waits) => founders,
@@ -92,7 +92,7 @@ struct BootstrapPoll {
 /// Whether a refusal is final, because it comes from the cluster that this server was to found.
 /// Other refusals may come from a server that is at a member's address only for a while. For
 /// example, the port belonged to another server before, or that server's file is still wrong.
-const fn is_final(refusal: &HelloRefusal) -> bool {
+const fn is_final_refusal(refusal: &HelloRefusal) -> bool {
     match refusal {
         HelloRefusal::Stands { .. }
         | HelloRefusal::Incarnation { .. }
@@ -110,10 +110,10 @@ const fn is_final(refusal: &HelloRefusal) -> bool {
 struct BootstrapState {
     bootstrap: Mutex<Bootstrap>,
     /// The state of each member when it last asked this server.
-    heard: Mutex<BTreeMap<NodeId, (Incarnation, BootstrapStage)>>,
+    member_states: Mutex<BTreeMap<NodeId, (Incarnation, BootstrapStage)>>,
     dialer: Dialer,
     /// Notified when the state of a member has changed, so that all are asked again.
-    news: Notify,
+    changed: Notify,
 }
 
 impl BootstrapState {
@@ -124,25 +124,25 @@ impl BootstrapState {
         waits: &watch::Sender<String>,
     ) -> Result<Founders, BootstrapError> {
         let mut teller = WaitReporter {
-            waits,
+            wait_reason: waits,
             began: clock::now(),
-            said_at: None,
+            logged_at: None,
         };
         let mut backoff = BACKOFF_MIN;
         loop {
             let BootstrapPoll { answers, refusals } = self.poll_members().await?;
             let step = lock(&self.bootstrap).decide_next_step(&answers);
             match step {
-                BootstrapStep::Keep(record) => {
+                BootstrapStep::Persist(record) => {
                     keep(&record)?;
                     lock(&self.bootstrap).on_record_durable(record);
                 }
-                BootstrapStep::Found(founders) => return Ok(founders),
+                BootstrapStep::Format(founders) => return Ok(founders),
                 BootstrapStep::Wait(obstacles) => {
                     let config = lock(&self.bootstrap).config().clone();
-                    teller.report(&awaited_servers(&config, &obstacles, &refusals));
+                    teller.report(&describe_awaited_servers(&config, &obstacles, &refusals));
                     backoff = select! { biased;
-                        () = self.news.notified() => {
+                        () = self.changed.notified() => {
                             clock::sleep(PAUSE).await;
                             BACKOFF_MIN
                         }
@@ -172,7 +172,7 @@ impl BootstrapState {
                     lock(&self.bootstrap).on_message(&message);
                     round.answers.insert(node, message);
                 }
-                Ok(Err(LinkError::Unwelcome { refusal, .. })) if is_final(&refusal) => {
+                Ok(Err(LinkError::RefusedByPeer { refusal, .. })) if is_final_refusal(&refusal) => {
                     return Err(BootstrapError::Refused {
                         me: config.me(),
                         node,
@@ -180,11 +180,11 @@ impl BootstrapState {
                         refusal,
                     });
                 }
-                Ok(Err(LinkError::Unwelcome { refusal, .. })) => {
+                Ok(Err(LinkError::RefusedByPeer { refusal, .. })) => {
                     let reason = format!("the server at that address refuses this one: {refusal}");
                     round.refusals.insert(node, reason);
                 }
-                Ok(Err(LinkError::Io(error))) if is_other_cluster(&error) => {
+                Ok(Err(LinkError::Io(error))) if is_other_cluster_error(&error) => {
                     round.refusals.insert(node, error.to_string());
                 }
                 Ok(Err(error)) => tracing::debug!("server {node} at {address}: {error}"),
@@ -205,7 +205,8 @@ impl BootstrapState {
             }
             let shared = Arc::clone(self);
             drop(spawn(async move {
-                if let Some(Err(error)) = permit.wait_for_hello(shared.answer_poll(incoming)).await {
+                if let Some(Err(error)) = permit.wait_for_hello(shared.answer_poll(incoming)).await
+                {
                     tracing::debug!(%from, %error, "a request of another server was not answered");
                 }
             }));
@@ -218,16 +219,16 @@ impl BootstrapState {
         match peer_link::receive_first_frame(&mut stream, &mut input).await? {
             // The caller has a cluster already. If this server belongs to it, the next question
             // will show that.
-            FirstFrame::Hello(_) => self.news.notify_one(),
+            FirstFrame::Hello(_) => self.changed.notify_one(),
             FirstFrame::Bootstrap(request) => {
                 let ours = {
                     let mut bootstrap = lock(&self.bootstrap);
                     bootstrap.on_message(&request);
                     bootstrap.message_for(request.node)
                 };
-                peer_link::send_bootstrap(&mut stream, ours).await?;
-                if self.has_member_changed(request) {
-                    self.news.notify_one();
+                peer_link::send_bootstrap_message(&mut stream, ours).await?;
+                if self.record_member_state(request) {
+                    self.changed.notify_one();
                 }
             }
         }
@@ -235,13 +236,13 @@ impl BootstrapState {
     }
 
     /// Whether the state of a member has changed since it last asked.
-    fn has_member_changed(&self, message: BootstrapMessage) -> bool {
+    fn record_member_state(&self, message: BootstrapMessage) -> bool {
         let is_member = lock(&self.bootstrap)
             .config()
             .peers()
             .any(|peer| peer == message.node);
         let now = (message.incarnation, message.stage);
-        is_member && lock(&self.heard).insert(message.node, now.clone()) != Some(now)
+        is_member && lock(&self.member_states).insert(message.node, now.clone()) != Some(now)
     }
 }
 
@@ -251,19 +252,19 @@ async fn poll_member(
     request: BootstrapMessage,
 ) -> Result<BootstrapMessage, LinkError> {
     let mut stream = peer_link::dial(&dialer, &address).await?;
-    peer_link::send_bootstrap(&mut stream, request).await?;
+    peer_link::send_bootstrap_message(&mut stream, request).await?;
     let mut input = BytesMut::new();
     match peer_link::receive_first_frame(&mut stream, &mut input).await? {
         FirstFrame::Bootstrap(message) => Ok(message),
-        FirstFrame::Hello(_) => Err(LinkError::Order),
+        FirstFrame::Hello(_) => Err(LinkError::UnexpectedFrame),
     }
 }
 
 /// Reports for which servers this one waits: in the log once and then at intervals, and to clients.
 struct WaitReporter<'w> {
-    waits: &'w watch::Sender<String>,
+    wait_reason: &'w watch::Sender<String>,
     began: HostTime,
-    said_at: Option<HostTime>,
+    logged_at: Option<HostTime>,
 }
 
 impl WaitReporter<'_> {
@@ -273,16 +274,16 @@ impl WaitReporter<'_> {
             return;
         }
         let is_old = |at| now.since(at) >= REPEAT_AFTER;
-        if *self.waits.borrow() != text || self.said_at.is_none_or(is_old) {
+        if *self.wait_reason.borrow() != text || self.logged_at.is_none_or(is_old) {
             tracing::warn!("a new cluster starts when all its members are up: {text}");
-            self.said_at = Some(now);
+            self.logged_at = Some(now);
         }
-        self.waits.send_replace(text.to_owned());
+        self.wait_reason.send_replace(text.to_owned());
     }
 }
 
 /// The servers for which this one waits, with their addresses and the reasons.
-fn awaited_servers(
+fn describe_awaited_servers(
     config: &Config,
     obstacles: &[(NodeId, BootstrapObstacle)],
     refusals: &BTreeMap<NodeId, String>,

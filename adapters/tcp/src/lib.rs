@@ -6,12 +6,12 @@
 
 pub mod bootstrap;
 pub mod mesh;
-pub mod native;
+pub mod native_server;
 mod peer_link;
 mod unidentified_limit;
 
 pub use bootstrap::{BootstrapError, bootstrap_cluster};
-pub use mesh::{Contacts, DiscoveryHandle, Mesh, StorePeers};
+pub use mesh::{DiscoveryHandle, Mesh, PeerAddresses, StorePeers};
 
 #[cfg(test)]
 mod tests;

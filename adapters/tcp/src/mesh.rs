@@ -23,13 +23,13 @@ use tenure_rt::net::{Dialer, Incoming, Listener, Stream};
 use tenure_rt::tls::{AuthenticatedUser, PeerIdentity};
 use tenure_rt::{clock, lock, select, spawn};
 
-mod contacts;
-mod outage;
+mod outage_warning;
+mod peer_addresses;
 mod peers_file;
 mod refusals;
 
-pub use contacts::Contacts;
-use outage::Outage;
+use outage_warning::Outage;
+pub use peer_addresses::PeerAddresses;
 use peers_file::PeersFile;
 pub use peers_file::StorePeers;
 use refusals::HelloRefusalLog;
@@ -37,7 +37,7 @@ use refusals::HelloRefusalLog;
 /// Limits for data that the network has not accepted. More data is dropped, as a network would do.
 const LIMITS: OutputLimits = OutputLimits {
     output_bytes_max: 8 << 20,
-    deaf_above_bytes: None,
+    pause_read_bytes: None,
 };
 /// The pause before the first attempt to connect again. It doubles up to `BACKOFF_MAX`.
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
@@ -52,11 +52,11 @@ const UNPROVED_PAUSE: Duration = Duration::from_millis(500);
 pub struct Mesh {
     shared: Arc<MeshState>,
     /// Peers with messages that have not been flushed.
-    touched: Vec<NodeId>,
+    unflushed: Vec<NodeId>,
 }
 
 struct MeshState {
-    contacts: Mutex<Contacts>,
+    contacts: Mutex<PeerAddresses>,
     /// Decides which peers may connect.
     handshake: Mutex<PeerHandshake>,
     peers_file: PeersFile,
@@ -96,7 +96,7 @@ impl Mesh {
     /// `sender`. `contacts` has additional addresses of members, and `store` records their data
     /// directories.
     pub fn start(
-        (contacts, dialer): (Contacts, Dialer),
+        (contacts, dialer): (PeerAddresses, Dialer),
         published: PublishedConfig,
         handshake: PeerHandshake,
         store: StorePeers,
@@ -119,7 +119,7 @@ impl Mesh {
         drop(spawn(Arc::clone(&shared).accept_loop(listener)));
         Self {
             shared,
-            touched: Vec::new(),
+            unflushed: Vec::new(),
         }
     }
 
@@ -137,14 +137,17 @@ impl DiscoveryHandle {
     /// A member may listen for peers at `address`. The address need not be right, because the
     /// member's hello proves its identity.
     pub fn on_address_found(&self, node: NodeId, address: &str) {
-        self.0.add_address(node, address);
+        self.0.add_peer_address(node, address);
     }
 
     /// A server at an address to join belongs to `cluster`. Stops this server if that cluster
     /// replaces its own.
     pub async fn on_cluster_found(&self, cluster: ClusterId) {
         if cluster.succeeds(self.0.published.current().cluster()) {
-            self.0.sender.fail(HostError::Superseded(cluster)).await;
+            self.0
+                .sender
+                .stop_with_error(HostError::Superseded(cluster))
+                .await;
         }
     }
 }
@@ -160,14 +163,14 @@ impl Peers for Mesh {
         let put = |out: &mut _| {
             peer_link::append_frame(&peer::encode_message(&link.header, message), out)
         };
-        if link.writer.try_write(put) && !self.touched.contains(&to) {
-            self.touched.push(to);
+        if link.writer.try_write(put) && !self.unflushed.contains(&to) {
+            self.unflushed.push(to);
         }
     }
 
     fn flush(&mut self) {
         let links = lock(&self.shared.links);
-        for peer in self.touched.drain(..) {
+        for peer in self.unflushed.drain(..) {
             if let Some(link) = links.get(&peer) {
                 link.writer.flush();
             }
@@ -177,19 +180,19 @@ impl Peers for Mesh {
 
 impl MeshState {
     /// The admission rules, with the current configuration.
-    fn admission(&self) -> MutexGuard<'_, PeerHandshake> {
+    fn lock_admission_rules(&self) -> MutexGuard<'_, PeerHandshake> {
         let mut handshake = lock(&self.handshake);
         handshake.set_config(Config::clone(&self.published.current()));
-        handshake.require_level(self.published.stored_level());
+        handshake.set_min_peer_level(self.published.stored_level());
         handshake
     }
 
     /// Admits a peer after storing its data directory, or returns the reason for a refusal.
-    async fn admit(&self, hello: &Hello) -> io::Result<Result<(), HelloRefusal>> {
-        let admitted = self.admission().admit(hello);
+    async fn admit_peer(&self, hello: &Hello) -> io::Result<Result<(), HelloRefusal>> {
+        let admitted = self.lock_admission_rules().admit_peer(hello);
         if admitted.is_ok() {
             let known = || lock(&self.handshake).incarnations();
-            self.peers_file.record(hello.node, known).await.inspect_err(|error| {
+            self.peers_file.store_if_new_peer(hello.node, known).await.inspect_err(|error| {
                 tracing::error!(%error, "server {} can't connect yet: its data directory can't be recorded", hello.node);
             })?;
         }
@@ -206,7 +209,7 @@ impl MeshState {
     }
 
     /// A member may be at `address`.
-    fn add_address(self: &Arc<Self>, node: NodeId, address: &str) {
+    fn add_peer_address(self: &Arc<Self>, node: NodeId, address: &str) {
         let is_news = lock(&self.contacts).add_discovered(node, address);
         if is_news {
             self.spawn_dialers();
@@ -243,7 +246,7 @@ impl MeshState {
             let (permit, was_full) = unidentified.admit();
             if was_full {
                 self.sender
-                    .refused_connections()
+                    .refused_connections_metric()
                     .count(ConnectionRefusal::PeersFull);
                 tracing::warn!(%from, "too many connections have not sent a hello: closing the oldest");
             }
@@ -284,9 +287,9 @@ impl MeshState {
             }
         };
         let known = |error| (Some(hello.node), error);
-        let admitted = self.admit(&hello).await;
+        let admitted = self.admit_peer(&hello).await;
         let admitted = admitted.map_err(|error| known(error.into()))?;
-        let ours = self.admission().hello(hello.node);
+        let ours = self.lock_admission_rules().hello(hello.node);
         let message = match admitted {
             Ok(()) => FrameBody::Hello(ours),
             Err(refusal) => FrameBody::Refused(refusal),
@@ -306,13 +309,13 @@ impl MeshState {
     /// Answers a server that wants to found the cluster. Returns how the connection ended.
     async fn answer_bootstrap(&self, stream: &mut Stream, message: &BootstrapMessage) -> LinkError {
         let (answer, ours) = {
-            let admission = self.admission();
-            let answer = admission.answer_founder(message);
+            let admission = self.lock_admission_rules();
+            let answer = admission.answer_bootstrap_message(message);
             (answer, admission.header())
         };
         match answer {
             Ok(ours) => {
-                let sent = peer_link::send_bootstrap(stream, ours).await;
+                let sent = peer_link::send_bootstrap_message(stream, ours).await;
                 sent.err().unwrap_or(LinkError::Closed)
             }
             Err(refusal) => {
@@ -378,16 +381,17 @@ impl MeshState {
         address: &str,
     ) -> Result<HandshakenLink, LinkError> {
         let mut stream = peer_link::dial(&self.dialer, address).await?;
-        let ours = self.admission().hello(peer);
+        let ours = self.lock_admission_rules().hello(peer);
         let header = ours.header();
         peer_link::send_handshake_frame(&mut stream, &header, &FrameBody::Hello(ours)).await?;
         let mut input = BytesMut::new();
         let received = peer_link::receive_first_frame(&mut stream, &mut input).await;
-        let received = received.map_err(|error| self.identify_refuser(peer, address, error));
+        let received =
+            received.map_err(|error| self.identify_refusing_server(peer, address, error));
         let FirstFrame::Hello(hello) = received? else {
-            return Err(LinkError::Order);
+            return Err(LinkError::UnexpectedFrame);
         };
-        let mut admitted = self.admit(&hello).await?;
+        let mut admitted = self.admit_peer(&hello).await?;
         if admitted.is_ok() && hello.node != peer {
             let (expected, found) = (hello.node, peer);
             admitted = Err(HelloRefusal::NotMe { expected, found });
@@ -408,13 +412,13 @@ impl MeshState {
     /// Checks which server refused this one at the address of `peer`. If it is another member, the
     /// address of `peer` is wrong, and `peer` itself has refused nothing. The other member can be
     /// found at this address.
-    fn identify_refuser(
+    fn identify_refusing_server(
         self: &Arc<Self>,
         peer: NodeId,
         address: &str,
         error: LinkError,
     ) -> LinkError {
-        let LinkError::Unwelcome { by, refusal } = error else {
+        let LinkError::RefusedByPeer { by, refusal } = error else {
             return error;
         };
         let config = self.published.current();
@@ -422,12 +426,12 @@ impl MeshState {
         // Every member knows which servers were removed.
         let is_removed = matches!(refusal, HelloRefusal::Removed { .. });
         if !is_member || by.from == peer || is_removed {
-            return LinkError::Unwelcome { by, refusal };
+            return LinkError::RefusedByPeer { by, refusal };
         }
-        self.add_address(by.from, address);
+        self.add_peer_address(by.from, address);
         let (expected, found) = (by.from, peer);
         let refusal = HelloRefusal::NotMe { expected, found };
-        LinkError::Unwelcome { by, refusal }
+        LinkError::RefusedByPeer { by, refusal }
     }
 
     /// Passes the messages of the peer to the node until the connection ends.
@@ -444,7 +448,7 @@ impl MeshState {
             self.sender.report_link_state(peer, true).await?;
             select! { biased;
                 received = self.receive_loop(hello, &mut reader, link.input) => received,
-                () = self.wait_cert_invalid(peer, &caller) => Err(LinkError::Unproved),
+                () = self.wait_cert_invalid(peer, &caller) => Err(LinkError::CertificateInvalid),
             }
         };
         let Err(ended) = received.await;
@@ -478,7 +482,7 @@ impl MeshState {
     ) -> Result<Infallible, LinkError> {
         let peer = hello.node;
         tracing::info!(%peer, "connected");
-        lock(&self.refusals).forget(peer);
+        lock(&self.refusals).clear_peer_refusals(peer);
         loop {
             let message = peer_link::receive_message(reader, &mut input, &hello).await?;
             self.sender

@@ -30,19 +30,19 @@ pub(crate) enum LinkError {
     Closed,
     /// Nothing arrived for too long.
     #[error("the peer does not answer")]
-    Silent,
+    TimedOut,
     /// The data is not a valid frame, or not one of this peer.
     #[error("the peer sent invalid data: {0}")]
     Frame(#[from] FrameError),
     /// A hello came at the wrong time, or something else instead of one.
     #[error("the peer sent a hello at the wrong time, or none")]
-    Order,
+    UnexpectedFrame,
     /// This server refuses the peer.
     #[error("refused: {0}")]
     Refused(HelloRefusal),
     /// The server at the other end refuses this one.
     #[error("it refuses this server: {refusal}")]
-    Unwelcome {
+    RefusedByPeer {
         /// The server that answered, according to its frame.
         by: FrameHeader,
         /// The reason.
@@ -50,7 +50,7 @@ pub(crate) enum LinkError {
     },
     /// The certificate of the peer is no longer valid, because the token key changed.
     #[error("the token key of the peer's certificate was dropped")]
-    Unproved,
+    CertificateInvalid,
     /// This server is stopping.
     #[error(transparent)]
     Stopped(#[from] tenure_host::Stopped),
@@ -71,11 +71,11 @@ pub(crate) async fn send_handshake_frame(
     let mut output = BytesMut::new();
     append_frame(&peer::encode(header, body), &mut output);
     let sent = clock::timeout(HELLO_TIMEOUT, stream.write_all(&mut output));
-    Ok(sent.await.ok_or(LinkError::Silent)??)
+    Ok(sent.await.ok_or(LinkError::TimedOut)??)
 }
 
 /// Sends a question or an answer of a server that founds a cluster.
-pub(crate) async fn send_bootstrap(
+pub(crate) async fn send_bootstrap_message(
     stream: &mut Stream,
     message: BootstrapMessage,
 ) -> Result<(), LinkError> {
@@ -115,12 +115,12 @@ pub(crate) async fn receive_first_frame(
         }
     };
     let frame = clock::timeout(HELLO_TIMEOUT, frame);
-    let Frame { header: by, body } = frame.await.ok_or(LinkError::Silent)??;
+    let Frame { header: by, body } = frame.await.ok_or(LinkError::TimedOut)??;
     match body {
         FrameBody::Hello(hello) => Ok(FirstFrame::Hello(hello)),
         FrameBody::Bootstrap(message) => Ok(FirstFrame::Bootstrap(message)),
-        FrameBody::Refused(refusal) => Err(LinkError::Unwelcome { by, refusal }),
-        FrameBody::Message(_) => Err(LinkError::Order),
+        FrameBody::Refused(refusal) => Err(LinkError::RefusedByPeer { by, refusal }),
+        FrameBody::Message(_) => Err(LinkError::UnexpectedFrame),
     }
 }
 
@@ -135,12 +135,12 @@ pub(crate) async fn receive_message(
             hello.check_header(&by)?;
             return match body {
                 FrameBody::Message(message) => Ok(message),
-                FrameBody::Refused(refusal) => Err(LinkError::Unwelcome { by, refusal }),
-                FrameBody::Hello(_) | FrameBody::Bootstrap(_) => Err(LinkError::Order),
+                FrameBody::Refused(refusal) => Err(LinkError::RefusedByPeer { by, refusal }),
+                FrameBody::Hello(_) | FrameBody::Bootstrap(_) => Err(LinkError::UnexpectedFrame),
             };
         }
         let read = clock::timeout(SILENCE_MAX, reader.read(input));
-        if read.await.ok_or(LinkError::Silent)?? == 0 {
+        if read.await.ok_or(LinkError::TimedOut)?? == 0 {
             return Err(LinkError::Closed);
         }
     }

@@ -30,15 +30,15 @@ impl Log for NoLog {
     type Group = NoGroup;
     type Truncation = ();
     fn append(&mut self, _: RecordNo, _: &Record) -> io::Result<Appended> {
-        Ok(Appended::Yes)
+        Ok(Appended::Added)
     }
-    fn seal(&mut self) -> io::Result<NoGroup> {
+    fn seal_group(&mut self) -> io::Result<NoGroup> {
         Ok(NoGroup)
     }
     fn store_promise(&mut self, _: Ballot, _: Option<Membership>) -> DiskJob<()> {
         Box::new(|| Ok(()))
     }
-    fn load(&mut self, _: Slot, _: Slot) -> DiskJob<Vec<Entry>> {
+    fn load_entries(&mut self, _: Slot, _: Slot) -> DiskJob<Vec<Entry>> {
         Box::new(|| Ok(Vec::new()))
     }
 }

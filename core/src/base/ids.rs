@@ -41,7 +41,7 @@ pub const COUNTED_BELOW: u64 = 1 << 62;
 /// A counter from outside is too high.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("nothing is counted to {0}")]
-pub struct Uncountable(u64);
+pub struct CounterOutOfRange(u64);
 
 /// Defines identifiers that count up, and are below [`COUNTED_BELOW`] when they are read.
 macro_rules! counters {
@@ -49,11 +49,11 @@ macro_rules! counters {
         ids! { $(#[$doc])* #[serde(try_from = "u64")] $name(u64), }
 
         impl TryFrom<u64> for $name {
-            type Error = Uncountable;
+            type Error = CounterOutOfRange;
 
-            fn try_from(raw: u64) -> Result<Self, Uncountable> {
+            fn try_from(raw: u64) -> Result<Self, CounterOutOfRange> {
                 let is_countable = raw < COUNTED_BELOW;
-                is_countable.then_some(Self(raw)).ok_or(Uncountable(raw))
+                is_countable.then_some(Self(raw)).ok_or(CounterOutOfRange(raw))
             }
         }
 

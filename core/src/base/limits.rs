@@ -50,7 +50,7 @@ pub const ENTRY_COMMANDS_MAX: usize = 4096;
 /// Bytes of one command: the largest key, a holder's name, and space for the rest.
 pub const COMMAND_BYTES_MAX: usize = 24 << 10;
 
-/// The cost of the commands in one entry (`machine/execute/cost.rs`), unless it has only one.
+/// The cost of the commands in one entry (`machine/execute/cost_estimate.rs`), unless it has only one.
 pub const ENTRY_COST_MAX: usize = 256;
 /// Entries that a leader proposes for one sync of its log.
 pub const GROUP_ENTRIES_MAX: usize = 4;
@@ -370,7 +370,7 @@ pub const HOLDERS_SHOWN_MAX: usize = 100;
 pub const WAITERS_SHOWN_MAX: usize = 100;
 
 /// The most items in a fair queue that takes `most` from any lane.
-pub const fn capacity_with_reserve(most: usize) -> usize {
+pub const fn fair_queue_capacity(most: usize) -> usize {
     most + most / 4
 }
 
@@ -388,9 +388,9 @@ const _: () = {
             < COMMAND_BYTES_MAX
     );
     assert!(ITEM_BYTES_MAX + PAIRS_BYTES_MAX + PRINCIPAL_BYTES_MAX < COMMAND_BYTES_MAX);
-    assert!(capacity_with_reserve(PENDING_MAX) < COMMAND_ID_WINDOW);
+    assert!(fair_queue_capacity(PENDING_MAX) < COMMAND_ID_WINDOW);
     // Commands overtake each other in the leader's queue.
-    assert!(3 * capacity_with_reserve(PROPOSALS_MAX) < COMMAND_ID_WINDOW);
+    assert!(3 * fair_queue_capacity(PROPOSALS_MAX) < COMMAND_ID_WINDOW);
     // A request can take effect only while its key is remembered.
     assert!(
         KEY_RETRY_MAX.as_nanos() + REQUEST_TIMEOUT.as_nanos()

@@ -8,7 +8,7 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
 /// The nanoseconds of a duration, at most 2^64 - 1, which are 584 years.
-fn nanos(duration: Duration) -> u64 {
+fn saturating_nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
@@ -40,7 +40,7 @@ macro_rules! instant {
             /// The time `delay` later, at most [`Self::MAX`].
             #[must_use]
             pub fn plus(self, delay: Duration) -> Self {
-                Self(self.0.saturating_add(nanos(delay)))
+                Self(self.0.saturating_add(saturating_nanos(delay)))
             }
 
             /// The time since `earlier`. Zero if `earlier` is later.

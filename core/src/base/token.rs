@@ -7,9 +7,9 @@ use crate::base::ids::{Fence, SessionId};
 use alloc::string::String;
 use core::fmt;
 
-mod key_binding;
+mod proof_of_possession;
 
-pub use key_binding::{Bound, PrivateKey, PublicKey, Signature, SignedAction};
+pub use proof_of_possession::{Bound, PrivateKey, PublicKey, Signature, SignedAction};
 
 /// The 32 bytes that prove a grant or a session (rule 24).
 #[derive(Clone, Copy, Eq, PartialEq)]

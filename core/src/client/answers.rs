@@ -1,6 +1,6 @@
 //! Handles answers: their effect on calls, on the session, and on the grants.
 
-use super::pending::{PendingRequest, RequestPurpose};
+use super::pending_request::{PendingRequest, RequestPurpose};
 use super::{CallId, Client, Failed, Loss, Output};
 use crate::base::ids::RequestId;
 use crate::base::limits::DEDUPE_MS;
@@ -21,7 +21,7 @@ impl Client {
             let meant = self.settings.cluster.unwrap_or(*cluster);
             self.nearest.set_cluster(meant);
             return match meant == *cluster {
-                true => self.on_hello(),
+                true => self.on_server_hello(),
                 false => self.drop_link(),
             };
         }
@@ -30,14 +30,14 @@ impl Client {
         {
             return self.extend_connected_session(sent);
         }
-        if self.handle_if_queued(id, &reply) {
+        if self.handle_queued_reply(id, &reply) {
             return;
         }
         let Some(pending) = self.pending.remove(&id) else {
             return; // a pong, or the answer to a request that was given up
         };
         let seq = pending.seq();
-        if let Some(claim) = pending.terms.cancels
+        if let Some(claim) = pending.options.cancels
             && is_ticket_gone(&reply)
         {
             self.expect_final_answer(claim);
@@ -50,7 +50,7 @@ impl Client {
                 self.on_quorum_confirmed();
             }
             self.on_request_settled(id, seq);
-            self.on_success(id, &pending, reply);
+            self.on_success_reply(id, &pending, reply);
         }
     }
 
@@ -62,9 +62,9 @@ impl Client {
             return self.drop_link();
         };
         let can_be_missed = match self.pending.get(&id) {
-            Some(pending) => match pending.kind {
-                RequestPurpose::Call(_) => pending.ask.is_query(),
-                RequestPurpose::Quiet => true,
+            Some(pending) => match pending.purpose {
+                RequestPurpose::Call(_) => pending.request.is_query(),
+                RequestPurpose::Background => true,
                 RequestPurpose::Open
                 | RequestPurpose::Resume
                 | RequestPurpose::KeepAlive
@@ -88,12 +88,12 @@ impl Client {
             slot: None,
         };
         self.on_request_settled(id, pending.seq());
-        self.finish_request(pending.kind, Err(Failed::Rejected(no)));
+        self.finish_request(pending.purpose, Err(Failed::Rejected(no)));
     }
 
     /// Notes that a claim waits, and returns whether the answer says so. The final answer follows
     /// later.
-    fn handle_if_queued(&mut self, id: RequestId, reply: &ServerMessage) -> bool {
+    fn handle_queued_reply(&mut self, id: RequestId, reply: &ServerMessage) -> bool {
         let ServerMessage::Decided {
             answer: Answer::Queued { ticket, .. } | Answer::Offered { ticket },
             ..
@@ -105,7 +105,7 @@ impl Client {
         if let Some(pending) = self.pending.get_mut(&id) {
             pending.is_queued = true;
             let first = pending.ticket.replace(ticket).is_none();
-            if first && pending.kind == RequestPurpose::Quiet {
+            if first && pending.purpose == RequestPurpose::Background {
                 let is_of_session = pending.seq().is_some();
                 self.cancel_abandoned_claim(id, ticket, is_of_session);
             }
@@ -123,18 +123,21 @@ impl Client {
         self.schedule_wake(self.now.plus(self.settings.attempt_timeout()));
     }
 
-    /// Releases a grant whose caller has given up the call.
-    fn release_unwanted(&mut self, request: &ClientRequest, (grant, token): (&Grant, Token)) {
+    fn release_abandoned_grant(
+        &mut self,
+        request: &ClientRequest,
+        (grant, token): (&Grant, Token),
+    ) {
         // A caller that gave up a conversion holds neither the old nor the new grant.
         if let ClientRequest::Convert(convert) = request {
-            drop(self.lose_grant(convert.fence, Loss::Converted));
+            drop(self.mark_grant_lost(convert.fence, Loss::Converted));
         }
         self.release_in_background(Proof::of(grant, token), grant.entered > 0);
     }
 
-    fn on_success(&mut self, id: RequestId, pending: &PendingRequest, reply: ServerMessage) {
+    fn on_success_reply(&mut self, id: RequestId, pending: &PendingRequest, reply: ServerMessage) {
         let sent = pending.first_sent.unwrap_or(self.now);
-        if let ClientRequest::Convert(convert) = &pending.ask {
+        if let ClientRequest::Convert(convert) = &pending.request {
             self.finish_conversion(convert.fence, id);
         }
         if let ServerMessage::SessionContents {
@@ -147,7 +150,7 @@ impl Client {
             return self.on_session_resumed();
         }
         if let (RequestPurpose::Renewal(fence), ServerMessage::Verdict(_, verdict)) =
-            (pending.kind, &reply)
+            (pending.purpose, &reply)
         {
             if self.finish_renewal(fence, id) {
                 self.on_grant_verified(sent, verdict);
@@ -155,7 +158,7 @@ impl Client {
             return;
         }
         let ServerMessage::Decided { answer, token, .. } = &reply else {
-            return self.finish_request(pending.kind, Ok(reply));
+            return self.finish_request(pending.purpose, Ok(reply));
         };
         match (answer, *token) {
             (Answer::SessionOpened { session, ttl_ms }, Some(secret)) => {
@@ -163,34 +166,34 @@ impl Client {
                 self.on_session_opened(sent, SessionText { session, secret }, *ttl_ms);
             }
             (Answer::KeptAlive { ttl_ms, taken, .. }, _) => {
-                self.session.keeping = None;
+                self.session.keep_alive = None;
                 self.on_session_kept_alive(sent, *ttl_ms, taken);
             }
-            (Answer::Renewed { .. }, _) => self.on_renewed((id, pending.kind), sent, reply),
-            (Answer::Granted(grant), Some(token)) => match pending.kind {
-                RequestPurpose::Call(_) if pending.terms.by_proof => {
-                    self.finish_request(pending.kind, Ok(reply))
+            (Answer::Renewed { .. }, _) => self.on_renewed((id, pending.purpose), sent, reply),
+            (Answer::Granted(grant), Some(token)) => match pending.purpose {
+                RequestPurpose::Call(_) if pending.options.by_proof => {
+                    self.finish_request(pending.purpose, Ok(reply))
                 }
                 RequestPurpose::Call(call) => {
                     let granted = (&grant.clone(), token);
-                    if let ClientRequest::Convert(convert) = &pending.ask {
+                    if let ClientRequest::Convert(convert) = &pending.request {
                         return self.on_converted((convert.fence, call), granted, reply);
                     }
-                    self.on_granted(sent, (call, pending.terms.renew), granted, reply);
+                    self.on_granted(sent, (call, pending.options.renew), granted, reply);
                 }
-                RequestPurpose::Quiet
+                RequestPurpose::Background
                 | RequestPurpose::Open
                 | RequestPurpose::Resume
                 | RequestPurpose::KeepAlive
                 | RequestPurpose::Renewal(_) => {
-                    self.release_unwanted(&pending.ask, (grant, token));
+                    self.release_abandoned_grant(&pending.request, (grant, token));
                 }
             },
             (Answer::SessionClosed { session }, _) => {
                 self.on_session_closed(*session);
-                self.finish_request(pending.kind, Ok(reply));
+                self.finish_request(pending.purpose, Ok(reply));
             }
-            _ => self.finish_request(pending.kind, Ok(reply)),
+            _ => self.finish_request(pending.purpose, Ok(reply)),
         }
     }
 
@@ -228,7 +231,7 @@ impl Client {
             true => self.now,
             false => self.now.plus(self.backoff(pending.tries)),
         };
-        pending.again_at = Some(again_at);
+        pending.retry_at = Some(again_at);
         self.schedule_wake(again_at);
         self.pending.insert(id, pending);
     }
@@ -236,26 +239,28 @@ impl Client {
     fn on_rejected(&mut self, id: RequestId, mut pending: PendingRequest, mut no: Rejection) {
         let now = self.now;
         let code = no.code;
-        let later = is_transient(code);
+        let later = is_retryable_code(code);
         // A refusal about an earlier session says nothing about the current one.
         let (of, current) = (pending.session(), self.session.id());
         let is_of_current = current.is_some() && (of.is_none() || of == current);
         let gone = code == codes::SESSION_GONE.number && is_of_current;
         let is_from_log = no.slot.is_some() && code != codes::LATE.number;
         let loss = if no.hard { Loss::Killed } else { Loss::Session };
-        match pending.kind {
+        match pending.purpose {
             RequestPurpose::KeepAlive => {
-                self.session.keeping = None;
+                self.session.keep_alive = None;
                 match gone {
                     true => self.on_session_lost(loss),
                     false => self.retry_keep_alive_later(),
                 }
             }
-            RequestPurpose::Resume if later => self.rejoin_at(now.plus(Duration::from_millis(50))),
+            RequestPurpose::Resume if later => {
+                self.schedule_session_rejoin(now.plus(Duration::from_millis(50)))
+            }
             // The session's grants live until its ttl ends, and an operator may restore the user's
             // rights.
             RequestPurpose::Resume if is_rights_refusal(code) => {
-                self.rejoin_at(now.plus(Duration::from_secs(1)))
+                self.schedule_session_rejoin(now.plus(Duration::from_secs(1)))
             }
             RequestPurpose::Resume => self.on_session_lost(loss),
             RequestPurpose::Renewal(fence) => {
@@ -263,38 +268,40 @@ impl Client {
                 let counts = self.finish_renewal(fence, id);
                 match later || self.is_being_converted(fence) {
                     true => self.retry_renewal_later(fence),
-                    false if counts => drop(self.lose_grant(fence, Loss::Refused)),
+                    false if counts => drop(self.mark_grant_lost(fence, Loss::Refused)),
                     false => {}
                 }
             }
-            RequestPurpose::Open if !later => self.on_session_refused(&no),
-            RequestPurpose::Open | RequestPurpose::Call(_) | RequestPurpose::Quiet if later => {
+            RequestPurpose::Open if !later => self.on_session_open_refused(&no),
+            RequestPurpose::Open | RequestPurpose::Call(_) | RequestPurpose::Background
+                if later =>
+            {
                 self.schedule_retry(id, pending, no)
             }
-            RequestPurpose::Open | RequestPurpose::Call(_) | RequestPurpose::Quiet => {
+            RequestPurpose::Open | RequestPurpose::Call(_) | RequestPurpose::Background => {
                 let in_doubt =
-                    pending.is_doubtful && !is_final_for_all_attempts(now, &pending, &no);
+                    pending.is_in_doubt && !is_final_for_all_attempts(now, &pending, &no);
                 if in_doubt {
                     no.outcome = Outcome::Unknown;
                 }
-                match pending.terms.aside.take() {
-                    Some(hold) if pending.kind != RequestPurpose::Quiet && !in_doubt => {
+                match pending.options.transferred.take() {
+                    Some(hold) if pending.purpose != RequestPurpose::Background && !in_doubt => {
                         self.on_transfer_refused(*hold);
                     }
                     aside => self.release_in_doubt_transfer(aside),
                 }
-                self.apply_refusal(&pending.ask, id, code);
+                self.apply_refusal_effects(&pending.request, id, code);
                 let failed = match gone {
                     true => Failed::SessionLost,
                     false => Failed::Rejected(no),
                 };
-                self.finish_request(pending.kind, Err(failed));
+                self.finish_request(pending.purpose, Err(failed));
                 if gone {
                     self.on_session_lost(loss);
                 }
             }
         }
-        if is_service_gone(code) {
+        if is_server_unavailable(code) {
             self.drop_link();
         } else if is_server_full(code) {
             self.on_server_full();
@@ -306,7 +313,7 @@ impl Client {
     /// Handles what a refusal means for the grant or session of the request. A refused renewal
     /// means that the grant is lost, unless a conversion may have replaced it. A refused conversion
     /// leaves the grant as it was, if it was held. A session stays open if closing it was refused.
-    fn apply_refusal(&mut self, request: &ClientRequest, id: RequestId, code: u16) {
+    fn apply_refusal_effects(&mut self, request: &ClientRequest, id: RequestId, code: u16) {
         let mut over = None;
         if let ClientRequest::CloseSession { .. } = request {
             self.session.set_closing(false);
@@ -326,7 +333,7 @@ impl Client {
             over = is_over.then_some(convert.fence);
         }
         if let Some(fence) = over {
-            drop(self.lose_grant(fence, Loss::Refused));
+            drop(self.mark_grant_lost(fence, Loss::Refused));
         }
     }
 
@@ -352,7 +359,7 @@ impl Client {
 /// lost. It is if the log refused it and remembers the request: for long if it has a number in its
 /// session, and for a while if it has a key. A request with neither can be repeated without harm.
 fn is_final_for_all_attempts(now: HostTime, pending: &PendingRequest, no: &Rejection) -> bool {
-    let is_remembered = match (pending.client, pending.first_sent) {
+    let is_remembered = match (pending.identity, pending.first_sent) {
         (Some(command::RetryIdentity::Key(_)), Some(sent)) => {
             now.since(sent) < Duration::from_millis(DEDUPE_MS)
         }
@@ -395,7 +402,7 @@ const fn is_server_full(code: u16) -> bool {
 }
 
 /// Whether the server cannot serve at all. Another one may.
-const fn is_service_gone(code: u16) -> bool {
+const fn is_server_unavailable(code: u16) -> bool {
     code == codes::NO_QUORUM.number
         || code == codes::OUTCOME_UNKNOWN.number
         || code == codes::NOT_READY.number
@@ -407,9 +414,9 @@ const fn is_rights_refusal(code: u16) -> bool {
 }
 
 /// Whether another attempt, or another server, may succeed. The client then tries again by itself.
-const fn is_transient(code: u16) -> bool {
+const fn is_retryable_code(code: u16) -> bool {
     is_server_full(code)
-        || is_service_gone(code)
+        || is_server_unavailable(code)
         || code == codes::LATE.number
         || code == codes::TOO_FAST.number
         || code == codes::SESSION_BUSY.number

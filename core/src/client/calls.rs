@@ -1,7 +1,7 @@
 //! Requests until they are answered. A request has the same id at every server that it is sent to.
 
 use super::link::LinkPhase;
-use super::pending::{PendingRequest, RequestOptions, RequestPurpose};
+use super::pending_request::{PendingRequest, RequestOptions, RequestPurpose};
 use super::{
     CALLS_MAX, CallId, Client, ClientCall, Failed, HELD_GRANTS_MAX, HeldGrant, Loss, Output,
     PENDING_MAX,
@@ -35,26 +35,26 @@ impl Client {
         if self.is_at_capacity_for(&client_call) {
             return Err(Failed::Busy);
         }
-        if let Some(reason) = find_limit_violation(&client_call) {
+        if let Some(reason) = find_invalid_argument(&client_call) {
             return Err(Failed::Invalid(reason));
         }
         let mut terms = RequestOptions {
-            counts: matches!(&client_call, ClientCall::Ask(request) if needs_dedup(request)),
+            needs_dedup: matches!(&client_call, ClientCall::Ask(request) if needs_dedup(request)),
             ..RequestOptions::default()
         };
         let request = self.request_for_call(client_call, &mut terms)?;
         let give_up = self.now.plus(self.settings.patience);
         let mut pending = PendingRequest::new(RequestPurpose::Call(call), request, give_up);
-        pending.terms = terms;
+        pending.options = terms;
         let id = self.next_request_id();
-        if let ClientRequest::Convert(convert) = &pending.ask
-            && let Some(hold) = self.holds.get_mut(&convert.fence)
+        if let ClientRequest::Convert(convert) = &pending.request
+            && let Some(hold) = self.grants.get_mut(&convert.fence)
         {
             hold.converting = Some(id);
         }
         self.calls.insert(call, id);
         self.schedule_wake(give_up);
-        let claims = matches!(pending.ask, ClientRequest::Acquire(_));
+        let claims = matches!(pending.request, ClientRequest::Acquire(_));
         self.pending.insert(id, pending);
         if claims {
             self.reopen_session();
@@ -69,13 +69,13 @@ impl Client {
         let is_full = self.calls.len() >= CALLS_MAX;
         match client_call {
             ClientCall::CloseSession => false,
-            ClientCall::Release { fence } => !self.holds.contains_key(fence) && is_full,
+            ClientCall::Release { fence } => !self.grants.contains_key(fence) && is_full,
             ClientCall::Ask(request) => {
                 let proof = request.gives_back();
-                is_full && proof.is_none_or(|proof| !self.holds.contains_key(&proof.fence))
+                is_full && proof.is_none_or(|proof| !self.grants.contains_key(&proof.fence))
             }
             ClientCall::Acquire { .. } => {
-                is_full || self.holds.len() >= HELD_GRANTS_MAX || self.pending.len() >= PENDING_MAX
+                is_full || self.grants.len() >= HELD_GRANTS_MAX || self.pending.len() >= PENDING_MAX
             }
             ClientCall::Convert { .. } | ClientCall::Renew { .. } => is_full,
         }
@@ -95,8 +95,10 @@ impl Client {
                 Ok(ClientRequest::Acquire(acquire))
             }
             ClientCall::Release { fence } => {
-                terms.counts = self.is_reentrant(fence);
-                let proof = self.take_for_release(fence).ok_or(Failed::NotMine(fence));
+                terms.needs_dedup = self.is_reentrant(fence);
+                let proof = self
+                    .take_grant_for_release(fence)
+                    .ok_or(Failed::NotMine(fence));
                 proof.map(|proof| ClientRequest::Release { proof, all: false })
             }
             ClientCall::Convert {
@@ -134,18 +136,20 @@ impl Client {
         terms: &mut RequestOptions,
     ) -> Result<(), Failed> {
         if let ClientRequest::Release { proof, all: false } = request {
-            terms.counts = self.is_reentrant(proof.fence);
-            self.take_for_release(proof.fence);
+            terms.needs_dedup = self.is_reentrant(proof.fence);
+            self.take_grant_for_release(proof.fence);
         } else if let Some(proof) = request.gives_back() {
-            self.holds.remove(&proof.fence);
+            self.grants.remove(&proof.fence);
         } else if let ClientRequest::Transfer { proof, .. } = request {
-            terms.aside = self.take_for_transfer(proof.fence).map(Box::new);
+            terms.transferred = self.take_grant_for_transfer(proof.fence).map(Box::new);
         } else if let ClientRequest::Renew { proof, ttl_ms } = request {
             self.shorten_lease(proof.fence, *ttl_ms);
-            let own = self.holds.get(&proof.fence).filter(|_| ttl_ms.is_some());
-            terms.follows = terms.follows.or(own.and_then(HeldGrant::last_renewal));
+            let own = self.grants.get(&proof.fence).filter(|_| ttl_ms.is_some());
+            terms.follows = terms
+                .follows
+                .or(own.and_then(HeldGrant::last_renewal_number));
         } else if let ClientRequest::Convert(convert) = request {
-            if self.holds.contains_key(&convert.fence) {
+            if self.grants.contains_key(&convert.fence) {
                 let reason = "a grant of this client is converted by its guard";
                 return Err(Failed::Invalid(reason));
             }
@@ -160,7 +164,7 @@ impl Client {
     fn begin_session_close(&mut self) -> Result<ClientRequest, Failed> {
         let session = self.session.id().ok_or(Failed::SessionLost)?;
         self.session.set_closing(true);
-        self.lose_session_grants(session, Loss::Session);
+        self.mark_session_grants_lost(session, Loss::Session);
         Ok(ClientRequest::CloseSession { session })
     }
 
@@ -182,23 +186,23 @@ impl Client {
             return;
         };
         if !pending.is_release() && !pending.may_have_applied() {
-            let aside = pending.terms.aside.take();
-            self.drop_pending(id);
+            let aside = pending.options.transferred.take();
+            self.remove_pending_request(id);
             return self.release_in_doubt_transfer(aside);
         }
-        pending.kind = RequestPurpose::Quiet;
-        pending.give_up = give_up;
+        pending.purpose = RequestPurpose::Background;
+        pending.deadline = give_up;
         // A server that has not seen the claim must not queue it.
         if let ClientRequest::Acquire(Acquire { wait_ms, .. })
-        | ClientRequest::Convert(Convert { wait_ms, .. }) = &mut pending.ask
+        | ClientRequest::Convert(Convert { wait_ms, .. }) = &mut pending.request
         {
             *wait_ms = 0;
         }
-        if pending.is_release() || matches!(pending.ask, ClientRequest::Acquire(_)) {
-            pending.give_up = HostTime::MAX;
+        if pending.is_release() || matches!(pending.request, ClientRequest::Acquire(_)) {
+            pending.deadline = HostTime::MAX;
         }
         if let Some(parts) = pending.claimed_locks() {
-            self.given_up.add(id, parts);
+            self.abandoned.add(id, parts);
         }
         if let Some(ticket) = pending.ticket {
             let is_of_session = pending.seq().is_some();
@@ -215,24 +219,23 @@ impl Client {
         is_of_session: bool,
     ) {
         let terms = RequestOptions {
-            counts: is_of_session,
+            needs_dedup: is_of_session,
             cancels: Some(claim),
             ..RequestOptions::default()
         };
-        self.start_request_with(
-            RequestPurpose::Quiet,
+        self.start_request_with_options(
+            RequestPurpose::Background,
             ClientRequest::Cancel { ticket },
             terms,
         );
     }
 
     /// Sends a request of the client itself, under a new id.
-    pub(super) fn start_request(&mut self, kind: RequestPurpose, request: ClientRequest) {
-        self.start_request_with(kind, request, RequestOptions::default());
+    pub(super) fn start_internal_request(&mut self, kind: RequestPurpose, request: ClientRequest) {
+        self.start_request_with_options(kind, request, RequestOptions::default());
     }
 
-    /// Like [`Self::start_request`], with other terms than the default ones.
-    pub(super) fn start_request_with(
+    pub(super) fn start_request_with_options(
         &mut self,
         kind: RequestPurpose,
         request: ClientRequest,
@@ -240,50 +243,50 @@ impl Client {
     ) {
         let id = self.next_request_id();
         if kind == RequestPurpose::KeepAlive {
-            self.session.keeping = Some(id);
+            self.session.keep_alive = Some(id);
         }
         // A renewal without a quick answer is tried at another server while there is time.
         let timeout = match kind {
             RequestPurpose::KeepAlive => self.session.ttl() / 6,
             RequestPurpose::Renewal(fence) => {
-                self.holds
+                self.grants
                     .get(&fence)
                     .map_or(Duration::ZERO, HeldGrant::ttl)
                     / 6
             }
             RequestPurpose::Call(_)
-            | RequestPurpose::Quiet
+            | RequestPurpose::Background
             | RequestPurpose::Resume
             | RequestPurpose::Open => self.settings.patience,
         };
         let give_up = match kind {
             // With another id it could open a second session besides one whose answer was lost.
-            RequestPurpose::Quiet | RequestPurpose::Open => HostTime::MAX,
+            RequestPurpose::Background | RequestPurpose::Open => HostTime::MAX,
             RequestPurpose::Call(_)
             | RequestPurpose::Resume
             | RequestPurpose::KeepAlive
             | RequestPurpose::Renewal(_) => self.now.plus(timeout.min(self.settings.patience)),
         };
         let mut pending = PendingRequest::new(kind, request, give_up);
-        pending.terms = terms;
+        pending.options = terms;
         self.pending.insert(id, pending);
         self.schedule_wake(give_up);
         self.send_request(id);
     }
 
     /// Releases the grant of these locks at the time `at`. No caller waits for the answer.
-    pub(super) fn release_at(&mut self, at: HostTime, proof: Proof, parts: &LockSet) {
+    pub(super) fn schedule_release(&mut self, at: HostTime, proof: Proof, parts: &LockSet) {
         let request = ClientRequest::Release { proof, all: true };
-        let mut pending = PendingRequest::new(RequestPurpose::Quiet, request, HostTime::MAX);
-        pending.again_at = Some(at);
+        let mut pending = PendingRequest::new(RequestPurpose::Background, request, HostTime::MAX);
+        pending.retry_at = Some(at);
         let id = self.next_request_id();
         self.pending.insert(id, pending);
-        self.letting_go.add(id, parts);
+        self.releasing.add(id, parts);
         self.schedule_wake(at);
     }
 
     /// Sends all requests that were not sent on this connection, in order.
-    pub(super) fn send_all(&mut self) {
+    pub(super) fn send_unsent_requests(&mut self) {
         let unsent = self
             .pending
             .iter()
@@ -302,10 +305,10 @@ impl Client {
     /// have been granted.
     fn renumber_if_needed(&mut self, id: RequestId) -> RequestId {
         let again = |pending: &PendingRequest| {
-            let renews = matches!(pending.ask, ClientRequest::Renew { .. });
+            let renews = matches!(pending.request, ClientRequest::Renew { .. });
             let is_sent = pending.first_sent.is_some();
-            pending.stands_back
-                || is_sent && (renews || matches!(pending.kind, RequestPurpose::Renewal(_)))
+            pending.was_blocked
+                || is_sent && (renews || matches!(pending.purpose, RequestPurpose::Renewal(_)))
         };
         if !self.pending.get(&id).is_some_and(again) {
             return id;
@@ -314,8 +317,8 @@ impl Client {
             return id;
         };
         let fresh = self.next_request_id();
-        (pending.first_sent, pending.stands_back) = (None, false);
-        if let RequestPurpose::Call(call) = pending.kind {
+        (pending.first_sent, pending.was_blocked) = (None, false);
+        if let RequestPurpose::Call(call) = pending.purpose {
             self.calls.insert(call, fresh);
         }
         self.pending.insert(fresh, pending);
@@ -327,22 +330,25 @@ impl Client {
         let Some(pending) = self.pending.get(&id) else {
             return;
         };
-        let joins = matches!(pending.kind, RequestPurpose::Open | RequestPurpose::Resume);
+        let joins = matches!(
+            pending.purpose,
+            RequestPurpose::Open | RequestPurpose::Resume
+        );
         let may = match self.link.phase {
             LinkPhase::Ready => true,
             LinkPhase::Joining => joins,
-            LinkPhase::Down(_) | LinkPhase::Connecting(_) | LinkPhase::Greeting(_) => false,
+            LinkPhase::Down(_) | LinkPhase::Connecting(_) | LinkPhase::AwaitingHello(_) => false,
         };
-        let is_due = pending.again_at.is_none_or(|at| at <= self.now);
+        let is_due = pending.retry_at.is_none_or(|at| at <= self.now);
         if !may || pending.sent.is_some() || !is_due {
             return;
         }
-        if pending.has_outlived_its_key(self.now) {
-            return self.stop_retrying(id);
+        if pending.is_past_dedup_window(self.now) {
+            return self.fail_with_unknown_outcome(id);
         }
-        if self.must_wait(pending) {
+        if self.is_claim_blocked(pending) {
             if let Some(pending) = self.pending.get_mut(&id) {
-                pending.stands_back = pending.first_sent.is_none();
+                pending.was_blocked = pending.first_sent.is_none();
             }
             return;
         }
@@ -352,29 +358,34 @@ impl Client {
         let Some(pending) = self.pending.get_mut(&id) else {
             return;
         };
-        pending.client = Some(client);
+        pending.identity = Some(client);
         if pending.first_sent.is_none() {
             pending.first_sent = Some(self.now);
-            let wait = core::mem::take(&mut pending.terms.wait);
-            pending.give_up = pending.give_up.plus(wait);
+            let wait = core::mem::take(&mut pending.options.wait);
+            pending.deadline = pending.deadline.plus(wait);
         }
         pending.sent = Some(self.now);
-        pending.again_at = None;
+        pending.retry_at = None;
         let late_at = pending.answer_deadline(self.settings.attempt_timeout());
         pending.sent_after = (client != command::RetryIdentity::None).then_some(self.log_index);
         let timing = RequestTiming {
             arrived: None,
             sent_after: pending.sent_after,
-            follows: pending.terms.follows,
+            follows: pending.options.follows,
         };
-        self.caller
-            .write_timed_request(id, &client, &pending.ask, timing, &mut self.outgoing);
-        let renewed = match (&pending.ask, pending.kind) {
+        self.connection.write_timed_request(
+            id,
+            &client,
+            &pending.request,
+            timing,
+            &mut self.outgoing,
+        );
+        let renewed = match (&pending.request, pending.purpose) {
             (ClientRequest::Renew { proof, .. }, _) => Some(proof.fence),
             (_, RequestPurpose::Renewal(fence)) => Some(fence),
             _ => None,
         };
-        if let Some(hold) = renewed.and_then(|fence| self.holds.get_mut(&fence)) {
+        if let Some(hold) = renewed.and_then(|fence| self.grants.get_mut(&fence)) {
             hold.renewing = Some(id); // only the answer to this renewal counts
         }
         self.schedule_wake(late_at.unwrap_or(HostTime::MAX));
@@ -383,38 +394,38 @@ impl Client {
     /// Whether a claim waits for the end of another request about its locks. One that was sent may
     /// be what the other request waits for. A claim that enters a grant would lose it again if that
     /// grant is about to be released.
-    fn must_wait(&self, pending: &PendingRequest) -> bool {
-        let (RequestPurpose::Call(_), ClientRequest::Acquire(claim)) = (pending.kind, &pending.ask)
+    fn is_claim_blocked(&self, pending: &PendingRequest) -> bool {
+        let (RequestPurpose::Call(_), ClientRequest::Acquire(claim)) =
+            (pending.purpose, &pending.request)
         else {
             return false;
         };
-        pending.first_sent.is_none() && self.given_up.overlaps(&claim.parts)
-            || claim.reentrant && self.letting_go.overlaps(&claim.parts)
+        pending.first_sent.is_none() && self.abandoned.has_any_lock_of(&claim.parts)
+            || claim.reentrant && self.releasing.has_any_lock_of(&claim.parts)
     }
 
     /// Ends a request with an unknown outcome, because it must not be sent again.
-    fn stop_retrying(&mut self, id: RequestId) {
+    fn fail_with_unknown_outcome(&mut self, id: RequestId) {
         let Some(pending) = self.pending.get_mut(&id) else {
             return;
         };
-        let (kind, aside) = (pending.kind, pending.terms.aside.take());
-        let failed = pending.failure(true);
+        let (kind, aside) = (pending.purpose, pending.options.transferred.take());
+        let failed = pending.timeout_error(true);
         self.release_in_doubt_transfer(aside);
         self.finish_request(kind, Err(failed));
-        self.drop_pending(id);
+        self.remove_pending_request(id);
     }
 
     /// Whether a caller waits for a claim that has no answer.
-    pub(super) fn has_claims(&self) -> bool {
+    pub(super) fn has_awaited_claims(&self) -> bool {
         self.pending.values().any(is_awaited_claim)
     }
 
-    /// Ends all claims that a caller waits for.
-    pub(super) fn fail_claims(&mut self, no: &Rejection) {
+    pub(super) fn fail_awaited_claims(&mut self, no: &Rejection) {
         let claims = self
             .pending
             .extract_if(.., |_, pending| is_awaited_claim(pending));
-        let kinds: Vec<RequestPurpose> = claims.map(|(_, pending)| pending.kind).collect();
+        let kinds: Vec<RequestPurpose> = claims.map(|(_, pending)| pending.purpose).collect();
         for kind in kinds {
             self.finish_request(kind, Err(Failed::Rejected(no.clone())));
         }
@@ -423,14 +434,14 @@ impl Client {
     /// Ends the calls that no server has received.
     pub(super) fn fail_unsent_calls(&mut self) {
         let is_unsent = |of: &PendingRequest| {
-            matches!(of.kind, RequestPurpose::Call(_)) && !of.may_have_applied()
+            matches!(of.purpose, RequestPurpose::Call(_)) && !of.may_have_applied()
         };
         let unsent = self.pending.iter().filter(|(_, of)| is_unsent(of));
         let unsent: Vec<(RequestId, RequestPurpose)> =
-            unsent.map(|(id, of)| (*id, of.kind)).collect();
+            unsent.map(|(id, of)| (*id, of.purpose)).collect();
         for (id, kind) in unsent {
             self.finish_request(kind, Err(Failed::TimedOut { sent: false }));
-            self.drop_pending(id);
+            self.remove_pending_request(id);
         }
     }
 
@@ -440,12 +451,12 @@ impl Client {
         let mut is_silent = false;
         let share = self.settings.attempt_timeout();
         for (id, pending) in &self.pending {
-            if self.now >= pending.give_up {
+            if self.now >= pending.deadline {
                 over.push(*id);
                 continue;
             }
-            wake = wake.min(pending.give_up);
-            match pending.again_at {
+            wake = wake.min(pending.deadline);
+            match pending.retry_at {
                 Some(at) if self.now >= at => again.push(*id),
                 Some(at) => wake = wake.min(at),
                 None => {}
@@ -462,7 +473,7 @@ impl Client {
             self.send_request(id);
             // If the connection is not ready, the request is sent when it is.
             if let Some(pending) = self.pending.get_mut(&id) {
-                pending.again_at = None;
+                pending.retry_at = None;
             }
         }
         for id in over {
@@ -478,9 +489,9 @@ impl Client {
         let Some(pending) = self.pending.get_mut(&id) else {
             return;
         };
-        let (kind, may_be_done) = (pending.kind, pending.may_have_applied());
+        let (kind, may_be_done) = (pending.purpose, pending.may_have_applied());
         let goes_on = pending.is_release() || pending.is_claim() && may_be_done;
-        match pending.terms.aside.take() {
+        match pending.options.transferred.take() {
             Some(hold) if !may_be_done => self.on_transfer_refused(*hold),
             aside => self.release_in_doubt_transfer(aside),
         }
@@ -491,15 +502,15 @@ impl Client {
                 if goes_on {
                     return self.detach_caller(id);
                 }
-                self.drop_pending(id);
+                self.remove_pending_request(id);
             }
-            RequestPurpose::Quiet => self.on_detached_request_overdue(id),
+            RequestPurpose::Background => self.on_detached_request_overdue(id),
             RequestPurpose::Open
             | RequestPurpose::Resume
             | RequestPurpose::KeepAlive
             | RequestPurpose::Renewal(_) => {
                 // A server that answers pings but not this request is useless.
-                self.drop_pending(id);
+                self.remove_pending_request(id);
                 self.drop_link();
             }
         }
@@ -511,14 +522,15 @@ impl Client {
         let opening = || {
             self.pending
                 .values()
-                .find(|of| of.kind == RequestPurpose::Open)
+                .find(|of| of.purpose == RequestPurpose::Open)
         };
         let pending = self.pending.get(&id);
         let waits_for_session = pending.is_some_and(|of| of.first_sent.is_none());
         let reason = if waits_for_session { opening() } else { None };
-        reason.or(pending)
+        reason
+            .or(pending)
             .map_or(Failed::TimedOut { sent: may_be_done }, |pending| {
-                pending.failure(may_be_done)
+                pending.timeout_error(may_be_done)
             })
     }
 
@@ -528,20 +540,20 @@ impl Client {
         let pending = self.pending.get_mut(&id);
         let Some((fence, pending)) = pending.and_then(|of| Some((of.converted_fence()?, of)))
         else {
-            return self.drop_pending(id);
+            return self.remove_pending_request(id);
         };
-        pending.give_up = HostTime::MAX;
+        pending.deadline = HostTime::MAX;
         // The client releases the old grant, and also the new one once it knows of one. A lease
         // would show at its renewal what happened. The keep-alives of a session do not.
         self.lose_and_release_grant(fence, Loss::Converted);
     }
 
-    fn drop_pending(&mut self, id: RequestId) {
+    fn remove_pending_request(&mut self, id: RequestId) {
         let Some(pending) = self.pending.remove(&id) else {
             return;
         };
         self.on_request_settled(id, pending.seq());
-        if let ClientRequest::Convert(convert) = &pending.ask {
+        if let ClientRequest::Convert(convert) = &pending.request {
             self.finish_conversion(convert.fence, id);
         }
     }
@@ -550,7 +562,7 @@ impl Client {
 /// Whether this is a claim that a caller waits for.
 const fn is_awaited_claim(pending: &PendingRequest) -> bool {
     matches!(
-        (pending.kind, &pending.ask),
+        (pending.purpose, &pending.request),
         (RequestPurpose::Call(_), ClientRequest::Acquire(_))
     )
 }
@@ -567,7 +579,7 @@ const fn needs_dedup(request: &ClientRequest) -> bool {
 
 /// Why no server would accept the request, if so. This is checked first, because sending it could
 /// cost the connection.
-fn find_limit_violation(client_call: &ClientCall) -> Option<&'static str> {
+fn find_invalid_argument(client_call: &ClientCall) -> Option<&'static str> {
     if let ClientCall::Acquire { acquire, .. } = client_call {
         return if acquire.holder.len() > HOLDER_BYTES_MAX {
             Some("the holder's name is longer than 128 bytes")
@@ -591,7 +603,8 @@ fn find_limit_violation(client_call: &ClientCall) -> Option<&'static str> {
     if matches!(request, ClientRequest::Push { data, .. } if data.len() > ITEM_BYTES_MAX) {
         return Some("the item is longer than 16 KiB");
     }
-    if let ClientRequest::Force(Force { cause, .. }) | ClientRequest::Kill(Kill { cause, .. }) = request
+    if let ClientRequest::Force(Force { cause, .. }) | ClientRequest::Kill(Kill { cause, .. }) =
+        request
     {
         if cause.reason.len() > REASON_BYTES_MAX {
             return Some("the reason is longer than 255 bytes");

@@ -19,22 +19,22 @@ const ID: RequestId = RequestId::new(1);
 /// belongs to the client's cluster, takes clients, accepts this one, and reaches a majority.
 #[derive(Debug)]
 pub struct LatencyProbe {
-    caller: ClientConnection,
+    connection: ClientConnection,
     cluster: Option<ClusterId>,
     pings: u32,
     /// When the last ping was sent.
     sent: HostTime,
-    shortest: Duration,
+    min_rtt: Duration,
 }
 
 impl LatencyProbe {
     pub(super) fn new(settings: &Settings, cluster: Option<ClusterId>) -> Self {
         Self {
-            caller: settings.new_connection(),
+            connection: settings.new_connection(),
             cluster,
             pings: 0,
             sent: HostTime::ZERO,
-            shortest: Duration::MAX,
+            min_rtt: Duration::MAX,
         }
     }
 
@@ -47,7 +47,7 @@ impl LatencyProbe {
         output: &mut BytesMut,
     ) -> ControlFlow<Option<Duration>> {
         loop {
-            match self.caller.read_response(input) {
+            match self.connection.read_response(input) {
                 Ok(Some(response)) => self.on_response(now, &response.message, output)?,
                 Ok(None) => return ControlFlow::Continue(()),
                 Err(_) => return ControlFlow::Break(None),
@@ -66,17 +66,17 @@ impl LatencyProbe {
             // The cheapest read that needs a majority: no claim has this ticket.
             let ticket = TicketId::default();
             let request = ClientRequest::Read(Query::Position { ticket });
-            self.caller
+            self.connection
                 .write_request(ID, &command::RetryIdentity::None, &request, output);
         } else if matches!(message, ServerMessage::Position(..) | ServerMessage::Pong) {
             if self.pings > 0 {
-                self.shortest = self.shortest.min(now.since(self.sent));
+                self.min_rtt = self.min_rtt.min(now.since(self.sent));
             }
             if self.pings == PINGS {
-                return ControlFlow::Break(Some(self.shortest));
+                return ControlFlow::Break(Some(self.min_rtt));
             }
             (self.pings, self.sent) = (self.pings + 1, now);
-            self.caller.write_ping(ID, output);
+            self.connection.write_ping(ID, output);
         } else if !matches!(message, ServerMessage::Authenticated { .. }) {
             return ControlFlow::Break(None);
         }

@@ -1,6 +1,6 @@
 //! The client's connection. There is one at a time.
 
-use super::pending::{PendingRequest, RequestPurpose};
+use super::pending_request::{PendingRequest, RequestPurpose};
 use super::{Client, LinkId, Output};
 use crate::base::ids::RequestId;
 use crate::base::time::HostTime;
@@ -30,7 +30,7 @@ pub(super) enum LinkPhase {
     /// A connection was requested at this time.
     Connecting(HostTime),
     /// The connection was made at this time, and the server has not sent its hello.
-    Greeting(HostTime),
+    AwaitingHello(HostTime),
     /// The session is being opened, or proved to this server.
     Joining,
     /// Requests can be sent.
@@ -42,17 +42,16 @@ pub(super) struct Link {
     number: u64,
     server: usize,
     pub(super) phase: LinkPhase,
-    heard_at: HostTime,
-    /// When the last ping was sent.
-    asked_at: HostTime,
+    received_at: HostTime,
+    pinged_at: HostTime,
     /// The first ping without an answer, and when it was sent.
-    asked: Option<(RequestId, HostTime)>,
+    open_ping: Option<(RequestId, HostTime)>,
     /// The number of pings since the server last sent anything.
-    silences: u32,
+    missed_pings: u32,
     /// The number of failed attempts since a connection was made.
     failures: u32,
     /// The number of short connections since a quorum answered.
-    useless: u32,
+    short_lived: u32,
     /// Since when requests can be sent.
     ready_at: Option<HostTime>,
     /// Since when the server refuses everything because it is full.
@@ -66,12 +65,12 @@ impl Link {
             number: 0,
             server,
             phase: LinkPhase::Down(now),
-            heard_at: now,
-            asked_at: now,
-            asked: None,
-            silences: 0,
+            received_at: now,
+            pinged_at: now,
+            open_ping: None,
+            missed_pings: 0,
             failures: 0,
-            useless: 0,
+            short_lived: 0,
             ready_at: None,
             full_since: None,
             rejoin_at: None,
@@ -82,44 +81,41 @@ impl Link {
         LinkId(self.number)
     }
 
-    /// The index of the connection's server.
-    pub(super) const fn server(&self) -> usize {
+    pub(super) const fn server_index(&self) -> usize {
         self.server
     }
 
-    /// Whether this is the current connection.
     pub(super) fn is_current(&self, link: LinkId) -> bool {
         self.id() == link && !matches!(self.phase, LinkPhase::Down(_))
     }
 
     /// When the answered ping was sent. `None` if an earlier one has no answer.
     pub(super) fn take_ping_sent_at(&mut self, id: RequestId) -> Option<HostTime> {
-        let ping = self.asked.take_if(|(ping, _)| *ping == id);
+        let ping = self.open_ping.take_if(|(ping, _)| *ping == id);
         ping.map(|(_, sent)| sent)
     }
 
     /// The number of useless connections in a row.
     const fn failed_link_count(&self) -> u32 {
-        self.failures.saturating_add(self.useless)
+        self.failures.saturating_add(self.short_lived)
     }
 
     pub(super) fn on_received(&mut self, now: HostTime) {
-        self.heard_at = now;
-        self.silences = 0;
+        self.received_at = now;
+        self.missed_pings = 0;
     }
 }
 
 impl Client {
     pub(super) fn on_connected(&mut self, link: LinkId) {
         if self.link.is_current(link) && matches!(self.link.phase, LinkPhase::Connecting(_)) {
-            self.link.phase = LinkPhase::Greeting(self.now);
+            self.link.phase = LinkPhase::AwaitingHello(self.now);
             self.link.on_received(self.now);
         }
     }
 
-    /// Handles the server's hello.
-    pub(super) fn on_hello(&mut self) {
-        if matches!(self.link.phase, LinkPhase::Greeting(_)) {
+    pub(super) fn on_server_hello(&mut self) {
+        if matches!(self.link.phase, LinkPhase::AwaitingHello(_)) {
             self.open_or_resume_session();
         }
     }
@@ -129,7 +125,7 @@ impl Client {
         self.link.phase = LinkPhase::Ready;
         self.link.failures = 0;
         self.link.ready_at = self.link.ready_at.or(Some(self.now));
-        self.send_all();
+        self.send_unsent_requests();
         self.schedule_wake(self.now);
     }
 
@@ -144,9 +140,9 @@ impl Client {
     }
 
     /// Closes a connection that works, and connects to `server` at once.
-    pub(super) fn move_link(&mut self, server: usize) {
+    pub(super) fn switch_to_server(&mut self, server: usize) {
         self.drop_link();
-        (self.link.server, self.link.useless) = (server, 0);
+        (self.link.server, self.link.short_lived) = (server, 0);
         self.link.phase = LinkPhase::Down(self.now);
         self.schedule_wake(self.now);
     }
@@ -156,8 +152,8 @@ impl Client {
         let servers = u32::try_from(self.settings.servers).unwrap_or(u32::MAX);
         let rounds = self.link.failed_link_count() / servers;
         match self.link.ready_at.take() {
-            Some(since) if self.now.since(since) >= STABLE_LINK_AGE => self.link.useless = 1,
-            Some(_) => self.link.useless = self.link.useless.saturating_add(1),
+            Some(since) if self.now.since(since) >= STABLE_LINK_AGE => self.link.short_lived = 1,
+            Some(_) => self.link.short_lived = self.link.short_lived.saturating_add(1),
             None => self.link.failures = self.link.failures.saturating_add(1),
         }
         self.link.server = (self.link.server + 1) % self.settings.servers;
@@ -173,12 +169,12 @@ impl Client {
             false => self.backoff(rounds),
         };
         self.link.phase = LinkPhase::Down(self.now.plus(delay));
-        self.caller = self.settings.new_connection();
+        self.connection = self.settings.new_connection();
         self.incoming.clear();
         self.outgoing.clear();
-        self.drop_link_requests();
+        self.drop_link_bound_requests();
         self.on_session_disconnected();
-        self.link.asked = None;
+        self.link.open_ping = None;
         self.schedule_wake(self.now.plus(delay));
     }
 
@@ -189,7 +185,7 @@ impl Client {
             self.link.phase,
             LinkPhase::Down(_) | LinkPhase::Connecting(_)
         ) {
-            self.caller = self.settings.new_connection();
+            self.connection = self.settings.new_connection();
         }
     }
 
@@ -218,13 +214,13 @@ impl Client {
     }
 
     /// Opens or proves the session again after a while, on this connection or the next.
-    pub(super) fn rejoin_at(&mut self, when: HostTime) {
+    pub(super) fn schedule_session_rejoin(&mut self, when: HostTime) {
         self.link.rejoin_at = Some(when);
         self.schedule_wake(when);
     }
 
     pub(super) const fn on_quorum_confirmed(&mut self) {
-        (self.link.full_since, self.link.useless) = (None, 0);
+        (self.link.full_since, self.link.short_lived) = (None, 0);
         self.nearest.confirm_move();
     }
 
@@ -242,7 +238,7 @@ impl Client {
                 });
                 self.schedule_wake(now.plus(CONNECT_TIMEOUT));
             }
-            LinkPhase::Connecting(since) | LinkPhase::Greeting(since) => {
+            LinkPhase::Connecting(since) | LinkPhase::AwaitingHello(since) => {
                 let deadline = since.plus(CONNECT_TIMEOUT);
                 match now >= deadline {
                     true => self.drop_link(),
@@ -266,36 +262,36 @@ impl Client {
     /// Pings a silent server to find out whether it is dead, if something waits for it.
     fn ping_if_silent(&mut self) {
         let now = self.now;
-        let silences = self.link.silences + 1;
+        let silences = self.link.missed_pings + 1;
         // A session that depends on the connection needs regular pings, also if other answers
         // arrive: only a ping tells how recent its answer is.
         let last = match self.is_session_connection_bound() {
-            true => self.link.asked_at,
-            false => self.link.heard_at.max(self.link.asked_at),
+            true => self.link.pinged_at,
+            false => self.link.received_at.max(self.link.pinged_at),
         };
         let ping_at = last.plus(PING_AFTER);
         if now < ping_at {
             return self.schedule_wake(ping_at);
         }
-        if self.pending.is_empty() && self.holds.is_empty() && self.session.open.is_none() {
+        if self.pending.is_empty() && self.grants.is_empty() && self.session.open.is_none() {
             self.link.on_received(now);
             return self.schedule_wake(now.plus(PING_AFTER));
         }
         if silences > MISSED_PINGS_MAX {
             return self.drop_link();
         }
-        self.link.silences = silences;
-        self.link.asked_at = now;
+        self.link.missed_pings = silences;
+        self.link.pinged_at = now;
         let id = self.next_request_id();
-        self.link.asked.get_or_insert((id, now));
-        self.caller.write_ping(id, &mut self.outgoing);
+        self.link.open_ping.get_or_insert((id, now));
+        self.connection.write_ping(id, &mut self.outgoing);
         self.schedule_wake(now.plus(PING_AFTER));
     }
 
     /// Drops requests that the client makes again with new ids on the next connection.
-    fn drop_link_requests(&mut self) {
-        self.pending.retain(|_, pending| match pending.kind {
-            RequestPurpose::Call(_) | RequestPurpose::Quiet | RequestPurpose::Open => true,
+    fn drop_link_bound_requests(&mut self) {
+        self.pending.retain(|_, pending| match pending.purpose {
+            RequestPurpose::Call(_) | RequestPurpose::Background | RequestPurpose::Open => true,
             RequestPurpose::Resume | RequestPurpose::KeepAlive | RequestPurpose::Renewal(_) => {
                 false
             }
@@ -303,9 +299,9 @@ impl Client {
         self.pending
             .values_mut()
             .for_each(PendingRequest::mark_answer_lost);
-        for hold in self.holds.values_mut() {
+        for hold in self.grants.values_mut() {
             hold.renewing = None;
         }
-        self.session.keeping = None;
+        self.session.keep_alive = None;
     }
 }

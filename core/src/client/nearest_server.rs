@@ -40,12 +40,12 @@ pub(super) struct NearestServer {
     /// Empty before the first measurement.
     wins: Vec<u32>,
     /// The number of recent moves. Each measurement that finds no nearer server takes one off.
-    moves: u32,
+    recent_moves: u32,
     /// The server to move to.
     target: Option<usize>,
-    look_at: HostTime,
+    poll_at: HostTime,
     /// The server that the client left, until a majority has served it at the new one.
-    left: Option<usize>,
+    previous: Option<usize>,
     /// When the client returns, unless the new server is ready for requests by then.
     return_at: Option<HostTime>,
 }
@@ -56,7 +56,7 @@ impl NearestServer {
     }
 
     pub(super) const fn confirm_move(&mut self) {
-        self.left = None;
+        self.previous = None;
     }
 
     /// Forgets the comparisons with a server whose connection has ended. Returns the server to go
@@ -64,7 +64,7 @@ impl NearestServer {
     pub(super) fn on_link_down(&mut self) -> Option<usize> {
         self.wins.fill(0);
         (self.target, self.return_at) = (None, None);
-        self.left.take()
+        self.previous.take()
     }
 
     /// Compares the round trips of all servers with `own`, that of the client's server.
@@ -80,11 +80,11 @@ impl NearestServer {
             };
         }
         let all = self.wins.iter().zip(round_trips).enumerate();
-        let proved = all.filter(|(_, (wins, _))| **wins >= WINS_MIN << self.moves);
+        let proved = all.filter(|(_, (wins, _))| **wins >= WINS_MIN << self.recent_moves);
         let nearest = proved.min_by_key(|(_, (_, round_trip))| **round_trip);
         self.target = nearest.map(|(server, _)| server);
         if self.wins.iter().all(|wins| *wins == 0) {
-            self.moves = self.moves.saturating_sub(1);
+            self.recent_moves = self.recent_moves.saturating_sub(1);
         }
     }
 }
@@ -106,12 +106,12 @@ impl Client {
         LatencyProbe::new(&self.settings, self.nearest.cluster)
     }
 
-    pub(super) fn on_measured(&mut self, round_trips: &[Option<Duration>]) {
+    pub(super) fn on_round_trips_measured(&mut self, round_trips: &[Option<Duration>]) {
         assert!(
             round_trips.len() == self.settings.servers,
             "each server is measured"
         );
-        let own = round_trips.get(self.link.server()).copied().flatten();
+        let own = round_trips.get(self.link.server_index()).copied().flatten();
         self.nearest.compare_round_trips(own, round_trips);
     }
 
@@ -128,25 +128,25 @@ impl Client {
         let Some(target) = self.nearest.target else {
             return;
         };
-        if !self.pending.is_empty() || self.now < self.nearest.look_at {
+        if !self.pending.is_empty() || self.now < self.nearest.poll_at {
             return;
         }
-        if !self.is_all_valid_until(self.now.plus(SLACK)) {
-            self.nearest.look_at = self.now.plus(MOVE_POLL_INTERVAL);
+        if !self.can_skip_renewals_until(self.now.plus(SLACK)) {
+            self.nearest.poll_at = self.now.plus(MOVE_POLL_INTERVAL);
             return;
         }
-        let left = self.link.server();
-        self.move_link(target);
-        self.nearest.left = Some(left);
+        let left = self.link.server_index();
+        self.switch_to_server(target);
+        self.nearest.previous = Some(left);
         self.nearest.return_at = Some(self.now.plus(MOVE_TIMEOUT));
-        self.nearest.moves = MOVES_MAX.min(self.nearest.moves + 1);
+        self.nearest.recent_moves = MOVES_MAX.min(self.nearest.recent_moves + 1);
     }
 
     /// Whether the session and all grants last until `end` without a renewal.
-    fn is_all_valid_until(&self, end: HostTime) -> bool {
+    fn can_skip_renewals_until(&self, end: HostTime) -> bool {
         let session = self.session.open.iter().map(|open| open.valid_until());
         let grants = self
-            .holds
+            .grants
             .values()
             .filter_map(|hold| self.grant_valid_until(hold));
         session.chain(grants).all(|until| until >= end)

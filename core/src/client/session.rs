@@ -1,7 +1,7 @@
 //! The client's session, which it resumes at each new server.
 
 use super::link::LinkPhase;
-use super::pending::RequestPurpose;
+use super::pending_request::RequestPurpose;
 use super::{Client, Loss, Output, lease_validity};
 use crate::base::ids::{Fence, RequestId, RequestSeq, SessionId};
 use crate::base::time::HostTime;
@@ -18,7 +18,7 @@ use core::time::Duration;
 pub(super) struct Session {
     pub(super) open: Option<LiveSession>,
     /// The keep-alive in progress.
-    pub(super) keeping: Option<RequestId>,
+    pub(super) keep_alive: Option<RequestId>,
     /// Whether the caller closed the session, or it could not be opened. The next claim then opens
     /// another one.
     pub(super) closed: bool,
@@ -33,11 +33,10 @@ pub(super) struct LiveSession {
     until: HostTime,
     /// Until when the client may rely on its grants according to its connections, if the session
     /// depends on them.
-    near: Option<ConnectionDeadline>,
-    /// When to send the next keep-alive.
-    keep_at: HostTime,
+    link_deadline: Option<ConnectionDeadline>,
+    keep_alive_at: HostTime,
     /// The grants that operators took or revoked, each with its latest end.
-    taken: Vec<(Fence, HostTime)>,
+    revoked: Vec<(Fence, HostTime)>,
     /// Whether the caller closed the session and no server has confirmed it. It then gets no new
     /// claims and no keep-alives.
     closing: bool,
@@ -56,7 +55,7 @@ impl Session {
 
     pub(super) const fn schedule_keep_alive(&mut self, when: HostTime) {
         if let Some(open) = &mut self.open {
-            open.keep_at = when;
+            open.keep_alive_at = when;
         }
     }
 
@@ -96,28 +95,28 @@ impl LiveSession {
             secret: of.secret,
             ttl: Duration::MAX,
             until: HostTime::ZERO,
-            near: None,
-            keep_at: HostTime::ZERO,
-            taken: Vec::new(),
+            link_deadline: None,
+            keep_alive_at: HostTime::ZERO,
+            revoked: Vec::new(),
             closing: false,
         }
     }
 
     /// Until when the client may rely on the session's grants.
     pub(super) fn valid_until(&self) -> HostTime {
-        let near = self.near.as_ref().map(|near| near.until);
+        let near = self.link_deadline.as_ref().map(|near| near.until);
         self.until.min(near.unwrap_or(HostTime::MAX))
     }
 
     /// How long the client may rely on the grants after the servers stop answering.
     pub(super) fn safe_ttl(&self) -> Duration {
-        let grace = self.near.as_ref().map(|near| near.grace);
+        let grace = self.link_deadline.as_ref().map(|near| near.grace);
         self.ttl.min(grace.unwrap_or(self.ttl))
     }
 
     /// The latest end of a grant that an operator took or revoked.
-    pub(super) fn forced_end_of(&self, fence: Fence) -> Option<HostTime> {
-        let mut taken = self.taken.iter();
+    pub(super) fn revocation_deadline(&self, fence: Fence) -> Option<HostTime> {
+        let mut taken = self.revoked.iter();
         let (_, last) = taken.find(|(taken, _)| *taken == fence)?;
         Some(*last)
     }
@@ -156,23 +155,23 @@ impl Client {
         let left = Duration::from_millis(of.remaining_ms);
         open.ttl = Duration::from_millis(of.ttl_ms);
         open.until = open.until.max(lease_validity::valid_until(sent, left));
-        if let (None, Some(grace_ms)) = (&open.near, of.grace_ms) {
+        if let (None, Some(grace_ms)) = (&open.link_deadline, of.grace_ms) {
             let grace = Duration::from_millis(grace_ms.into());
-            open.near = Some(ConnectionDeadline {
+            open.link_deadline = Some(ConnectionDeadline {
                 grace,
                 until: lease_validity::valid_until(sent, grace.min(left)),
                 attached: false,
             });
         }
         // Only a keep-alive ties the session to this connection.
-        open.keep_at = self.now;
+        open.keep_alive_at = self.now;
     }
 
     /// Opens the session, or proves it to a server that has not seen it.
     pub(super) fn open_or_resume_session(&mut self) {
         self.link.phase = LinkPhase::Joining;
         if let Some(SessionText { session, secret }) = self.session() {
-            return self.start_request(
+            return self.start_internal_request(
                 RequestPurpose::Resume,
                 ClientRequest::Resume { session, secret },
             );
@@ -187,7 +186,7 @@ impl Client {
         let opening = self
             .pending
             .iter()
-            .find(|(_, p)| p.kind == RequestPurpose::Open);
+            .find(|(_, p)| p.purpose == RequestPurpose::Open);
         if let Some((id, _)) = opening {
             let id = *id;
             return self.send_request(id);
@@ -198,7 +197,7 @@ impl Client {
             threads: settings.threads,
             grace_ms: settings.grace_ms,
         };
-        self.start_request(RequestPurpose::Open, request);
+        self.start_internal_request(RequestPurpose::Open, request);
     }
 
     /// Handles the answer that the session is open. It was first asked for at `sent`.
@@ -222,8 +221,8 @@ impl Client {
         self.session.open = Some(LiveSession {
             ttl,
             until: lease_validity::valid_until(sent, ttl),
-            near,
-            keep_at,
+            link_deadline: near,
+            keep_alive_at: keep_at,
             ..LiveSession::without_deadline(of)
         });
         self.unanswered.clear();
@@ -253,20 +252,20 @@ impl Client {
         open.ttl = ttl;
         // The new deadline may be earlier, if the servers consider the connection lost.
         open.until = lease_validity::valid_until(sent, ttl);
-        if let Some(near) = &mut open.near {
+        if let Some(near) = &mut open.link_deadline {
             near.attached = true;
             near.extend(sent);
         }
-        open.keep_at = sent.plus(ttl / 3).max(self.now);
+        open.keep_alive_at = sent.plus(ttl / 3).max(self.now);
         let last = |taken: &TakenGrant| {
             let left = Duration::from_millis(taken.remaining_ms);
             (taken.fence, lease_validity::valid_until(sent, left))
         };
-        open.taken = taken.iter().map(last).collect();
-        let keep_at = open.keep_at;
+        open.revoked = taken.iter().map(last).collect();
+        let keep_at = open.keep_alive_at;
         self.schedule_wake(keep_at);
         for taken in taken.iter().filter(|taken| taken.remaining_ms == 0) {
-            drop(self.lose_grant(taken.fence, Loss::Taken));
+            drop(self.mark_grant_lost(taken.fence, Loss::Taken));
         }
         self.extend_session_grants();
     }
@@ -274,7 +273,7 @@ impl Client {
     /// Extends a session that depends on connections, because the server answered a ping of `sent`.
     pub(super) fn extend_connected_session(&mut self, sent: HostTime) {
         let open = self.session.open.as_mut();
-        let near = open.and_then(|open| open.near.as_mut());
+        let near = open.and_then(|open| open.link_deadline.as_mut());
         if let Some(near) = near.filter(|near| near.attached) {
             near.extend(sent);
             self.extend_session_grants();
@@ -284,7 +283,7 @@ impl Client {
     /// Notes that the connection is gone.
     pub(super) fn on_session_disconnected(&mut self) {
         let open = self.session.open.as_mut();
-        if let Some(near) = open.and_then(|open| open.near.as_mut()) {
+        if let Some(near) = open.and_then(|open| open.link_deadline.as_mut()) {
             near.attached = false;
         }
     }
@@ -292,13 +291,13 @@ impl Client {
     /// Whether the session depends on the connection, so that the server must be pinged regularly.
     pub(super) fn is_session_connection_bound(&self) -> bool {
         let open = self.session.open.as_ref();
-        open.is_some_and(|open| open.near.is_some())
+        open.is_some_and(|open| open.link_deadline.is_some())
     }
 
     /// Keeps the session alive at once, because something may have happened to it. An answer that
     /// is already on its way does not count.
     pub(super) fn recheck_session(&mut self) {
-        self.session.keeping = None;
+        self.session.keep_alive = None;
         self.session.schedule_keep_alive(self.now);
     }
 
@@ -319,27 +318,26 @@ impl Client {
             self.out.push(Output::SessionLost(loss));
         }
         let stays_closed = self.is_resuming() || open.closing;
-        self.end_session(open.id, loss);
+        self.end_session_grants_and_calls(open.id, loss);
         // A caller that resumed or closed the session may want no other one. The next claim opens
         // one.
-        self.session.closed = stays_closed && !self.has_claims();
+        self.session.closed = stays_closed && !self.has_awaited_claims();
         if matches!(self.link.phase, LinkPhase::Joining | LinkPhase::Ready) {
             self.open_or_resume_session();
         }
     }
 
-    /// Ends the grants and calls of a session that is over.
-    fn end_session(&mut self, session: SessionId, loss: Loss) {
-        self.session.keeping = None;
+    fn end_session_grants_and_calls(&mut self, session: SessionId, loss: Loss) {
+        self.session.keep_alive = None;
         self.unanswered.clear();
-        self.lose_session_grants(session, loss);
+        self.mark_session_grants_lost(session, loss);
         self.fail_session_calls(session);
     }
 
     /// Fails all claims, because no session can be opened. The next claim tries again. Requests
     /// that need no session continue.
-    pub(super) fn on_session_refused(&mut self, no: &Rejection) {
-        self.fail_claims(no);
+    pub(super) fn on_session_open_refused(&mut self, no: &Rejection) {
+        self.fail_awaited_claims(no);
         self.session.closed = true;
         self.on_link_ready();
     }
@@ -352,8 +350,8 @@ impl Client {
         }
         self.session.open = None;
         self.session.closed = true;
-        self.end_session(session, Loss::Session);
-        if self.has_claims() {
+        self.end_session_grants_and_calls(session, Loss::Session);
+        if self.has_awaited_claims() {
             self.reopen_session();
         }
     }
@@ -372,12 +370,13 @@ impl Client {
         let Some(open) = &self.session.open else {
             return;
         };
-        if self.link.phase != LinkPhase::Ready || self.session.keeping.is_some() || open.closing {
+        if self.link.phase != LinkPhase::Ready || self.session.keep_alive.is_some() || open.closing
+        {
             return;
         }
-        let (session, keep_at) = (open.id, open.keep_at);
+        let (session, keep_at) = (open.id, open.keep_alive_at);
         if self.now >= keep_at {
-            self.start_request(
+            self.start_internal_request(
                 RequestPurpose::KeepAlive,
                 ClientRequest::KeepAlive { session },
             );

@@ -68,9 +68,8 @@ struct World {
     client: Client,
     connection: Option<(LinkId, ServerConnection)>,
     /// Requests that the server has received and not answered.
-    asked: Vec<IncomingRequest>,
-    /// What the client's user was told.
-    heard: Vec<Output>,
+    requests: Vec<IncomingRequest>,
+    outputs: Vec<Output>,
     /// The servers that the client connected to.
     servers: Vec<usize>,
     now: HostTime,
@@ -94,8 +93,8 @@ impl World {
         let mut world = Self {
             client,
             connection: None,
-            asked: Vec::new(),
-            heard: Vec::new(),
+            requests: Vec::new(),
+            outputs: Vec::new(),
             servers: Vec::new(),
             now: BEGAN,
             unreachable: false,
@@ -117,7 +116,7 @@ impl World {
     fn with_session() -> Self {
         let mut world = Self::new(2, Some(10_000));
         world.answer(&opened());
-        assert!(world.asked.is_empty());
+        assert!(world.requests.is_empty());
         world
     }
 
@@ -140,7 +139,7 @@ impl World {
     fn handle_output(&mut self, output: Output, inputs: &mut Vec<Input>) {
         match output {
             Output::Connect { link, server } => {
-                self.asked.clear();
+                self.requests.clear();
                 self.servers.push(server);
                 if self.unreachable {
                     return inputs.push(Input::Down { link });
@@ -155,7 +154,7 @@ impl World {
             Output::Disconnect { link } => {
                 if self.connection.as_ref().is_some_and(|(of, _)| *of == link) {
                     self.connection = None;
-                    self.asked.clear();
+                    self.requests.clear();
                 }
             }
             Output::Send { link, bytes } => {
@@ -165,20 +164,20 @@ impl World {
                 assert_eq!(*of, link);
                 let (mut bytes, mut out) = (BytesMut::from(&bytes[..]), BytesMut::new());
                 connection
-                    .read_requests(&config(), &mut bytes, &mut self.asked, &mut out)
+                    .read_requests(&config(), &mut bytes, &mut self.requests, &mut out)
                     .unwrap();
                 if !out.is_empty() && !self.is_deaf {
                     let bytes = out.freeze();
                     inputs.push(Input::Received { link, bytes });
                 }
             }
-            other => self.heard.push(other),
+            other => self.outputs.push(other),
         }
     }
 
     /// The server answers the oldest request.
     fn answer(&mut self, reply: &Reply) -> Request {
-        let incoming = self.asked.remove(0);
+        let incoming = self.requests.remove(0);
         self.reply(incoming.number, reply);
         *incoming.request
     }
@@ -198,7 +197,7 @@ impl World {
 
     /// The open requests that `is_it` accepts, in order. They stay open.
     fn open_requests(&self, is_it: impl Fn(&ClientRequest) -> bool) -> Vec<IncomingRequest> {
-        let incoming = self.asked.iter();
+        let incoming = self.requests.iter();
         incoming
             .filter(|incoming| is_it(&incoming.request.ask))
             .cloned()
@@ -208,16 +207,18 @@ impl World {
     /// The server answers what the client sends on its own, to resume and to keep its session
     /// alive.
     fn answer_keep_alives(&mut self) {
-        let is_resume =
-            |incoming: &IncomingRequest| matches!(incoming.request.ask, ClientRequest::Resume { .. });
-        let is_keep_alive =
-            |incoming: &IncomingRequest| matches!(incoming.request.ask, ClientRequest::KeepAlive { .. });
+        let is_resume = |incoming: &IncomingRequest| {
+            matches!(incoming.request.ask, ClientRequest::Resume { .. })
+        };
+        let is_keep_alive = |incoming: &IncomingRequest| {
+            matches!(incoming.request.ask, ClientRequest::KeepAlive { .. })
+        };
         while let Some(at) = self
-            .asked
+            .requests
             .iter()
             .position(|one| is_resume(one) || is_keep_alive(one))
         {
-            let incoming = self.asked.remove(at);
+            let incoming = self.requests.remove(at);
             let reply = if is_resume(&incoming) {
                 Reply::Resumed
             } else {
@@ -230,7 +231,10 @@ impl World {
     fn call(&mut self, request: ClientCall) -> CallId {
         self.calls += 1;
         let call = CallId(self.calls);
-        self.step(Input::Call { call, want: request });
+        self.step(Input::Call {
+            call,
+            want: request,
+        });
         call
     }
 
@@ -248,12 +252,12 @@ impl World {
     /// The server dies, and the next one takes over at once.
     fn fail_over(&mut self) {
         let (link, _) = self.connection.take().unwrap();
-        self.asked.clear();
+        self.requests.clear();
         self.step(Input::Down { link });
     }
 
     fn take_outputs(&mut self) -> Vec<Output> {
-        core::mem::take(&mut self.heard)
+        core::mem::take(&mut self.outputs)
     }
 
     /// How many milliseconds from now the client relies on the grant. `None` if it does not rely on
@@ -378,7 +382,7 @@ fn is_release(request: &ClientRequest) -> bool {
 }
 
 fn failure_of(world: &World, of: CallId) -> Option<&Failed> {
-    world.heard.iter().find_map(|output| match output {
+    world.outputs.iter().find_map(|output| match output {
         Output::Answer {
             call,
             result: Err(failed),

@@ -19,7 +19,7 @@ impl<K, V> Default for CountedMap<K, V> {
 }
 
 impl<K: Ord, V> CountedMap<K, V> {
-    pub(crate) fn visits(&self) -> u64 {
+    pub(crate) fn visit_count(&self) -> u64 {
         self.visits.get()
     }
 

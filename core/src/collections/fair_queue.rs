@@ -98,7 +98,7 @@ impl<T> FairQueue<T> {
     }
 
     /// Gives the next turn to a renewal, beyond the share of renewals. Returns false if there is none.
-    pub fn skip_to_renewal(&mut self) -> bool {
+    pub fn prioritize_renewal(&mut self) -> bool {
         let has_one = self.lane_after(self.last_renewal).is_some();
         if has_one {
             self.step = DequeueStep::Renewal;

@@ -1,7 +1,7 @@
 //! Finds records by a hash of their name. No result depends on its order,
 //! and servers can have different seeds. The seed prevents clients from choosing keys that collide.
 
-use super::table::{Ref, Table};
+use super::record_table::{Ref, Table};
 use crate::base::hash::hash64_seeded;
 use crate::base::ids::{Seed, ZoneId};
 use alloc::vec::Vec;
@@ -56,7 +56,7 @@ impl<T> HashIndex<T> {
     }
 
     /// Makes the tables for this many records. `rehash` returns the hash of present records.
-    fn make_shards(&mut self, records: usize, rehash: impl Fn(Ref<T>) -> u64) {
+    fn ensure_shards(&mut self, records: usize, rehash: impl Fn(Ref<T>) -> u64) {
         let count = if records > SINGLE_MAX { SHARDS } else { 1 };
         if self.shards.len() >= count {
             return;
@@ -78,7 +78,7 @@ impl<T> HashIndex<T> {
     /// Reserves space for this many records in an empty index.
     pub(crate) fn reserve(&mut self, records: usize) {
         assert!(self.len() == 0, "nothing has a place yet");
-        self.make_shards(records, |_| 0);
+        self.ensure_shards(records, |_| 0);
         let each = records.div_ceil(self.shards.len());
         for shard in &mut self.shards {
             shard.reserve(each, |_| 0);
@@ -94,7 +94,7 @@ impl<T> HashIndex<T> {
     /// Adds a record that is not in the index. `rehash` returns the hash of present records.
     pub(crate) fn insert(&mut self, hash: u64, at: Ref<T>, rehash: impl Fn(Ref<T>) -> u64) {
         if self.shards.len() < SHARDS {
-            self.make_shards(self.len() + 1, &rehash);
+            self.ensure_shards(self.len() + 1, &rehash);
         }
         self.insert_into_shard(hash, at, &rehash);
     }
@@ -107,7 +107,7 @@ impl<T> HashIndex<T> {
         rehash: impl Fn(Ref<T>) -> u64,
     ) -> Option<Self> {
         let mut index = Self::default();
-        index.make_shards(all.len(), &rehash);
+        index.ensure_shards(all.len(), &rehash);
         all.sort_unstable_by_key(|(hash, _)| shard_of(*hash));
         for of_shard in all.chunk_by(|(a, _), (b, _)| shard_of(*a) == shard_of(*b)) {
             let number = of_shard.first().map(|(hash, _)| index.shard_index(*hash))?;
@@ -153,7 +153,6 @@ impl<T> HashIndex<T> {
         found.remove();
     }
 
-    /// The number of records.
     pub(crate) fn len(&self) -> usize {
         self.shards.iter().map(HashTable::len).sum()
     }

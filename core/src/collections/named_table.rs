@@ -2,8 +2,8 @@
 //! the table, so a record that is added or removed is added or removed in all of them.
 
 use super::hash_index::{HashIndex, NameHasher};
+use super::record_table::{Ref, Table};
 use super::sorted_index::{IndexPosition, SortedIndex};
-use super::table::{Ref, Table};
 use super::timers::Timers;
 use crate::base::ids::ZoneId;
 use alloc::vec::Vec;
@@ -166,12 +166,12 @@ impl<T: NamedRecord> NamedTable<T> {
 
     pub(crate) fn remove(&mut self, at: Ref<T>) -> T {
         self.stop_timer(at);
-        self.unindex(at);
+        self.remove_from_indexes(at);
         self.table.remove(at)
     }
 
     /// Removes the record from the indexes. It stays, and must not have a name from then on.
-    pub(crate) fn unindex(&mut self, at: Ref<T>) {
+    pub(crate) fn remove_from_indexes(&mut self, at: Ref<T>) {
         if let Some(name) = name_hash(self.hasher, self.table.at(at)) {
             self.index.remove(name, at);
         }
@@ -184,7 +184,7 @@ impl<T: NamedRecord> NamedTable<T> {
     pub(crate) fn set_timer(&mut self, at: Ref<T>) {
         let table = &self.table;
         if let Some((zone, _)) = table.at(at).name() {
-            self.timers.set(zone, at, |at| table.at(at).due());
+            self.timers.schedule(zone, at, |at| table.at(at).due());
         }
     }
 
@@ -193,7 +193,7 @@ impl<T: NamedRecord> NamedTable<T> {
         if self.timers.contains(at)
             && let Some((zone, _)) = table.at(at).name()
         {
-            self.timers.clear(zone, at, |at| table.at(at).due());
+            self.timers.cancel(zone, at, |at| table.at(at).due());
         }
     }
 

@@ -60,7 +60,7 @@ impl<V> SequenceMap<V> {
     }
 
     /// How many values its loops have visited.
-    pub(crate) fn visits(&self) -> u64 {
+    pub(crate) fn visit_count(&self) -> u64 {
         self.visits.get()
     }
 

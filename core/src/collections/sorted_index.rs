@@ -1,7 +1,7 @@
 //! An ordered index of the records of a table, for lists. It stores only references, usually four
 //! to eight bytes for each record, and compares the records themselves.
 
-use super::table::Ref;
+use super::record_table::Ref;
 use alloc::vec::Vec;
 
 /// The most references in a block. A change moves those of one block.

@@ -3,7 +3,7 @@
 //! Records are ordered by deadline and then by their identifier. This order has no ties, so it is the
 //! same on every server, whatever the shape of the heap.
 
-use super::table::Ref;
+use super::record_table::Ref;
 use crate::base::ids::ZoneId;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -41,7 +41,7 @@ impl<T> Default for Timers<T> {
 
 impl<T> Timers<T> {
     /// The record with the earliest deadline, in one zone or in all.
-    pub(crate) fn first(&self, zone: Option<ZoneId>) -> Option<Ref<T>> {
+    pub(crate) fn earliest(&self, zone: Option<ZoneId>) -> Option<Ref<T>> {
         match zone {
             Some(zone) => self.heaps.get(&zone)?.first().copied(),
             None => self.firsts.first().map(|(_, at)| *at),
@@ -49,7 +49,7 @@ impl<T> Timers<T> {
     }
 
     /// The first record of each zone, the earliest one first.
-    pub(crate) fn first_per_zone(&self) -> &[(ZoneId, Ref<T>)] {
+    pub(crate) fn earliest_per_zone(&self) -> &[(ZoneId, Ref<T>)] {
         &self.firsts
     }
 
@@ -64,7 +64,7 @@ impl<T> Timers<T> {
     }
 
     /// Adds or moves a record after its deadline was set. `key` returns its sort key.
-    pub(crate) fn set<K: Ord>(&mut self, zone: ZoneId, at: Ref<T>, key: impl Fn(Ref<T>) -> K) {
+    pub(crate) fn schedule<K: Ord>(&mut self, zone: ZoneId, at: Ref<T>, key: impl Fn(Ref<T>) -> K) {
         let before = self.heap_index(at);
         let mut heap = self.heap(zone);
         let index = before.unwrap_or_else(|| {
@@ -80,12 +80,12 @@ impl<T> Timers<T> {
 
     /// Removes a record, if it is in the heap. Must be called before the record is removed from its
     /// table.
-    pub(crate) fn clear<K: Ord>(&mut self, zone: ZoneId, at: Ref<T>, key: impl Fn(Ref<T>) -> K) {
+    pub(crate) fn cancel<K: Ord>(&mut self, zone: ZoneId, at: Ref<T>, key: impl Fn(Ref<T>) -> K) {
         let Some(index) = self.heap_index(at) else {
             return;
         };
         let mut heap = self.heap(zone);
-        heap.record_index(at, NO_INDEX);
+        heap.store_heap_index(at, NO_INDEX);
         if let Some(last) = heap.records.pop().filter(|last| *last != at) {
             let index = heap.sift_up(index, last, &key);
             heap.sift_down(index, last, &key);
@@ -132,7 +132,7 @@ impl<T> Timers<T> {
         if let Some(old) = self.firsts.iter().position(|(of, _)| *of == zone) {
             self.firsts.remove(old);
         }
-        if let Some(first) = self.first(Some(zone)) {
+        if let Some(first) = self.earliest(Some(zone)) {
             let own = key(first);
             let new = self.firsts.partition_point(|(_, at)| key(*at) < own);
             self.firsts.insert(new, (zone, first));
@@ -141,7 +141,7 @@ impl<T> Timers<T> {
 }
 
 impl<T> ZoneHeap<'_, T> {
-    fn record_index(&mut self, at: Ref<T>, index: u32) {
+    fn store_heap_index(&mut self, at: Ref<T>, index: u32) {
         if self.indexes.len() <= at.slot() {
             self.indexes.resize(at.slot() + 1, NO_INDEX);
         }
@@ -154,7 +154,7 @@ impl<T> ZoneHeap<'_, T> {
         if let Some(stands) = self.records.get_mut(index) {
             *stands = at;
         }
-        self.record_index(at, u32::try_from(index).unwrap_or(NO_INDEX));
+        self.store_heap_index(at, u32::try_from(index).unwrap_or(NO_INDEX));
     }
 
     fn sift_up<K: Ord>(&mut self, from: usize, at: Ref<T>, key: &impl Fn(Ref<T>) -> K) -> usize {

@@ -84,7 +84,7 @@ impl Founders {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct BootstrapRecord {
     /// The hash of the founding configuration.
-    pub list: u64,
+    pub config_hash: u64,
     /// The number of the data directory.
     pub incarnation: Incarnation,
     /// The founders that it agreed with, if it has agreed.
@@ -102,7 +102,7 @@ pub enum RecordError {
     },
     /// The checksum is wrong.
     #[error("a record of a founding with checksum {found:#018x}, its bytes have {expected:#018x}")]
-    Check {
+    Checksum {
         /// The computed checksum.
         expected: u64,
         /// The stored checksum.
@@ -120,7 +120,7 @@ impl BootstrapRecord {
     /// Encodes the record.
     pub fn encode(&self) -> Vec<u8> {
         let mut rest = Vec::new();
-        rest.put_u64_le(self.list);
+        rest.put_u64_le(self.config_hash);
         rest.put_u64_le(self.incarnation.get());
         for (node, incarnation) in self.agreed.iter().flat_map(|founders| &founders.0) {
             rest.put_u64_le(node.get());
@@ -146,7 +146,7 @@ impl BootstrapRecord {
         let mut rest = bytes;
         let (found, expected) = (rest.get_u64_le(), hash64(rest));
         if found != expected {
-            return Err(RecordError::Check { expected, found });
+            return Err(RecordError::Checksum { expected, found });
         }
         let (list, incarnation) = (rest.get_u64_le(), Incarnation::new(rest.get_u64_le()));
         let mut pairs = Vec::new();
@@ -156,7 +156,7 @@ impl BootstrapRecord {
         }
         let founders = Founders::try_from(pairs)?;
         Ok(Self {
-            list,
+            config_hash: list,
             incarnation,
             agreed: (!founders.0.is_empty()).then_some(founders),
         })
@@ -202,7 +202,7 @@ pub enum BootstrapStage {
 pub enum BootstrapObstacle {
     /// The member does not answer.
     #[error("it does not answer")]
-    Silent,
+    NoAnswer,
     /// The member has another version of the founding messages.
     #[error("it uses version {found} of the protocol, and this server version {VERSION}")]
     Version {
@@ -223,7 +223,7 @@ pub enum BootstrapObstacle {
     },
     /// The member's configuration file has other members or other addresses.
     #[error("its file has another list of `[members]` than this server's: make them equal")]
-    List,
+    MemberList,
     /// The member has agreed to other founders, or to another data directory of this server.
     #[error(
         "it has agreed to start with other data directories: if no member serves, stop all of them, empty \
@@ -247,10 +247,10 @@ pub enum BootstrapObstacle {
     #[error(
         "its cluster exists, and this server lost the record of joining it: replace this server"
     )]
-    Forgotten,
+    RecordLost,
     /// The member has not heard of all others.
     #[error("it has not reached all other members yet")]
-    NotYet,
+    Incomplete,
 }
 
 /// What to do after a round.
@@ -260,9 +260,9 @@ pub enum BootstrapStep {
     /// Ask again, because these members are not ready.
     Wait(Vec<(NodeId, BootstrapObstacle)>),
     /// Make this record durable, and then call [`Bootstrap::on_record_durable`].
-    Keep(BootstrapRecord),
+    Persist(BootstrapRecord),
     /// Format the data directory with these founders.
-    Found(Founders),
+    Format(Founders),
 }
 
 /// The data directory has agreed to found a cluster with another list of members than the
@@ -287,27 +287,27 @@ pub struct Bootstrap {
 
 impl Bootstrap {
     /// Starts the founding, or continues it with the record that the data directory has `stored`. A
-    /// directory without a record gets the incarnation `fresh`. [`Self::record`] must be durable
+    /// directory without a record gets the incarnation `fresh`. [`Self::record_to_persist`] must be durable
     /// before the first message.
     ///
     /// # Errors
     ///
     /// Fails if the directory has agreed to another list of members.
-    pub fn begin(
+    pub fn start_or_resume(
         config: Config,
         stored: Option<BootstrapRecord>,
         fresh: Incarnation,
     ) -> Result<Self, MemberListMismatch> {
         let list = config.shared().version().hash;
         let (incarnation, agreed) = match stored {
-            Some(stored) if stored.agreed.is_some() && stored.list != list => {
+            Some(stored) if stored.agreed.is_some() && stored.config_hash != list => {
                 return Err(MemberListMismatch);
             }
             Some(stored) => (stored.incarnation, stored.agreed),
             None => (fresh, None),
         };
         let record = BootstrapRecord {
-            list,
+            config_hash: list,
             incarnation,
             agreed,
         };
@@ -320,7 +320,7 @@ impl Bootstrap {
     }
 
     /// The record that must be durable before this server sends anything.
-    pub const fn record(&self) -> &BootstrapRecord {
+    pub const fn record_to_persist(&self) -> &BootstrapRecord {
         &self.record
     }
 
@@ -335,7 +335,7 @@ impl Bootstrap {
         BootstrapMessage {
             version: VERSION,
             cluster: self.config.cluster(),
-            list: self.record.list,
+            list: self.record.config_hash,
             node: self.config.me(),
             to,
             incarnation: self.record.incarnation,
@@ -371,7 +371,7 @@ impl Bootstrap {
         let is_founded =
             |message: &&BootstrapMessage| matches!(message.stage, BootstrapStage::Founded(_));
         match messages.iter().any(is_founded) || obstacles.is_empty() {
-            true => BootstrapStep::Found(founders.clone()),
+            true => BootstrapStep::Format(founders.clone()),
             false => BootstrapStep::Wait(obstacles),
         }
     }
@@ -382,7 +382,7 @@ impl Bootstrap {
         peer: NodeId,
         message: Option<&'w BootstrapMessage>,
     ) -> Result<&'w BootstrapMessage, BootstrapObstacle> {
-        let message = message.ok_or(BootstrapObstacle::Silent)?;
+        let message = message.ok_or(BootstrapObstacle::NoAnswer)?;
         if message.version != VERSION {
             let found = message.version;
             return Err(BootstrapObstacle::Version { found });
@@ -399,9 +399,9 @@ impl Bootstrap {
         let own = self.record.incarnation;
         match &message.stage {
             BootstrapStage::Alone | BootstrapStage::Agreed(_)
-                if message.list != self.record.list =>
+                if message.list != self.record.config_hash =>
             {
-                return Err(BootstrapObstacle::List);
+                return Err(BootstrapObstacle::MemberList);
             }
             BootstrapStage::Founded(with) if *with != own => {
                 return Err(BootstrapObstacle::Disagrees);
@@ -410,7 +410,7 @@ impl Bootstrap {
         }
         let Some(founders) = &self.record.agreed else {
             return match &message.stage {
-                BootstrapStage::Founded(_) => Err(BootstrapObstacle::Forgotten),
+                BootstrapStage::Founded(_) => Err(BootstrapObstacle::RecordLost),
                 BootstrapStage::Alone | BootstrapStage::Agreed(_) => Ok(message),
             };
         };
@@ -422,7 +422,7 @@ impl Bootstrap {
             return Err(BootstrapObstacle::Incarnation { expected, found });
         }
         match &message.stage {
-            BootstrapStage::Alone => Err(BootstrapObstacle::NotYet),
+            BootstrapStage::Alone => Err(BootstrapObstacle::Incomplete),
             BootstrapStage::Agreed(others) if others != founders => {
                 Err(BootstrapObstacle::Disagrees)
             }
@@ -460,7 +460,7 @@ impl Bootstrap {
             founders.0.len() == members,
             "a cluster is founded by all its members"
         );
-        BootstrapStep::Keep(BootstrapRecord {
+        BootstrapStep::Persist(BootstrapRecord {
             agreed: Some(founders),
             ..self.record.clone()
         })

@@ -274,11 +274,11 @@ impl SharedConfig {
         expect: ChangeId,
         change: &Change,
     ) -> Result<Self, Refused> {
-        self.apply_with_rules(AdmissionRules::Strict, (at, stamp), by, expect, change)
+        self.apply_with_admission_rules(AdmissionRules::Strict, (at, stamp), by, expect, change)
     }
 
     /// Like [`Self::apply`], by the rules of a certain level.
-    pub(crate) fn apply_with_rules(
+    pub(crate) fn apply_with_admission_rules(
         &self,
         admission: AdmissionRules,
         (at, stamp): (Slot, ClusterTime),
@@ -338,7 +338,7 @@ impl SharedConfig {
         };
         let inherited = Self {
             zones: self.zones.clone(),
-            closed: self.closed.clone(),
+            restricted: self.restricted.clone(),
             rates: self.rates.clone(),
             rights: self.rights.clone(),
             policy: policy.clone(),
@@ -398,7 +398,7 @@ impl SharedConfig {
         self.invites.retain(|invite| invite.until > stamp);
         match change {
             Change::Member(member) => self.update_member(member),
-            Change::Zone { name, quota } => self.set_zone(name, *quota),
+            Change::Zone { name, quota } => self.create_or_update_zone(name, *quota),
             Change::Policy(policy) => {
                 if usize::from(policy.members_min) > self.members.len() {
                     return Err(ChangeConflict::MembersMin);
@@ -406,7 +406,9 @@ impl SharedConfig {
                 self.policy = policy.clone();
                 Ok(())
             }
-            Change::Add(member) => self.add_new_member(member, PlannedRole::Become(member.role)),
+            Change::Add(member) => {
+                self.add_non_voting_member(member, PlannedRole::Become(member.role))
+            }
             Change::Role { node, role } => self.plan_role(*node, *role),
             Change::Remove { node } => self.plan_removal(*node),
             Change::Replace { old, new } => self.plan_replacement(*old, new),
@@ -430,7 +432,7 @@ impl SharedConfig {
             Change::Epoch(_) => Err(ChangeConflict::Malformed),
             Change::Drain { node, drains } => self.set_draining(*node, *drains),
             Change::Access { name, access } => self.set_zone_access(name, *access),
-            Change::Rate { name, rate } => self.set_zone_rate(name, *rate),
+            Change::Rate { name, rate } => self.set_zone_rate_limit(name, *rate),
             Change::Enforce(enforcement) => {
                 self.rights.set_enforcement(*enforcement);
                 Ok(())
@@ -444,18 +446,18 @@ impl SharedConfig {
             } => {
                 if let Some(right) = right.clone() {
                     let user = user.clone();
-                    self.add_rule(&Rule { user, right })?;
+                    self.add_access_rule(&Rule { user, right })?;
                 }
                 let lasts = (stamp, *ttl_ms);
-                self.rights.add_key((user, *hash), lasts, *is_only)
+                self.rights.add_api_key((user, *hash), lasts, *is_only)
             }
-            Change::Allow(rule) => self.add_rule(rule),
+            Change::Allow(rule) => self.add_access_rule(rule),
             Change::Disallow(rule) => self.rights.remove_rule(rule),
             Change::RemoveUser(user) => self.rights.remove_user(user),
         }
     }
 
-    fn add_rule(&mut self, rule: &Rule) -> Result<(), ChangeConflict> {
+    fn add_access_rule(&mut self, rule: &Rule) -> Result<(), ChangeConflict> {
         let zone = rule.right.zone;
         if zone.is_some_and(|zone| !self.zones.contains_key(&zone)) {
             return Err(ChangeConflict::NoSuchZone);
@@ -466,13 +468,13 @@ impl SharedConfig {
     fn set_zone_access(&mut self, name: &str, access: Access) -> Result<(), ChangeConflict> {
         let zone = self.zone_named(name).ok_or(ChangeConflict::NoSuchZone)?;
         match access {
-            Access::Open => self.closed.remove(&zone),
-            Access::Draining | Access::Frozen => self.closed.insert(zone, access),
+            Access::Open => self.restricted.remove(&zone),
+            Access::Draining | Access::Frozen => self.restricted.insert(zone, access),
         };
         Ok(())
     }
 
-    fn set_zone_rate(
+    fn set_zone_rate_limit(
         &mut self,
         name: &str,
         rate: Option<NonZeroU32>,
@@ -493,7 +495,7 @@ impl SharedConfig {
         }
         self.draining.insert(node);
         let voters = self.members.iter().filter(|it| it.role == Role::Voter);
-        self.check_leaders(voters.map(|member| member.node))?;
+        self.check_has_undrained_leader(voters.map(|member| member.node))?;
         self.check_planned_membership()
     }
 
@@ -516,7 +518,7 @@ impl SharedConfig {
         } else {
             PlannedRole::Become(invite.role)
         };
-        self.add_new_member(member, next)
+        self.add_non_voting_member(member, next)
     }
 
     fn take_invite(&mut self, secret_hash: &[u8; 32]) -> Result<Invite, ChangeConflict> {
@@ -536,7 +538,7 @@ impl SharedConfig {
         Ok(())
     }
 
-    fn set_zone(&mut self, name: &str, quota: Quota) -> Result<(), ChangeConflict> {
+    fn create_or_update_zone(&mut self, name: &str, quota: Quota) -> Result<(), ChangeConflict> {
         let zone = Zone {
             name: name.into(),
             quota,

@@ -17,7 +17,7 @@
 //! The encoding is Postcard: numbers are varints, and texts and lists begin with a varint length.
 //! The fields have the order of their structs. `config/tests.rs` contains encoded examples.
 
-use super::rights::check_user;
+use super::rights::check_user_name;
 use super::shared::{check_location, check_member_texts, check_members, check_zone_name};
 use super::{
     Access, AppliedChange, Change, ConfigError, Invite, Member, Policy, Right, Rights,
@@ -88,7 +88,7 @@ pub(super) fn hashed_bytes(shared: &SharedConfig) -> Vec<u8> {
     let mut body = serialize(&hashed_fields(shared));
     let has_rights = shared.rights != Rights::default();
     if shared.has_restricted_zone() || has_rights {
-        body.extend(serialize(&(&shared.closed, &shared.rates)));
+        body.extend(serialize(&(&shared.restricted, &shared.rates)));
     }
     if has_rights {
         body.extend(serialize(&shared.rights));
@@ -105,8 +105,8 @@ fn hashed_fields(shared: &SharedConfig) -> impl Serialize {
         &shared.members,
         &shared.zones,
         &shared.policy,
-        shared.since,
-        shared.node_last,
+        shared.epoch_base,
+        shared.max_node_id,
         &shared.invites,
         &shared.draining,
     )
@@ -143,14 +143,14 @@ impl SharedConfig {
         let whole: ConfigTuple<_, &[Member], &VecDeque<AppliedChange>> = (
             version,
             self.cluster,
-            self.genesis,
+            self.genesis_hash,
             hashed_fields(self),
             &self.leaving,
             &self.history,
         );
         let mut bytes = serialize(&whole);
         if version >= VERSION_HELD_BACK {
-            bytes.extend(serialize(&(&self.closed, &self.rates)));
+            bytes.extend(serialize(&(&self.restricted, &self.rates)));
         }
         if version >= VERSION_USERS {
             bytes.extend(serialize(&self.rights));
@@ -208,16 +208,16 @@ impl SharedConfig {
             members: body.members,
             zones: body.zones.into_iter().collect(),
             policy: body.policy,
-            since: body.since,
-            node_last: body.node_last,
+            epoch_base: body.since,
+            max_node_id: body.node_last,
             invites: body.invites,
             used_invites,
             draining: body.draining.into_iter().collect(),
-            closed,
+            restricted: closed,
             rates,
             rights,
             leaving,
-            genesis,
+            genesis_hash: genesis,
             history,
         };
         if shared.format_version() != found {
@@ -261,13 +261,13 @@ impl SharedConfig {
         if !self.draining.iter().all(is_member) {
             return Err("a server that is not a member is listed as draining");
         }
-        let mut held_back = self.closed.keys().chain(self.rates.keys());
+        let mut held_back = self.restricted.keys().chain(self.rates.keys());
         if !held_back.all(|zone| self.zones.contains_key(zone)) {
             return Err("a zone that does not exist has a state or rate");
         }
         self.rights.check(|zone| self.zones.contains_key(&zone))?;
         let highest = self.members.last().map(|member| member.node);
-        if highest > Some(self.node_last) {
+        if highest > Some(self.max_node_id) {
             return Err("a member's id is higher than the last one that was used");
         }
         if self.invites.len() > INVITES_MAX || self.used_invites.len() > MEMBERS_MAX {
@@ -289,7 +289,7 @@ impl SharedConfig {
                 return Err("the history is not sorted");
             }
             before = past.mark.change;
-            check_author(&past.by)?;
+            check_author_length(&past.by)?;
             let is_stop_sign = matches!(past.change, Change::Epoch(_));
             if !is_stop_sign {
                 past.change.check()?;
@@ -300,7 +300,7 @@ impl SharedConfig {
 }
 
 /// The name of a change's author has the same length limit as that of a holder.
-fn check_author(by: &str) -> Result<(), &'static str> {
+fn check_author_length(by: &str) -> Result<(), &'static str> {
     if by.len() > HOLDER_BYTES_MAX {
         return Err("the author's name is too long");
     }
@@ -330,7 +330,7 @@ impl Change {
                 "users whose names begin with cert: authenticate by a certificate, and need no API key",
             ),
             Self::ApiKey { user, right, .. } => {
-                check_user(user)?;
+                check_user_name(user)?;
                 right.as_ref().map_or(Ok(()), Right::check)
             }
             Self::Allow(rule) | Self::Disallow(rule) => rule.check(),
@@ -350,7 +350,7 @@ impl Change {
 
     /// Like [`Self::check`], but also checks the name of the author.
     pub fn check_from(&self, by: &str) -> Result<(), &'static str> {
-        check_author(by)?;
+        check_author_length(by)?;
         self.check()
     }
 }

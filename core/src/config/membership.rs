@@ -125,7 +125,7 @@ fn check_seats(seats: &[Seat]) -> Result<(), ChangeConflict> {
     }
     let in_order = seats.is_sorted_by(|one, next| one.node < next.node);
     let votes = seats.iter().all(|seat| seat.role != Role::Observer);
-    let full = full_voters(seats).count();
+    let full = leader_eligible_voters(seats).count();
     let missing_max = seats.len().saturating_sub(1) / 2;
     if in_order && votes && full > missing_max {
         Ok(())
@@ -134,8 +134,7 @@ fn check_seats(seats: &[Seat]) -> Result<(), ChangeConflict> {
     }
 }
 
-/// The voters that may lead.
-fn full_voters(seats: &[Seat]) -> impl Iterator<Item = NodeId> {
+fn leader_eligible_voters(seats: &[Seat]) -> impl Iterator<Item = NodeId> {
     let full = seats.iter().filter(|seat| seat.role == Role::Voter);
     full.map(|seat| seat.node)
 }
@@ -156,13 +155,13 @@ impl SharedConfig {
     pub fn membership(&self) -> Membership {
         Membership {
             epoch: self.epoch,
-            base: self.since,
-            seats: self.seats(|member| member.is_voter().then_some(member.role)),
+            base: self.epoch_base,
+            seats: self.seats_by_role(|member| member.is_voter().then_some(member.role)),
         }
     }
 
     /// The members to which `role` gives a role, each with that role.
-    fn seats(&self, role: impl Fn(&Member) -> Option<Role>) -> Vec<Seat> {
+    fn seats_by_role(&self, role: impl Fn(&Member) -> Option<Role>) -> Vec<Seat> {
         let seat = |it: &Member| {
             role(it).map(|role| Seat {
                 node: it.node,
@@ -203,9 +202,11 @@ impl SharedConfig {
             Some(PlannedRole::Become(_) | PlannedRole::MakeRoomFor(_) | PlannedRole::Ask(_))
             | None => Some(member.role),
         };
-        let seats = self.seats(|member| role(member).filter(|role| *role != Role::Observer));
+        let seats =
+            self.seats_by_role(|member| role(member).filter(|role| *role != Role::Observer));
         let next = Membership::new(self.epoch.next(), at, seats).ok()?;
-        self.check_leaders(full_voters(&next.seats)).ok()?;
+        self.check_has_undrained_leader(leader_eligible_voters(&next.seats))
+            .ok()?;
         (next.seats != self.membership().seats).then_some(next)
     }
 
@@ -221,17 +222,17 @@ impl SharedConfig {
             Some(PlannedRole::Ask(_)) => Some(Role::Observer),
             Some(PlannedRole::Leave | PlannedRole::MakeRoomFor(_)) => None,
         };
-        let stays = self.seats(future);
+        let stays = self.seats_by_role(future);
         if usize::from(self.policy.members_min) > stays.len() {
             return Err(ChangeConflict::MembersMin);
         }
-        self.check_leaders(full_voters(&stays))?;
+        self.check_has_undrained_leader(leader_eligible_voters(&stays))?;
         let voters = stays.into_iter().filter(|seat| seat.role != Role::Observer);
         check_seats(&voters.collect::<Vec<Seat>>())
     }
 
     /// Checks that at least one full voter is not drained.
-    pub(super) fn check_leaders(
+    pub(super) fn check_has_undrained_leader(
         &self,
         full: impl Iterator<Item = NodeId>,
     ) -> Result<(), ChangeConflict> {
@@ -247,18 +248,18 @@ impl SharedConfig {
 
     /// Adds a server that asked to become a member, or that an operator added. It first learns the
     /// log without a vote.
-    pub(super) fn add_new_member(
+    pub(super) fn add_non_voting_member(
         &mut self,
         member: &Member,
         next: PlannedRole,
     ) -> Result<(), ChangeConflict> {
-        if member.node <= self.node_last {
+        if member.node <= self.max_node_id {
             return Err(ChangeConflict::NodeUsed);
         }
         if self.members.len() + self.leaving.len() >= MEMBERS_MAX {
             return Err(ChangeConflict::Members);
         }
-        self.node_last = member.node;
+        self.max_node_id = member.node;
         let is_settled = next == PlannedRole::Become(Role::Observer);
         self.members.push(Member {
             role: Role::Observer,
@@ -273,7 +274,7 @@ impl SharedConfig {
     pub(super) fn plan_role(&mut self, node: NodeId, role: Role) -> Result<(), ChangeConflict> {
         let member = self.member_mut(node)?;
         member.next = (member.role != role).then_some(PlannedRole::Become(role));
-        self.keep_members_without_replacement();
+        self.cancel_orphaned_replacements();
         self.check_planned_membership()
     }
 
@@ -298,7 +299,7 @@ impl SharedConfig {
         if leaver.is_voter() {
             let role = leaver.role;
             leaver.next = Some(PlannedRole::MakeRoomFor(new.node));
-            return self.add_new_member(new, PlannedRole::Become(role));
+            return self.add_non_voting_member(new, PlannedRole::Become(role));
         }
         // The old member was to vote, but never came. A member that was to leave for it now leaves
         // for the new one.
@@ -312,7 +313,7 @@ impl SharedConfig {
                 member.next = Some(PlannedRole::MakeRoomFor(new.node));
             }
         }
-        self.add_new_member(new, PlannedRole::Become(role))
+        self.add_non_voting_member(new, PlannedRole::Become(role))
     }
 
     /// Lets in a server that has asked to become a member.
@@ -329,7 +330,7 @@ impl SharedConfig {
     pub(super) fn begin_epoch(&mut self, next: &Membership) {
         assert!(next.epoch > self.epoch, "epochs go forward");
         self.epoch = next.epoch;
-        self.since = next.base;
+        self.epoch_base = next.base;
         self.remove_members(|member| {
             let is_leaving = matches!(
                 member.next,
@@ -354,13 +355,13 @@ impl SharedConfig {
         let members = core::mem::take(&mut self.members).into_iter();
         let (gone, stay): (Vec<Member>, Vec<Member>) = members.partition(|member| goes(member));
         self.members = stay;
-        self.keep_members_without_replacement();
+        self.cancel_orphaned_replacements();
         self.leaving
             .extend(gone.into_iter().filter(Member::is_voter));
     }
 
     /// Keeps a member that was to leave for a new one, if the new one will never vote.
-    fn keep_members_without_replacement(&mut self) {
+    fn cancel_orphaned_replacements(&mut self) {
         let counts = |member: &&Member| match member.next {
             Some(PlannedRole::Become(role) | PlannedRole::Ask(role)) => role != Role::Observer,
             Some(PlannedRole::Leave | PlannedRole::MakeRoomFor(_)) | None => member.is_voter(),

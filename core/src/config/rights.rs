@@ -7,28 +7,28 @@
 use super::ChangeConflict;
 use crate::base::ids::ZoneId;
 use crate::base::limits::{API_KEYS_MAX, LOCK_PATTERN_BYTES_MAX, PRINCIPAL_BYTES_MAX, RULES_MAX};
-use crate::base::name_pairs::{QUEUE_NAME, RawPair};
+use crate::base::raw_key_pairs::{QUEUE_NAME, RawPair};
 use crate::base::time::ClusterTime;
-use crate::base::values::normalize_keyword;
+use crate::base::value_parsers::normalize_keyword;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
+mod api_key_expiry;
 mod delegation;
-mod grant_hint;
-mod key_expiry;
+mod permission_hint;
+mod permitted_locks;
 mod principal;
-mod quota;
-mod scope;
+mod user_quota;
 
 pub use delegation::Identity;
-pub(crate) use delegation::service_of;
-pub(crate) use grant_hint::grant_command_hint;
+pub(crate) use delegation::delegating_service_of;
+pub(crate) use permission_hint::grant_command_hint;
+pub use permitted_locks::PermittedLocks;
 pub use principal::{KeyHash, Principal, Unauthenticated, User};
-pub(crate) use quota::UserLimits;
-pub use quota::UserQuota;
-pub use scope::PermittedLocks;
+pub use user_quota::UserQuota;
+pub(crate) use user_quota::UserQuotaRules;
 
 /// Names of clients that do not authenticate as a user. No user with an API key can have one of
 /// them.
@@ -77,7 +77,7 @@ impl Verb {
     }
 
     /// Whether a rule with this verb also allows `required`.
-    const fn allows(self, required: Self) -> bool {
+    const fn implies(self, required: Self) -> bool {
         match self {
             Self::Admin => true,
             Self::Read => matches!(required, Self::Read),
@@ -139,7 +139,7 @@ impl Locks {
             Self::One(one) => lock == one,
             Self::With(pairs) => {
                 let queue = QUEUE_NAME.as_bytes();
-                RawPair::parse_all(pairs).all(|pair| pair.is_in(lock))
+                RawPair::parse_all(pairs).all(|pair| pair.is_in_key(lock))
                     && (self.has_pair_named(queue) || RawPair::find(lock, queue).is_none())
             }
         }
@@ -187,8 +187,7 @@ impl Right {
         quota: UserQuota::NONE,
     };
 
-    /// Whether the rights are equal, except for their limits.
-    fn eq_ignoring_limits(&self, other: &Self) -> bool {
+    fn eq_ignoring_quota(&self, other: &Self) -> bool {
         (self.verb, &self.locks, self.zone) == (other.verb, &other.locks, other.zone)
     }
 
@@ -217,7 +216,7 @@ pub struct Rule {
 impl Rule {
     /// Whether the rule names this user, who acts for no other.
     fn names_user(&self, user: &str) -> bool {
-        if let Some(service) = self.service() {
+        if let Some(service) = self.delegating_service() {
             return user == service;
         }
         match self.user.strip_suffix('*') {
@@ -231,14 +230,16 @@ impl Rule {
         }
     }
 
-    fn eq_ignoring_limits(&self, other: &Self) -> bool {
-        self.user == other.user && self.right.eq_ignoring_limits(&other.right)
+    fn eq_ignoring_quota(&self, other: &Self) -> bool {
+        self.user == other.user && self.right.eq_ignoring_quota(&other.right)
     }
 
     pub(super) fn check(&self) -> Result<(), &'static str> {
         if self.user != "*" {
-            let name = self.service().or_else(|| self.user.strip_suffix('*'));
-            check_user(name.unwrap_or(&self.user))?;
+            let name = self
+                .delegating_service()
+                .or_else(|| self.user.strip_suffix('*'));
+            check_user_name(name.unwrap_or(&self.user))?;
         }
         self.right.check()
     }
@@ -264,7 +265,7 @@ pub struct Rights {
 }
 
 /// Checks the name of a user that an API key or a certificate proves.
-pub fn check_user(name: &str) -> Result<(), &'static str> {
+pub fn check_user_name(name: &str) -> Result<(), &'static str> {
     check_name(name)?;
     if RESERVED.contains(&name) {
         return Err("anonymous, root and server are reserved names");
@@ -306,7 +307,7 @@ impl Rights {
     pub fn find_equivalent_rule(&self, rule: &Rule) -> Option<&Rule> {
         self.rules
             .iter()
-            .find(|known| known.eq_ignoring_limits(rule))
+            .find(|known| known.eq_ignoring_quota(rule))
     }
 
     pub(super) const fn set_enforcement(&mut self, enforcement: Enforcement) {
@@ -314,7 +315,7 @@ impl Rights {
     }
 
     /// Adds an API key. It may replace all other keys of its user.
-    pub(super) fn add_key(
+    pub(super) fn add_api_key(
         &mut self,
         (user, hash): (&str, KeyHash),
         (now, ttl_ms): (ClusterTime, u64),
@@ -343,7 +344,7 @@ impl Rights {
         if let Some(known) = self
             .rules
             .iter_mut()
-            .find(|known| known.eq_ignoring_limits(rule))
+            .find(|known| known.eq_ignoring_quota(rule))
         {
             known.right.quota = rule.right.quota;
             return Ok(());
@@ -359,7 +360,7 @@ impl Rights {
         let found = self
             .rules
             .iter()
-            .position(|known| known.eq_ignoring_limits(rule));
+            .position(|known| known.eq_ignoring_quota(rule));
         self.rules.remove(found.ok_or(ChangeConflict::NoSuchRule)?);
         Ok(())
     }
@@ -368,7 +369,7 @@ impl Rights {
     pub(super) fn remove_user(&mut self, user: &str) -> Result<(), ChangeConflict> {
         let before = self.rules.len() + self.keys.len();
         self.rules
-            .retain(|rule| rule.user != user && rule.service() != Some(user));
+            .retain(|rule| rule.user != user && rule.delegating_service() != Some(user));
         self.keys.retain(|key| key.user != user);
         let has_changed = self.rules.len() + self.keys.len() < before;
         has_changed.then_some(()).ok_or(ChangeConflict::NoSuchUser)
@@ -380,7 +381,9 @@ impl Rights {
             return Err("there are too many rules or API keys");
         }
         self.rules.iter().try_for_each(Rule::check)?;
-        self.keys.iter().try_for_each(|key| check_user(&key.user))?;
+        self.keys
+            .iter()
+            .try_for_each(|key| check_user_name(&key.user))?;
         let mut zones = self.rules.iter().filter_map(|rule| rule.right.zone);
         if !zones.all(is_zone) {
             return Err("a rule names a zone that does not exist");

@@ -1,7 +1,7 @@
 //! The configuration that all servers have in common.
 
-use super::admission::UsedInvite;
 use super::change::{AppliedChange, Invite};
+use super::member_admission::UsedInvite;
 use super::rights::Rights;
 use super::{ConfigError, ConfigVersion, Member, Role, codec};
 use crate::base::hash::{hash64, hash64_seeded};
@@ -10,7 +10,7 @@ use crate::base::limits::{
     ADDRESS_BYTES_MAX, CONFIG_HISTORY_MAX, LOCATION_BYTES_MAX, MEMBERS_MAX, ZONE_NAME_BYTES_MAX,
 };
 use crate::base::time::ClusterTime;
-use crate::base::values::normalize_keyword;
+use crate::base::value_parsers::normalize_keyword;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -90,9 +90,9 @@ pub struct SharedConfig {
     pub(super) zones: BTreeMap<ZoneId, Zone>,
     pub(super) policy: Policy,
     /// The slot of the stop-sign that began this epoch. Zero for the first epoch.
-    pub(super) since: Slot,
+    pub(super) epoch_base: Slot,
     /// The highest number that a member ever had. Numbers are not reused.
-    pub(super) node_last: NodeId,
+    pub(super) max_node_id: NodeId,
     /// Open invitations to become a member.
     pub(super) invites: Vec<Invite>,
     /// Used invitations that have not expired, of members without a vote.
@@ -100,7 +100,7 @@ pub struct SharedConfig {
     /// Drained members, which shall neither lead nor take clients.
     pub(super) draining: BTreeSet<NodeId>,
     /// Zones that are restricted in what they may begin. All others are open.
-    pub(super) closed: BTreeMap<ZoneId, Access>,
+    pub(super) restricted: BTreeMap<ZoneId, Access>,
     /// How many claims and sessions a zone may begin per second at each server. All others have no
     /// limit.
     pub(super) rates: BTreeMap<ZoneId, NonZeroU32>,
@@ -108,8 +108,7 @@ pub struct SharedConfig {
     pub(super) rights: Rights,
     /// Voters of the previous epoch that have left. They are listed until this epoch works.
     pub(super) leaving: Vec<Member>,
-    /// The hash of the first configuration.
-    pub(super) genesis: u64,
+    pub(super) genesis_hash: u64,
     /// The latest changes, ordered from old to new.
     pub(super) history: VecDeque<AppliedChange>,
 }
@@ -140,7 +139,7 @@ impl SharedConfig {
         let mut shared = Self {
             cluster,
             epoch: Epoch::new(1),
-            node_last: node_last.unwrap_or_default(),
+            max_node_id: node_last.unwrap_or_default(),
             members,
             zones: BTreeMap::from([(ZoneId::new(0), default)]),
             ..Self::default()
@@ -151,7 +150,7 @@ impl SharedConfig {
             change: ChangeId::new(0),
             hash: hash64(&cluster.0),
         };
-        shared.genesis = shared.hash_after(nothing, ClusterTime::ZERO, "");
+        shared.genesis_hash = shared.hash_after(nothing, ClusterTime::ZERO, "");
         Ok(shared)
     }
 
@@ -184,7 +183,7 @@ impl SharedConfig {
 
     /// The highest number that a member ever had. New members get higher ones.
     pub const fn highest_node_id(&self) -> NodeId {
-        self.node_last
+        self.max_node_id
     }
 
     /// Voters of the previous epoch that have left, and may not know it yet.
@@ -222,7 +221,7 @@ impl SharedConfig {
 
     /// What the clients of a zone may begin.
     pub fn access(&self, zone: ZoneId) -> Access {
-        self.closed.get(&zone).copied().unwrap_or_default()
+        self.restricted.get(&zone).copied().unwrap_or_default()
     }
 
     /// How many claims and sessions a zone may begin per second at each server. None if there is no
@@ -239,7 +238,7 @@ impl SharedConfig {
 
     /// Whether any zone is restricted in what it may begin.
     pub(super) fn has_restricted_zone(&self) -> bool {
-        !(self.closed.is_empty() && self.rates.is_empty())
+        !(self.restricted.is_empty() && self.rates.is_empty())
     }
 
     /// The settings for the whole cluster.
@@ -262,7 +261,7 @@ impl SharedConfig {
     pub const fn genesis_version(&self) -> ConfigVersion {
         ConfigVersion {
             change: ChangeId::new(0),
-            hash: self.genesis,
+            hash: self.genesis_hash,
         }
     }
 
@@ -283,7 +282,7 @@ impl SharedConfig {
             }
         };
         if other.change == ChangeId::new(0) {
-            return is_before(self.genesis);
+            return is_before(self.genesis_hash);
         }
         let known = |past: &&AppliedChange| past.mark.change == other.change;
         if let Some(past) = self.history.iter().find(known) {

@@ -3,5 +3,5 @@
 pub(super) mod applied_commands;
 pub(super) mod dedup;
 pub(super) mod session_connections;
-pub(super) mod undelivered;
+pub(super) mod undelivered_grants;
 pub(super) mod waiter_presence;

@@ -1,17 +1,17 @@
 //! The effect of each command once it is known to be new, and its dry run.
 
 use super::delivery::dedup::RequestSource;
-use super::lock::grant::{GrantTerms, WantedLock};
-use super::lock::plan::{ClaimPlan, ClaimToDecide};
-use super::store::queue_key::QueueKey;
+use super::lock::claim_plan::{ClaimPlan, ClaimPlanInput};
+use super::lock::grant::{ClaimedLock, GrantTerms};
+use super::store::queue_order::QueueKey;
 use super::store::records::{
     Grant, GrantOptions, Lock, RequestOutcome, Session, Ticket, TicketAction,
 };
-use super::view::history::LockEventKind;
+use super::view::lock_events::LockEventKind;
 use super::work_queue::{FailureReport, PushFields};
 use super::{LogPosition, Machine};
 use crate::base::ids::{Fence, TicketId, ZoneId};
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
 use crate::protocol::command::{
     Acquire, Command, CommandId, Kill, Lifetime, Mode, Operation, RetryIdentity,
@@ -23,8 +23,8 @@ use alloc::vec;
 use alloc::vec::Vec;
 use dry_run::DryRun;
 
-pub(super) mod configure;
-pub(super) mod cost;
+pub(super) mod config_change;
+pub(super) mod cost_estimate;
 pub(super) mod dry_run;
 pub(super) mod indirect_claims;
 pub(super) mod level_upgrade;
@@ -45,7 +45,8 @@ impl Machine {
         let answer = match &command.operation {
             Operation::Acquire(acquire) => {
                 let open = self.narrow_any_of_claim((zone, &command.principal), acquire);
-                let done = open.and_then(|open| self.acquire(origin, command, &open, from, events));
+                let done = open
+                    .and_then(|open| self.execute_acquire(origin, command, &open, from, events));
                 return done.unwrap_or_else(refused);
             }
             Operation::Convert(convert) => {
@@ -53,7 +54,7 @@ impl Machine {
                 return done.unwrap_or_else(refused);
             }
             Operation::Release { key, fence, all } => {
-                self.release(zone, key, *fence, *all, from, events)
+                self.execute_release(zone, key, *fence, *all, from, events)
             }
             Operation::Transfer { key, fence, to } => {
                 self.transfer_grant(zone, key, *fence, *to, events)
@@ -84,14 +85,16 @@ impl Machine {
                 self.open_session((origin, command), *ttl_ms, identifier, lives, events)
             }
             Operation::Detach { session } => {
-                self.detach_session(zone, *session, command.command_id)
+                self.on_session_disconnected(zone, *session, command.command_id)
             }
             Operation::CloseSession { session } => self.close_session(zone, *session, events),
-            Operation::Resize { key, capacity } => self.resize_lock(zone, key, *capacity, events),
-            Operation::Force(force) => self.force_grant(command, force, events),
+            Operation::Resize { key, capacity } => {
+                self.set_permit_capacity(zone, key, *capacity, events)
+            }
+            Operation::Force(force) => self.force_release_or_revoke(command, force, events),
             Operation::Kill(kill) => self.kill_session(command, kill, events),
             Operation::Write(write) => self.write_metadata(origin, command, write, events),
-            Operation::Pass { key, fence } => self.pass_gate(zone, key, *fence),
+            Operation::Pass { key, fence } => self.check_and_raise_fence_gate(zone, key, *fence),
             Operation::SetLimit { name, group, max } => {
                 self.set_limit(zone, name, group, *max, events)
             }
@@ -99,10 +102,12 @@ impl Machine {
             push @ Operation::Push { .. } => {
                 self.push_item((origin, zone), PushFields::from_operation(push), events)
             }
-            Operation::Complete { key, fence } => self.report_item(zone, key, *fence, None, events),
+            Operation::Complete { key, fence } => {
+                self.complete_or_fail_item(zone, key, *fence, None, events)
+            }
             Operation::FailAttempt { key, fence } | Operation::ReportFailure { key, fence, .. } => {
                 let failure = FailureReport::from_operation(&command.operation);
-                self.report_item(zone, key, *fence, Some(failure), events)
+                self.complete_or_fail_item(zone, key, *fence, Some(failure), events)
             }
             Operation::RetryItem { queue, item } => {
                 self.retry_item((origin, zone), (queue, *item), events)
@@ -135,19 +140,19 @@ impl Machine {
                 let is_known = command.client != RetryIdentity::None;
                 match self.plan_release(zone, key, *fence, *all, is_known)? {
                     ReleasePlan::Grant(at) => vec![at],
-                    ReleasePlan::Entry(_) | ReleasePlan::Already(_) => vec![],
+                    ReleasePlan::Reentry(_) | ReleasePlan::AlreadyEnded(_) => vec![],
                 }
             }
             Operation::Transfer { key, fence, to } => {
                 vec![self.plan_transfer(zone, key, *fence, *to)?.0]
             }
-            Operation::Force(force) => vec![self.plan_force(zone, force)?.0],
+            Operation::Force(force) => vec![self.plan_force_release(zone, force)?.0],
             Operation::Kill(Kill { session, .. }) => {
                 let found = self.find_live_session(zone, *session);
-                self.grants_ending_with(found.ok_or(Refusal::NoSuchSession)?)
+                self.sample_session_grants(found.ok_or(Refusal::NoSuchSession)?)
             }
             Operation::CloseSession { session } => {
-                self.grants_ending_with(self.require_live_session(zone, *session)?)
+                self.sample_session_grants(self.require_live_session(zone, *session)?)
             }
             Operation::KeepAlive { session } => {
                 no_grants_lost(self.require_live_session(zone, *session)?)
@@ -156,18 +161,20 @@ impl Machine {
                 no_grants_lost(self.plan_renewal(zone, key, *fence)?)
             }
             Operation::Cancel { ticket } => {
-                no_grants_lost(self.ticket_to_cancel(zone, *ticket, session)?)
+                no_grants_lost(self.require_cancellable_ticket(zone, *ticket, session)?)
             }
             Operation::OpenSession { identifier, .. } => {
-                no_grants_lost(self.plan_session(command, identifier)?)
+                no_grants_lost(self.plan_open_session(command, identifier)?)
             }
             Operation::Resize { key, .. } => no_grants_lost(self.require_permit_lock(zone, key)?),
-            Operation::Write(write) => no_grants_lost(self.plan_write(origin, zone, write)?),
+            Operation::Write(write) => {
+                no_grants_lost(self.plan_metadata_write(origin, zone, write)?)
+            }
             Operation::Pass { key, fence } => {
-                no_grants_lost(self.plan_pass_gate(zone, key, *fence)?)
+                no_grants_lost(self.plan_fence_gate_update(zone, key, *fence)?)
             }
             Operation::SetLimit { name, group, max } => {
-                no_grants_lost(self.plan_limit(zone, name, group, *max)?)
+                no_grants_lost(self.plan_set_limit(zone, name, group, *max)?)
             }
             Operation::RemoveLimit { name } => no_grants_lost(self.require_limit(zone, name)?),
             push @ Operation::Push { .. } => {
@@ -200,7 +207,7 @@ impl Machine {
         Ok(DryRun::Do { ends })
     }
 
-    fn acquire(
+    fn execute_acquire(
         &mut self,
         origin: LogPosition,
         command: &Command,
@@ -210,7 +217,7 @@ impl Machine {
     ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
         self.check_value_quota(command.zone, &acquire.parts)?;
         if acquire.parts.indirect().is_some() {
-            return self.acquire_indirect(origin, command, acquire, from);
+            return self.grant_or_queue_indirect_claim(origin, command, acquire, from);
         }
         let (zone, session) = (command.zone, from.session());
         let found = self.refresh_and_find_locks(zone, &acquire.parts, events);
@@ -222,37 +229,43 @@ impl Machine {
         }
         let queue_key = QueueKey::for_claim(self.stamp, acquire.priority, origin.ticket_id());
         let holder = self.holder_name_to_store(command, acquire, session);
-        let claim = ClaimToDecide {
+        let claim = ClaimPlanInput {
             zone,
             acquire,
             found: &found,
             queue_key,
             session,
-            name: self.display_name(&holder, session),
+            name: self.holder_or_session_name(&holder, session),
             user: &command.principal,
         };
         let mut visits = self.limits.deadlock_visits;
         let plan = self.plan_claim(&claim, &mut visits);
         self.spend_deadlock_visits(visits);
         let plan = plan?;
-        if let ClaimPlan::One(parts) = plan {
-            return self.acquire(origin, command, &acquire.narrowed_to(parts), from, events);
+        if let ClaimPlan::OneOf(parts) = plan {
+            return self.execute_acquire(
+                origin,
+                command,
+                &acquire.narrowed_to(parts),
+                from,
+                events,
+            );
         }
         let options = self.grant_options_for(command, acquire, holder);
         let claimed = found.into_iter().zip(acquire.parts.iter());
-        let claimed =
-            claimed.map(|(at, part)| WantedLock::new(self.ensure_lock(zone, at, part), part.mode));
-        let claimed: PerLock<WantedLock> = claimed.collect();
-        if plan == ClaimPlan::Waits {
-            let (ticket, action) = ((origin.ticket_id(), zone), TicketAction::Take(options));
-            return Ok(self.enqueue(&claimed, ticket, acquire.wait_ms, action, from));
+        let claimed = claimed
+            .map(|(at, part)| ClaimedLock::new(self.ensure_lock_record(zone, at, part), part.mode));
+        let claimed: PerLock<ClaimedLock> = claimed.collect();
+        if plan == ClaimPlan::Wait {
+            let (ticket, action) = ((origin.ticket_id(), zone), TicketAction::Acquire(options));
+            return Ok(self.enqueue_claim(&claimed, ticket, acquire.wait_ms, action, from));
         }
-        let grant = self.grant_at_once(&claimed, options, (command, from));
+        let grant = self.grant_without_waiting(&claimed, options, (command, from));
         let granted = self.granted_answer(grant, acquire.parts.without_value());
         if acquire.reentrant {
             claimed
                 .iter()
-                .for_each(|it| self.defer_if_next_reenters(it.lock));
+                .for_each(|it| self.defer_queue_if_next_reenters(it.lock));
         }
         Ok(granted)
     }
@@ -265,22 +278,22 @@ impl Machine {
         holder: Box<[u8]>,
     ) -> GrantOptions {
         GrantOptions {
-            life: acquire.life,
+            lifetime: acquire.life,
             holder,
             reentrant: acquire.reentrant,
             delay_ms: u16::try_from(acquire.delay_ms).unwrap_or(u16::MAX),
             priority: acquire.priority,
             any: acquire.any.is_some(),
-            asked: None,
+            requested: None,
             value: acquire.parts.value().map(|value| (**value).into()),
-            user: self.ensure_user(command),
+            user: self.ensure_user_record(command),
         }
     }
 
     /// Grants locks to a claim that did not wait.
-    pub(super) fn grant_at_once(
+    pub(super) fn grant_without_waiting(
         &mut self,
-        claimed: &[WantedLock],
+        claimed: &[ClaimedLock],
         options: GrantOptions,
         (command, from): (&Command, RequestSource),
     ) -> Ref<Grant> {
@@ -288,8 +301,8 @@ impl Machine {
             zone: command.zone,
             deadline: None,
             session: from.session(),
-            request: from.request(),
-            told: self.requests_answered_at_once(options.life, from, command.command_id),
+            request: from.keyed_request(),
+            answered: self.immediate_grant_requests(options.lifetime, from, command.command_id),
             is_reserved: false,
             options,
         };
@@ -311,14 +324,15 @@ impl Machine {
     }
 
     /// The lock of a part. The first claim for a lock decides how it is shared.
-    pub(super) fn ensure_lock(
+    pub(super) fn ensure_lock_record(
         &mut self,
         zone: ZoneId,
         found: Option<Ref<Lock>>,
         part: &Part,
     ) -> Ref<Lock> {
         // While locks are woken, an unused one may still know how it was shared.
-        if let Some(unused) = found.filter(|at| !self.queues.is_used(self.locks.at(*at))) {
+        if let Some(unused) = found.filter(|at| !self.queues.is_held_or_awaited(self.locks.at(*at)))
+        {
             self.locks.remove_holder_counts(unused);
         }
         let at = found.unwrap_or_else(|| self.locks.insert(zone, part.key.as_bytes()));
@@ -331,9 +345,9 @@ impl Machine {
     }
 
     /// Refuses a claim if the lock, as it is used at the moment, is shared in another way.
-    pub(super) fn check_sharing(&self, lock: Ref<Lock>, mode: Mode) -> Result<(), Refusal> {
+    pub(super) fn check_sharing_kind(&self, lock: Ref<Lock>, mode: Mode) -> Result<(), Refusal> {
         let lock = self.locks.at(lock);
-        if !self.queues.is_used(lock) {
+        if !self.queues.is_held_or_awaited(lock) {
             return Ok(());
         }
         match (self.locks.capacity(lock), mode) {
@@ -353,18 +367,18 @@ impl Machine {
     }
 
     /// Changes the number of permits of a lock.
-    fn resize_lock(
+    fn set_permit_capacity(
         &mut self,
         zone: ZoneId,
         key: &Key,
         capacity: u32,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        self.refresh_lock(zone, key, events);
+        self.refresh_and_find_lock(zone, key, events);
         let at = self.require_permit_lock(zone, key)?;
         self.locks.set_capacity(at, capacity);
-        self.budget.allow_one_key();
-        self.woken.push_back(at);
+        self.budget.allow_at_least_one_lock();
+        self.marked_locks.push_back(at);
         self.serve_marked_locks(false, events);
         Ok(Answer::Resized { capacity })
     }
@@ -388,7 +402,7 @@ impl Machine {
         parts: &LockSet,
         events: &mut Vec<Event>,
     ) -> PerLock<Option<Ref<Lock>>> {
-        let settle = |part: &Part| self.refresh_lock(zone, &part.key, events);
+        let settle = |part: &Part| self.refresh_and_find_lock(zone, &part.key, events);
         let mut found: PerLock<Option<Ref<Lock>>> = parts.iter().map(settle).collect();
         // Updating one lock may have removed the record of another.
         for at in &mut found {
@@ -405,13 +419,13 @@ impl Machine {
     ) -> Option<Limited> {
         let quota = self.shared.quota(zone);
         self.zones.get(&zone)?;
-        let waiting = self.queues.waiting_count_in(zone) + keys;
-        if self.grants.held_count_in(zone) + waiting
-            > effective_limit(self.limits.locks, quota.locks)
+        let waiting = self.queues.awaited_lock_count_in(zone) + keys;
+        if self.grants.held_lock_count_in(zone) + waiting
+            > min_of_limit_and_quota(self.limits.locks, quota.locks)
         {
             return Some(Limited::Locks);
         }
-        let tickets_max = effective_limit(self.limits.tickets, quota.tickets);
+        let tickets_max = min_of_limit_and_quota(self.limits.tickets, quota.tickets);
         (!free && waiting > tickets_max).then_some(Limited::Tickets)
     }
 
@@ -427,7 +441,7 @@ impl Machine {
         if !acquire.holder.is_empty() {
             return Box::from(&*acquire.holder);
         }
-        let identifier = self.display_name(&[], session);
+        let identifier = self.holder_or_session_name(&[], session);
         if !identifier.is_empty() {
             let has_it = acquire.life == Lifetime::Session;
             return Box::from(if has_it { &[] } else { identifier });
@@ -441,7 +455,7 @@ impl Machine {
         }
     }
 
-    fn release(
+    fn execute_release(
         &mut self,
         zone: ZoneId,
         key: &Key,
@@ -453,20 +467,20 @@ impl Machine {
         let is_known = !matches!(from, RequestSource::Anonymous);
         let released = self.plan_release(zone, key, fence, all, is_known)?;
         let (already, entered) = match released {
-            ReleasePlan::Already(None) => (true, 0),
-            ReleasePlan::Already(Some(dead)) => {
-                self.budget.allow_one_key();
-                self.lose_grant(dead, events);
+            ReleasePlan::AlreadyEnded(None) => (true, 0),
+            ReleasePlan::AlreadyEnded(Some(dead)) => {
+                self.budget.allow_at_least_one_lock();
+                self.end_grant_as_lost(dead, events);
                 self.serve_marked_locks(false, events);
                 (true, 0)
             }
-            ReleasePlan::Entry(at) => {
+            ReleasePlan::Reentry(at) => {
                 self.grants.update(at, |grant| grant.entered -= 1);
                 (false, self.grants.at(at).entered)
             }
             ReleasePlan::Grant(at) => {
-                self.budget.allow_one_key();
-                self.remove_from_taken_list(at);
+                self.budget.allow_at_least_one_lock();
+                self.remove_taken_grant_record(at);
                 self.record_grant_event(at, LockEventKind::Released, None);
                 self.end_grant(at, events);
                 self.serve_marked_locks(false, events);
@@ -495,7 +509,7 @@ impl Machine {
         }
         let found = self.find_grant(zone, key.as_bytes(), fence);
         let Some(at) = found.filter(|at| self.is_grant_alive(self.grants.at(*at))) else {
-            return Ok(ReleasePlan::Already(found));
+            return Ok(ReleasePlan::AlreadyEnded(found));
         };
         if self.grants.at(at).entered <= 1 || all {
             return Ok(ReleasePlan::Grant(at));
@@ -505,7 +519,7 @@ impl Machine {
                 what: "a retry of a release that counts down must be known as one",
             });
         }
-        Ok(ReleasePlan::Entry(at))
+        Ok(ReleasePlan::Reentry(at))
     }
 
     fn cancel_ticket(
@@ -516,17 +530,17 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         if let Some(at) = self.tickets.find(zone, &id) {
-            self.refresh_wait(at, events);
+            self.refresh_and_check_waiting(at, events);
         }
-        let at = self.ticket_to_cancel(zone, id, from.session())?;
+        let at = self.require_cancellable_ticket(zone, id, from.session())?;
         self.refuse_ticket(at, Refusal::Cancelled, events);
-        self.budget.allow_one_key();
+        self.budget.allow_at_least_one_lock();
         self.serve_marked_locks(false, events);
         Ok(Answer::Cancelled { ticket: id })
     }
 
     /// A waiting ticket. Only a session itself can cancel its tickets.
-    pub(super) fn ticket_to_cancel(
+    pub(super) fn require_cancellable_ticket(
         &self,
         zone: ZoneId,
         id: TicketId,
@@ -566,14 +580,13 @@ impl Machine {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum ReleasePlan {
     /// Nothing, because the grant had already ended. Its record may still exist.
-    Already(Option<Ref<Grant>>),
+    AlreadyEnded(Option<Ref<Grant>>),
     /// One entry of a re-entrant grant.
-    Entry(Ref<Grant>),
+    Reentry(Ref<Grant>),
     Grant(Ref<Grant>),
 }
 
-/// The smaller of the machine's limit and the zone's quota.
-pub(super) fn effective_limit(limit: usize, quota: Option<u64>) -> usize {
+pub(super) fn min_of_limit_and_quota(limit: usize, quota: Option<u64>) -> usize {
     let quota = quota.and_then(|quota| usize::try_from(quota).ok());
     quota.map_or(limit, |quota| quota.min(limit))
 }

@@ -5,7 +5,7 @@ use super::store::records::{Grant, KeyedRequest, Session, SessionEnding, Ticket}
 use super::work_queue::Item;
 use crate::base::ids::ZoneId;
 use crate::base::time::ClusterTime;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::collections::timers::Timers;
 use crate::protocol::answer::Event;
 use alloc::collections::BTreeSet;
@@ -31,28 +31,28 @@ impl Machine {
     /// heap and counts as ended for every command. The next entries continue with it.
     pub(super) fn expire_due(&mut self, zone: Option<ZoneId>, events: &mut Vec<Event>) {
         while !self.budget.is_used_up()
-            && let Some(due) = self.first_due(zone)
-            && self.is_due(due)
+            && let Some(due) = self.earliest_due_record(zone)
+            && self.is_record_due(due)
         {
             match due {
                 DueRecord::Session(session) => {
-                    self.spend_key_budget(1);
+                    self.spend_lock_budget(1);
                     self.end_session(session, SessionEnding::Expired, events);
                 }
                 DueRecord::Lease(grant) => {
-                    self.spend_key_budget(self.grants.key_count(grant));
-                    self.lose_grant(grant, events);
+                    self.spend_lock_budget(self.grants.lock_count_of(grant));
+                    self.end_grant_as_lost(grant, events);
                 }
                 DueRecord::Ticket(ticket) => {
-                    self.spend_key_budget(self.wanted_key_count(ticket));
+                    self.spend_lock_budget(self.claimed_lock_count(ticket));
                     self.expire_ticket(ticket, events);
                 }
                 DueRecord::Answer(request) => {
-                    self.spend_key_budget(1);
-                    self.requests.forget(request);
+                    self.spend_lock_budget(1);
+                    self.requests.remove_expired(request);
                 }
                 DueRecord::Item(item) => {
-                    self.spend_key_budget(1);
+                    self.spend_lock_budget(1);
                     self.on_item_due(item);
                 }
             }
@@ -61,45 +61,48 @@ impl Machine {
     }
 
     /// The record that is due first, in one zone or in all.
-    pub(super) fn first_due(&self, zone: Option<ZoneId>) -> Option<DueRecord> {
+    pub(super) fn earliest_due_record(&self, zone: Option<ZoneId>) -> Option<DueRecord> {
         let all = [
-            self.sessions.timers().first(zone).map(DueRecord::Session),
-            self.grants.timers().first(zone).map(DueRecord::Lease),
-            self.tickets.timers().first(zone).map(DueRecord::Ticket),
-            self.requests.timers().first(zone).map(DueRecord::Answer),
-            self.items.timers().first(zone).map(DueRecord::Item),
+            self.sessions
+                .timers()
+                .earliest(zone)
+                .map(DueRecord::Session),
+            self.grants.timers().earliest(zone).map(DueRecord::Lease),
+            self.tickets.timers().earliest(zone).map(DueRecord::Ticket),
+            self.requests.timers().earliest(zone).map(DueRecord::Answer),
+            self.items.timers().earliest(zone).map(DueRecord::Item),
         ];
         // For equal times `min_by_key` returns the first.
         all.into_iter()
             .flatten()
-            .min_by_key(|due| self.due_at(*due))
+            .min_by_key(|due| self.record_due_time(*due))
     }
 
     /// The zones in which something is due, in order.
-    pub(super) fn zones_due(&self) -> impl Iterator<Item = ZoneId> + use<> {
+    pub(super) fn zones_with_due_records(&self) -> impl Iterator<Item = ZoneId> + use<> {
         let mut zones = BTreeSet::new();
-        zones.extend(self.zones_due_by(self.sessions.timers(), DueRecord::Session));
-        zones.extend(self.zones_due_by(self.grants.timers(), DueRecord::Lease));
-        zones.extend(self.zones_due_by(self.tickets.timers(), DueRecord::Ticket));
-        zones.extend(self.zones_due_by(self.requests.timers(), DueRecord::Answer));
-        zones.extend(self.zones_due_by(self.items.timers(), DueRecord::Item));
+        zones.extend(self.zones_with_due_timers(self.sessions.timers(), DueRecord::Session));
+        zones.extend(self.zones_with_due_timers(self.grants.timers(), DueRecord::Lease));
+        zones.extend(self.zones_with_due_timers(self.tickets.timers(), DueRecord::Ticket));
+        zones.extend(self.zones_with_due_timers(self.requests.timers(), DueRecord::Answer));
+        zones.extend(self.zones_with_due_timers(self.items.timers(), DueRecord::Item));
         zones.into_iter()
     }
 
-    fn zones_due_by<T>(
+    fn zones_with_due_timers<T>(
         &self,
         timers: &Timers<T>,
         kind: fn(Ref<T>) -> DueRecord,
     ) -> impl Iterator<Item = ZoneId> {
-        let firsts = timers.first_per_zone().iter();
-        firsts.map_while(move |(zone, at)| self.is_due(kind(*at)).then_some(*zone))
+        let firsts = timers.earliest_per_zone().iter();
+        firsts.map_while(move |(zone, at)| self.is_record_due(kind(*at)).then_some(*zone))
     }
 
-    pub(super) fn is_due(&self, due: DueRecord) -> bool {
-        self.due_at(due) <= self.stamp
+    pub(super) fn is_record_due(&self, due: DueRecord) -> bool {
+        self.record_due_time(due) <= self.stamp
     }
 
-    pub(super) fn due_at(&self, due: DueRecord) -> ClusterTime {
+    pub(super) fn record_due_time(&self, due: DueRecord) -> ClusterTime {
         match due {
             DueRecord::Session(at) => self.grace.effective_deadline(self.sessions.at(at).deadline),
             DueRecord::Lease(at) => self.grace.effective_deadline(self.grants.at(at).deadline()),

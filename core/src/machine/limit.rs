@@ -5,32 +5,32 @@
 //! (`execute/indirect_claims.rs`). So permits expire, survive restarts and are counted by the code
 //! for locks, and a grant stays counted where it was if the rules change.
 
-use super::lock::grant::WantedLock;
+use super::lock::grant::ClaimedLock;
 use super::store::ReopenScope;
-use super::store::queue_key::QueueKey;
+use super::store::queue_order::QueueKey;
 use super::store::records::{Lock, Ticket};
 use super::{Machine, len_to_u64};
 use crate::base::hash::hash64;
 use crate::base::ids::ZoneId;
 use crate::base::limits::PERMITS_MAX;
-use crate::base::name_pairs::RawPair;
-use crate::collections::table::Ref;
+use crate::base::raw_key_pairs::RawPair;
+use crate::collections::record_table::Ref;
 use crate::protocol::answer::{Answer, Event, LimitFull, Refusal, Table as Limited};
 use crate::protocol::command::Mode;
-use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, reserved_text};
+use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, reserved_pair_text};
 use crate::protocol::limit_group::Group;
 use crate::protocol::lock_set::Part;
 use alloc::boxed::Box;
 use alloc::string::ToString;
 use alloc::vec::Vec;
 
-mod review;
 mod usage;
 mod view;
+mod waiter_review;
 
-pub(super) use review::{LimitReview, LimitReviews};
 pub(crate) use usage::LimitUsageScan;
 pub use view::LimitView;
+pub(super) use waiter_review::{LimitReview, LimitReviews};
 
 /// A limit, or an override of one.
 #[derive(Clone, Debug)]
@@ -47,7 +47,7 @@ pub(crate) struct Limit {
 impl Limit {
     /// The bytes by which a name is sorted. Overrides follow their limit, although `/` sorts after
     /// `-` and `.`.
-    pub(crate) fn sort_bytes(name: &str) -> impl Iterator<Item = u8> {
+    pub(crate) fn name_sort_key(name: &str) -> impl Iterator<Item = u8> {
         name.bytes().map(|byte| if byte == b'/' { 0 } else { byte })
     }
 
@@ -62,8 +62,8 @@ impl Limit {
     }
 
     /// The key by which lists select and sort the limit: its group and its name.
-    pub(crate) fn list_key(&self) -> Key {
-        Key::for_counter(&self.name, self.group.raw_pairs())
+    pub(crate) fn listing_sort_key(&self) -> Key {
+        Key::for_limit_counter(&self.name, self.group.raw_pairs())
     }
 }
 
@@ -75,7 +75,7 @@ pub(super) fn limit_name_hash(name: &str) -> u64 {
 
 /// That hash for the limit of a counter.
 pub(super) fn counter_limit_hash(counter: &[u8]) -> u64 {
-    limit_name_hash(reserved_text(counter, LIMIT_NAME))
+    limit_name_hash(reserved_pair_text(counter, LIMIT_NAME))
 }
 
 impl Machine {
@@ -87,7 +87,7 @@ impl Machine {
         pairs: &[u8],
         n: u32,
     ) -> Result<Vec<Part>, Refusal> {
-        let applying = self.rules.find_applicable(zone, pairs)?.into_iter();
+        let applying = self.limit_store.find_applicable(zone, pairs)?.into_iter();
         let counters = applying.filter(|it| !it.is_replaced).map(|it| {
             let (key, capacity) = (it.counter, it.limit.capacity());
             let mode = Mode::Permits { n, capacity };
@@ -105,19 +105,19 @@ impl Machine {
     ) -> Refusal {
         let lock = self.locks.find(zone, counter.key.as_bytes());
         // No holder is compatible with this mode, so all are shown.
-        let claimed = lock.map(|lock| WantedLock::new(lock, Mode::Exclusive));
+        let claimed = lock.map(|lock| ClaimedLock::new(lock, Mode::Exclusive));
         Refusal::Limited {
-            by: self.blockers(queue_key, None, claimed.into_iter()),
+            by: self.blocking_holders(queue_key, None, claimed.into_iter()),
             limit: Box::new(LimitFull {
                 counter: counter.key.clone(),
-                max: counter.mode.to_numbers().2,
+                max: counter.mode.to_hash_fields().2,
                 used: lock.map_or(0, |lock| self.locks.permits_taken(lock)),
             }),
         }
     }
 
     /// The record that a limit would have, and whether it is new.
-    pub(super) fn plan_limit(
+    pub(super) fn plan_set_limit(
         &self,
         zone: ZoneId,
         name: &str,
@@ -131,18 +131,21 @@ impl Machine {
             max,
         };
         if let Some(limit) = new.overridden_name() {
-            let limit = self.rules.get(zone, limit).ok_or(Refusal::NoSuchLimit)?;
+            let limit = self
+                .limit_store
+                .get(zone, limit)
+                .ok_or(Refusal::NoSuchLimit)?;
             new.group = limit.group.intersect(group).ok_or(Refusal::OtherGroup)?;
         }
-        if let Some(old) = self.rules.get(zone, name) {
+        if let Some(old) = self.limit_store.get(zone, name) {
             let is_same = old.group == new.group;
             return is_same.then_some((new, false)).ok_or(Refusal::OtherGroup);
         }
-        if let Some(other) = self.rules.find_same_group(&new) {
+        if let Some(other) = self.limit_store.find_same_group(&new) {
             let by = other.name.to_string();
             return Err(Refusal::GroupInUse { by });
         }
-        if self.rules.count_in(zone) >= self.limits.rules {
+        if self.limit_store.count_in(zone) >= self.limits.rules {
             let quota = Limited::Rules;
             return Err(Refusal::Quota { what: quota });
         }
@@ -158,33 +161,33 @@ impl Machine {
         max: Option<u32>,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let (limit, is_new) = self.plan_limit(zone, name, group, max)?;
+        let (limit, is_new) = self.plan_set_limit(zone, name, group, max)?;
         let name = limit.name.clone();
-        self.reviews.check_none_pending(zone, &name)?;
+        self.reviews.check_not_under_review(zone, &name)?;
         if is_new && limit.overridden_name().is_some() {
             if !self.has_search_cache() {
                 self.dequeue_overridden_claims(&limit);
             }
-            if self.can_unblock_channels(&limit) {
+            if self.can_override_unblock_channels(&limit) {
                 self.items
-                    .reopen_limit(zone, &limit.name, ReopenScope::Dissolve);
+                    .schedule_limit_reopening(zone, &limit.name, ReopenScope::Dissolve);
             }
         } else {
             self.items
-                .reopen_limit(zone, &limit.name, ReopenScope::Limit);
+                .schedule_limit_reopening(zone, &limit.name, ReopenScope::Limit);
         }
-        self.rules.upsert(limit);
+        self.limit_store.upsert(limit);
         self.on_limit_changed(zone, &name, events);
         Ok(Answer::LimitSet { is_new })
     }
 
     /// Whether channels may wait at a counter that a new override replaces. If it gives all values of its
     /// limit, that is one counter.
-    fn can_unblock_channels(&self, by: &Limit) -> bool {
+    fn can_override_unblock_channels(&self, by: &Limit) -> bool {
         let own = by.group.as_key().as_bytes();
         let limit = by
             .overridden_name()
-            .and_then(|it| self.rules.get(by.zone, it));
+            .and_then(|it| self.limit_store.get(by.zone, it));
         let counter = limit.and_then(|limit| {
             let found = limit
                 .group
@@ -192,9 +195,9 @@ impl Machine {
                 .map(|it| RawPair::find(own, it.name));
             let concrete = found.map(|pair| pair.filter(|it| *it != it.to_wildcard()));
             let values: Vec<RawPair<'_>> = concrete.collect::<Option<_>>()?;
-            Some(Key::for_counter(&limit.name, values.into_iter()))
+            Some(Key::for_limit_counter(&limit.name, values.into_iter()))
         });
-        counter.is_none_or(|it| self.items.has_group_at(by.zone, it.as_bytes()))
+        counter.is_none_or(|it| self.items.has_group_at_lock(by.zone, it.as_bytes()))
     }
 
     /// Takes the claims to which a new override applies out of the queues of its limit, by the rules of
@@ -202,10 +205,12 @@ impl Machine {
     fn dequeue_overridden_claims(&mut self, by: &Limit) {
         let is_of_limit = |lock: &&Lock| {
             lock.zone == by.zone
-                && by.overridden_name() == Some(reserved_text(&lock.key, LIMIT_NAME))
+                && by.overridden_name() == Some(reserved_pair_text(&lock.key, LIMIT_NAME))
         };
         let locks = self.queues.iter().map(|(_, it)| self.locks.at(it.lock));
-        let waiting = locks.filter(is_of_limit).flat_map(|it| self.waiters(it));
+        let waiting = locks
+            .filter(is_of_limit)
+            .flat_map(|it| self.waiters_of_lock(it));
         let mut visits = 0;
         let overridden = waiting.filter_map(|(ticket, entry)| {
             visits += 1;
@@ -213,14 +218,16 @@ impl Machine {
             (!ticket.offered && by.group.applies_to(pairs)).then_some(entry.ticket)
         });
         let overridden: Vec<Ref<Ticket>> = overridden.collect();
-        self.budget.spend_visits(visits);
+        self.budget.spend_search_visits(visits);
         for at in overridden {
-            self.requeue_at_claimed_pairs(at);
+            self.requeue_at_requested_pairs(at);
         }
     }
 
     pub(super) fn require_limit(&self, zone: ZoneId, name: &str) -> Result<Ref<Limit>, Refusal> {
-        self.rules.find(zone, name).ok_or(Refusal::NoSuchLimit)
+        self.limit_store
+            .find(zone, name)
+            .ok_or(Refusal::NoSuchLimit)
     }
 
     /// Removes an override, or a limit with its overrides.
@@ -231,9 +238,9 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let at = self.require_limit(zone, name)?;
-        self.reviews.check_none_pending(zone, name)?;
-        let overrides = len_to_u64(self.rules.remove(at));
-        self.dissolve_groups_of(zone, name);
+        self.reviews.check_not_under_review(zone, name)?;
+        let overrides = len_to_u64(self.limit_store.remove(at));
+        self.dissolve_groups_of_limit(zone, name);
         self.on_limit_changed(zone, name, events);
         Ok(Answer::LimitRemoved { overrides })
     }
@@ -242,7 +249,7 @@ impl Machine {
     /// second level, that walks all wait queues.
     fn on_limit_changed(&mut self, zone: ZoneId, name: &str, events: &mut Vec<Event>) {
         if self.has_search_cache() {
-            return self.begin_review(zone, name, events);
+            return self.begin_limit_review(zone, name, events);
         }
         let waits_for_limits = |at: &Ref<Lock>| {
             let lock = self.locks.at(*at);
@@ -251,9 +258,9 @@ impl Machine {
         };
         let locks = self.queues.iter().map(|(_, queue)| queue.lock);
         let locks: Vec<Ref<Lock>> = locks.filter(waits_for_limits).collect();
-        self.budget.spend_visits(self.queues.len());
-        self.woken.extend(locks);
-        self.budget.allow_one_key();
+        self.budget.spend_search_visits(self.queues.len());
+        self.marked_locks.extend(locks);
+        self.budget.allow_at_least_one_lock();
         self.serve_marked_locks(false, events);
     }
 }

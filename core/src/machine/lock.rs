@@ -1,15 +1,15 @@
 //! The rules of locks: how claims are granted, wait, change and end.
 
 pub(super) mod any_of;
+pub(super) mod claim_plan;
 pub(super) mod convert;
 pub(super) mod deadlock;
-pub(super) mod force;
+pub(super) mod fence_gate;
+pub(super) mod force_release;
 pub(super) mod grant;
 pub(super) mod lock_delay;
-pub(super) mod lookup;
+pub(super) mod locks_by_owner;
 pub(super) mod metadata;
-pub(super) mod min_fence;
-pub(super) mod plan;
 pub(super) mod reenter;
 pub(super) mod renewal;
 pub(super) mod revoke;

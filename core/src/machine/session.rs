@@ -1,15 +1,15 @@
 //! Sessions: a client's identity, valid on every server.
 
 use super::delivery::session_connections::SessionConnections;
-use super::execute::effective_limit;
+use super::execute::min_of_limit_and_quota;
 use super::lock::grant::millis_rounded_down;
 use super::store::records::{DeferredTask, Session, SessionEnding};
 use super::{LogPosition, Machine};
+use crate::base::feature_level::Level;
 use crate::base::hash::hash64;
 use crate::base::ids::{RequestSeq, SessionId, ZoneId};
-use crate::base::level::Level;
 use crate::base::time::ClusterTime;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::config::Access;
 use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
 use crate::protocol::command::{Command, Operation};
@@ -19,7 +19,6 @@ use bytes::Bytes;
 use core::time::Duration;
 
 impl Machine {
-    /// Finds a live session by its id.
     pub(super) fn find_live_session(&self, zone: ZoneId, id: SessionId) -> Option<Ref<Session>> {
         let found = self.sessions.find(zone, &id);
         found.filter(|at| self.is_session_alive(*at))
@@ -31,7 +30,6 @@ impl Machine {
         session.ending.is_none() && self.grace.effective_deadline(session.deadline) > self.stamp
     }
 
-    /// Opens a session.
     pub(super) fn open_session(
         &mut self,
         (origin, command): (LogPosition, &Command),
@@ -41,10 +39,10 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let zone = command.zone;
-        if let Some(dead) = self.plan_session(command, identifier)? {
+        if let Some(dead) = self.plan_open_session(command, identifier)? {
             self.end_session(dead, SessionEnding::Expired, events);
         }
-        let id = self.session_id(origin);
+        let id = self.session_id_for_position(origin);
         let deadline = self.stamp.plus(Duration::from_millis(ttl_ms));
         let connections =
             |grace_ms| SessionConnections::new(grace_ms, command.command_id, deadline);
@@ -56,12 +54,12 @@ impl Machine {
             done_through: RequestSeq::default(),
             answers: Vec::new(),
             identifier: identifier.as_ref().into(),
-            owner: self.owner_hash(command),
+            owner: self.session_owner_hash(command),
             grants: None,
             tickets: None,
             taken: Vec::new(),
             connections: grace_ms.map(connections).map(Box::new),
-            threads,
+            multithreaded: threads,
             ending: None,
             late_joins: 0,
             kept_alive: Some(self.stamp),
@@ -74,13 +72,13 @@ impl Machine {
 
     /// Decides whether a session can be opened. Returns the expired session that still has the same
     /// name, if any. Changes nothing.
-    pub(super) fn plan_session(
+    pub(super) fn plan_open_session(
         &self,
         command: &Command,
         identifier: &[u8],
     ) -> Result<Option<Ref<Session>>, Refusal> {
         let zone = command.zone;
-        let owner = self.owner_hash(command);
+        let owner = self.session_owner_hash(command);
         let namesake = self.sessions.find_by_identifier((zone, owner), identifier);
         if namesake.is_some_and(|at| self.is_session_alive(at)) {
             return Err(Refusal::IdentifierInUse);
@@ -88,7 +86,8 @@ impl Machine {
         if self.shared.access(zone) != Access::Open {
             return Err(Refusal::ZoneClosed);
         }
-        let sessions_max = effective_limit(self.limits.sessions, self.shared.quota(zone).sessions);
+        let sessions_max =
+            min_of_limit_and_quota(self.limits.sessions, self.shared.quota(zone).sessions);
         let sessions = self.sessions.open_count_in(zone);
         if sessions - usize::from(namesake.is_some()) >= sessions_max {
             let quota = Limited::Sessions;
@@ -100,7 +99,7 @@ impl Machine {
     /// A hash of the user that sent a command. Zero if the client did not authenticate. Users choose
     /// the identifiers of their sessions independently of each other, so that none can keep another
     /// from opening a session.
-    fn owner_hash(&self, command: &Command) -> u64 {
+    fn session_owner_hash(&self, command: &Command) -> u64 {
         if command.principal.is_empty() || self.level < Level::IN_TIME {
             return 0;
         }
@@ -115,8 +114,8 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let at = self.require_live_session(zone, id)?;
-        self.budget.allow_one_key();
-        self.lose_overdue_grants(at, events);
+        self.budget.allow_at_least_one_lock();
+        self.end_overdue_revoked_grants(at, events);
         self.end_session(at, SessionEnding::Closed, events);
         Ok(Answer::SessionClosed { session: id })
     }
@@ -144,7 +143,7 @@ impl Machine {
             let (grant, ticket) = (session.grants, session.tickets);
             if grant.is_none() && ticket.is_none() {
                 let session = self.sessions.remove(at);
-                self.forget_kill(session.id);
+                self.remove_session_kill_cause(session.id);
                 return;
             }
             if self.budget.is_used_up() {
@@ -152,10 +151,10 @@ impl Machine {
                 return;
             }
             if let Some(grant) = grant {
-                self.spend_key_budget(self.grants.key_count(grant));
-                self.lose_grant(grant, events);
+                self.spend_lock_budget(self.grants.lock_count_of(grant));
+                self.end_grant_as_lost(grant, events);
             } else if let Some(ticket) = ticket {
-                self.spend_key_budget(self.wanted_key_count(ticket));
+                self.spend_lock_budget(self.claimed_lock_count(ticket));
                 self.expire_ticket(ticket, events);
             }
             self.serve_marked_locks(false, events);
@@ -169,14 +168,14 @@ impl Machine {
         let renewed = if let Operation::Renew { key, fence, ttl_ms } = &command.operation {
             self.renew_lease(command, (key, *fence), *ttl_ms, clock)
         } else if let Operation::KeepAlive { session } = &command.operation {
-            self.keep_alive(command, *session, clock)
+            self.keep_session_alive(command, *session, clock)
         } else {
             panic!("only renewals go before the clock")
         };
         renewed.unwrap_or_else(Answer::Refused)
     }
 
-    fn keep_alive(
+    fn keep_session_alive(
         &mut self,
         command: &Command,
         id: SessionId,

@@ -37,7 +37,7 @@ use sections::{Section, TABLES};
 
 pub(super) mod answer_codec;
 pub(super) mod from_backup;
-mod head;
+mod global_state;
 mod limits_and_items;
 mod primitives;
 mod rebuild;
@@ -100,7 +100,7 @@ pub(super) struct SnapshotSchedule {
     log_bytes: u64,
     /// Whether the last entry made a snapshot due.
     is_due: bool,
-    sweeping: Option<SnapshotInProgress>,
+    in_progress: Option<SnapshotInProgress>,
 }
 
 impl SnapshotSchedule {
@@ -114,7 +114,7 @@ impl SnapshotSchedule {
         }
     }
 
-    pub(super) const fn log_bytes(&self) -> u64 {
+    pub(super) const fn log_bytes_since_due(&self) -> u64 {
         self.log_bytes
     }
 }
@@ -129,28 +129,31 @@ impl Machine {
     /// The log slot of the snapshot that is being written.
     pub fn snapshot_in_progress(&self) -> Option<Slot> {
         self.snapshots
-            .sweeping
+            .in_progress
             .as_ref()
             .map(|sweeping| sweeping.slot)
     }
 
     /// Starts a snapshot of the present state. Only one can be written at a time.
     pub fn begin_snapshot(&mut self) {
-        assert!(self.snapshots.sweeping.is_none(), "one snapshot at a time");
         assert!(
-            self.form == StateScope::Full,
+            self.snapshots.in_progress.is_none(),
+            "one snapshot at a time"
+        );
+        assert!(
+            self.scope == StateScope::Full,
             "only a server with the whole state writes a snapshot"
         );
-        let version = head::format_version(self);
+        let version = global_state::format_version(self);
         let mut out = Vec::new();
-        head::write_head(&mut StateWriter(&mut out), self);
+        global_state::write_global_state(&mut StateWriter(&mut out), self);
         let tables = TABLES.iter().filter(|table| table.since <= version);
-        let groups = tables.map(|table| (table.open)(self)).collect();
-        self.snapshots.sweeping = Some(SnapshotInProgress {
+        let groups = tables.map(|table| (table.begin_sweep)(self)).collect();
+        self.snapshots.in_progress = Some(SnapshotInProgress {
             slot: self.applied,
             version,
             groups,
-            section: Section::Work,
+            section: Section::DeferredWork,
             out,
             chunk_bytes: self.limits.snapshot_chunk_bytes.max(1),
             chunks: 0,
@@ -162,24 +165,24 @@ impl Machine {
     pub fn state_hash(&self) -> u64 {
         let mut out = Vec::new();
         let mut to = StateWriter(&mut out);
-        head::write_head(&mut to, self);
-        let version = head::format_version(self).max(head::VERSION_WITH_USERS);
+        global_state::write_global_state(&mut to, self);
+        let version = global_state::format_version(self).max(global_state::VERSION_WITH_USERS);
         let tables = TABLES.iter().filter(|table| table.since <= version);
-        tables.for_each(|table| (table.put)(self, &mut to));
+        tables.for_each(|table| (table.write_table)(self, &mut to));
         hash64(&out)
     }
 
     /// Continues the snapshot that is being written, by about `records_max` records and at most one
     /// chunk. `None` if no snapshot is being written.
     pub fn write_snapshot_slice(&mut self, records_max: usize) -> Option<SnapshotSlice> {
-        let mut sweeping = self.snapshots.sweeping.take()?;
+        let mut sweeping = self.snapshots.in_progress.take()?;
         let mut left = records_max.max(1);
         while left > 0 && sweeping.needs_more_bytes() {
-            left = left.saturating_sub(self.write_next_group(&mut sweeping));
+            left = left.saturating_sub(self.write_next_record_group(&mut sweeping));
         }
         let slice = sweeping.cut_chunk();
         if !matches!(slice, SnapshotSlice::Done { .. }) {
-            self.snapshots.sweeping = Some(sweeping);
+            self.snapshots.in_progress = Some(sweeping);
         }
         Some(slice)
     }
@@ -203,9 +206,9 @@ impl Machine {
 
     /// Writes the next group of the section, or moves to the next section. Returns the work done,
     /// in records; everything else counts as one record.
-    fn write_next_group(&mut self, to: &mut SnapshotInProgress) -> usize {
+    fn write_next_record_group(&mut self, to: &mut SnapshotInProgress) -> usize {
         if let Section::Table(table, _) = to.section
-            && let Some(records) = (table.sweep)(self, &mut to.out)
+            && let Some(records) = (table.write_group)(self, &mut to.out)
         {
             return 1 + records;
         }
@@ -238,7 +241,7 @@ impl SnapshotInProgress {
     fn begin_next_section(&mut self) {
         self.section = self.section.next(self.version);
         if let Some(groups) = self.groups.pop_front() {
-            StateWriter(&mut self.out).count(groups);
+            StateWriter(&mut self.out).list_len(groups);
         }
     }
 

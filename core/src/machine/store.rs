@@ -5,19 +5,19 @@
 //! |---|---|---|
 //! | [`Locks`] | locks that are held or waited for, and how they are shared | |
 //! | [`Grants`] | grants, and their holds of locks | the holders of a lock, the grants of a session, re-entrant holds |
-//! | [`Queues`] | wait queues, and their entries | the order of a queue |
+//! | [`WaitQueues`] | wait queues, and their entries | the order of a queue |
 //! | [`Tickets`] | waiting claims | the tickets of a session, the conversion of a grant |
 //! | [`Sessions`] | sessions | their identifiers |
-//! | [`Requests`] | the outcomes of requests with keys | |
+//! | [`RequestOutcomes`] | the outcomes of requests with keys | |
 //! | [`Metadata`] | the data on locks | |
 //! | [`Users`] | users that hold locks or wait for them | the number of their locks |
-//! | [`LimitRules`] | limits and their overrides | the trie of their groups |
+//! | [`LimitStore`] | limits and their overrides | the trie of their groups |
 //! | [`Items`] | the items of work queues, the cursors of round robins, and what searches remember | channels, queues, and the order of ready channels |
 //!
 //! Each part dereferences to its main table, for reading only.
 
 use super::Machine;
-use crate::collections::table::Table;
+use crate::collections::record_table::Table;
 
 /// Lets a part be read as its main table, and names the tables that snapshots contain. Its other
 /// tables follow after a semicolon, so that their visits are counted.
@@ -25,7 +25,7 @@ macro_rules! tables {
     ($part:ident in $field:ident: $main:ty { $($record:ident in $table:ident),+ $(; $($derived:ident),+)? }) => {
         impl $part {
             pub(in crate::machine) fn visits(&self) -> u64 {
-                [$(self.$table.visits()),+ $($(, self.$derived.visits())+)?].iter().sum()
+                [$(self.$table.visit_count()),+ $($(, self.$derived.visit_count())+)?].iter().sum()
             }
         }
 
@@ -55,34 +55,34 @@ mod items;
 mod limits;
 mod locks;
 mod metadata;
-mod per_zone;
-pub(super) mod queue_key;
+pub(super) mod queue_order;
 pub(super) mod queue_tree;
-mod queues;
-pub(crate) mod record_names;
+pub(crate) mod record_indexing;
 pub(super) mod records;
-mod requests;
+mod request_outcomes;
 mod sessions;
 mod tickets;
 mod users;
 pub(super) mod visit_counts;
+mod wait_queues;
+mod zone_counts;
 
 pub(super) use grants::Grants;
 #[cfg(test)]
 pub(super) use items::RELIST_VISITS;
 pub(super) use items::{
-    Channel, ChannelGroup, ChannelWalk, Items, KindBits, LockAvailability, ReopenScope, Reopening,
-    RoundRobinCursor, RoundRobinTurn, SearchMarks, WalkPosition, WorkQueue, WorkerKind,
-    WorkerKindId, WorkerKinds, WorkerVerdicts,
+    Channel, ChannelGroup, ChannelWalk, GroupReopening, Items, KindBits, LockAvailability,
+    ReopenScope, RoundRobinCursor, RoundRobinTurn, SearchMarks, WalkPosition, WorkQueue,
+    WorkerKind, WorkerKindId, WorkerKinds, WorkerVerdicts,
 };
-pub(super) use limits::LimitRules;
+pub(super) use limits::LimitStore;
 pub(super) use locks::Locks;
 pub(super) use metadata::Metadata;
-pub(super) use queues::Queues;
-pub(super) use requests::Requests;
+pub(super) use request_outcomes::RequestOutcomes;
 pub(super) use sessions::Sessions;
 pub(super) use tickets::Tickets;
 pub(super) use users::Users;
+pub(super) use wait_queues::WaitQueues;
 
 /// A kind of record, with its bare table for snapshots.
 pub(super) trait TableRecord: Clone {

@@ -114,7 +114,7 @@ impl World {
     }
 
     fn lead(&mut self, floor: Fence, level: Level) -> Vec<Event> {
-        let note = log_codec::encode_start(floor, level);
+        let note = log_codec::encode_leader_start(floor, level);
         let by = Ballot::epoch_floor(Epoch::new(1)).next_for(NodeId::new(2));
         self.apply(&Entry::leader_start(by, self.stamp(), &note))
     }

@@ -8,25 +8,25 @@ use super::{HolderSearches, Machine, len_to_u64};
 use crate::base::ids::{Fence, SessionId, TicketId, ZoneId};
 use crate::base::limits::{HOLDERS_SHOWN_MAX, WAITERS_SHOWN_MAX};
 use crate::base::time::ClusterTime;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::protocol::answer::Blocker;
 use crate::protocol::command::{CommandId, Mode};
-use crate::protocol::key::{Key, is_reserved};
+use crate::protocol::key::{Key, has_reserved_pairs};
 use crate::protocol::lock_set::LockSet;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::ops::Bound;
 
 pub(super) mod contended;
-pub(super) mod history;
+pub(super) mod grant_validity;
 pub(super) mod hold_times;
 pub(super) mod live_holders;
+pub(super) mod lock_events;
 pub(super) mod old_token_count;
-pub(super) mod position;
+pub(super) mod queue_position;
 pub(super) mod read_budget;
 pub(super) mod sessions;
-pub(super) mod verify;
-pub(super) mod wait_for;
+pub(super) mod wait_for_graph;
 
 /// The expired claims that are skipped in search of waiting ones, or of any live one.
 const EXPIRED_SKIPPED_MAX: usize = 256;
@@ -123,7 +123,7 @@ impl Machine {
 
     /// Whether a forwarded command was applied, or is too old to know.
     pub fn is_command_applied(&self, command_id: CommandId) -> bool {
-        self.command_ids
+        self.applied_commands
             .get(&command_id.node)
             .is_some_and(|seen| seen.contains(command_id))
     }
@@ -136,7 +136,7 @@ impl Machine {
             session: ticket.session().map(|at| self.sessions.at(at).id),
             offered: ticket.offered,
             passed_over: ticket.is_passed_over(),
-            position: self.ticket_position(ticket),
+            position: self.ticket_queue_position(ticket),
         })
     }
 
@@ -149,9 +149,9 @@ impl Machine {
     pub fn zone_usage(&self) -> Vec<ZoneUsage> {
         let used = |zone: &ZoneId| ZoneUsage {
             locks: len_to_u64(
-                self.grants.held_count_in(*zone) + self.queues.waiting_count_in(*zone),
+                self.grants.held_lock_count_in(*zone) + self.queues.awaited_lock_count_in(*zone),
             ),
-            tickets: len_to_u64(self.queues.waiting_count_in(*zone)),
+            tickets: len_to_u64(self.queues.awaited_lock_count_in(*zone)),
             sessions: len_to_u64(self.sessions.open_count_in(*zone)),
         };
         self.shared.zones().keys().map(used).collect()
@@ -179,7 +179,7 @@ impl Machine {
 
     /// The number of limits and overrides in all zones.
     pub fn limits_len(&self) -> usize {
-        self.rules.len()
+        self.limit_store.len()
     }
 
     /// The number of items in all work queues.
@@ -194,11 +194,11 @@ impl Machine {
 
     /// Returns one lock, with remaining times counted from `now`.
     pub(crate) fn lock_view(&self, zone: ZoneId, key: &Key, now: ClusterTime) -> LockView {
-        self.lock_view_with_searches((zone, key), &HolderSearches::default(), now)
+        self.lock_view_after_holder_search((zone, key), &HolderSearches::default(), now)
     }
 
     /// The same after [`Self::skip_expired_holders`].
-    pub(crate) fn lock_view_with_searches(
+    pub(crate) fn lock_view_after_holder_search(
         &self,
         (zone, key): (ZoneId, &Key),
         searches: &HolderSearches,
@@ -216,16 +216,19 @@ impl Machine {
         });
         let metadata = self.metadata.get(zone, key.as_bytes());
         let metadata = metadata.map(LockMetadata::view);
-        LockView { card: metadata, ..view }
+        LockView {
+            card: metadata,
+            ..view
+        }
     }
 
     /// The number of claims that wait for a lock.
     pub(crate) fn waiter_count(&self, zone: ZoneId, key: &[u8]) -> u32 {
         let lock = self.locks.get(zone, key);
-        lock.map_or(0, |lock| self.queue_len(lock))
+        lock.map_or(0, |lock| self.wait_queue_len(lock))
     }
 
-    pub(super) fn queue_len(&self, lock: &Lock) -> u32 {
+    pub(super) fn wait_queue_len(&self, lock: &Lock) -> u32 {
         let root = self.queues.for_lock(lock).and_then(|queue| queue.entries);
         queue_tree::subtree_len(self.queues.entries(), root)
     }
@@ -270,11 +273,11 @@ impl Machine {
     }
 
     /// Whether a lock has a live claim or a lock delay, or too many expired claims to tell.
-    fn is_in_use(&self, lock: &Lock) -> bool {
+    fn is_lock_in_use(&self, lock: &Lock) -> bool {
         let holders = self.grants.holders(lock).map(|(grant, _)| {
             self.is_grant_alive(grant) || self.lock_delay_left(grant, self.stamp).is_some()
         });
-        let waiters = self.waiters(lock);
+        let waiters = self.waiters_of_lock(lock);
         let waiters = waiters.map(|(ticket, _)| self.is_ticket_alive(ticket));
         let mut claims = holders.chain(waiters).enumerate();
         claims.any(|(skipped, is_live)| is_live || skipped >= EXPIRED_SKIPPED_MAX)
@@ -301,17 +304,17 @@ impl Machine {
                 .revoked_until()
                 .map(|end| millis_rounded_down(end.since(now))),
             entered: grant.entered.into(),
-            others: self.other_keys_of_grant(lock, grant),
+            others: self.other_locks_of_grant(lock, grant),
         }
     }
 
     /// The other locks that `grant` holds besides `lock`, in order. Clients of the first release cannot
     /// read keys with reserved pairs, so those are only shown with another such key.
-    fn other_keys_of_grant(&self, lock: &Lock, grant: &Grant) -> Vec<Key> {
+    fn other_locks_of_grant(&self, lock: &Lock, grant: &Grant) -> Vec<Key> {
         let others = self
-            .visible_keys_held(grant)
+            .visible_grant_lock_keys(grant)
             .filter(|key| **key != *lock.key);
-        let others = others.filter(|key| !is_reserved(key) || is_reserved(&lock.key));
+        let others = others.filter(|key| !has_reserved_pairs(key) || has_reserved_pairs(&lock.key));
         others.map(Key::copied).collect()
     }
 
@@ -347,7 +350,7 @@ impl Machine {
         let delays = self.grants.holders(lock).take(HOLDERS_SHOWN_MAX);
         let delays = delays.filter(|(grant, _)| self.lock_delay_left(grant, now).is_some());
         let delays = delays.map(|(grant, hold)| self.hold_as_blocker(grant, hold, now));
-        let waiters = self.waiters(lock);
+        let waiters = self.waiters_of_lock(lock);
         let waiters = waiters.take(WAITERS_SHOWN_MAX + EXPIRED_SKIPPED_MAX);
         let waiters = waiters.filter(|(ticket, _)| self.is_ticket_alive(ticket));
         let waiters = waiters.take(WAITERS_SHOWN_MAX);
@@ -357,7 +360,7 @@ impl Machine {
             holders: holders.collect(),
             delays: delays.collect(),
             waiters: waiters.collect(),
-            waiting: self.queue_len(lock).into(),
+            waiting: self.wait_queue_len(lock).into(),
             card: None,
         }
     }
@@ -378,8 +381,8 @@ impl<'a> StoredLock<'a> {
     }
 
     /// Whether it is held or waited for, or has data or a gate.
-    pub(crate) fn is_known(&self) -> bool {
-        let is_in_use = |lock| self.machine.is_in_use(lock);
+    pub(crate) fn has_claims_or_metadata(&self) -> bool {
+        let is_in_use = |lock| self.machine.is_lock_in_use(lock);
         self.lock.is_none_or(is_in_use) || self.metadata().is_some()
     }
 
@@ -390,7 +393,8 @@ impl<'a> StoredLock<'a> {
 
     /// The number of claims that wait for it.
     pub(crate) fn waiter_count(&self) -> u32 {
-        self.lock.map_or(0, |lock| self.machine.queue_len(lock))
+        self.lock
+            .map_or(0, |lock| self.machine.wait_queue_len(lock))
     }
 
     /// Its labels, in canonical form.

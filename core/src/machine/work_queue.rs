@@ -3,16 +3,16 @@
 //! A channel is a lock with a list of items. The grant that holds the lock has the channel's first
 //! item, so leases, fences and tokens of items are those of locks. An item leaves its channel only
 //! when its holder reports it as done, and comes back if the grant ends in any other way.
-//! `search.rs` chooses the channel for a worker.
+//! `channel_search.rs` chooses the channel for a worker.
 
 use super::store::SearchMarks;
 use super::store::records::Grant;
-use super::view::history::LockEventKind;
+use super::view::lock_events::LockEventKind;
 use super::{LogPosition, Machine};
+use crate::base::feature_level::Level;
 use crate::base::ids::{Fence, ItemId, ZoneId};
-use crate::base::level::Level;
 use crate::base::time::ClusterTime;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::config::Access;
 use crate::machine::lock::grant::millis_rounded_down;
 use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
@@ -23,25 +23,25 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use core::time::Duration;
 
+mod arrival_order;
+mod channel_search;
 mod dry_run_scan;
 mod failure;
 mod item;
 mod linear_search;
-mod precedence;
-mod search;
 mod search_budget;
 mod view;
-mod workers;
+mod worker_wakeup;
 
+pub(super) use channel_search::{ChannelSearch, SearchUnfinished};
 pub(crate) use dry_run_scan::ChannelScan;
 pub(super) use failure::FailureReport;
 pub use failure::ItemFailure;
 pub(crate) use item::Item;
 pub use item::ItemState;
-pub(super) use search::{ChannelSearch, SearchUnfinished};
 pub(super) use search_budget::SearchBudget;
 pub use view::{ItemView, QueueView};
-pub(super) use workers::WaitingWorkers;
+pub(super) use worker_wakeup::WaitingWorkers;
 
 /// The values of a push.
 #[derive(Clone, Copy, Debug)]
@@ -126,8 +126,10 @@ impl Machine {
     /// Refuses an item that would exceed a bound if it took the place of `old`.
     fn check_item_quota(&self, new: &Item, old: Option<&Item>) -> Result<(), Refusal> {
         let queue = self.items.queue(new.zone, new.channel.queue());
-        let counts = queue.map(|queue| queue.counts()).unwrap_or_default();
-        let more = new.size().saturating_sub(old.map_or(0, Item::size));
+        let counts = queue.map(|queue| queue.item_counts()).unwrap_or_default();
+        let more = new
+            .quota_bytes()
+            .saturating_sub(old.map_or(0, Item::quota_bytes));
         let quota = if old.is_none() && counts.items >= self.limits.queue_items {
             Limited::QueueItems
         } else if counts.bytes + more > self.limits.queue_bytes {
@@ -150,7 +152,8 @@ impl Machine {
         let (new, last) = self.plan_push((origin, zone), push)?;
         let (at, replaced) = match last {
             Some(at) if self.items.at(at).state != ItemState::Taken => {
-                self.items.update(at, |old| old.update(new, self.level));
+                self.items
+                    .update(at, |old| old.merge_later_push(new, self.level));
                 (at, true)
             }
             Some(taken) => {
@@ -160,28 +163,28 @@ impl Machine {
             None => (self.items.insert(new), false),
         };
         let item = self.items.at(at).id;
-        self.serve_workers_of(zone, push.channel, events);
+        self.serve_workers_of_channel(zone, push.channel, events);
         Ok(Answer::Pushed { item, replaced })
     }
 
     /// The item that a grant has, if it holds a channel.
-    pub(super) fn item_of(&self, grant: &Grant) -> Option<Ref<Item>> {
-        let first = self.first_item_for(grant)?;
+    pub(super) fn item_taken_by_grant(&self, grant: &Grant) -> Option<Ref<Item>> {
+        let first = self.first_item_of_held_channel(grant)?;
         (self.items.at(first).state == ItemState::Taken).then_some(first)
     }
 
-    fn first_item_for(&self, grant: &Grant) -> Option<Ref<Item>> {
+    fn first_item_of_held_channel(&self, grant: &Grant) -> Option<Ref<Item>> {
         if self.items.len() == 0 {
             return None;
         }
-        let mut keys = self.visible_keys_held(grant);
+        let mut keys = self.visible_grant_lock_keys(grant);
         let channel = keys.find(|key| KeyKind::of(key) == KeyKind::Channel)?;
         self.items.first_in_channel(grant.zone, channel)
     }
 
     /// Gives a new grant the first item of its channel, if it holds one.
-    pub(super) fn begin_attempt(&mut self, grant: Ref<Grant>) {
-        if let Some(at) = self.first_item_for(self.grants.at(grant)) {
+    pub(super) fn begin_item_attempt(&mut self, grant: Ref<Grant>) {
+        if let Some(at) = self.first_item_of_held_channel(self.grants.at(grant)) {
             self.items.update(at, |item| {
                 item.set_untimed_state(ItemState::Taken);
                 item.attempts = item.attempts.saturating_add(1);
@@ -192,15 +195,19 @@ impl Machine {
     /// Puts back the item of a grant that ends, if it has one. A mere release counts as no attempt:
     /// servers and clients release grants of which no worker has heard. Returns the time until the
     /// channel's next attempt, or `None` if the item has failed for good.
-    pub(super) fn return_item(&mut self, grant: Ref<Grant>, has_failed: bool) -> Option<Duration> {
-        let (at, now) = (self.item_of(self.grants.at(grant))?, self.stamp);
+    pub(super) fn return_item_to_channel(
+        &mut self,
+        grant: Ref<Grant>,
+        has_failed: bool,
+    ) -> Option<Duration> {
+        let (at, now) = (self.item_taken_by_grant(self.grants.at(grant))?, self.stamp);
         if self.items.at(at).is_replaced {
             self.items.remove(at);
             return Some(Duration::ZERO);
         }
         self.items.update(at, |item| {
             if has_failed {
-                item.fail(now);
+                item.end_failed_attempt(now);
             } else {
                 item.set_untimed_state(ItemState::Waiting);
                 item.attempts = item.attempts.saturating_sub(1);
@@ -214,7 +221,7 @@ impl Machine {
     pub(super) fn record_item_failure(&mut self, grant: Ref<Grant>, report: FailureReport<'_>) {
         let grant = self.grants.at(grant);
         if self.level >= Level::SENDER_TIME
-            && let Some(at) = self.item_of(grant)
+            && let Some(at) = self.item_taken_by_grant(grant)
         {
             let worker = self.holder_name(grant);
             let failure = ItemFailure::new(worker, report.exit_status, report.reason);
@@ -231,13 +238,13 @@ impl Machine {
         fence: Fence,
     ) -> Result<(Ref<Grant>, Ref<Item>), Refusal> {
         let grant = self.require_live_grant(zone, key, fence)?;
-        let item = self.item_of(self.grants.at(grant));
+        let item = self.item_taken_by_grant(self.grants.at(grant));
         Ok((grant, item.ok_or(Refusal::NoSuchItem)?))
     }
 
     /// Ends an attempt by the report of its worker, and releases the channel. Without a `failure`, the
     /// item is done.
-    pub(super) fn report_item(
+    pub(super) fn complete_or_fail_item(
         &mut self,
         zone: ZoneId,
         key: &Key,
@@ -249,18 +256,20 @@ impl Machine {
         let item = self.items.at(at).id;
         let answer = if let Some(failure) = failure {
             self.record_item_failure(grant, failure);
-            let retry_ms = self.return_item(grant, true).map(millis_rounded_down);
+            let retry_ms = self
+                .return_item_to_channel(grant, true)
+                .map(millis_rounded_down);
             Answer::AttemptFailed { item, retry_ms }
         } else {
             self.items.remove(at);
             Answer::Completed { item }
         };
-        self.remove_from_taken_list(grant);
+        self.remove_taken_grant_record(grant);
         let failure = failure.filter(|_| self.level >= Level::SENDER_TIME);
-        let cause = failure.map(FailureReport::cause);
+        let cause = failure.map(FailureReport::release_cause);
         self.record_grant_event(grant, LockEventKind::Released, cause.as_ref());
         self.end_grant(grant, events);
-        self.budget.allow_one_key();
+        self.budget.allow_at_least_one_lock();
         self.serve_marked_locks(false, events);
         Ok(answer)
     }
@@ -273,8 +282,9 @@ impl Machine {
         }
         let (zone, channel) = (item.zone, item.channel.clone());
         let turn = LogPosition::first_after(self.applied).to_u64();
-        self.items.update(at, |item| item.resume(turn, self.level));
-        self.mark_workers_of(zone, channel.as_bytes());
+        self.items
+            .update(at, |item| item.return_to_waiting(turn, self.level));
+        self.mark_workers_of_channel(zone, channel.as_bytes());
     }
 
     /// An item that an operator may retry or drop: one that no worker has, or is being offered.
@@ -319,10 +329,10 @@ impl Machine {
     ) -> Result<Answer, Refusal> {
         let at = self.require_idle_item(zone, queue, item)?;
         self.items.update(at, |item| {
-            item.resume(origin.to_u64(), self.level);
+            item.return_to_waiting(origin.to_u64(), self.level);
             item.attempts = 0;
         });
-        self.serve_workers_of(zone, &self.items.at(at).channel.clone(), events);
+        self.serve_workers_of_channel(zone, &self.items.at(at).channel.clone(), events);
         Ok(Answer::ItemRetried { item })
     }
 
@@ -347,7 +357,7 @@ impl Machine {
         let at = self.require_idle_item(zone, queue, item)?;
         let channel = self.items.at(at).channel.clone();
         self.items.remove(at);
-        self.serve_workers_of(zone, &channel, events);
+        self.serve_workers_of_channel(zone, &channel, events);
         Ok(Answer::ItemDropped { item })
     }
 }
@@ -355,9 +365,9 @@ impl Machine {
 impl Item {
     /// Takes the data and the settings of a later push. The item keeps its number and its position,
     /// and is never postponed: otherwise frequent updates would keep it waiting for ever.
-    fn update(&mut self, new: Self, level: Level) {
+    fn merge_later_push(&mut self, new: Self, level: Level) {
         if new.state == ItemState::Waiting {
-            self.resume(new.turn, level);
+            self.return_to_waiting(new.turn, level);
         }
         *self = Self {
             id: self.id,

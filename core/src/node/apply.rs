@@ -2,10 +2,10 @@
 
 use super::Node;
 use super::output::{Failure, HaltReason, OperatorEvent, Output, Reply};
-use super::pending::{AbandonedTicket, ProposedCommand, ReplyTo, is_client_returning};
+use super::pending_commands::{AbandonedTicket, ProposedCommand, ReplyTo, needs_offer_for_retry};
 use super::rights::redact_refusal;
+use crate::base::feature_level::Level;
 use crate::base::ids::{Slot, Tag, TicketId, ZoneId};
-use crate::base::level::Level;
 use crate::entry::Entry;
 use crate::machine::{LockOwnerRef, StateScope};
 use crate::protocol::answer::{Answer, Event, Grant, Loss, Refusal};
@@ -15,7 +15,7 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 pub(super) mod budget;
-pub(super) mod digests;
+pub(super) mod state_digests;
 
 /// The number of the request by which a server reports a claim that waited.
 const QUEUED_CLAIM_REQUEST: u64 = 0;
@@ -25,7 +25,7 @@ impl Node {
     pub(super) fn notify_after_apply(&mut self, before: Slot) {
         if self.machine.applied() != before && self.machine.unknown_level().is_none() {
             self.notify_replica_applied();
-            self.answer_reads();
+            self.serve_confirmed_reads();
             self.notify_watchers();
         }
     }
@@ -38,7 +38,7 @@ impl Node {
     }
 
     /// Announces a new configuration, whether it came by the log or by a snapshot.
-    pub(super) fn announce_config(&mut self) {
+    pub(super) fn announce_config_if_changed(&mut self) {
         let (shared, known) = (self.machine.shared_config(), self.config.shared());
         // A server that has just joined knows the members from a newer configuration than its log
         // has reached.
@@ -52,7 +52,7 @@ impl Node {
         }
         if self.replica.config().epoch() != self.config.epoch() {
             let membership = self.replica.config().membership().clone();
-            self.report_event(OperatorEvent::Epoch { membership });
+            self.report_operator_event(OperatorEvent::Epoch { membership });
         }
         self.config = self.replica.config().clone();
         self.out.push(Output::Configured {
@@ -102,11 +102,11 @@ impl Node {
             self.out
                 .extend(ended.map(|ended| Output::Event(OperatorEvent::Ended(ended))));
         }
-        self.open_snapshot_if_due();
+        self.begin_snapshot_if_due();
         self.record_digest();
         let has_new_rights = self.machine.has_rights_changed_since(change);
         if has_new_rights || self.is_reauthorizing() {
-            self.retry_timed_out_waits(&events);
+            self.dismiss_unchecked_timeouts(&events);
         }
         for event in events {
             self.on_machine_event(slot, event);
@@ -129,7 +129,7 @@ impl Node {
             Event::Offered { ticket } | Event::PassedOver { ticket } => {
                 // The caller is still connected: the ticket becomes a grant, or returns to its
                 // position in the queue (rule 32).
-                if let Some(zone) = self.pending.zone_of_waiter(ticket) {
+                if let Some(zone) = self.pending.awaited_ticket_zone(ticket) {
                     self.propose_internal(zone, Operation::Confirm { ticket });
                 }
             }
@@ -139,21 +139,21 @@ impl Node {
                 fence,
                 loss: Loss::Forced(cause),
                 ..
-            } => self.report_event(OperatorEvent::Forced { keys, fence, cause }),
+            } => self.report_operator_event(OperatorEvent::Forced { keys, fence, cause }),
             Event::Revoked {
                 keys,
                 fence,
                 until,
                 cause,
                 ..
-            } => self.report_event(OperatorEvent::Revoked {
+            } => self.report_operator_event(OperatorEvent::Revoked {
                 keys,
                 fence,
                 left: until.since(self.machine.stamp()),
                 cause,
             }),
             Event::SessionKilled { session, cause } => {
-                self.report_event(OperatorEvent::Killed { session, cause });
+                self.report_operator_event(OperatorEvent::Killed { session, cause });
             }
             Event::Lost {
                 loss: Loss::Expired | Loss::Killed,
@@ -168,7 +168,7 @@ impl Node {
     /// token is void, and it needs the new one to release the lock.
     fn on_ticket_ended(&mut self, slot: Slot, ticket: TicketId, answer: &Answer) {
         let waiters = self.pending.take_ticket_waiters(ticket);
-        let abandoned = self.pending.take_abandoned(ticket);
+        let abandoned = self.pending.take_abandoned_ticket(ticket);
         let granted = if let Answer::Granted(grant) = answer {
             Some(grant)
         } else {
@@ -207,11 +207,11 @@ impl Node {
                     },
                     QUEUED_CLAIM_REQUEST,
                 );
-                self.reply_decided((slot, waiters.zone), tag, request, answer.clone());
+                self.reply_with_log_answer((slot, waiters.zone), tag, request, answer.clone());
             }
         }
         if let (Some(client), Some(grant), false) = (undelivered, granted, is_delivered) {
-            self.release_undelivered(client, grant, QUEUED_CLAIM_REQUEST);
+            self.on_grant_undelivered(client, grant, QUEUED_CLAIM_REQUEST);
         }
     }
 
@@ -232,8 +232,8 @@ impl Node {
         let request = (caller.client, command_id.seq);
         if !caller.is_request {
             // The caller of a waiting claim leaves with this answer.
-            self.pending.remove_waiter(tag);
-            return self.reply_decided((slot, caller.zone), tag, request, answer);
+            self.pending.remove_ticket_waiter(tag);
+            return self.reply_with_log_answer((slot, caller.zone), tag, request, answer);
         }
         if answer == Answer::Refused(Refusal::Outdated) {
             return self.repropose_late_command(tag, waiting);
@@ -244,15 +244,15 @@ impl Node {
                 &self.visible_locks((&caller.identity, caller.zone)),
             );
         }
-        self.attach_session(caller.zone, tag, &answer);
+        self.attach_session_connection(caller.zone, tag, &answer);
         if let Answer::Queued { ticket, .. } | Answer::Offered { ticket } = &answer {
             self.pending
-                .add_waiter(*ticket, tag, caller, command_id.seq);
+                .add_ticket_waiter(*ticket, tag, caller, command_id.seq);
         }
         if let Answer::Offered { ticket } = answer {
             self.propose_internal(caller.zone, Operation::Confirm { ticket });
         } else {
-            self.reply_decided((slot, caller.zone), tag, request, answer);
+            self.reply_with_log_answer((slot, caller.zone), tag, request, answer);
         }
     }
 
@@ -263,7 +263,8 @@ impl Node {
         if self.machine.lacks_caller_at(zone, ticket, self.config.me()) {
             let mut tags = self.pending.remaining_waiters(ticket);
             tags.retain(|tag| Some(*tag) != leaving);
-            tags.iter().for_each(|tag| self.pending.remove_waiter(*tag));
+            tags.iter()
+                .for_each(|tag| self.pending.remove_ticket_waiter(*tag));
             self.reply_outcome_unknown(tags);
         }
     }
@@ -275,26 +276,26 @@ impl Node {
         if !caller.is_request {
             return;
         }
-        self.detach_if_gone(caller.zone, answer);
-        let comes_back = is_client_returning(caller.client, caller.returns);
+        self.report_if_session_detached(caller.zone, answer);
+        let comes_back = needs_offer_for_retry(caller.client, caller.returns);
         if let Answer::Granted(grant) = answer {
             if !caller.converts && !comes_back {
-                self.release_undelivered(caller.client, grant, number);
+                self.on_grant_undelivered(caller.client, grant, number);
             }
         } else if let Answer::Queued { ticket, .. } | Answer::Offered { ticket } = answer {
             // Another caller of this server may wait for the same claim.
-            self.pending.record_late_request(*ticket, number);
-            if self.pending.zone_of_waiter(*ticket).is_some() {
+            self.pending.record_last_ticket_request(*ticket, number);
+            if self.pending.awaited_ticket_zone(*ticket).is_some() {
                 return;
             }
             if !caller.converts && !comes_back {
                 self.pending
-                    .mark_abandoned((caller.zone, *ticket), caller.client);
+                    .mark_ticket_abandoned((caller.zone, *ticket), caller.client);
             }
             let abandoned = AbandonedTicket {
                 zone: caller.zone,
                 ticket: *ticket,
-                last: number,
+                last_request: number,
                 client: caller.client,
             };
             self.report_abandoned_ticket(abandoned, caller.returns);
@@ -302,7 +303,7 @@ impl Node {
     }
 
     /// Answers a caller. `request` is its client with the number of its request.
-    fn reply_decided(
+    fn reply_with_log_answer(
         &mut self,
         (slot, zone): (Slot, ZoneId),
         tag: Tag,
@@ -322,10 +323,10 @@ impl Node {
             }
         }
         if let Answer::Granted(grant) = &answer {
-            token = Some(self.proofs.grant_token(grant));
-            undelivered = self.undelivered_report(request, grant);
+            token = Some(self.tokens.grant_token(grant));
+            undelivered = self.undelivered_grant_report(request, grant);
         } else if let Answer::SessionOpened { session, .. } = &answer {
-            token = Some(self.proofs.session_secret(zone, *session));
+            token = Some(self.tokens.session_secret(zone, *session));
         }
         let reply = Reply::Decided {
             answer,
@@ -339,7 +340,7 @@ impl Node {
 
     /// What to report if a client does not get the answer with this grant. Only a grant without a
     /// timeout needs it, because that would otherwise never end.
-    fn undelivered_report(
+    fn undelivered_grant_report(
         &self,
         (client, request): (RetryIdentity, u64),
         grant: &Grant,
@@ -355,7 +356,7 @@ impl Node {
 
     /// Handles a grant for which this server has no caller. Without a key or session no client can
     /// ask for the grant again, so it is released.
-    fn release_undelivered(&mut self, client: RetryIdentity, grant: &Grant, request: u64) {
+    fn on_grant_undelivered(&mut self, client: RetryIdentity, grant: &Grant, request: u64) {
         let operation = if client == RetryIdentity::None {
             Some(Operation::Release {
                 key: grant.key().clone(),
@@ -363,7 +364,7 @@ impl Node {
                 all: true,
             })
         } else {
-            let report = self.undelivered_report((client, request), grant);
+            let report = self.undelivered_grant_report((client, request), grant);
             report.map(Operation::Unheard)
         };
         if let Some(operation) = operation {
@@ -375,10 +376,10 @@ impl Node {
     /// then on its claim does not depend on this server. Until then it still waits here, and may get
     /// the lock.
     pub(super) fn on_caller_disconnected(&mut self, tag: Tag, returns: bool) {
-        self.reads.remove_caller(tag);
+        self.reads.cancel_query(tag);
         self.watches.remove(tag);
         self.backups.remove_caller(tag);
-        self.checked_sessions.remove_caller(tag);
+        self.checked_sessions.remove_waiting_request(tag);
         let Some(abandoned) = self.pending.on_caller_disconnected(tag, returns) else {
             return;
         };
@@ -392,14 +393,14 @@ impl Node {
         if is_ordered && abandoned.client.session().is_none() {
             return self.pending.set_last_command_caller(tag);
         }
-        self.pending.remove_waiter(tag);
+        self.pending.remove_ticket_waiter(tag);
         let view = self.machine.ticket_view(zone, ticket);
         let answer = view.map_or(Answer::Refused(Refusal::NoSuchTicket), |view| {
             let position = view.position;
             Answer::Queued { ticket, position }
         });
         let slot = self.machine.applied();
-        self.reply_decided(
+        self.reply_with_log_answer(
             (slot, zone),
             tag,
             (RetryIdentity::None, QUEUED_CLAIM_REQUEST),
@@ -422,8 +423,8 @@ impl Node {
         if self.machine.level() >= Level::IN_TIME {
             self.propose_callers_left(
                 (zone, ticket),
-                abandoned.last,
-                is_client_returning(client, returns),
+                abandoned.last_request,
+                needs_offer_for_retry(client, returns),
             );
         } else if client == RetryIdentity::None {
             self.propose_internal(zone, Operation::Cancel { ticket });

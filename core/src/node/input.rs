@@ -1,11 +1,11 @@
 //! Inputs of a node: everything that happens outside of it.
 
 use super::Secrets;
+use crate::base::feature_level::Level;
 use crate::base::ids::{
     Ballot, Boot, Fence, ItemId, NodeId, RecordNo, SessionId, Slot, SnapshotId, Tag, TicketId,
     TraceId, ZoneId,
 };
-use crate::base::level::Level;
 pub use crate::base::token::Token;
 use crate::base::token::{Bound, SignedAction};
 use crate::config::{Identity, Principal};
@@ -29,7 +29,7 @@ use core::net::IpAddr;
 pub use signed_requests::{Convert, Proof, Verify, claim_signing_text, write_signing_text};
 pub use timing::RequestTiming;
 
-mod cost;
+mod scheduling_cost;
 mod signed_requests;
 mod timing;
 
@@ -294,14 +294,14 @@ schema! { asks [
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Watch {
     /// The event.
-    pub what: Watched,
+    pub what: WatchTarget,
     /// How long to wait, in milliseconds. The maximum is `WATCH_MS_MAX`.
     pub wait_ms: u64,
 }
 
 /// An event for which a caller can wait.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Watched {
+pub enum WatchTarget {
     /// Anything that happens to some locks after a given event, or from now on if there is none.
     Locks(EventQuery),
     /// A waiting claim moves in its queue, or no longer waits.
@@ -380,7 +380,7 @@ impl Query {
     }
 
     /// Makes this a linearizable query, or one that a single server answers if `is_stale`.
-    pub fn ask(self, is_stale: bool) -> ClientRequest {
+    pub fn into_request(self, is_stale: bool) -> ClientRequest {
         if is_stale {
             ClientRequest::Stale(self)
         } else {

@@ -2,8 +2,8 @@
 
 use super::Node;
 use super::output::{Failure, Output};
+use crate::base::feature_level::Level;
 use crate::base::ids::{Slot, TraceId};
-use crate::base::level::Level;
 use crate::base::time::HostTime;
 use crate::machine::StateScope;
 use crate::protocol::log_codec::{self, LevelNotice};
@@ -24,7 +24,7 @@ pub(super) struct LevelUpgrade {
     /// The highest level that the host was asked to store.
     storing: Level,
     /// The level of the newest snapshot, which may be under construction.
-    pub(super) of_snapshot: Level,
+    pub(super) snapshot_level: Level,
     /// The last notice, and when it may be repeated.
     sent: Option<(LevelNotice, HostTime)>,
 }
@@ -34,7 +34,7 @@ impl LevelUpgrade {
         Self {
             stored: Level::LATEST,
             storing: Level::LATEST,
-            of_snapshot,
+            snapshot_level: of_snapshot,
             sent: None,
         }
     }
@@ -50,29 +50,31 @@ impl Node {
     /// with which a cluster is founded.
     #[must_use]
     pub const fn with_stored_level(mut self, level: Level) -> Self {
-        (self.levels.stored, self.levels.storing) = (level, level);
+        (self.level_upgrade.stored, self.level_upgrade.storing) = (level, level);
         self
     }
 
     /// Asks the host to store the level that the leader has requested, or that the log has reached.
     /// A server that joins later learns it in the second way.
-    pub(super) fn store_level(&mut self) {
-        let level = self.machine.level_to_store();
-        if let Some(level) = level.filter(|level| *level > self.levels.storing && !self.halted) {
-            self.levels.storing = level;
+    pub(super) fn store_level_if_raised(&mut self) {
+        let level = self.machine.required_superblock_level();
+        if let Some(level) =
+            level.filter(|level| *level > self.level_upgrade.storing && !self.halted)
+        {
+            self.level_upgrade.storing = level;
             self.out.push(Output::StoreLevel { level });
         }
     }
 
     pub(super) fn on_level_stored(&mut self, level: Level) {
-        self.levels.stored = self.levels.stored.max(level);
+        self.level_upgrade.stored = self.level_upgrade.stored.max(level);
     }
 
     /// Whether only a snapshot can keep the first release from this server's data. At level 2 the
     /// superblock must stay readable for the program of that level, which has the same format.
-    pub(super) fn needs_snapshot_of_level(&self) -> bool {
-        !self.levels.stored.needs_storing()
-            && self.levels.of_snapshot == Level::FIRST
+    pub(super) fn needs_upgrade_snapshot(&self) -> bool {
+        !self.level_upgrade.stored.needs_storing()
+            && self.level_upgrade.snapshot_level == Level::FIRST
             && self.machine.level() == Level::IN_TIME
             && self.machine.scope() == StateScope::Full
             && self.machine.applied() == self.replica.decided()
@@ -80,29 +82,29 @@ impl Node {
 
     /// Refuses a command that needs a higher level than the cluster has. A server does not know that
     /// level before its first entry, or while it applies its log again, so the client may retry.
-    pub(super) fn check_level(&self, needed: Level) -> Result<(), Failure> {
+    pub(super) fn check_cluster_level(&self, needed: Level) -> Result<(), Failure> {
         let applied = self.machine.applied();
         if self.machine.level() >= needed {
             Ok(())
-        } else if applied == Slot::default() || applied < self.readiness.start_slot() {
+        } else if applied == Slot::default() || applied < self.readiness.decided_slot_at_boot() {
             Err(Failure::NoQuorum)
         } else {
             Err(Failure::Invalid(LEVEL_TOO_LOW))
         }
     }
 
-    fn pending_level_notice(&self) -> Option<LevelNotice> {
+    fn next_level_notice(&self) -> Option<LevelNotice> {
         let is_new = self.machine.applied() == Slot::default();
         if is_new || self.machine.level() == Level::LATEST || self.replica.leader().is_none() {
             return None;
         }
-        let (node, boot) = self.identity();
-        if !self.machine.has_reported_level(node, boot) {
+        let (node, boot) = self.id_and_boot();
+        if !self.machine.has_reported_supported_level(node, boot) {
             let level = Level::LATEST.get();
-            return Some(LevelNotice::Knows { node, boot, level });
+            return Some(LevelNotice::Supports { node, boot, level });
         }
-        let stored = self.levels.stored;
-        if stored > self.machine.level() && !self.machine.has_stored_level(node, stored) {
+        let stored = self.level_upgrade.stored;
+        if stored > self.machine.level() && !self.machine.has_stored_upgrade_level(node, stored) {
             let level = stored.get();
             return Some(LevelNotice::Stored { node, level });
         }
@@ -115,23 +117,23 @@ impl Node {
         self.replica.is_leader().then(step).flatten()
     }
 
-    pub(super) fn tick_levels(&mut self) {
+    pub(super) fn tick_level_upgrade(&mut self) {
         let is_due =
-            |notice: &LevelNotice| self.levels.notice_due_at(*notice, self.now) <= self.now;
-        if let Some(notice) = self.pending_level_notice().filter(is_due) {
-            self.levels.sent = Some((notice, self.now.plus(REPEAT_AFTER)));
+            |notice: &LevelNotice| self.level_upgrade.notice_due_at(*notice, self.now) <= self.now;
+        if let Some(notice) = self.next_level_notice().filter(is_due) {
+            self.level_upgrade.sent = Some((notice, self.now.plus(REPEAT_AFTER)));
             // No caller waits for the notice, and it has no answer.
             let proposal = Proposal {
                 number: 0,
-                command: log_codec::encode_notice(notice),
+                command: log_codec::encode_level_notice(notice),
                 trace: TraceId::default(),
             };
             self.replica.propose(alloc::vec![proposal]);
         }
     }
 
-    pub(super) fn levels_wake_at(&self) -> Option<HostTime> {
-        let notice = self.pending_level_notice()?;
-        Some(self.levels.notice_due_at(notice, self.now))
+    pub(super) fn level_upgrade_wake_at(&self) -> Option<HostTime> {
+        let notice = self.next_level_notice()?;
+        Some(self.level_upgrade.notice_due_at(notice, self.now))
     }
 }

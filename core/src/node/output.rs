@@ -2,11 +2,11 @@
 
 use super::input::Token;
 pub use super::rights::{AuditReason, AuditRecord, DeniedTarget, Forbidden, UserTooFast};
+use crate::base::feature_level::Level;
 use crate::base::ids::{
     Ballot, ChangeId, Epoch, Fence, NodeId, RecordNo, Seed, SessionId, Slot, SnapshotId, Tag,
     TraceId,
 };
-use crate::base::level::Level;
 use crate::base::time::ClusterTime;
 use crate::config::{Config, ConfigVersion, Membership, Right, SharedConfig};
 use crate::machine::snapshot::SnapshotRestorer;
@@ -157,7 +157,7 @@ pub struct SnapshotRestorePlan {
 
 impl SnapshotRestorePlan {
     /// Restores the machine from the chunks.
-    pub fn restore(&self) -> SnapshotRestorer {
+    pub fn restorer(&self) -> SnapshotRestorer {
         SnapshotRestorer::new(self.id, self.limits, self.seed).with_scope(self.form)
     }
 }

@@ -16,15 +16,15 @@ use alloc::vec::Vec;
 use backlog::QueryBacklog;
 use core::time::Duration;
 
-mod answers;
 mod backlog;
 mod budget;
+mod query_replies;
 mod round_robin;
 
 #[derive(Debug)]
 struct PendingQuery {
-    question: DeferredRead,
-    born: HostTime,
+    read: DeferredRead,
+    arrived_at: HostTime,
     /// Tells it from an earlier query with the same tag, whose batch must not answer it.
     number: u64,
 }
@@ -35,7 +35,7 @@ struct PendingQuery {
 enum DeferredRead {
     Query((Identity, ZoneId), Query),
     /// Whether the ticket, session or fence in this request exists.
-    Number(Box<Request>),
+    UnappliedId(Box<Request>),
     /// A request that came before this server could check it.
     Early(Box<Request>),
 }
@@ -44,10 +44,10 @@ enum DeferredRead {
 #[derive(Debug)]
 struct ReadBatch {
     /// The tags and numbers of the queries. Some of their callers may have gone.
-    asked: Vec<(Tag, u64)>,
+    queries: Vec<(Tag, u64)>,
     sent_at: HostTime,
     /// The leader's answer. The state at this slot or later answers the queries.
-    at: Option<(Slot, ClusterTime)>,
+    read_index: Option<(Slot, ClusterTime)>,
 }
 
 #[derive(Debug, Default)]
@@ -58,14 +58,14 @@ pub(super) struct PendingReads {
     nonce: u64,
     queries: CountedMap<Tag, Box<PendingQuery>>,
     /// The queries for the next batch.
-    fresh: Vec<(Tag, u64)>,
+    unsent: Vec<(Tag, u64)>,
     /// The number of the last query.
-    last: u64,
+    last_number: u64,
     batches: BTreeMap<u64, ReadBatch>,
     /// How long to wait for the leader before this server asks again. It is twice the leader's last
     /// response time, and doubles when no answer comes. The leader may be far away, and an answer
     /// to an earlier attempt no longer counts.
-    patience: Duration,
+    retry_timeout: Duration,
     check_at: Option<HostTime>,
     backlog: QueryBacklog,
     /// The work that queries have counted themselves, in all rounds.
@@ -78,7 +78,7 @@ impl PendingReads {
     pub(super) fn new(boot: Boot) -> Self {
         Self {
             nonce: boot.first_query_number(),
-            patience: FORWARD_RETRY,
+            retry_timeout: FORWARD_RETRY,
             ..Self::default()
         }
     }
@@ -93,9 +93,8 @@ impl PendingReads {
         self.backlog.len()
     }
 
-    /// The work of all queries.
-    pub(super) fn work(&self) -> u64 {
-        self.work + self.queries.visits()
+    pub(super) fn total_query_work(&self) -> u64 {
+        self.work + self.queries.visit_count()
     }
 
     pub(super) fn add_query(
@@ -110,25 +109,25 @@ impl PendingReads {
 
     fn add(&mut self, tag: Tag, question: DeferredRead, born: HostTime) {
         self.check_at = self.check_at.or(Some(born.plus(FORWARD_RETRY)));
-        self.last += 1;
-        let number = self.last;
+        self.last_number += 1;
+        let number = self.last_number;
         let query = PendingQuery {
-            question,
-            born,
+            read: question,
+            arrived_at: born,
             number,
         };
         self.queries.insert(tag, Box::new(query));
-        self.fresh.push((tag, number));
+        self.unsent.push((tag, number));
     }
 
-    pub(super) fn remove_caller(&mut self, tag: Tag) {
+    pub(super) fn cancel_query(&mut self, tag: Tag) {
         self.backlog.remove(tag);
         self.queries.remove(&tag);
     }
 
     /// Repeats all unanswered queries under a new nonce, because the leader has changed.
-    pub(super) fn restart(&mut self) {
-        let is_unanswered = |batch: &ReadBatch| batch.at.is_none();
+    pub(super) fn requeue_for_new_leader(&mut self) {
+        let is_unanswered = |batch: &ReadBatch| batch.read_index.is_none();
         self.requeue_batches(is_unanswered);
     }
 
@@ -136,40 +135,40 @@ impl PendingReads {
     fn take_expired(&mut self, now: HostTime, timeout: Duration) -> Vec<Tag> {
         let mut late = Vec::new();
         self.queries.retain(|tag, query| {
-            let is_late = now.since(query.born) >= timeout;
+            let is_late = now.since(query.arrived_at) >= timeout;
             late.extend(is_late.then_some(*tag));
             !is_late
         });
-        let batches = self.batches.values_mut().map(|batch| &mut batch.asked);
-        for tags in batches.chain(core::iter::once(&mut self.fresh)) {
+        let batches = self.batches.values_mut().map(|batch| &mut batch.queries);
+        for tags in batches.chain(core::iter::once(&mut self.unsent)) {
             tags.retain(|(tag, _)| self.queries.contains_key(tag));
         }
-        self.batches.retain(|_, batch| !batch.asked.is_empty());
+        self.batches.retain(|_, batch| !batch.queries.is_empty());
         late
     }
 
     pub(super) fn on_read_index(&mut self, nonce: u64, at: (Slot, ClusterTime), now: HostTime) {
         if let Some(batch) = self.batches.get_mut(&nonce) {
-            batch.at = Some(at);
-            self.patience = FORWARD_RETRY.max(now.since(batch.sent_at) * 2);
+            batch.read_index = Some(at);
+            self.retry_timeout = FORWARD_RETRY.max(now.since(batch.sent_at) * 2);
         }
     }
 
     /// Takes back the queries that the leader has not answered in time, so that they are asked
     /// again.
     fn requeue_overdue(&mut self, now: HostTime) {
-        let timeout = self.patience;
+        let timeout = self.retry_timeout;
         let is_overdue =
-            |batch: &ReadBatch| batch.at.is_none() && now.since(batch.sent_at) >= timeout;
+            |batch: &ReadBatch| batch.read_index.is_none() && now.since(batch.sent_at) >= timeout;
         if self.batches.values().any(is_overdue) {
-            self.patience = REQUEST_TIMEOUT.min(timeout * 2);
+            self.retry_timeout = REQUEST_TIMEOUT.min(timeout * 2);
             self.requeue_batches(is_overdue);
         }
     }
 
     fn requeue_batches(&mut self, which: impl Fn(&ReadBatch) -> bool) {
         for (_, batch) in self.batches.extract_if(.., |_, batch| which(batch)) {
-            self.fresh.extend(batch.asked);
+            self.unsent.extend(batch.queries);
         }
     }
 
@@ -180,17 +179,17 @@ impl PendingReads {
 
 impl Node {
     /// Answers a request with a number that this server does not know, when it is up to date.
-    pub(super) fn answer_when_current(&mut self, tag: Tag, request: Box<Request>) {
-        self.wait_until_current(tag, DeferredRead::Number(request));
+    pub(super) fn defer_unapplied_id_reply(&mut self, tag: Tag, request: Box<Request>) {
+        self.defer_until_caught_up(tag, DeferredRead::UnappliedId(request));
     }
 
     /// Handles a request as a new one, when this server is up to date.
-    pub(super) fn repeat_when_current(&mut self, tag: Tag, request: Box<Request>) {
-        self.wait_until_current(tag, DeferredRead::Early(request));
+    pub(super) fn defer_early_request(&mut self, tag: Tag, request: Box<Request>) {
+        self.defer_until_caught_up(tag, DeferredRead::Early(request));
     }
 
-    fn wait_until_current(&mut self, tag: Tag, question: DeferredRead) {
-        if let Err(failure) = self.check_leader() {
+    fn defer_until_caught_up(&mut self, tag: Tag, question: DeferredRead) {
+        if let Err(failure) = self.check_leader_available() {
             return self.reply_failure(tag, failure);
         }
         if self.reads.len() >= self.limits.queues.reads {
@@ -199,43 +198,46 @@ impl Node {
         self.reads.add(tag, question, self.now);
     }
 
-    pub(super) fn flush_reads(&mut self) {
+    pub(super) fn request_read_index(&mut self) {
         // Without a leader the queries wait, and go to the next leader at once.
-        if self.reads.fresh.is_empty() || self.replica.leader().is_none() {
+        if self.reads.unsent.is_empty() || self.replica.leader().is_none() {
             return;
         }
         self.reads.nonce += 1;
-        let queries = core::mem::take(&mut self.reads.fresh);
+        let queries = core::mem::take(&mut self.reads.unsent);
         let batch = ReadBatch {
-            asked: queries,
+            queries,
             sent_at: self.now,
-            at: None,
+            read_index: None,
         };
         self.reads.batches.insert(self.reads.nonce, batch);
         self.replica.begin_read(self.reads.nonce, &mut self.effects);
     }
 
-    pub(super) fn answer_reads(&mut self) {
+    pub(super) fn serve_confirmed_reads(&mut self) {
         let applied = self.machine.applied();
-        let is_ready = |batch: &ReadBatch| batch.at.is_some_and(|(slot, _)| slot <= applied);
+        let is_ready =
+            |batch: &ReadBatch| batch.read_index.is_some_and(|(slot, _)| slot <= applied);
         let ready = self
             .reads
             .batches
             .extract_if(.., |_, batch| is_ready(batch));
         for (_, batch) in ready.collect::<Vec<_>>() {
-            let (_, stamp) = batch.at.unwrap_or_default();
-            for (tag, number) in batch.asked {
+            let (_, stamp) = batch.read_index.unwrap_or_default();
+            for (tag, number) in batch.queries {
                 let Entry::Occupied(queued) = self.reads.queries.entry(tag) else {
                     continue;
                 };
                 if queued.get().number != number {
                     continue;
                 }
-                match queued.remove().question {
+                match queued.remove().read {
                     DeferredRead::Query(by, query) => {
                         self.serve_query(tag, (&by.0, by.1), query, stamp)
                     }
-                    DeferredRead::Number(queued) => self.reply(tag, self.unapplied_id_reply(&queued)),
+                    DeferredRead::UnappliedId(queued) => {
+                        self.reply(tag, self.unapplied_id_reply(&queued))
+                    }
                     DeferredRead::Early(request) => self.on_request(tag, request),
                 }
             }
@@ -257,7 +259,7 @@ impl Node {
             self.reply_failure(tag, Failure::NoQuorum);
         }
         self.reads.requeue_overdue(now);
-        self.flush_reads();
+        self.request_read_index();
         self.reads.check_at = (self.reads.len() > 0).then(|| now.plus(FORWARD_RETRY));
     }
 }

@@ -9,13 +9,13 @@
 //! hidden locks as for those that do not exist.
 
 use super::Node;
-use super::input::{Admin, ClientRequest, Query, Request, Watched};
+use super::admission::RejectReason;
+use super::input::{Admin, ClientRequest, Query, Request, WatchTarget};
 use super::output::{Failure, Reply};
-use super::request::RejectReason;
 use crate::base::ids::ZoneId;
 use crate::config::{
     Change, Enforcement, Identity, PermittedLocks, Principal, Unauthenticated, User, Verb,
-    check_zone_name, service_of,
+    check_zone_name, delegating_service_of,
 };
 use crate::machine::LockOwnerRef;
 use crate::protocol::answer::Refusal;
@@ -36,10 +36,10 @@ pub(super) use session_checks::CheckedSessions;
 mod audit_log;
 mod forbidden;
 mod rate_limit;
-mod recheck;
 mod session_checks;
-mod unknown_ids;
+mod unapplied_ids;
 mod visibility;
+mod waiter_recheck;
 
 const NO_SERVICE: &str = "only users with an API key or a certificate act on behalf of others";
 
@@ -66,7 +66,7 @@ enum RequiredRight<'a> {
 struct Denial {
     forbidden: Forbidden,
     /// The answer for a user who may not know that the locks exist.
-    said: Option<Reply>,
+    masked_reply: Option<Reply>,
 }
 
 fn right_for_locks<'a>(verb: Verb, named: impl IntoIterator<Item = &'a Key>) -> RequiredRight<'a> {
@@ -127,10 +127,10 @@ fn right_for_query(query: &Query) -> RequiredRight<'_> {
     }
 }
 
-fn right_for_watch(target: &Watched) -> RequiredRight<'_> {
+fn right_for_watch(target: &WatchTarget) -> RequiredRight<'_> {
     match target {
-        Watched::Locks(query) => right_for_scope(&query.of),
-        Watched::Position { ticket, .. } => {
+        WatchTarget::Locks(query) => right_for_scope(&query.of),
+        WatchTarget::Position { ticket, .. } => {
             right_for_targets(Verb::Read, [], [LockOwnerRef::Ticket(*ticket)])
         }
     }
@@ -177,7 +177,11 @@ fn effective_user<'a>(user: &'a str, request: &ClientRequest) -> &'a str {
         request.inner(),
         ClientRequest::Renew { .. } | ClientRequest::KeepAlive { .. }
     );
-    if keeps { service_of(user) } else { user }
+    if keeps {
+        delegating_service_of(user)
+    } else {
+        user
+    }
 }
 
 impl Request {
@@ -198,7 +202,7 @@ impl Request {
 
 /// Whether a trial without enforcement waives the rights for a request. Rights that were given, or the
 /// cluster's secret, outlast the trial, so these are always enforced.
-fn may_be_waived(request: &ClientRequest) -> bool {
+fn can_waive_rights(request: &ClientRequest) -> bool {
     matches!(
         right_for_request(request),
         RequiredRight::Identity
@@ -221,7 +225,10 @@ impl Node {
         }
         // A client that sent no proof is not worth a line in the audit log.
         if reason != Unauthenticated::Nothing {
-            self.report_event(audit_log::audit_event(request, AuditReason::Unknown(reason)));
+            self.report_operator_event(audit_log::audit_event(
+                request,
+                AuditReason::Unknown(reason),
+            ));
         }
         Failure::Unauthenticated(reason).into()
     }
@@ -230,9 +237,9 @@ impl Node {
     pub(super) fn authorize(&mut self, request: &Request) -> Result<Bytes, RejectReason> {
         self.check_session_rights(request)?;
         let is_of_users = request.is_from_user();
-        let may_be_outdated = is_of_users && !self.has_current_users();
+        let may_be_outdated = is_of_users && !self.is_user_list_current();
         let is_stale = matches!(request.ask, ClientRequest::Stale(_));
-        if may_be_outdated && !is_stale && !self.had_current_users() {
+        if may_be_outdated && !is_stale && !self.was_user_list_current() {
             return Err(Failure::NoQuorum.into());
         }
         let enforcement = self.machine.shared_config().rights().enforcement();
@@ -251,7 +258,7 @@ impl Node {
         let (name, is_done) = match user {
             User::Named(name) => (
                 name,
-                enforcement != Enforcement::On && may_be_waived(&request.ask),
+                enforcement != Enforcement::On && can_waive_rights(&request.ask),
             ),
             User::Local if enforcement == Enforcement::Warn => ("anonymous", true),
             User::Local | User::Itself => return Ok(Bytes::new()),
@@ -266,7 +273,7 @@ impl Node {
             Ok(())
                 if !is_done && self.may_name_unapplied_id((&name, request.zone), &request.ask) =>
             {
-                return Err(RejectReason::UnknownNumber(Box::new(request.clone())));
+                return Err(RejectReason::UnappliedId(Box::new(request.clone())));
             }
             Ok(()) => {
                 let zone = zone.map_or("", |zone| &zone.name);
@@ -286,31 +293,31 @@ impl Node {
             Err(_) if may_be_outdated && !is_stale => return Err(Failure::NoQuorum.into()),
             Err(no) => {
                 let finding = AuditReason::Refused(no.forbidden.clone());
-                let rejection = match no.said {
-                    Some(reply) => RejectReason::Said(Box::new(reply)),
+                let rejection = match no.masked_reply {
+                    Some(reply) => RejectReason::Answered(Box::new(reply)),
                     None => Failure::Forbidden(Box::new(no.forbidden)).into(),
                 };
                 (Some(finding), Err(rejection))
             }
         };
         if let Some(finding) = finding {
-            self.report_event(audit_log::audit_event(request, finding));
+            self.report_operator_event(audit_log::audit_event(request, finding));
         }
         result
     }
 
     /// Whether this server knows the current users. After a start or a network failure it would
     /// refuse new users, and accept removed ones.
-    fn has_current_users(&self) -> bool {
-        self.replica.leader().is_some() && self.had_current_users()
+    fn is_user_list_current(&self) -> bool {
+        self.replica.leader().is_some() && self.was_user_list_current()
     }
 
     /// Whether this server knew the current users until it lost the leader a moment ago. A request
     /// that the known rights allow then waits for the next leader. If it was cut off and the rights
     /// have changed, the log refuses the request.
-    fn had_current_users(&self) -> bool {
+    fn was_user_list_current(&self) -> bool {
         self.had_leader_recently()
-            && self.machine.applied() >= self.readiness.start_slot()
+            && self.machine.applied() >= self.readiness.decided_slot_at_boot()
             && !self
                 .readiness
                 .has_newer_config(self.now, self.machine.shared_config())
@@ -336,7 +343,10 @@ impl Node {
                 target,
                 zone: zone_name.clone(),
             };
-            Err(Box::new(Denial { forbidden, said: masked_reply }))
+            Err(Box::new(Denial {
+                forbidden,
+                masked_reply,
+            }))
         };
         let (verb, named, found) = match self.required_right((user, identity), zone, request) {
             RequiredRight::Identity => return Ok(()),
@@ -398,7 +408,10 @@ impl Node {
         Some(match lock {
             Some(lock) if sees.contains(lock.as_bytes()) => (DeniedTarget::Lock(lock), None),
             None if sees.contains_all() => (DeniedTarget::OtherLock, None),
-            Some(_) | None => (DeniedTarget::OtherLock, self.not_found_reply(found, request)),
+            Some(_) | None => (
+                DeniedTarget::OtherLock,
+                self.not_found_reply(found, request),
+            ),
         })
     }
 
@@ -434,7 +447,7 @@ impl Node {
         };
         // The log knows only whose grant is converted, and not which user asked for the conversion.
         if self.machine.waiting_user(zone, *ticket) == Some(user.as_bytes())
-            || self.pending.has_caller(*ticket, identity)
+            || self.pending.has_waiter_with_identity(*ticket, identity)
         {
             return RequiredRight::Identity;
         }
@@ -467,7 +480,7 @@ impl Node {
         let is_of_named = || match right_for_request(request) {
             RequiredRight::Locks { named, .. } => {
                 let mut named = named.into_iter();
-                named.any(|key| self.machine.is_grant_of_key(by.1, found, key))
+                named.any(|key| self.machine.is_grant_holding_lock(by.1, found, key))
             }
             RequiredRight::Identity | RequiredRight::Everything(_) | RequiredRight::Secret => false,
         };

@@ -4,5 +4,5 @@
 pub(super) mod backups;
 pub(super) mod disk_reads;
 pub(super) mod disk_space;
-pub(super) mod outbox;
+pub(super) mod output_barrier;
 pub mod snapshots;

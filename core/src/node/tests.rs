@@ -76,9 +76,9 @@ struct Disk {
     pinned: Vec<SnapshotId>,
     /// The log is never truncated, as if its segment were still being written.
     keeps_log: bool,
-    /// There is no space for a snapshot. `given_up` counts the attempts.
-    has_no_room: bool,
-    given_up: usize,
+    /// There is no space for a snapshot. `failed_snapshots` counts the attempts.
+    lacks_space: bool,
+    failed_snapshots: usize,
 }
 
 impl Disk {
@@ -186,7 +186,7 @@ struct World {
     /// What promises reported about the leader that began last.
     promises: Vec<LeadershipStart>,
     /// Bytes of snapshots and decided entries that one server sent to another, with the time.
-    given: Vec<(u64, u64, HostTime, usize)>,
+    transfers: Vec<(u64, u64, HostTime, usize)>,
     tags: u64,
     /// A server whose disk no longer syncs.
     hung: Option<u64>,
@@ -241,7 +241,7 @@ impl World {
             reopened: Vec::new(),
             configured: Vec::new(),
             promises: Vec::new(),
-            given: Vec::new(),
+            transfers: Vec::new(),
             tags: 0,
             hung: None,
             hung_reads: None,
@@ -310,7 +310,7 @@ impl World {
             };
             let mut out = Vec::new();
             live.step(self.now, input, &mut out);
-            let boot = live.identity().1;
+            let boot = live.id_and_boot().1;
             let disk = self.disks.get_mut(&node).unwrap();
             let mut through = RecordNo::new(0);
             for output in out {
@@ -394,7 +394,7 @@ impl World {
                 }
                 _ => 0,
             };
-            self.given.push((from, to, self.now, bytes));
+            self.transfers.push((from, to, self.now, bytes));
             if !self.cut.contains(&(from, to)) {
                 self.step(
                     to,

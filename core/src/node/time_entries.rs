@@ -1,7 +1,7 @@
 //! Entries that only carry the time, so that ttls and waits end in a cluster without requests.
 
 use super::Node;
-use crate::base::level::Level;
+use crate::base::feature_level::Level;
 use crate::base::limits::BACKLOG_PAUSE;
 use crate::base::time::{ClusterTime, HostTime};
 use core::time::Duration;
@@ -20,7 +20,7 @@ impl Node {
         };
         let is_settled = self.replica.accepted() == self.machine.applied();
         if is_settled && self.time_entry_due_at().is_some_and(|due| due <= stamp) {
-            self.replica.request_entry();
+            self.replica.request_time_entry();
         }
     }
 

@@ -7,7 +7,7 @@
 //! watcher's events is a query like any other (`reads`).
 
 use super::Node;
-use super::input::{Query, Watch, Watched};
+use super::input::{Query, Watch, WatchTarget};
 use super::output::{Failure, Reply};
 use crate::base::ids::{Tag, TicketId, ZoneId};
 use crate::base::limits::{DISMISSALS_MAX, WATCH_MS_MAX, WATCH_PAUSE};
@@ -30,9 +30,9 @@ const CHECK_PAUSE: Duration = Duration::from_micros(100);
 pub(super) struct Watches {
     watchers: Watchers,
     /// The idle watchers of one lock have missed no event up to here.
-    told: EventId,
+    notified: EventId,
     /// When the watchers of many locks become due.
-    many_due_at: Option<HostTime>,
+    multi_due_at: Option<HostTime>,
     /// When to continue with the due watchers.
     resume_at: Option<HostTime>,
     /// The work of the checks in this round.
@@ -43,7 +43,7 @@ pub(super) struct Watches {
 enum WatcherCheck {
     Answer(Reply),
     Search(Query),
-    Nothing,
+    NoEvents,
 }
 
 impl Watches {
@@ -56,8 +56,10 @@ impl Watches {
     }
 
     /// Whether a watcher has not had its first search.
-    pub(super) fn is_new(&self, tag: Tag) -> bool {
-        self.watchers.get(tag).is_some_and(|it| !it.has_waited())
+    pub(super) fn awaits_first_search(&self, tag: Tag) -> bool {
+        self.watchers
+            .get(tag)
+            .is_some_and(|it| !it.has_begun_waiting())
     }
 
     pub(super) fn visits(&self) -> u64 {
@@ -79,7 +81,7 @@ impl Watches {
     pub(super) fn wake_at(&self) -> Option<HostTime> {
         let end = self.watchers.next_timeout().map(|(end, _)| end);
         let many = self
-            .many_due_at
+            .multi_due_at
             .filter(|_| !self.watchers.has_multi_lock_due());
         [end, many, self.resume_at].into_iter().flatten().min()
     }
@@ -100,13 +102,16 @@ impl Node {
         &mut self,
         tag: Tag,
         (identity, zone): (&Identity, ZoneId),
-        Watch { what: mut target, wait_ms }: Watch,
+        Watch {
+            what: mut target,
+            wait_ms,
+        }: Watch,
     ) -> Result<(), Failure> {
         if self.watches.len() >= self.limits.queues.watches {
             return Err(Failure::Busy);
         }
         let applied = EventId::end_of(self.machine.applied());
-        if let Watched::Locks(query) = &mut target {
+        if let WatchTarget::Locks(query) = &mut target {
             // A client that watched at a server that is ahead misses nothing here.
             query.after.get_or_insert(applied);
         }
@@ -120,7 +125,7 @@ impl Node {
     /// Gives a watcher its last answer.
     pub(super) fn end_watch(&mut self, tag: Tag, reply: Reply) {
         self.watches.remove(tag);
-        self.reads.remove_caller(tag);
+        self.reads.cancel_query(tag);
         self.reply(tag, reply);
     }
 
@@ -130,29 +135,31 @@ impl Node {
             && page.transitions.is_empty()
             && !page.is_cut
         {
-            return self.continue_watch(tag, page.upto);
+            return self.park_watcher(tag, page.upto);
         }
         self.end_watch(tag, reply);
     }
 
     /// Lets a watcher wait, to whose locks nothing has happened up to here.
-    fn continue_watch(&mut self, tag: Tag, upto: EventId) {
+    fn park_watcher(&mut self, tag: Tag, upto: EventId) {
         let Some(watcher) = self.watches.watchers.get(tag) else {
             return;
         };
-        if !watcher.has_waited() && (self.lacks_leader() || !self.had_leader_recently()) {
+        if !watcher.has_begun_waiting() && (self.lacks_leader() || !self.had_leader_recently()) {
             // Other servers may know more events.
             return self.end_watch(tag, Reply::Failed(Failure::NoQuorum));
         }
-        let is_behind = self.machine.has_events_after(watcher.by.1, upto);
+        let is_behind = self
+            .machine
+            .has_lock_events_after(watcher.requester.1, upto);
         let watchers = &mut self.watches.watchers;
         watchers.advance_cursor(tag, upto);
         watchers.begin_wait(tag, self.now);
         if is_behind {
-            watchers.make_due(tag);
+            watchers.mark_due(tag);
             self.schedule_due_watchers();
         } else {
-            watchers.make_idle(tag);
+            watchers.mark_idle(tag);
         }
     }
 
@@ -174,16 +181,16 @@ impl Node {
             };
             let (checked, visits) = self
                 .machine
-                .measure_visits(|| self.check_watcher_events(watcher));
+                .measure_record_visits(|| self.check_watcher_events(watcher));
             self.watches.spent += CHECK_WORK + visits;
             match checked {
                 WatcherCheck::Answer(reply) => self.end_watch(tag, reply),
                 WatcherCheck::Search(query) => {
-                    let (identity, zone) = watcher.by.clone();
+                    let (identity, zone) = watcher.requester.clone();
                     self.serve_query(tag, (&identity, zone), query, self.machine.stamp());
                 }
-                WatcherCheck::Nothing => {
-                    self.continue_watch(tag, EventId::end_of(self.machine.applied()));
+                WatcherCheck::NoEvents => {
+                    self.park_watcher(tag, EventId::end_of(self.machine.applied()));
                 }
             }
         }
@@ -193,30 +200,30 @@ impl Node {
     fn check_watcher_events(&self, watcher: &Watcher) -> WatcherCheck {
         let by = watcher.requester();
         let sight = self.permitted_locks(by, Verb::Read);
-        if let Err(failure) = self.check_watcher_rights(by, &watcher.what, sight.as_ref()) {
+        if let Err(failure) = self.check_watcher_rights(by, &watcher.target, sight.as_ref()) {
             return WatcherCheck::Answer(Reply::Failed(failure));
         }
-        match &watcher.what {
-            Watched::Locks(query) => {
+        match &watcher.target {
+            WatchTarget::Locks(query) => {
                 let after = query.after.unwrap_or_default();
-                match self.machine.has_events_after(by.1, after) {
+                match self.machine.has_lock_events_after(by.1, after) {
                     true => WatcherCheck::Search(Query::Events(query.clone())),
-                    false => WatcherCheck::Nothing,
+                    false => WatcherCheck::NoEvents,
                 }
             }
-            Watched::Position { ticket, position } => {
-                let stands = self.machine.position_by_id(by.1, *ticket);
+            WatchTarget::Position { ticket, position } => {
+                let stands = self.machine.queue_position_by_id(by.1, *ticket);
                 let stands = stands.filter(|_| !self.is_ticket_hidden(by, *ticket));
                 // A ticket that this server does not know yet has no position yet.
                 if !self.machine.is_ticket_id_applied(*ticket) || stands == Some(*position) {
-                    return WatcherCheck::Nothing;
+                    return WatcherCheck::NoEvents;
                 }
-                WatcherCheck::Answer(self.position_reply(by, *ticket))
+                WatcherCheck::Answer(self.queue_position_reply(by, *ticket))
             }
         }
     }
 
-    fn position_reply(&self, by: (&Identity, ZoneId), ticket: TicketId) -> Reply {
+    fn queue_position_reply(&self, by: (&Identity, ZoneId), ticket: TicketId) -> Reply {
         let stamp = self.machine.stamp();
         let position = self.machine.position_view_without_eta(by.1, ticket, stamp);
         let position = position.filter(|_| !self.is_ticket_hidden(by, ticket));
@@ -234,23 +241,23 @@ impl Node {
     /// After entries were applied, answers the watchers of single locks now, and the others soon.
     pub(super) fn notify_watchers(&mut self) {
         let applied = EventId::end_of(self.machine.applied());
-        let notified = core::mem::replace(&mut self.watches.told, applied);
+        let notified = core::mem::replace(&mut self.watches.notified, applied);
         let watchers = &mut self.watches.watchers;
         if watchers.has_multi_lock_watchers() {
             let soon = self.now.plus(WATCH_PAUSE);
-            self.watches.many_due_at.get_or_insert(soon);
+            self.watches.multi_due_at.get_or_insert(soon);
         }
         if !watchers.has_single_lock_watchers() {
             return;
         }
-        for (zone, history) in self.machine.histories() {
-            if history.last_forgotten() > notified {
+        for (zone, history) in self.machine.zone_event_logs() {
+            if history.last_evicted_event() > notified {
                 // More happened at once than the history holds.
-                watchers.make_locks_due(Some(zone), notified);
+                watchers.mark_single_lock_due(Some(zone), notified);
                 continue;
             }
             for head in history.events_after(notified) {
-                watchers.make_lock_due(zone, history.key(head), notified);
+                watchers.mark_lock_watchers_due(zone, history.event_lock_key(head), notified);
             }
         }
         self.check_due_watchers();
@@ -260,18 +267,18 @@ impl Node {
     /// not know what happened before.
     pub(super) fn check_all_watchers(&mut self) {
         let applied = EventId::end_of(self.machine.applied());
-        let notified = core::mem::replace(&mut self.watches.told, applied);
-        self.watches.watchers.make_locks_due(None, notified);
-        self.watches.watchers.make_multi_lock_due();
+        let notified = core::mem::replace(&mut self.watches.notified, applied);
+        self.watches.watchers.mark_single_lock_due(None, notified);
+        self.watches.watchers.mark_multi_lock_due();
         self.check_due_watchers();
     }
 
     pub(super) fn tick_watches(&mut self) {
         let (now, watches) = (self.now, &mut self.watches);
         let may_begin = !watches.watchers.has_multi_lock_due();
-        let begins = watches.many_due_at.take_if(|at| may_begin && *at <= now);
+        let begins = watches.multi_due_at.take_if(|at| may_begin && *at <= now);
         if begins.is_some() {
-            watches.watchers.make_multi_lock_due();
+            watches.watchers.mark_multi_lock_due();
         }
         if watches
             .resume_at
@@ -286,21 +293,21 @@ impl Node {
             let Some((_, tag)) = ended.filter(|(end, _)| *end <= now) else {
                 break;
             };
-            self.end_watch(tag, self.timeout_reply(tag));
+            self.end_watch(tag, self.watch_timeout_reply(tag));
         }
     }
 
     /// The answer that ends a watch without an event. Long without a leader it is an error, because
     /// other servers may know more events.
-    fn timeout_reply(&self, tag: Tag) -> Reply {
+    fn watch_timeout_reply(&self, tag: Tag) -> Reply {
         let watchers = &self.watches.watchers;
         let Some(watcher) = watchers.get(tag).filter(|_| !self.lacks_leader()) else {
             return Reply::Failed(Failure::NoQuorum);
         };
-        let after = match &watcher.what {
-            Watched::Locks(query) => query.after.unwrap_or_default(),
-            Watched::Position { ticket, .. } => {
-                return self.position_reply(watcher.requester(), *ticket);
+        let after = match &watcher.target {
+            WatchTarget::Locks(query) => query.after.unwrap_or_default(),
+            WatchTarget::Position { ticket, .. } => {
+                return self.queue_position_reply(watcher.requester(), *ticket);
             }
         };
         let (slot, stamp) = (self.machine.applied(), self.machine.stamp());

@@ -33,7 +33,7 @@ impl Node {
     /// Reads through [`Self::view`] and [`Self::audit`] count too. To measure steps alone, take the
     /// difference around them.
     pub fn total_work(&self) -> u64 {
-        let counted = self.machine.total_visits() + self.reads.work();
+        let counted = self.machine.total_record_visits() + self.reads.total_query_work();
         let counted = counted + self.pending.visits() + self.watches.visits();
         self.work.0.wrapping_add(counted)
     }

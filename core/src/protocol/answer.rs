@@ -432,7 +432,7 @@ impl Table {
     ];
 
     /// The table's number in snapshots and digests.
-    pub(crate) const fn number(self) -> u8 {
+    pub(crate) const fn stored_code(self) -> u8 {
         match self {
             Self::Locks => 1,
             Self::Tickets => 2,

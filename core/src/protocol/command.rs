@@ -1,14 +1,14 @@
 //! Commands: changes of the replicated state, as the log carries them.
 
-use super::key::{Key, is_reserved};
+use super::key::{Key, has_reserved_pairs};
 use super::limit_group::Group;
 use super::lock_set::LockSet;
 use super::schema::schema;
 use super::tags::Tags;
+use crate::base::feature_level::Level;
 use crate::base::ids::{
     Boot, ChangeId, Fence, ItemId, NodeId, RequestSeq, SessionId, TicketId, Version, ZoneId,
 };
-use crate::base::level::Level;
 use crate::base::limits::{
     FIXED_MS_MAX, GRACE_MS_MIN, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX, LOCK_DELAY_MS_MAX,
     PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX, TTL_MS_MAX, TTL_MS_MIN,
@@ -18,10 +18,10 @@ use crate::base::time::ClusterTime;
 use crate::config::Change;
 use alloc::string::String;
 use bytes::Bytes;
-use checks::{check_push, check_queue, check_reason, check_unmanaged};
+use checks::{check_item_push, check_not_server_managed, check_queue_key, check_reason};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use checks::{check_limit, check_limit_name};
+pub(crate) use checks::{check_limit_definition, check_limit_name};
 pub use retry_identity::RetryIdentity;
 
 mod checks;
@@ -62,7 +62,7 @@ pub struct Validity {
     pub renewal: Option<u32>,
     /// The configuration by which the server checked the rights of a user. The command is outdated
     /// if users or rights have changed since.
-    pub checked: Option<ChangeId>,
+    pub checked_config: Option<ChangeId>,
     /// From `Level::SENDER_TIME` on, for the kill of a large session: the server has checked the
     /// user's rights for the grants up to this fence.
     pub checked_fence: Option<Fence>,
@@ -74,7 +74,7 @@ impl Validity {
         until: ClusterTime::MAX,
         follows: None,
         renewal: None,
-        checked: None,
+        checked_config: None,
         checked_fence: None,
     };
 }
@@ -158,19 +158,21 @@ impl Mode {
     /// The mode with this name. `ex` and `pr` are accepted as short names. `None` for permits,
     /// which are numbers.
     pub fn named(name: &str) -> Option<Self> {
-        Some(match &*crate::base::values::normalize_keyword(name) {
-            "exclusive" | "ex" | "write" => Self::Exclusive,
-            "shared" | "pr" | "read" => Self::Shared,
-            "nl" => Self::Null,
-            "cr" => Self::ConcurrentRead,
-            "cw" => Self::ConcurrentWrite,
-            "pw" => Self::ProtectedWrite,
-            _ => return None,
-        })
+        Some(
+            match &*crate::base::value_parsers::normalize_keyword(name) {
+                "exclusive" | "ex" | "write" => Self::Exclusive,
+                "shared" | "pr" | "read" => Self::Shared,
+                "nl" => Self::Null,
+                "cr" => Self::ConcurrentRead,
+                "cw" => Self::ConcurrentWrite,
+                "pw" => Self::ProtectedWrite,
+                _ => return None,
+            },
+        )
     }
 
     /// The mode's number in hashes, with its permits and capacity. Snapshots and digests count from 1.
-    pub(crate) const fn to_numbers(self) -> (u8, u32, u32) {
+    pub(crate) const fn to_hash_fields(self) -> (u8, u32, u32) {
         match self {
             Self::Exclusive => (0, 0, 0),
             Self::Shared => (1, 0, 0),
@@ -184,7 +186,7 @@ impl Mode {
 
     fn check(self) -> Result<(), &'static str> {
         if let Self::Permits { n, capacity } = self {
-            check_capacity(capacity)?;
+            check_permit_capacity(capacity)?;
             if n == 0 || n > capacity {
                 return Err("the number of permits must be from 1 to the capacity");
             }
@@ -214,8 +216,7 @@ pub enum Lifetime {
 }
 
 impl Lifetime {
-    /// The life as one number, for hashes.
-    pub(crate) const fn to_number(self) -> u64 {
+    pub(crate) const fn to_hash_field(self) -> u64 {
         match self {
             Self::Lease { ttl_ms } => ttl_ms,
             Self::Static => u64::MAX,
@@ -320,13 +321,15 @@ impl Operation {
     /// A command with a proof cannot, since no such lock was granted.
     fn has_reserved_pairs(&self) -> bool {
         if let Self::Acquire(Acquire { parts, .. }) | Self::Convert(Convert { parts, .. }) = self {
-            parts.iter().any(|part| is_reserved(part.key.as_bytes()))
+            parts
+                .iter()
+                .any(|part| has_reserved_pairs(part.key.as_bytes()))
         } else if let Self::Write(Write { key, .. })
         | Self::Force(Force { key, .. })
         | Self::Resize { key, .. }
         | Self::Pass { key, .. } = self
         {
-            is_reserved(key.as_bytes())
+            has_reserved_pairs(key.as_bytes())
         } else {
             false
         }
@@ -337,7 +340,7 @@ impl Operation {
             Self::Acquire(acquire) => acquire.check(client),
             Self::Convert(convert) => convert.check(),
             Self::Configure(configure) => configure.change.check_from(&configure.by),
-            Self::Force(force) => check_wait(force.after_ms.unwrap_or(0)).and(force.cause.check()),
+            Self::Force(force) => check_wait_timeout(force.after_ms.unwrap_or(0)).and(force.cause.check()),
             Self::Kill(kill) => kill.cause.check(),
             Self::Write(write) => write.check(),
             Self::ReportFailure { reason, .. } => check_reason(reason),
@@ -370,7 +373,7 @@ impl Acquire {
         if self.holder.len() > HOLDER_BYTES_MAX {
             return Err("the holder's name is too long");
         }
-        check_wait(self.wait_ms)?;
+        check_wait_timeout(self.wait_ms)?;
         if self.delay_ms > LOCK_DELAY_MS_MAX {
             return Err("the lock delay is too long");
         }
@@ -378,7 +381,7 @@ impl Acquire {
             return Err("the priority must be from 0 to 9");
         }
         self.parts.iter().try_for_each(|part| part.mode.check())?;
-        self.check_indirect().and(self.check_value())?;
+        self.check_limit_and_queue_keys().and(self.check_value())?;
         let mut modes = self.parts.iter().map(|part| part.mode);
         let by_permits = modes.any(|mode| matches!(mode, Mode::Permits { .. }));
         if self.reentrant && by_permits {
@@ -404,13 +407,17 @@ impl Acquire {
 
 impl Convert {
     fn check(&self) -> Result<(), &'static str> {
-        check_wait(self.wait_ms)?;
+        check_wait_timeout(self.wait_ms)?;
         let mut parts = self.parts.iter();
-        parts.try_for_each(|it| it.mode.check().and(check_unmanaged(&it.key, it.mode)))
+        parts.try_for_each(|it| {
+            it.mode
+                .check()
+                .and(check_not_server_managed(&it.key, it.mode))
+        })
     }
 }
 
-fn check_session(
+fn check_session_settings(
     ttl_ms: u64,
     identifier: &[u8],
     grace_ms: Option<u64>,
@@ -424,14 +431,14 @@ fn check_session(
     check_ttl(ttl_ms)
 }
 
-const fn check_wait(wait_ms: u64) -> Result<(), &'static str> {
+const fn check_wait_timeout(wait_ms: u64) -> Result<(), &'static str> {
     if wait_ms > WAIT_MS_MAX {
         return Err("the wait is too long");
     }
     Ok(())
 }
 
-const fn check_capacity(capacity: u32) -> Result<(), &'static str> {
+const fn check_permit_capacity(capacity: u32) -> Result<(), &'static str> {
     if capacity == 0 || capacity > PERMITS_MAX {
         return Err("the capacity must be from 1 to 2^30");
     }

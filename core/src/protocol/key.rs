@@ -20,7 +20,7 @@ use crate::base::ids::ZoneId;
 use crate::base::limits::{
     KEY_BYTES_MAX, KEY_PAIRS_MAX, NAME_BYTES_MAX, TAGS_BYTES_MAX, VALUE_BYTES_MAX,
 };
-use crate::base::name_pairs::STRING;
+use crate::base::raw_key_pairs::STRING;
 use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -28,17 +28,17 @@ use bytes::{Bytes, BytesMut};
 use core::fmt;
 use sha2::{Digest, Sha256};
 
-pub use crate::base::name_pairs::QUEUE_NAME;
+pub use crate::base::raw_key_pairs::QUEUE_NAME;
 pub(crate) use canonical::{PATH_START, type_tag};
 pub use lint::NameLint;
 pub use pattern::{format_pattern, lint_pattern, parse_pattern};
 pub(crate) use reserved_pairs::{
-    COUNT_NAME, ITEM_NAME, SELECTOR_NAME, TAKE_NAME, TOLERATES_NAME, is_counter, is_reserved,
-    is_standalone_name, private_names, reserved_text,
+    COUNT_NAME, ITEM_NAME, SELECTOR_NAME, TAKE_NAME, TOLERATES_NAME, has_reserved_pairs,
+    is_limit_counter, is_standalone_name, private_reserved_names, reserved_pair_text,
 };
-pub use reserved_pairs::{KeyKind, LIMIT_NAME, LIMITS_NAME, check_name};
+pub use reserved_pairs::{KeyKind, LIMIT_NAME, LIMITS_NAME, check_limit_or_queue_name};
 pub(crate) use text::{
-    KeyTextReader, Quoted, is_exact_form, parse_pair_list, write_pairs, write_value,
+    KeyTextReader, Quoted, is_exact_pair_syntax, parse_pair_list, write_pairs, write_value,
 };
 
 mod canonical;
@@ -188,7 +188,7 @@ impl Key {
 
     /// Like [`Self::from_path`]. A short path goes into an empty `buffer`, whose memory is used again once
     /// the key is dropped.
-    pub(crate) fn from_path_in(path: &str, buffer: &mut BytesMut) -> Result<Self, KeyError> {
+    pub(crate) fn from_path_in_buffer(path: &str, buffer: &mut BytesMut) -> Result<Self, KeyError> {
         const KEPT_BYTES_MAX: usize = 128;
         if path.len() > KEPT_BYTES_MAX {
             return Self::from_path(path);
@@ -239,7 +239,7 @@ impl Key {
 
     /// Checks whether bytes from outside are a key in canonical form.
     pub fn check(bytes: &[u8]) -> Result<(), KeyError> {
-        canonical::check(bytes)
+        canonical::check_canonical(bytes)
     }
 
     /// A copy of canonical bytes from a record of this server's own tables.
@@ -316,7 +316,7 @@ pub(crate) fn escape_name(name: &str) -> Vec<u8> {
 }
 
 /// The beginning of the canonical bytes of all paths that begin with `path`.
-pub fn path_prefix(path: &str) -> Bytes {
+pub fn encode_path_prefix(path: &str) -> Bytes {
     let mut out = Vec::with_capacity(path.len() + PATH_NAME.len() + 2);
     canonical::write_escaped(&mut out, PATH_NAME.as_bytes());
     out.extend([0, STRING]);

@@ -1,6 +1,6 @@
 //! The group of a limit: the pairs that a claim must have, with or without their values.
 
-use crate::base::name_pairs::{BYTES, RawPair};
+use crate::base::raw_key_pairs::{BYTES, RawPair};
 use crate::protocol::key::{Key, KeyError, QUEUE_NAME, Value, parse_pair_list, write_pairs};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -82,7 +82,7 @@ impl Group {
     }
 
     pub(crate) fn check(&self) -> Result<(), &'static str> {
-        self.0.check_pairs(QUEUE_NAME)
+        self.0.check_reserved_pairs(QUEUE_NAME)
     }
 
     pub(crate) fn raw_pairs(&self) -> impl Iterator<Item = RawPair<'_>> + Clone {

@@ -24,11 +24,13 @@ use field::{FieldReader, LogField};
 mod claim;
 mod encoder;
 mod field;
-mod notice;
+mod level_notice;
 
 pub use encoder::{Encoder, encode};
-pub(crate) use notice::decode_start_note;
-pub use notice::{LevelNotice, decode_notice, decode_start, encode_notice, encode_start};
+pub(crate) use level_notice::decode_raw_leader_start;
+pub use level_notice::{
+    LevelNotice, decode_leader_start, decode_level_notice, encode_leader_start, encode_level_notice,
+};
 
 /// Why bytes are not a valid command.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -181,11 +183,11 @@ pub fn decode(command: &Bytes) -> Result<Command, CodecError> {
 
 /// Decodes only the header, which is enough to know the server that waits for an answer.
 pub fn decode_header(command: &Bytes) -> Result<CommandHeader<'_>, CodecError> {
-    decode_header_in(command, command)
+    decode_header_in_entry(command, command)
 }
 
 /// Like [`decode_header`], for a command that is a part of `entry`.
-pub(crate) fn decode_header_in<'a>(
+pub(crate) fn decode_header_in_entry<'a>(
     entry: &'a Bytes,
     command: &'a [u8],
 ) -> Result<CommandHeader<'a>, CodecError> {
@@ -223,7 +225,7 @@ fn decode_validity(
         renewal: (number == FOLLOWING)
             .then(|| LogField::read_from(&mut from))
             .transpose()?,
-        checked: match number {
+        checked_config: match number {
             FOLLOWING | CHECKED_UP_TO => LogField::read_from(&mut from)?,
             CHECKED => Some(LogField::read_from(&mut from)?),
             _ => None,

@@ -110,7 +110,7 @@ macro_rules! schema {
                 }
                 /// Opens a session.
                 native: OPEN_SESSION = 0x7019, log: [], since: FIRST,
-                check: check_session(*ttl_ms, identifier, *grace_ms),
+                check: check_session_settings(*ttl_ms, identifier, *grace_ms),
                 needs: right_for_locks(Verb::Lock, []), counted: true;
 
                 /// Extend a session and all its grants by the session's ttl. It is never answered from
@@ -142,7 +142,7 @@ macro_rules! schema {
                 }
                 /// Changes how many permits a lock has.
                 native: RESIZE = 0x7033, log: [11], since: FIRST,
-                check: check_capacity(*capacity).and(check_unmanaged(key, Mode::Exclusive)),
+                check: check_permit_capacity(*capacity).and(check_not_server_managed(key, Mode::Exclusive)),
                 needs: right_for_locks(Verb::Lock, [key]), counted: true;
 
                 /// Let a fence pass the gate of a lock, unless a higher one has passed. It is for a
@@ -168,7 +168,7 @@ macro_rules! schema {
                 }
                 /// Adds a limit or an override, or changes its maximum.
                 native: SET_LIMIT = 0x703c, log: [31], since: IN_TIME,
-                check: check_limit(name, group, *max),
+                check: check_limit_definition(name, group, *max),
                 needs: RequiredRight::Everything(Verb::Admin), counted: false;
 
                 /// Remove an override, or a limit with its overrides.
@@ -200,7 +200,7 @@ macro_rules! schema {
                 }
                 /// Adds an item to a channel of a work queue.
                 native: PUSH = 0x703e, log: [33], since: IN_TIME,
-                check: check_push(channel, data, *delay_ms, *priority),
+                check: check_item_push(channel, data, *delay_ms, *priority),
                 needs: right_for_locks(Verb::Lock, [channel]), counted: true;
 
                 /// Let an item that no worker has wait for one at once, with all of its attempts.
@@ -211,7 +211,7 @@ macro_rules! schema {
                     item: ItemId = ITEM,
                 }
                 /// Gives an item its attempts again, and ends its delay.
-                native: RETRY_ITEM = 0x7041, log: [36], since: IN_TIME, check: check_queue(queue),
+                native: RETRY_ITEM = 0x7041, log: [36], since: IN_TIME, check: check_queue_key(queue),
                 needs: right_for_locks(Verb::Force, [queue]), counted: false;
 
                 /// Remove an item that no worker has.
@@ -222,7 +222,7 @@ macro_rules! schema {
                     item: ItemId = ITEM,
                 }
                 /// Removes an item that no worker has.
-                native: DROP_ITEM = 0x7042, log: [37], since: IN_TIME, check: check_queue(queue),
+                native: DROP_ITEM = 0x7042, log: [37], since: IN_TIME, check: check_queue_key(queue),
                 needs: right_for_locks(Verb::Force, [queue]), counted: false;
 
                 /// Remove an item if it has used up its attempts. One that was retried meanwhile stays.
@@ -234,7 +234,7 @@ macro_rules! schema {
                 }
                 /// Removes an item if it has used up its attempts.
                 native: DROP_FAILED_ITEM = 0x7046, log: [41], since: SENDER_TIME,
-                check: check_queue(queue), needs: right_for_locks(Verb::Force, [queue]), counted: false;
+                check: check_queue_key(queue), needs: right_for_locks(Verb::Force, [queue]), counted: false;
             }
 
             // A retry gets a copy of these.

@@ -26,7 +26,7 @@
 use crate::base::limits::{
     ORDER_NAMES_MAX, SELECTOR_BYTES_MAX, SELECTOR_DEPTH_MAX, SELECTOR_TERMS_MAX,
 };
-use crate::base::name_pairs::RawPair;
+use crate::base::raw_key_pairs::RawPair;
 use crate::protocol::key::{KeyError, is_standalone_name};
 use alloc::boxed::Box;
 use alloc::format;
@@ -42,7 +42,7 @@ pub(crate) mod parse;
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Selector {
     text: Box<str>,
-    node: Box<SelectorExpr>,
+    expr: Box<SelectorExpr>,
 }
 
 /// Why a text is not a valid selector.
@@ -119,22 +119,22 @@ struct Operand {
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Comparison {
-    Is,
-    IsNot,
+    Equal,
+    NotEqual,
     Less,
     AtMost,
-    More,
+    Greater,
     AtLeast,
 }
 
 impl Comparison {
     const fn is_satisfied_by(self, order: Ordering) -> bool {
         match self {
-            Self::Is => order.is_eq(),
-            Self::IsNot => order.is_ne(),
+            Self::Equal => order.is_eq(),
+            Self::NotEqual => order.is_ne(),
             Self::Less => order.is_lt(),
             Self::AtMost => order.is_le(),
-            Self::More => order.is_gt(),
+            Self::Greater => order.is_gt(),
             Self::AtLeast => order.is_ge(),
         }
     }
@@ -158,13 +158,13 @@ impl Selector {
     pub(crate) fn parse_exact(text: &str) -> Result<Self, SelectorError> {
         let node = Box::new(parse::parse_selector(text)?);
         let text = text.into();
-        Ok(Self { text, node })
+        Ok(Self { text, expr: node })
     }
 
     /// The text of a selector that matches if both do.
     pub fn both_as_text(&self, other: &Self) -> String {
         // Parentheses around each would soon be nested too deeply.
-        let operand = |selector: &Self| match *selector.node {
+        let operand = |selector: &Self| match *selector.expr {
             SelectorExpr::Any(_) => format!("({selector})"),
             SelectorExpr::All(_)
             | SelectorExpr::Pair { .. }
@@ -177,17 +177,17 @@ impl Selector {
     /// Whether the selector matches a key, given by its canonical bytes. The time is linear in the
     /// pairs of the key and the terms of the selector. Nothing is allocated.
     pub(crate) fn matches(&self, key: &[u8]) -> bool {
-        self.node.matches(key)
+        self.expr.matches(key)
     }
 
     /// The number of terms. [`Self::matches`] reads a key at most once for each.
     pub(crate) fn term_count(&self) -> usize {
-        self.node.term_count()
+        self.expr.term_count()
     }
 
     /// Whether a condition is about a reserved pair, such as `_queue`.
     pub(crate) fn has_reserved_name(&self) -> bool {
-        self.node.has_reserved_name()
+        self.expr.has_reserved_name()
     }
 }
 
@@ -235,7 +235,7 @@ impl Operand {
         if found.tag == self.tag {
             compare.is_satisfied_by(found.value.cmp(&*self.value))
         } else {
-            compare == Comparison::IsNot
+            compare == Comparison::NotEqual
         }
     }
 }

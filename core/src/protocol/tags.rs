@@ -2,7 +2,7 @@
 
 use super::key::{Key, KeyError, Value};
 use crate::base::limits::TAGS_BYTES_MAX;
-use crate::base::name_pairs::RawPair;
+use crate::base::raw_key_pairs::RawPair;
 use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -105,7 +105,7 @@ impl Tags {
 
     /// Whether the set contains each of these taints (canonical bytes) with the same value.
     pub fn tolerate(&self, taints: &[u8]) -> bool {
-        RawPair::parse_all(taints).all(|taint| taint.is_in(&self.0))
+        RawPair::parse_all(taints).all(|taint| taint.is_in_key(&self.0))
     }
 }
 

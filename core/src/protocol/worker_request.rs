@@ -1,9 +1,10 @@
 //! What a worker asks for, and its form as the key of a lock.
 
-use crate::base::name_pairs::RawPair;
+use crate::base::raw_key_pairs::RawPair;
 use crate::protocol::command::Mode;
 use crate::protocol::key::{
-    Key, KeyError, KeyKind, QUEUE_NAME, SELECTOR_NAME, TAKE_NAME, TOLERATES_NAME, Value, check_name,
+    Key, KeyError, KeyKind, QUEUE_NAME, SELECTOR_NAME, TAKE_NAME, TOLERATES_NAME, Value,
+    check_limit_or_queue_name,
 };
 use crate::protocol::lock_set::LockSet;
 use crate::protocol::selector::Selector;
@@ -136,7 +137,7 @@ impl WorkerRequest {
                 "a claim for an item has the pairs _queue, _take and _selector, and no others",
             );
         }
-        check_name(pairs.queue)?;
+        check_limit_or_queue_name(pairs.queue)?;
         let reason = "a claim for an item needs a known order in _take, and a valid selector";
         pairs.parse().map(drop).ok_or(reason)
     }

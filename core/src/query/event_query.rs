@@ -1,7 +1,8 @@
 //! Reads the events of locks that a server remembers.
 
 use super::{
-    EventId, EventPage, QueryProgress, QueryReader, Selector, is_selected, selector_term_count,
+    EventId, EventPage, QueryProgress, QueryReader, Selector, matches_prefix_and_selector,
+    selector_term_count,
 };
 use crate::base::ids::ZoneId;
 use crate::config::PermittedLocks;
@@ -40,36 +41,38 @@ impl Scope {
     pub(crate) fn contains(&self, key: &[u8]) -> bool {
         match self {
             Self::Lock(one) => one.as_bytes() == key,
-            Self::Locks { prefix, selector } => is_selected(key, prefix, selector.as_ref()),
+            Self::Locks { prefix, selector } => {
+                matches_prefix_and_selector(key, prefix, selector.as_ref())
+            }
         }
     }
 }
 
 /// The events of the locks that `query` selects and `sight` includes. They are limited by
 /// `query`, `HISTORY_PAGE_MAX` and `HISTORY_ANSWER_BYTES`.
-pub fn event_page(
+pub fn list_lock_events(
     machine: &Machine,
     zone: ZoneId,
     query: &EventQuery,
     sight: &PermittedLocks<'_>,
 ) -> EventPage {
     let is_meant = |key: &[u8]| query.of.contains(key) && sight.contains(key);
-    machine.event_page(zone, query.after, query.limit, is_meant)
+    machine.lock_event_page(zone, query.after, query.limit, is_meant)
 }
 
 impl QueryReader<'_> {
-    /// Continues [`event_page`].
-    pub(crate) fn poll_events(
+    /// Continues [`list_lock_events`].
+    pub(crate) fn poll_lock_events(
         self,
         query: &EventQuery,
         progress: &mut QueryProgress,
         budget: &mut ReadBudget,
     ) -> Poll<EventPage> {
-        let is_meant = |key: &[u8]| query.of.contains(key) && self.sight.contains(key);
+        let is_meant = |key: &[u8]| query.of.contains(key) && self.visible.contains(key);
         let passes = match &query.of {
             Scope::Lock(_) => 1,
             Scope::Locks { selector, .. } => {
-                1 + selector_term_count(selector.as_ref()) + self.sight.pattern_count()
+                1 + selector_term_count(selector.as_ref()) + self.visible.pattern_count()
             }
         };
         let begin = || EventSearch::new(self.machine, self.zone, query.after, query.limit);

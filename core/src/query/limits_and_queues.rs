@@ -1,6 +1,6 @@
 //! Lists of limits, of work queues and of their items.
 
-use super::page_search::{Rank, RowSource};
+use super::page_search::{RowSource, SortKey};
 use super::{
     ItemState, ItemView, LimitView, Order, QueryProgress, QueryReader, QueueView, ROW_BYTES,
     Selector, selector_term_count,
@@ -14,7 +14,7 @@ use crate::machine::limit::{Limit, LimitUsageScan};
 use crate::machine::work_queue::Item;
 use crate::machine::{Machine, ReadBudget};
 use crate::protocol::answer::Refusal;
-use crate::protocol::key::{ITEM_NAME, Key, LIMIT_NAME, Value, reserved_text};
+use crate::protocol::key::{ITEM_NAME, Key, LIMIT_NAME, Value, reserved_pair_text};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Bound::{Excluded, Included, Unbounded};
@@ -78,21 +78,21 @@ pub struct ItemQuery {
 impl Paging {
     fn matches(&self, pairs: &Key, budget: &mut ReadBudget) -> bool {
         let selector = self.selector.as_ref();
-        budget.charge_passes(pairs.as_bytes(), 1 + selector_term_count(selector));
+        budget.charge_byte_scans(pairs.as_bytes(), 1 + selector_term_count(selector));
         selector.is_none_or(|selector| selector.matches(pairs.as_bytes()))
     }
 
     /// Appends the rank of a row with these pairs. Its `name` decides if the order does not.
-    fn write_rank(&self, pairs: &Key, name: impl IntoIterator<Item = u8>, rank: &mut Rank) {
+    fn write_sort_key(&self, pairs: &Key, name: impl IntoIterator<Item = u8>, rank: &mut SortKey) {
         if !self.order.is_of_keys() {
-            self.order.write_rank(pairs.as_bytes(), 0, rank);
+            self.order.write_sort_key(pairs.as_bytes(), 0, rank);
         }
         rank.extend(name);
     }
 
-    fn rank(&self, pairs: &Key, name: impl IntoIterator<Item = u8>) -> Rank {
-        let mut rank = Rank::new();
-        self.write_rank(pairs, name, &mut rank);
+    fn sort_key(&self, pairs: &Key, name: impl IntoIterator<Item = u8>) -> SortKey {
+        let mut rank = SortKey::new();
+        self.write_sort_key(pairs, name, &mut rank);
         rank
     }
 
@@ -103,30 +103,34 @@ impl Paging {
 }
 
 /// Lists the limits of a zone. A reader who may not see all locks sees no holders.
-pub fn limit_page(
+pub fn list_limits(
     machine: &Machine,
     zone: ZoneId,
     query: &LimitQuery,
     sight: &PermittedLocks<'_>,
 ) -> Result<RowPage<LimitView>, Refusal> {
     let reader = QueryReader::new(machine, zone, sight, machine.stamp());
-    QueryProgress::run_to_completion(|progress, budget| reader.poll_limits(query, progress, budget))
+    QueryProgress::run_to_completion(|progress, budget| {
+        reader.poll_limit_list(query, progress, budget)
+    })
 }
 
 /// Lists the items of a queue whose channels the reader may see.
-pub fn item_page(
+pub fn list_queue_items(
     machine: &Machine,
     (zone, query): (ZoneId, &ItemQuery),
     sight: &PermittedLocks<'_>,
     now: ClusterTime,
 ) -> RowPage<ItemView> {
     let reader = QueryReader::new(machine, zone, sight, now);
-    QueryProgress::run_to_completion(|progress, budget| reader.poll_items(query, progress, budget))
+    QueryProgress::run_to_completion(|progress, budget| {
+        reader.poll_item_list(query, progress, budget)
+    })
 }
 
 impl QueryReader<'_> {
-    /// Continues [`limit_page`].
-    pub(crate) fn poll_limits(
+    /// Continues [`list_limits`].
+    pub(crate) fn poll_limit_list(
         self,
         query: &LimitQuery,
         progress: &mut QueryProgress,
@@ -137,7 +141,7 @@ impl QueryReader<'_> {
             let mut rows = machine.applicable_limit_views(zone, pairs)?;
             for row in &mut rows {
                 budget.charge_row(LimitRows::text_bytes(row) * (1 + row.holders.len()));
-                row.holders.retain(|_| self.sight.contains_all());
+                row.holders.retain(|_| self.visible.contains_all());
             }
             return Poll::Ready(Ok(RowPage { rows, more: false }));
         }
@@ -159,8 +163,8 @@ impl QueryReader<'_> {
         Poll::Ready(Ok(RowPage { rows, more: *more }))
     }
 
-    /// Continues [`item_page`].
-    pub(crate) fn poll_items(
+    /// Continues [`list_queue_items`].
+    pub(crate) fn poll_item_list(
         self,
         query: &ItemQuery,
         progress: &mut QueryProgress,
@@ -174,7 +178,7 @@ impl QueryReader<'_> {
     }
 
     /// Continues to list the work queues that the reader may see. Their only pair is `_queue`.
-    pub(crate) fn poll_queues(
+    pub(crate) fn poll_queue_list(
         self,
         paging: &Paging,
         progress: &mut QueryProgress,
@@ -202,20 +206,20 @@ impl<'a> RowSource for LimitRows<'a> {
         Some(&self.query.paging)
     }
 
-    fn start_rank(&self) -> Option<Rank> {
+    fn start_sort_key(&self) -> Option<SortKey> {
         let paging = &self.query.paging;
         let after = paging.after.as_ref()?;
-        let name = reserved_text(after.as_bytes(), LIMIT_NAME);
-        Some(paging.rank(after, Limit::sort_bytes(name)))
+        let name = reserved_pair_text(after.as_bytes(), LIMIT_NAME);
+        Some(paging.sort_key(after, Limit::name_sort_key(name)))
     }
 
     fn rows(&self, visited: Option<&String>) -> impl Iterator<Item = &'a Limit> + use<'a> {
         let (reader, query) = (self.reader, self.query);
         let name = query.name.as_deref();
         let after = query.paging.index_cursor();
-        let after = after.map(|key| reserved_text(key.as_bytes(), LIMIT_NAME));
+        let after = after.map(|key| reserved_pair_text(key.as_bytes(), LIMIT_NAME));
         let after = visited.map(String::as_str).or(after).filter(|after| {
-            name.is_none_or(|name| Limit::sort_bytes(after).ge(Limit::sort_bytes(name)))
+            name.is_none_or(|name| Limit::name_sort_key(after).ge(Limit::name_sort_key(name)))
         });
         let from = after.map_or(name.map_or(Unbounded, Included), Excluded);
         let all = reader.machine.limits_from(reader.zone, from);
@@ -232,23 +236,23 @@ impl<'a> RowSource for LimitRows<'a> {
         self.reader.machine.find_limit(self.reader.zone, name)
     }
 
-    fn write_rank(&self, limit: &Self::Row, rank: &mut Rank, budget: &mut ReadBudget) {
-        let (paging, pairs) = (&self.query.paging, limit.list_key());
-        budget.charge_passes(pairs.as_bytes(), paging.order.key_pass_count());
-        paging.write_rank(&pairs, Limit::sort_bytes(&limit.name), rank);
+    fn write_sort_key(&self, limit: &Self::Row, rank: &mut SortKey, budget: &mut ReadBudget) {
+        let (paging, pairs) = (&self.query.paging, limit.listing_sort_key());
+        budget.charge_byte_scans(pairs.as_bytes(), paging.order.key_pass_count());
+        paging.write_sort_key(&pairs, Limit::name_sort_key(&limit.name), rank);
     }
 
     fn is_selected(&mut self, limit: &Self::Row, budget: &mut ReadBudget) -> Poll<bool> {
-        Poll::Ready(self.query.paging.matches(&limit.list_key(), budget))
+        Poll::Ready(self.query.paging.matches(&limit.listing_sort_key(), budget))
     }
 
     /// A limit may be removed, and set again with another group.
     fn fingerprint(&self, limit: &Self::Row) -> u64 {
-        hash64(limit.list_key().as_bytes())
+        hash64(limit.listing_sort_key().as_bytes())
     }
 
     fn view(&self, limit: &Self::Row) -> Option<LimitView> {
-        Some(LimitView::unused(limit))
+        Some(LimitView::with_zero_usage(limit))
     }
 
     fn text_bytes(view: &LimitView) -> usize {
@@ -270,7 +274,7 @@ fn parse_item_cursor(cursor: &Key) -> Option<(Key, u64)> {
 }
 
 impl ItemRows<'_> {
-    fn has_state(&self, item: &Item) -> bool {
+    fn matches_state_filter(&self, item: &Item) -> bool {
         self.query.state.is_none_or(|state| state == item.state)
     }
 }
@@ -284,10 +288,10 @@ impl<'a> RowSource for ItemRows<'a> {
         Some(&self.query.paging)
     }
 
-    fn start_rank(&self) -> Option<Rank> {
+    fn start_sort_key(&self) -> Option<SortKey> {
         let paging = &self.query.paging;
         let (channel, id) = parse_item_cursor(paging.after.as_ref()?)?;
-        Some(paging.rank(&channel, id.to_be_bytes()))
+        Some(paging.sort_key(&channel, id.to_be_bytes()))
     }
 
     fn rows(&self, visited: Option<&u64>) -> impl Iterator<Item = &'a Item> + use<'a> {
@@ -308,22 +312,22 @@ impl<'a> RowSource for ItemRows<'a> {
         reader.machine.item_by_id(reader.zone, ItemId::new(*id))
     }
 
-    fn write_rank(&self, item: &Self::Row, rank: &mut Rank, budget: &mut ReadBudget) {
+    fn write_sort_key(&self, item: &Self::Row, rank: &mut SortKey, budget: &mut ReadBudget) {
         let paging = &self.query.paging;
-        budget.charge_passes(item.channel.as_bytes(), paging.order.key_pass_count());
-        paging.write_rank(&item.channel, item.id.get().to_be_bytes(), rank);
+        budget.charge_byte_scans(item.channel.as_bytes(), paging.order.key_pass_count());
+        paging.write_sort_key(&item.channel, item.id.get().to_be_bytes(), rank);
     }
 
     fn is_selected(&mut self, item: &Self::Row, budget: &mut ReadBudget) -> Poll<bool> {
         Poll::Ready(
-            self.has_state(item)
-                && self.reader.can_see(item.channel.as_bytes(), budget)
+            self.matches_state_filter(item)
+                && self.reader.is_lock_visible(item.channel.as_bytes(), budget)
                 && self.query.paging.matches(&item.channel, budget),
         )
     }
 
     fn fingerprint(&self, item: &Self::Row) -> u64 {
-        self.has_state(item).into()
+        self.matches_state_filter(item).into()
     }
 
     fn view(&self, item: &Self::Row) -> Option<ItemView> {
@@ -352,17 +356,17 @@ impl<'a> RowSource for QueueRows<'a> {
         Some(self.paging)
     }
 
-    fn start_rank(&self) -> Option<Rank> {
+    fn start_sort_key(&self) -> Option<SortKey> {
         let after = self.paging.after.as_ref()?;
-        Some(self.paging.rank(after, after.queue().bytes()))
+        Some(self.paging.sort_key(after, after.queue().bytes()))
     }
 
     fn rows(&self, visited: Option<&String>) -> impl Iterator<Item = Key> + use<'a> {
         let after = self.paging.index_cursor().map(Key::queue);
         let after = visited.map(String::as_str).or(after);
         let (reader, from) = (self.reader, after.map_or(Unbounded, Excluded));
-        let names = reader.machine.queue_names(reader.zone, from);
-        names.map(QueueView::pairs_of)
+        let names = reader.machine.work_queue_names_from(reader.zone, from);
+        names.map(QueueView::key_for_queue_name)
     }
 
     fn row_name(pairs: &Key) -> String {
@@ -370,16 +374,17 @@ impl<'a> RowSource for QueueRows<'a> {
     }
 
     fn find(&self, name: &String) -> Option<Key> {
-        Some(QueueView::pairs_of(name))
+        Some(QueueView::key_for_queue_name(name))
     }
 
-    fn write_rank(&self, pairs: &Key, rank: &mut Rank, budget: &mut ReadBudget) {
-        budget.charge_passes(pairs.as_bytes(), self.paging.order.key_pass_count());
-        self.paging.write_rank(pairs, pairs.queue().bytes(), rank);
+    fn write_sort_key(&self, pairs: &Key, rank: &mut SortKey, budget: &mut ReadBudget) {
+        budget.charge_byte_scans(pairs.as_bytes(), self.paging.order.key_pass_count());
+        self.paging
+            .write_sort_key(pairs, pairs.queue().bytes(), rank);
     }
 
     fn is_selected(&mut self, pairs: &Key, budget: &mut ReadBudget) -> Poll<bool> {
-        let is_seen = self.reader.can_see(pairs.as_bytes(), budget);
+        let is_seen = self.reader.is_lock_visible(pairs.as_bytes(), budget);
         Poll::Ready(is_seen && self.paging.matches(pairs, budget))
     }
 

@@ -1,8 +1,8 @@
 //! Shows one lock, or lists many.
 
-use super::page_search::{Rank, RowSource};
+use super::page_search::{RowSource, SortKey};
 use super::{
-    Listing, LockView, Page, QueryProgress, QueryReader, ROW_BYTES, is_selected,
+    Listing, LockView, Page, QueryProgress, QueryReader, ROW_BYTES, matches_prefix_and_selector,
     selector_term_count,
 };
 use crate::base::hash::hash64_seeded;
@@ -15,7 +15,7 @@ use core::task::{Poll, ready};
 
 impl QueryReader<'_> {
     /// Continues [`inspect`](super::inspect).
-    pub(crate) fn poll_lock(
+    pub(crate) fn poll_lock_view(
         self,
         key: &Key,
         progress: &mut QueryProgress,
@@ -23,11 +23,11 @@ impl QueryReader<'_> {
     ) -> Poll<LockView> {
         let (machine, zone, holders) = (self.machine, self.zone, &mut progress.holders);
         ready!(machine.skip_expired_holders((zone, key.as_bytes()), holders, budget));
-        Poll::Ready(machine.lock_view_with_searches((zone, key), holders, self.now))
+        Poll::Ready(machine.lock_view_after_holder_search((zone, key), holders, self.now))
     }
 
     /// Continues [`list`](super::list), for the locks that the reader may see.
-    pub(crate) fn poll_locks(
+    pub(crate) fn poll_lock_list(
         self,
         listing: &Listing,
         progress: &mut QueryProgress,
@@ -71,7 +71,7 @@ impl<'a> RowSource for LockRows<'a> {
     type Row = StoredLock<'a>;
     type View = LockView;
 
-    fn limit(&self) -> usize {
+    fn max_page_rows(&self) -> usize {
         self.listing.limit.clamp(1, PAGE_MAX)
     }
 
@@ -79,16 +79,18 @@ impl<'a> RowSource for LockRows<'a> {
         self.listing.order.is_of_keys()
     }
 
-    fn start_rank(&self) -> Option<Rank> {
+    fn start_sort_key(&self) -> Option<SortKey> {
         let (reader, order) = (self.reader, &self.listing.order);
         let after = self.listing.after.as_ref()?.as_bytes();
         let waiting = match order.cursor_queue_len() {
             Some(seen) => seen,
-            None if reader.sight.contains(after) => reader.machine.waiter_count(reader.zone, after),
+            None if reader.visible.contains(after) => {
+                reader.machine.waiter_count(reader.zone, after)
+            }
             None => 0, // where a page ends must not tell how many wait for a lock that the reader may not see
         };
-        let mut rank = Rank::new();
-        order.write_rank(after, waiting, &mut rank);
+        let mut rank = SortKey::new();
+        order.write_sort_key(after, waiting, &mut rank);
         Some(rank)
     }
 
@@ -112,33 +114,33 @@ impl<'a> RowSource for LockRows<'a> {
 
     fn find(&self, key: &Vec<u8>) -> Option<Self::Row> {
         let lock = self.reader.machine.stored_lock(self.reader.zone, key);
-        lock.filter(StoredLock::is_known)
+        lock.filter(StoredLock::has_claims_or_metadata)
     }
 
-    fn write_rank(&self, lock: &Self::Row, rank: &mut Rank, budget: &mut ReadBudget) {
+    fn write_sort_key(&self, lock: &Self::Row, rank: &mut SortKey, budget: &mut ReadBudget) {
         let order = &self.listing.order;
-        budget.charge_passes(lock.key(), order.key_pass_count());
-        order.write_rank(lock.key(), self.queue_len(lock), rank);
+        budget.charge_byte_scans(lock.key(), order.key_pass_count());
+        order.write_sort_key(lock.key(), self.queue_len(lock), rank);
     }
 
     fn is_selected(&mut self, lock: &Self::Row, budget: &mut ReadBudget) -> Poll<bool> {
-        let (listing, sight) = (self.listing, self.reader.sight);
+        let (listing, sight) = (self.listing, self.reader.visible);
         let (selector, labels) = (listing.selector.as_ref(), listing.labels.as_ref());
         let tolerates = listing.tolerates.as_ref();
-        budget.charge_passes(
+        budget.charge_byte_scans(
             lock.key(),
             selector_term_count(selector) + sight.pattern_count(),
         );
         if self.has_metadata_filter() {
-            budget.charge_passes(lock.labels(), selector_term_count(labels));
+            budget.charge_byte_scans(lock.labels(), selector_term_count(labels));
             let tolerated = tolerates.map_or(0, |tolerates| tolerates.as_bytes().len());
-            budget.charge_passes(lock.taints(), tolerated / 4);
+            budget.charge_byte_scans(lock.taints(), tolerated / 4);
         }
         let is_selected = sight.contains(lock.key())
-            && is_selected(lock.key(), &listing.prefix, selector)
+            && matches_prefix_and_selector(lock.key(), &listing.prefix, selector)
             && labels.is_none_or(|labels| labels.matches(lock.labels()))
             && tolerates.is_none_or(|tolerates| tolerates.tolerate(lock.taints()))
-            && lock.is_known();
+            && lock.has_claims_or_metadata();
         if is_selected && lock.is_shared() {
             let (machine, lock) = (self.reader.machine, (self.reader.zone, lock.key()));
             ready!(machine.skip_expired_holders(lock, self.holders, budget));
@@ -160,7 +162,7 @@ impl<'a> RowSource for LockRows<'a> {
         Some(
             reader
                 .machine
-                .lock_view_with_searches(lock, self.holders, reader.now),
+                .lock_view_after_holder_search(lock, self.holders, reader.now),
         )
     }
 

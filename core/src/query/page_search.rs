@@ -16,7 +16,7 @@ use core::task::{Poll, ready};
 const RANK_BYTES_MAX: usize = 4 * PAGE_BYTES;
 
 /// Bytes that sort in the order of a list. No two rows have the same.
-pub(super) type Rank = Vec<u8>;
+pub(super) type SortKey = Vec<u8>;
 
 /// The rows of one query, in the present state.
 pub(super) trait RowSource {
@@ -30,8 +30,7 @@ pub(super) trait RowSource {
         None
     }
 
-    /// The most rows on the page.
-    fn limit(&self) -> usize {
+    fn max_page_rows(&self) -> usize {
         let limit = self.paging().map_or(PAGE_MAX, |paging| paging.limit);
         limit.clamp(1, PAGE_MAX)
     }
@@ -42,7 +41,7 @@ pub(super) trait RowSource {
     }
 
     /// The rank after which the page begins, unless [`Self::rows`] always begins there.
-    fn start_rank(&self) -> Option<Rank> {
+    fn start_sort_key(&self) -> Option<SortKey> {
         None
     }
 
@@ -54,8 +53,7 @@ pub(super) trait RowSource {
     /// The row with this name. If it has gone, this or [`Self::view`] returns `None`.
     fn find(&self, name: &Self::Name) -> Option<Self::Row>;
 
-    /// Appends the rank of a row.
-    fn write_rank(&self, row: &Self::Row, rank: &mut Rank, budget: &mut ReadBudget);
+    fn write_sort_key(&self, row: &Self::Row, rank: &mut SortKey, budget: &mut ReadBudget);
 
     /// Whether the query selects a row. After `Pending` it is asked again. A list with fingerprints
     /// returns that only for a row that it selects.
@@ -76,12 +74,12 @@ pub(super) trait RowSource {
 #[derive(Debug, Default)]
 pub(super) struct PageSearch<N> {
     /// The rank after which the page begins. It is fixed in the first slice.
-    start: Option<Rank>,
+    start: Option<SortKey>,
     /// The lowest rank for which the page has no room.
-    end: Option<Rank>,
+    end: Option<SortKey>,
     visited: Option<N>,
     /// The names and fingerprints of the selected rows between `start` and `end`.
-    best: BTreeMap<Rank, (N, u64)>,
+    best: BTreeMap<SortKey, (N, u64)>,
     rank_bytes: usize,
 }
 
@@ -93,13 +91,13 @@ impl<N: Default> PageSearch<N> {
         budget: &mut ReadBudget,
     ) -> Poll<RowPage<L::View>> {
         if self.start.is_none() {
-            self.start = list.start_rank();
+            self.start = list.start_sort_key();
         }
         ready!(self.scan_rows(list, budget));
         let last = self.best.last_key_value().map(|(rank, _)| rank.clone());
-        let rows = self.take_current_rows(list, budget);
+        let rows = self.take_revalidated_rows(list, budget);
         let views = rows.values().filter_map(|row| list.view(row));
-        let (rows, has_rest) = take_page(list.limit(), views, L::text_bytes, budget);
+        let (rows, has_rest) = take_page(list.max_page_rows(), views, L::text_bytes, budget);
         if rows.is_empty() && self.end.is_some() && last.is_some() {
             // All rows have gone meanwhile. A client needs one to ask for the next page.
             *self = Self {
@@ -117,11 +115,11 @@ impl<N: Default> PageSearch<N> {
         list: &mut L,
         budget: &mut ReadBudget,
     ) -> Poll<()> {
-        let (mut rank, mut last) = (Rank::new(), None);
+        let (mut rank, mut last) = (SortKey::new(), None);
         for row in list.rows(self.visited.as_ref()) {
             budget.charge_record();
             rank.clear();
-            list.write_rank(&row, &mut rank, budget);
+            list.write_sort_key(&row, &mut rank, budget);
             let is_selected = match self.is_within_page(&rank) {
                 true => list.is_selected(&row, budget),
                 false => Poll::Ready(false),
@@ -129,7 +127,7 @@ impl<N: Default> PageSearch<N> {
             if is_selected == Poll::Ready(true) {
                 budget.charge_record();
                 let found = (L::row_name(&row), list.fingerprint(&row));
-                self.add(rank.clone(), found, list.limit());
+                self.add_candidate(rank.clone(), found, list.max_page_rows());
                 if self.end.is_some() && list.is_in_index_order() {
                     break;
                 }
@@ -140,7 +138,7 @@ impl<N: Default> PageSearch<N> {
             if is_selected.is_ready() {
                 last = Some(row);
             }
-            if is_selected.is_pending() || budget.poll().is_pending() {
+            if is_selected.is_pending() || budget.yield_if_exhausted().is_pending() {
                 self.visited = last.as_ref().map(L::row_name).or(self.visited.take());
                 return Poll::Pending;
             }
@@ -148,12 +146,12 @@ impl<N: Default> PageSearch<N> {
         Poll::Ready(())
     }
 
-    fn is_within_page(&self, rank: &Rank) -> bool {
+    fn is_within_page(&self, rank: &SortKey) -> bool {
         self.start.as_ref().is_none_or(|start| rank > start)
             && self.end.as_ref().is_none_or(|end| rank < end)
     }
 
-    fn add(&mut self, rank: Rank, found: (N, u64), limit: usize) {
+    fn add_candidate(&mut self, rank: SortKey, found: (N, u64), limit: usize) {
         self.rank_bytes += rank.len();
         self.best.insert(rank, found);
         while (self.best.len() > limit || self.rank_bytes > RANK_BYTES_MAX)
@@ -165,11 +163,11 @@ impl<N: Default> PageSearch<N> {
     }
 
     /// Takes the best rows that still belong on the page, by their present ranks.
-    fn take_current_rows<L: RowSource<Name = N>>(
+    fn take_revalidated_rows<L: RowSource<Name = N>>(
         &mut self,
         list: &mut L,
         budget: &mut ReadBudget,
-    ) -> BTreeMap<Rank, L::Row> {
+    ) -> BTreeMap<SortKey, L::Row> {
         let best = core::mem::take(&mut self.best).into_iter();
         let present = best.filter_map(|(mut rank, (name, fingerprint))| {
             budget.charge_record();
@@ -178,7 +176,7 @@ impl<N: Default> PageSearch<N> {
                 return Some((rank, row));
             }
             rank.clear();
-            list.write_rank(&row, &mut rank, budget);
+            list.write_sort_key(&row, &mut rank, budget);
             let stays =
                 self.is_within_page(&rank) && list.is_selected(&row, budget) != Poll::Ready(false);
             stays.then_some((rank, row))

@@ -1,9 +1,9 @@
 //! Lists sessions and waiting claims.
 
-use super::page_search::{Rank, RowSource};
+use super::page_search::{RowSource, SortKey};
 use super::{
-    BlockedView, QueryProgress, QueryReader, Selector, SessionView, WaitingView, is_selected,
-    selector_term_count, take_page, take_page_within,
+    BlockedView, QueryProgress, QueryReader, Selector, SessionView, WaitingView,
+    matches_prefix_and_selector, selector_term_count, take_page, take_page_within_bytes,
 };
 use crate::base::ids::{Fence, RequestSeq, SessionId, TicketId};
 use crate::base::limits::{HOLDER_BYTES_MAX, KEY_BYTES_MAX, PAGE_MAX, SESSION_WINDOW};
@@ -33,7 +33,7 @@ pub struct SessionQuery {
 impl SessionQuery {
     fn matches_name(&self, name: &[u8]) -> bool {
         self.selector.as_ref().is_none_or(|selector| {
-            let pairs = session_name::parse_pairs(name).and_then(Result::ok);
+            let pairs = session_name::parse_identifier_pairs(name).and_then(Result::ok);
             pairs.is_some_and(|pairs| selector.matches(pairs.as_bytes()))
         })
     }
@@ -98,7 +98,7 @@ pub struct SessionContents {
 impl QueryReader<'_> {
     /// Continues to list the sessions that `query` selects, at most its limit and `PAGE_MAX`. A
     /// reader with limited sight only gets sessions with a lock that it may see, and only those locks.
-    pub(crate) fn poll_sessions(
+    pub(crate) fn poll_session_list(
         self,
         query: &SessionQuery,
         progress: &mut QueryProgress,
@@ -147,11 +147,11 @@ impl QueryReader<'_> {
         let (machine, zone, now) = (self.machine, self.zone, self.now);
         let next = machine.next_request_seq(zone, id)?;
         let (_, last) = progress.grant.get_or_insert((id, after));
-        let grants = machine.session_keys_after((zone, id), *last);
+        let grants = machine.session_held_locks_after((zone, id), *last);
         for (fence, _) in grants.take_while(|(fence, _)| *fence <= after) {
             *last = fence;
             budget.charge_record();
-            ready!(budget.poll());
+            ready!(budget.yield_if_exhausted());
         }
         let session = machine.session_view(zone, id, now);
         let session = session.ok_or(Refusal::SessionGone)?;
@@ -165,7 +165,8 @@ impl QueryReader<'_> {
         // can have.
         let window = usize::try_from(SESSION_WINDOW).unwrap_or(PAGE_MAX);
         let bytes = window * (KEY_BYTES_MAX + HOLDER_BYTES_MAX);
-        let (waiting, _) = take_page_within((bytes, PAGE_MAX), waiting, waiting_text_bytes, budget);
+        let (waiting, _) =
+            take_page_within_bytes((bytes, PAGE_MAX), waiting, waiting_text_bytes, budget);
         Poll::Ready(Ok(SessionContents {
             session: id,
             identifier: session.identifier,
@@ -179,10 +180,9 @@ impl QueryReader<'_> {
         }))
     }
 
-    /// Whether the reader may see a lock.
-    pub(super) fn can_see(self, key: &[u8], budget: &mut ReadBudget) -> bool {
-        budget.charge_passes(key, self.sight.pattern_count());
-        self.sight.contains(key)
+    pub(super) fn is_lock_visible(self, key: &[u8], budget: &mut ReadBudget) -> bool {
+        budget.charge_byte_scans(key, self.visible.pattern_count());
+        self.visible.contains(key)
     }
 }
 
@@ -199,16 +199,16 @@ impl SessionRows<'_> {
         let (reader, session) = (self.reader, (self.reader.zone, id));
         let last = self.grant.filter(|(of, _)| *of == id);
         let (_, last) = last.unwrap_or_default();
-        for (fence, mut keys) in reader.machine.session_keys_after(session, last) {
+        for (fence, mut keys) in reader.machine.session_held_locks_after(session, last) {
             budget.charge_record();
-            if keys.any(|key| reader.can_see(key, budget)) {
+            if keys.any(|key| reader.is_lock_visible(key, budget)) {
                 return Poll::Ready(true);
             }
             self.grant = Some((id, fence));
-            ready!(budget.poll());
+            ready!(budget.yield_if_exhausted());
         }
-        let mut requested = reader.machine.session_keys_requested(session);
-        Poll::Ready(requested.any(|key| reader.can_see(key, budget)))
+        let mut requested = reader.machine.session_requested_locks(session);
+        Poll::Ready(requested.any(|key| reader.is_lock_visible(key, budget)))
     }
 }
 
@@ -217,7 +217,7 @@ impl<'a> RowSource for SessionRows<'a> {
     type Row = SessionId;
     type View = SessionView;
 
-    fn limit(&self) -> usize {
+    fn max_page_rows(&self) -> usize {
         self.query.limit.min(PAGE_MAX)
     }
 
@@ -234,7 +234,7 @@ impl<'a> RowSource for SessionRows<'a> {
         Some(*id)
     }
 
-    fn write_rank(&self, id: &SessionId, rank: &mut Rank, _: &mut ReadBudget) {
+    fn write_sort_key(&self, id: &SessionId, rank: &mut SortKey, _: &mut ReadBudget) {
         rank.extend(id.get().to_be_bytes());
     }
 
@@ -245,12 +245,12 @@ impl<'a> RowSource for SessionRows<'a> {
             return Poll::Ready(false);
         };
         if let Some(selector) = &query.selector {
-            budget.charge_passes(name, PARSE_PASSES + selector.term_count());
+            budget.charge_byte_scans(name, PARSE_PASSES + selector.term_count());
         }
         if !query.matches_name(name) {
             return Poll::Ready(false);
         }
-        match reader.sight.contains_all() {
+        match reader.visible.contains_all() {
             true => Poll::Ready(true),
             false => self.is_visible(*id, budget),
         }
@@ -259,7 +259,7 @@ impl<'a> RowSource for SessionRows<'a> {
     fn view(&self, id: &SessionId) -> Option<SessionView> {
         let (machine, zone) = (self.reader.machine, self.reader.zone);
         let mut view = machine.session_view(zone, *id, self.reader.now)?;
-        let is_seen = |key: &[u8]| self.reader.sight.contains(key);
+        let is_seen = |key: &[u8]| self.reader.visible.contains(key);
         view.locks.retain(|key| is_seen(key.as_bytes()));
         view.tickets.retain(|ticket| {
             let hidden = machine.find_unmatched_lock(zone, LockOwnerRef::Ticket(*ticket), is_seen);
@@ -284,7 +284,7 @@ impl<'a> RowSource for TicketRows<'a> {
     type Row = TicketId;
     type View = BlockedView;
 
-    fn limit(&self) -> usize {
+    fn max_page_rows(&self) -> usize {
         self.query.limit.min(PAGE_MAX)
     }
 
@@ -299,21 +299,24 @@ impl<'a> RowSource for TicketRows<'a> {
 
     fn find(&self, id: &u64) -> Option<TicketId> {
         let (reader, id) = (self.reader, TicketId::new(*id));
-        reader.machine.keys_of_ticket(reader.zone, id).map(|_| id)
+        reader
+            .machine
+            .lock_keys_of_ticket(reader.zone, id)
+            .map(|_| id)
     }
 
-    fn write_rank(&self, id: &TicketId, rank: &mut Rank, _: &mut ReadBudget) {
+    fn write_sort_key(&self, id: &TicketId, rank: &mut SortKey, _: &mut ReadBudget) {
         rank.extend(id.get().to_be_bytes());
     }
 
     fn is_selected(&mut self, id: &TicketId, budget: &mut ReadBudget) -> Poll<bool> {
         let (reader, selector) = (self.reader, self.query.selector.as_ref());
-        let keys = reader.machine.keys_of_ticket(reader.zone, *id);
+        let keys = reader.machine.lock_keys_of_ticket(reader.zone, *id);
         let (mut is_meant, mut is_seen) = (false, true);
         for key in keys.into_iter().flatten() {
-            budget.charge_passes(key, 1 + selector_term_count(selector));
-            is_meant = is_meant || is_selected(key, &self.query.prefix, selector);
-            is_seen = is_seen && reader.can_see(key, budget);
+            budget.charge_byte_scans(key, 1 + selector_term_count(selector));
+            is_meant = is_meant || matches_prefix_and_selector(key, &self.query.prefix, selector);
+            is_seen = is_seen && reader.is_lock_visible(key, budget);
         }
         Poll::Ready(is_meant && is_seen)
     }
@@ -323,7 +326,7 @@ impl<'a> RowSource for TicketRows<'a> {
         let mut view = reader.machine.blocked_view(reader.zone, *id, reader.now)?;
         // The holders of a limit may have other pairs than the claim.
         view.by
-            .retain(|by| reader.sight.contains(by.key.as_bytes()));
+            .retain(|by| reader.visible.contains(by.key.as_bytes()));
         Some(view)
     }
 

@@ -5,7 +5,7 @@ use crate::entry::{Entry, EntryKind};
 use crate::protocol::command::{
     Acquire, Command, CommandId, Lifetime, Mode, Operation, RetryIdentity, Validity, Write,
 };
-use crate::protocol::key::path_prefix;
+use crate::protocol::key::encode_path_prefix;
 use crate::protocol::lock_set::LockSet;
 use crate::protocol::log_codec;
 use alloc::string::String;
@@ -25,7 +25,7 @@ fn sessions(
 ) -> SessionPage {
     let reader = QueryReader::new(machine, zone, sight, now);
     QueryProgress::run_to_completion(|progress, budget| {
-        reader.poll_sessions(query, progress, budget)
+        reader.poll_session_list(query, progress, budget)
     })
 }
 
@@ -99,12 +99,12 @@ fn a_list_is_in_order_and_pages_follow_each_other() {
         limit,
         ..Listing::default()
     };
-    let of = |zone, listing| list(&machine, zone, &listing, ClusterTime::ZERO);
-    let first = of(zone, page(path_prefix("x/"), None, 3));
+    let of = |zone, listing| list_locks(&machine, zone, &listing, ClusterTime::ZERO);
+    let first = of(zone, page(encode_path_prefix("x/"), None, 3));
     assert_eq!(names(&first), ["x/1", "x/2", "x/3"]);
     assert!(first.more);
     let last = first.locks[2].key.clone();
-    let second = of(zone, page(path_prefix("x/"), Some(last), 3));
+    let second = of(zone, page(encode_path_prefix("x/"), Some(last), 3));
     assert_eq!(names(&second), ["x/4"]);
     assert!(!second.more);
     assert_eq!(of(ZoneId::new(1), page(Bytes::new(), None, 3)).locks, []);
@@ -128,7 +128,7 @@ fn pages_of_a_choice_follow_each_other_in_any_order() {
         };
         let mut seen: Vec<Key> = Vec::new();
         loop {
-            let page = list(&machine, ZoneId::new(0), &listing, ClusterTime::ZERO);
+            let page = list_locks(&machine, ZoneId::new(0), &listing, ClusterTime::ZERO);
             seen.extend(page.locks.into_iter().map(|lock| lock.key));
             listing.after = seen.last().cloned();
             if !page.more {
@@ -140,7 +140,7 @@ fn pages_of_a_choice_follow_each_other_in_any_order() {
         let mut expected: Vec<Key> = expected.filter(meant).collect();
         expected.sort_by_key(|key| {
             let mut rank = Vec::new();
-            listing.order.write_rank(key.as_bytes(), 0, &mut rank);
+            listing.order.write_sort_key(key.as_bytes(), 0, &mut rank);
             rank
         });
         assert_eq!(seen, expected, "{order}");
@@ -170,7 +170,7 @@ fn the_longest_queue_is_first_where_that_is_asked() {
     };
     let mut seen = Vec::new();
     loop {
-        let page = list(&machine, ZoneId::new(0), &listing, ClusterTime::ZERO);
+        let page = list_locks(&machine, ZoneId::new(0), &listing, ClusterTime::ZERO);
         seen.extend(names(&page));
         listing.after = page.locks.last().map(|lock| lock.key.clone());
         if !page.more {
@@ -183,7 +183,12 @@ fn the_longest_queue_is_first_where_that_is_asked() {
     listing.go_on_behind(key("d"), 2);
     assert_eq!(listing.order, Order::parse("waiting(2)").unwrap());
     assert_eq!(
-        names(&list(&machine, ZoneId::new(0), &listing, ClusterTime::ZERO)),
+        names(&list_locks(
+            &machine,
+            ZoneId::new(0),
+            &listing,
+            ClusterTime::ZERO
+        )),
         ["b", "e"]
     );
 }
@@ -212,7 +217,12 @@ fn what_is_tainted_is_passed_over() {
             limit: 9,
             ..Listing::default()
         };
-        names(&list(&machine, ZoneId::new(0), &listing, ClusterTime::ZERO))
+        names(&list_locks(
+            &machine,
+            ZoneId::new(0),
+            &listing,
+            ClusterTime::ZERO,
+        ))
     };
     assert_eq!(found("{}", None), ["x/3"]);
     assert_eq!(found("{broken=1u8}", None), ["x/1", "x/3"]);
@@ -227,7 +237,7 @@ fn what_is_left_counts_from_now() {
     let key = Key::from_path("x").unwrap();
     let left = |ms| {
         let now = ClusterTime::ZERO.plus(Duration::from_millis(ms));
-        let view = inspect(&machine, ZoneId::new(0), &key, now);
+        let view = inspect_lock(&machine, ZoneId::new(0), &key, now);
         (view.holders[0].held_ms, view.holders[0].remaining_ms)
     };
     assert_eq!(left(0), (0, Some(10_000)));
@@ -237,7 +247,7 @@ fn what_is_left_counts_from_now() {
         (11_000, Some(0)),
         "the log has not ended it yet"
     );
-    let free = inspect(
+    let free = inspect_lock(
         &machine,
         ZoneId::new(0),
         &Key::from_path("y").unwrap(),
@@ -249,7 +259,7 @@ fn what_is_left_counts_from_now() {
 fn verdict(machine: &Machine, path: &str, fence: u64, ms: u64) -> Verdict {
     let key = Key::from_path(path).unwrap();
     let now = ClusterTime::ZERO.plus(Duration::from_millis(ms));
-    verify(machine, ZoneId::new(0), &key, Fence::new(fence), now)
+    verify_fence(machine, ZoneId::new(0), &key, Fence::new(fence), now)
 }
 
 #[test]
@@ -282,7 +292,7 @@ fn only_the_grant_of_this_fence_on_this_lock_holds_it() {
     let zone = ZoneId::new(1);
     let key = Key::from_path("x").unwrap();
     assert_eq!(
-        verify(&machine, zone, &key, Fence::new(1), ClusterTime::ZERO).held,
+        verify_fence(&machine, zone, &key, Fence::new(1), ClusterTime::ZERO).held,
         None
     );
 }
@@ -381,7 +391,7 @@ fn waiters_are_listed_oldest_first() {
     let waits = waits.map(|(seq, name)| take(seq, name, 60_000));
     let machine = applied(&[&held[..], &waits].concat());
     let mut query = TicketQuery {
-        prefix: path_prefix("a/"),
+        prefix: encode_path_prefix("a/"),
         limit: 2,
         ..TicketQuery::default()
     };

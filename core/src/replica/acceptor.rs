@@ -5,7 +5,7 @@
 
 use super::log::{MemoryLog, OpenSlot};
 use super::message::{AcceptedReport, Message};
-use super::quorum::PromisePart;
+use super::promise_quorum::PromisePart;
 use super::record::Record;
 use super::{DurabilityBarrier, Effect, Replica, Role};
 use crate::base::ids::{Ballot, Epoch, NodeId, RecordNo, Slot};
@@ -65,7 +65,7 @@ pub(super) struct Acceptor {
     seen: Ballot,
     epoch: Epoch,
     nacked: Option<(Slot, HostTime)>,
-    told: Option<SentPromisePart>,
+    last_part: Option<SentPromisePart>,
     /// The slot of the last `DecidedHint` written since the start.
     hinted: Slot,
 }
@@ -111,14 +111,14 @@ impl Acceptor {
 
     /// The maximum size of the part of a promise that begins at `first`. A part that is requested
     /// again keeps its size.
-    fn promise_part_bytes(&mut self, ballot: Ballot, first: Slot) -> usize {
-        let before = self.told.filter(|part| part.ballot == ballot);
+    fn next_promise_part_size(&mut self, ballot: Ballot, first: Slot) -> usize {
+        let before = self.last_part.filter(|part| part.ballot == ballot);
         let bytes_max = before.map_or(FIRST_PART_BYTES, |part| {
             let is_next = first > part.first;
             let more = if is_next { part.bytes_max / 2 } else { 0 };
             part.bytes_max.saturating_add(more)
         });
-        self.told = Some(SentPromisePart {
+        self.last_part = Some(SentPromisePart {
             ballot,
             first,
             bytes_max,
@@ -185,7 +185,7 @@ impl Replica {
                 self.begin_prepare_phase(out);
             }
         } else if ballot.node != self.config.me() {
-            self.election.wait_for_candidate(self.now);
+            self.election.delay_candidacy_after_promise(self.now);
             // The ballot's leader may have sent accepts before they could be written here.
             self.send_nack(ballot.node, ballot, self.log.decided().next(), out);
         }
@@ -216,13 +216,13 @@ impl Replica {
             self.become_follower(out);
         }
         if is_new || goes_on {
-            self.election.wait_for_candidate(self.now);
+            self.election.delay_candidacy_after_promise(self.now);
             if matches!(self.role, Role::Polling(_)) {
                 self.become_follower(out);
             }
         }
         if let Some(first) = first {
-            let bytes_max = self.acceptor.promise_part_bytes(ballot, first);
+            let bytes_max = self.acceptor.next_promise_part_size(ballot, first);
             let bytes_max = bytes_max.min(self.bounds.batch_bytes);
             let message = self
                 .build_promise_part(first, bytes_max)
@@ -259,7 +259,7 @@ impl Replica {
             first,
             next,
             decided: self.log.decided(),
-            heard: self.election.reportable_time(),
+            observed: self.election.reportable_time(),
             started: self.log.latest_leader_start(),
             reports,
         }
@@ -291,7 +291,7 @@ impl Replica {
         if self.is_disk_full() {
             return; // as if it were lost: it comes again once there is room
         }
-        self.update_frontier(ballot, accept.base, out);
+        self.update_accept_frontier(ballot, accept.base, out);
         let upto_before = self.acceptor.frontier.upto;
         if accept.first > upto_before.next() {
             return self.send_nack(from, ballot, upto_before.next(), out);
@@ -321,7 +321,7 @@ impl Replica {
     ///
     /// An acknowledgement may rely on decided slots, so the log must record how far it is decided.
     /// Otherwise the server would seem to have lost them after a restart.
-    fn update_frontier(&mut self, ballot: Ballot, base: Slot, out: &mut Vec<Effect>) {
+    fn update_accept_frontier(&mut self, ballot: Ballot, base: Slot, out: &mut Vec<Effect>) {
         if self.acceptor.frontier.ballot != ballot {
             self.acceptor.frontier = AcceptFrontier {
                 ballot,
@@ -352,7 +352,7 @@ impl Replica {
             if !has_no_misplaced_stop_sign(accept.ballot, slot, &entry) {
                 return false;
             }
-            if self.is_decided_otherwise(slot, &entry) {
+            if self.conflicts_with_decided(slot, &entry) {
                 // A later ballot chose another value, and this server learned it without having
                 // promised that ballot. The sender no longer leads and gets no answer.
                 return false;
@@ -366,7 +366,7 @@ impl Replica {
                 self.accept_entry(accept.ballot, accept.base, slot, entry, out);
                 self.acceptor.frontier.upto = slot;
             } else if self.has_conflicting_entry(accept.ballot, slot, &entry) {
-                out.push(Effect::TwoValues {
+                out.push(Effect::ConflictingValues {
                     slot,
                     ballot: accept.ballot,
                 });
@@ -383,7 +383,7 @@ impl Replica {
     fn can_open_slot(&self, slot: Slot) -> bool {
         slot == self.log.decided().next()
             || self.log.open_slot(slot).is_some()
-            || self.log.open_count() < 2 * self.bounds.open_slots
+            || self.log.open_slot_count() < 2 * self.bounds.open_slots
     }
 
     /// Accepts an entry (phase 2b). The caller has checked the promise, and that no slot is missing
@@ -435,7 +435,7 @@ impl Replica {
         held.is_some_and(|held| held.entry.hash() != entry.hash())
     }
 
-    fn is_decided_otherwise(&self, slot: Slot, entry: &Entry) -> bool {
+    fn conflicts_with_decided(&self, slot: Slot, entry: &Entry) -> bool {
         let known_open = self
             .log
             .open_slot(slot)
@@ -465,7 +465,7 @@ impl Replica {
         let AcceptFrontier { ballot, base, .. } = self.acceptor.frontier;
         let is_ours = ballot == self.acceptor.durable && ballot != Ballot::ZERO;
         if is_ours && !self.is_between_epochs() {
-            self.update_frontier(ballot, base, out);
+            self.update_accept_frontier(ballot, base, out);
             self.send_accepted(out);
         }
     }

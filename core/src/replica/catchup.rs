@@ -65,7 +65,7 @@ impl Replica {
     }
 
     /// Whether entries are decided that this server cannot learn, because of its disk.
-    pub(super) fn is_stuck_behind(&self) -> bool {
+    pub(super) fn is_catch_up_blocked_by_disk(&self) -> bool {
         self.catchup.known > self.log.decided() && !self.can_learn_entries()
     }
 
@@ -88,7 +88,7 @@ impl Replica {
         }
     }
 
-    pub(super) fn on_catch_up(&mut self, from: NodeId, first: Slot, out: &mut Vec<Effect>) {
+    pub(super) fn on_catch_up_request(&mut self, from: NodeId, first: Slot, out: &mut Vec<Effect>) {
         if first > self.log.decided() || first == Slot::new(0) {
             return;
         }
@@ -98,8 +98,9 @@ impl Replica {
     }
 
     /// Decided entries from `first` on that are still in memory, as many as fit one message.
-    pub fn decided_from(&self, first: Slot) -> Vec<Entry> {
-        self.log.decided_from(first, self.bounds.batch_bytes)
+    pub fn decided_entries_from(&self, first: Slot) -> Vec<Entry> {
+        self.log
+            .decided_entries_from(first, self.bounds.batch_bytes)
     }
 
     /// Sends decided entries to `peer`, which asked for them.
@@ -118,7 +119,7 @@ impl Replica {
         out.push(Effect::send(peer, message));
     }
 
-    pub(super) fn on_decided(
+    pub(super) fn on_decided_entries(
         &mut self,
         from: NodeId,
         first: Slot,
@@ -143,7 +144,7 @@ impl Replica {
             }
             slot = slot.next();
         }
-        self.end_epoch_if_stopped();
+        self.end_epoch_on_stop_sign();
         if self.log.decided() > before {
             self.send_accepted_after_catch_up(out);
             if self.catchup.known > self.log.decided() {
@@ -157,7 +158,7 @@ impl Replica {
     /// server missed may have made it a member, and after a long absence it may be the only server
     /// left to learn that change from. So this server takes decided entries and snapshots from it,
     /// and nothing else.
-    pub(super) fn on_unknown_peer(
+    pub(super) fn on_unknown_peer_message(
         &mut self,
         from: NodeId,
         message: Message,
@@ -213,6 +214,6 @@ impl Replica {
     /// Decides the entries up to `commit` that were accepted under `ballot`.
     pub(super) fn decide_upto(&mut self, commit: Slot, ballot: Ballot) {
         self.log.decide_upto(commit, ballot);
-        self.end_epoch_if_stopped();
+        self.end_epoch_on_stop_sign();
     }
 }

@@ -29,9 +29,9 @@ const OPEN_MAX: usize = 8;
 /// What the clocks showed in one round of pings.
 #[derive(Clone, Debug)]
 struct ClockSample {
-    number: u64,
-    asked: HostTime,
-    shown: BTreeMap<NodeId, u64>,
+    round: u64,
+    sent_at: HostTime,
+    readings: BTreeMap<NodeId, u64>,
 }
 
 /// Clocks observed since `since`. All clocks are compared between the same two rounds, because this
@@ -66,39 +66,41 @@ impl SkewDetector {
         if now.since(sent_at) > ROUND_TRIP_MAX {
             return;
         }
-        self.close_rounds(|round| now.since(round.asked) > ROUND_TRIP_MAX);
-        if self.open.back().is_none_or(|last| last.number < number) {
-            self.close_rounds(|_| false);
+        self.close_sample_rounds(|round| now.since(round.sent_at) > ROUND_TRIP_MAX);
+        if self.open.back().is_none_or(|last| last.round < number) {
+            self.close_sample_rounds(|_| false);
             let readings = BTreeMap::new();
             self.open.push_back(ClockSample {
-                number,
-                asked: sent_at,
-                shown: readings,
+                round: number,
+                sent_at,
+                readings,
             });
         }
         let mut open = self.open.iter_mut();
-        if let Some(round) = open.find(|round| round.number == number) {
-            round.shown.insert(node, clock_ns);
+        if let Some(round) = open.find(|round| round.round == number) {
+            round.readings.insert(node, clock_ns);
         }
     }
 
     /// Leaves a restarted server's clock out of the current comparison.
-    pub(super) fn forget_peer(&mut self, node: NodeId) {
+    pub(super) fn exclude_restarted_peer(&mut self, node: NodeId) {
         self.restarted.insert(node);
     }
 
     /// Closes the oldest open rounds that are `over`, or that are too many. A round is kept if it
     /// is the best first or last one to compare.
-    fn close_rounds(&mut self, over: impl Fn(&ClockSample) -> bool) {
+    fn close_sample_rounds(&mut self, over: impl Fn(&ClockSample) -> bool) {
         while let Some(round) = self.open.pop_front() {
             if !over(&round) && self.open.len() + 1 < OPEN_MAX {
                 self.open.push_front(round);
                 return;
             }
-            let is_early = round.asked.since(self.since) <= SAMPLE_EDGE;
-            let begins = |first: &ClockSample| is_early && round.shown.len() > first.shown.len();
+            let is_early = round.sent_at.since(self.since) <= SAMPLE_EDGE;
+            let begins =
+                |first: &ClockSample| is_early && round.readings.len() > first.readings.len();
             let ends = |last: &ClockSample| {
-                round.shown.len() >= last.shown.len() || round.asked.since(last.asked) > SAMPLE_EDGE
+                round.readings.len() >= last.readings.len()
+                    || round.sent_at.since(last.sent_at) > SAMPLE_EDGE
             };
             if self.first.as_ref().is_none_or(begins) {
                 self.first = Some(round);
@@ -115,17 +117,17 @@ impl SkewDetector {
         if now.since(self.since) < SAMPLE_PERIOD {
             return Vec::new();
         }
-        self.close_rounds(|_| true);
+        self.close_sample_rounds(|_| true);
         let watch = core::mem::replace(self, Self::new(now));
         let (Some(first), Some(last)) = (watch.first, watch.last) else {
             return Vec::new();
         };
-        let here = last.asked.since(first.asked);
+        let here = last.sent_at.since(first.sent_at);
         if here < SAMPLE_SPAN_MIN {
             return Vec::new();
         }
-        let both = first.shown.iter().filter_map(|(node, before)| {
-            let after = last.shown.get(node)?;
+        let both = first.readings.iter().filter_map(|(node, before)| {
+            let after = last.readings.get(node)?;
             let there = Duration::from_nanos(after.saturating_sub(*before));
             Some((millis(there).saturating_sub(millis(here)), *node))
         });

@@ -136,16 +136,16 @@ pub enum Effect {
         /// The successor.
         to: NodeId,
         /// The reason for the transfer.
-        why: TransferReason,
+        reason: TransferReason,
     },
     /// A leader transfer failed, and this server goes on leading. No server is fit, or the
     /// successor did not take over in time.
-    KeepsLeading {
+    TransferFailed {
         /// The intended successor, if one was named.
         to: Option<NodeId>,
     },
     /// The clock of a server is wrong.
-    ClockOff {
+    ClockSkew {
         /// The server with the wrong clock.
         node: NodeId,
         /// The milliseconds that it gained on the others in ten seconds. Negative if it lost.
@@ -162,7 +162,7 @@ pub enum Effect {
         upto: Slot,
     },
     /// The leader sent two values for one slot and ballot. The host must stop.
-    TwoValues {
+    ConflictingValues {
         /// The slot with two values.
         slot: Slot,
         /// The ballot with two values.

@@ -29,18 +29,18 @@ const DEFER_CANDIDACY_FOR: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug, Default)]
 pub(super) struct ElectionState {
     freshest: LeaderBeat,
-    heard_at: HostTime,
+    last_beat_at: HostTime,
     suspect: bool,
     /// Whether this server never promised a ballot and never heard of a leader. It then suspects at
     /// once, since there is no leader to wait for.
     is_new: bool,
     /// This server does not stand before this time, because it promised another candidate a moment
     /// ago or its own attempt failed.
-    patient_until: HostTime,
+    delayed_until: HostTime,
     jitter: Duration,
-    heard: ObservedTime,
+    observed: ObservedTime,
     /// The latest stamp of a decided entry. Agreed time has come this far under any leader.
-    settled: ClusterTime,
+    decided_stamp: ClusterTime,
 }
 
 impl ElectionState {
@@ -49,10 +49,10 @@ impl ElectionState {
     /// accepted ones may come from a deposed leader.
     pub(super) fn new(now: HostTime, promised: Ballot, followed: Ballot) -> Self {
         Self {
-            heard_at: now,
+            last_beat_at: now,
             is_new: promised == Ballot::ZERO,
-            patient_until: now,
-            heard: ObservedTime {
+            delayed_until: now,
+            observed: ObservedTime {
                 ballot: followed,
                 stamp: ClusterTime::ZERO,
             },
@@ -67,43 +67,43 @@ impl ElectionState {
     /// The latest agreed time that this server may report to a candidate.
     pub(super) fn reportable_time(&self) -> ObservedTime {
         ObservedTime {
-            stamp: self.heard.stamp.max(self.settled),
-            ..self.heard
+            stamp: self.observed.stamp.max(self.decided_stamp),
+            ..self.observed
         }
     }
 
-    pub(super) const fn decided_time(&self) -> ClusterTime {
-        self.settled
+    pub(super) const fn latest_decided_stamp(&self) -> ClusterTime {
+        self.decided_stamp
     }
 
     pub(super) fn on_entry_decided(&mut self, stamp: ClusterTime) {
-        self.settled = self.settled.max(stamp);
+        self.decided_stamp = self.decided_stamp.max(stamp);
     }
 
     /// Notes the stamp of an entry accepted under `ballot`. A server that accepts from a new leader
     /// also follows that leader's time. It forgets the time of the previous leader, which may have
     /// gone on alone for a while.
     pub(super) fn on_entry_accepted(&mut self, ballot: Ballot, stamp: ClusterTime) {
-        if ballot > self.heard.ballot {
-            self.heard = ObservedTime { ballot, stamp };
+        if ballot > self.observed.ballot {
+            self.observed = ObservedTime { ballot, stamp };
             self.update_time_from_beat(self.freshest);
         }
-        self.heard.stamp = self.heard.stamp.max(stamp);
+        self.observed.stamp = self.observed.stamp.max(stamp);
     }
 
     /// Takes the time from the leader that this server accepts from, and from no other. Another
     /// leader's log may lack entries that a quorum with this server would find, and its time
     /// belongs to its log.
     fn update_time_from_beat(&mut self, beat: LeaderBeat) {
-        if beat.ballot == self.heard.ballot {
-            self.heard.stamp = self.heard.stamp.max(beat.stamp);
+        if beat.ballot == self.observed.ballot {
+            self.observed.stamp = self.observed.stamp.max(beat.stamp);
         }
     }
 
     /// Whether the leader is silent. There is no jitter here: a ready candidate would have to wait
     /// for the voter with the longest one (rule 27).
     pub(super) fn is_leader_suspected(&self, now: HostTime) -> bool {
-        self.suspect || self.is_new || now.since(self.heard_at) >= ELECTION_TIMEOUT
+        self.suspect || self.is_new || now.since(self.last_beat_at) >= ELECTION_TIMEOUT
     }
 
     /// Suspects the leader at once, because the connection to it broke.
@@ -112,8 +112,8 @@ impl ElectionState {
     }
 
     /// Waits for a candidate that this server promised, so that it has time to be elected.
-    pub(super) fn wait_for_candidate(&mut self, now: HostTime) {
-        self.patient_until = self.patient_until.max(now.plus(ELECTION_TIMEOUT));
+    pub(super) fn delay_candidacy_after_promise(&mut self, now: HostTime) {
+        self.delayed_until = self.delayed_until.max(now.plus(ELECTION_TIMEOUT));
         self.is_new = false;
     }
 
@@ -121,14 +121,14 @@ impl ElectionState {
     /// again.
     pub(super) fn back_off(&mut self, now: HostTime, rng: &mut Rng) {
         self.jitter = Duration::from_millis(rng.below(JITTER_MS_MAX + 1));
-        self.patient_until = self.patient_until.max(now.plus(RANK_DELAY));
+        self.delayed_until = self.delayed_until.max(now.plus(RANK_DELAY));
     }
 
     /// Lets another server stand first, because this one's proposals or the promises to it did not
     /// get through. Its links or its disk are the likely reason, and since it ranks first it would
     /// win again (F10b).
     pub(super) fn defer_to_other_candidates(&mut self, now: HostTime) {
-        self.patient_until = self.patient_until.max(now.plus(DEFER_CANDIDACY_FOR));
+        self.delayed_until = self.delayed_until.max(now.plus(DEFER_CANDIDACY_FOR));
     }
 
     /// Begins an epoch, which has no leader yet. If the previous leader `goes_on`, this server
@@ -137,11 +137,11 @@ impl ElectionState {
     /// server in the epoch has.
     pub(super) fn begin_epoch(&mut self, epoch: Epoch, now: HostTime, goes_on: bool) {
         self.freshest = LeaderBeat::default();
-        self.heard = ObservedTime {
+        self.observed = ObservedTime {
             ballot: Ballot::epoch_floor(epoch),
             stamp: ClusterTime::ZERO,
         };
-        self.heard_at = now;
+        self.last_beat_at = now;
         self.suspect = !goes_on;
         self.is_new = false;
     }
@@ -152,7 +152,7 @@ impl ElectionState {
         let is_news = (beat.ballot, beat.beat) > (self.freshest.ballot, self.freshest.beat);
         if is_news {
             self.freshest = beat;
-            self.heard_at = now;
+            self.last_beat_at = now;
             self.suspect = false;
             self.is_new = false;
         }
@@ -161,7 +161,7 @@ impl ElectionState {
 }
 
 impl Replica {
-    pub(super) fn on_beat(&mut self, beat: LeaderBeat, out: &mut Vec<Effect>) {
+    pub(super) fn on_leader_beat(&mut self, beat: LeaderBeat, out: &mut Vec<Effect>) {
         self.election.update_time_from_beat(beat);
         // A leader below this server's promise can no longer count on this server, so its beat is
         // no evidence.
@@ -180,7 +180,7 @@ impl Replica {
 
     /// Makes a new beat in each ping round, if a quorum answers this leader and its proposals are
     /// decided (rule 26).
-    pub(super) fn advance_beat(&mut self) {
+    pub(super) fn advance_leader_beat(&mut self) {
         let now = self.now;
         if let Role::Leading(leading) = &mut self.role
             && leading.has_quorum(now)
@@ -232,7 +232,7 @@ impl Replica {
     /// Whether this server may start an election. Only a server that hears a quorum and could lead
     /// does, since others would disturb for nothing.
     fn can_start_election(&self) -> bool {
-        let may_work = !self.stops && !self.is_disk_full() && !self.disk.is_hanging(self.now);
+        let may_work = !self.is_stopping && !self.is_disk_full() && !self.disk.is_hanging(self.now);
         may_work && self.can_campaign() && self.can_reach_quorum()
     }
 
@@ -252,7 +252,7 @@ impl Replica {
     }
 
     pub(super) fn is_reachable(&self, peer: &Peer) -> bool {
-        peer.heard_at
+        peer.last_pong_at
             .is_some_and(|at| self.now.since(at) < PEER_TIMEOUT)
     }
 
@@ -264,15 +264,15 @@ impl Replica {
             return self.now;
         }
         if is_first_start {
-            return self.election.patient_until;
+            return self.election.delayed_until;
         }
         let silent_at = if self.election.suspect {
-            self.election.heard_at
+            self.election.last_beat_at
         } else {
-            self.election.heard_at.plus(ELECTION_TIMEOUT)
+            self.election.last_beat_at.plus(ELECTION_TIMEOUT)
         };
         let wait = RANK_DELAY * self.candidate_rank() + self.election.jitter;
-        silent_at.max(self.election.patient_until).plus(wait)
+        silent_at.max(self.election.delayed_until).plus(wait)
     }
 
     /// The number of reachable servers that should stand before this one (rule 27). Only servers
@@ -320,7 +320,7 @@ impl Replica {
         };
         let others = self.voting_peers().filter(is_open).count();
         self.acceptor.is_writing_superblock()
-            || preparing.is_receiving_parts(self.now)
+            || preparing.is_receiving_promise_parts(self.now)
             || others + 1 >= self.config.quorum()
     }
 }

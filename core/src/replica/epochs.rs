@@ -20,7 +20,7 @@
 
 use super::fitness::DiskSpace;
 use super::leader::LeaderState;
-use super::quorum::quorum_value;
+use super::promise_quorum::quorum_value;
 use super::{Effect, Replica, Role};
 use crate::base::ids::{Ballot, RecordNo, Slot};
 use crate::base::limits::{CHECK_QUORUM, OPEN_SLOTS_MAX};
@@ -63,7 +63,7 @@ struct EndedEpoch {
     /// in the log or in a snapshot.
     records: RecordNo,
     /// Whether this server led the epoch. It then goes on leading, if it may.
-    led: bool,
+    was_leader: bool,
 }
 
 /// A leader's progress in ending its epoch.
@@ -72,24 +72,24 @@ pub(super) enum EpochEndPhase {
     /// The leader does not try to end the epoch before this time.
     NotBefore(HostTime),
     /// The leader proposes nothing more and waits for the next voters, at most until this time.
-    Waits(HostTime),
+    Waiting(HostTime),
     /// The stop-sign is proposed.
-    Signed,
+    StopSignProposed,
 }
 
 impl EpochEndPhase {
     /// Whether the leader holds proposals back because its epoch ends.
     pub(super) const fn is_holding_proposals(self) -> bool {
-        matches!(self, Self::Waits(_) | Self::Signed)
+        matches!(self, Self::Waiting(_) | Self::StopSignProposed)
     }
 }
 
 impl LeaderState {
     /// Postpones the end of the epoch, because the next voters were not ready in time.
     fn postpone_epoch_end(&mut self, now: HostTime) {
-        let rest = self.ending_rest.max(EPOCH_END_BACKOFF);
+        let rest = self.ending_backoff.max(EPOCH_END_BACKOFF);
         self.ending = EpochEndPhase::NotBefore(now.plus(rest));
-        self.ending_rest = (rest * 2).min(EPOCH_END_BACKOFF_MAX);
+        self.ending_backoff = (rest * 2).min(EPOCH_END_BACKOFF_MAX);
     }
 }
 
@@ -102,16 +102,21 @@ impl Replica {
 
     /// Ends the epoch if `shared` asks for other voters and these are ready. `applied` is the last
     /// slot whose effect `shared` includes.
-    pub fn change_voters(&mut self, shared: &SharedConfig, applied: Slot, out: &mut Vec<Effect>) {
+    pub fn end_epoch_if_voters_change(
+        &mut self,
+        shared: &SharedConfig,
+        applied: Slot,
+        out: &mut Vec<Effect>,
+    ) {
         let now = self.now;
         let me = self.config.me();
         let own = self
             .durable_slot
-            .upto(self.log.decided(), self.records, self.durable);
+            .advance(self.log.decided(), self.records, self.durable);
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
-        let is_free = leading.has_started() && leading.hand_over.is_none();
+        let is_free = leading.is_first_entry_decided() && leading.hand_over.is_none();
         let is_free = is_free && self.space != DiskSpace::Full;
         if !is_free || shared.epoch() != self.config.epoch() {
             return;
@@ -130,7 +135,7 @@ impl Replica {
         // A server that is down would still count in the next epoch, and one more failure would
         // stop the cluster.
         let is_reachable = |leading: &LeaderState, node| {
-            let answered_at = peers.get(&node).and_then(|peer| peer.heard_at);
+            let answered_at = peers.get(&node).and_then(|peer| peer.last_pong_at);
             // An acknowledgement in this leadership shows that the server answered since it began.
             let has_acked = leading.acked_slot(node, me) > Slot::new(0);
             let answered_at = answered_at.max(has_acked.then_some(leading.since));
@@ -141,22 +146,24 @@ impl Replica {
             let has_come = leading.acked_slot(node, me) > Slot::new(0) && has_base(node);
             has_come
                 && is_reachable(leading, node)
-                && leading.lag(node).is_some_and(|lag| lag <= lag_max)
+                && leading.follower_lag(node).is_some_and(|lag| lag <= lag_max)
         };
         let Some(next) = shared.next_membership(last.next(), ready) else {
-            if matches!(leading.ending, EpochEndPhase::Waits(_)) {
+            if matches!(leading.ending, EpochEndPhase::Waiting(_)) {
                 leading.postpone_epoch_end(now);
             }
             return;
         };
         match leading.ending {
-            EpochEndPhase::Signed => return,
+            EpochEndPhase::StopSignProposed => return,
             EpochEndPhase::NotBefore(at) if now < at => return,
             EpochEndPhase::NotBefore(_) => {
-                leading.ending = EpochEndPhase::Waits(now.plus(EPOCH_END_TIMEOUT))
+                leading.ending = EpochEndPhase::Waiting(now.plus(EPOCH_END_TIMEOUT))
             }
-            EpochEndPhase::Waits(until) if now >= until => return leading.postpone_epoch_end(now),
-            EpochEndPhase::Waits(_) => {}
+            EpochEndPhase::Waiting(until) if now >= until => {
+                return leading.postpone_epoch_end(now);
+            }
+            EpochEndPhase::Waiting(_) => {}
         }
         let has = |node| {
             if has_base(node) && is_reachable(leading, node) {
@@ -185,7 +192,7 @@ impl Replica {
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
-        leading.ending = EpochEndPhase::Signed;
+        leading.ending = EpochEndPhase::StopSignProposed;
         let stamp = leading.agreed_time(now);
         let entry = Entry::new(EntryKind::Stop, stamp, &[next.encode()]);
         let slot = self.propose_entry(entry, out);
@@ -210,15 +217,15 @@ impl Replica {
             "an epoch ends when its stop-sign is decided"
         );
         self.log.drop_undecided();
-        let was_leader = ended.as_ref().is_some_and(|turn| turn.led);
+        let was_leader = ended.as_ref().is_some_and(|turn| turn.was_leader);
         self.epoch_change.ended = Some(EndedEpoch {
             next,
             records: self.records,
-            led: self.is_leader() || was_leader,
+            was_leader: self.is_leader() || was_leader,
         });
     }
 
-    pub(super) fn end_epoch_if_stopped(&mut self) {
+    pub(super) fn end_epoch_on_stop_sign(&mut self) {
         let Some(stop) = self.log.take_stop_sign() else {
             return;
         };
@@ -242,7 +249,10 @@ impl Replica {
         if !is_durable || self.acceptor.is_writing_superblock() {
             return;
         }
-        if let Some(EndedEpoch { next, led: was_leader, .. }) = self.epoch_change.ended.take() {
+        if let Some(EndedEpoch {
+            next, was_leader, ..
+        }) = self.epoch_change.ended.take()
+        {
             self.acceptor.begin_epoch(&next, out);
             self.epoch_change.begins = Some((next, was_leader));
         }

@@ -106,16 +106,16 @@ impl DiskLatency {
 
     /// Whether a record has waited for the disk so long that the disk may never answer.
     pub(super) fn is_hanging(&self, now: HostTime) -> bool {
-        self.current_wait(now) >= WRITE_HANG_AFTER
+        self.unsynced_record_age(now) >= WRITE_HANG_AFTER
     }
 
-    fn current_wait(&self, now: HostTime) -> Duration {
+    fn unsynced_record_age(&self, now: HostTime) -> Duration {
         self.probe.map_or(Duration::ZERO, |(_, at)| now.since(at))
     }
 
     fn mean_latency(&self, now: HostTime) -> Duration {
         if self.is_hanging(now) {
-            self.mean.max(self.current_wait(now))
+            self.mean.max(self.unsynced_record_age(now))
         } else {
             self.mean
         }
@@ -150,12 +150,12 @@ impl Replica {
 
     /// Notes that a read of the log begins. Followers ask the leader for what they missed, so a leader
     /// whose read hangs must make way.
-    pub const fn on_read_begun(&mut self, now: HostTime) {
+    pub const fn on_log_read_begun(&mut self, now: HostTime) {
         self.disk.reads_since = Some(now);
     }
 
     /// Notes that the read of the log has ended.
-    pub const fn on_read_ended(&mut self) {
+    pub const fn on_log_read_ended(&mut self) {
         self.disk.reads_since = None;
     }
 
@@ -176,7 +176,7 @@ impl Replica {
         Fitness {
             hears_quorum: self.can_reach_quorum(),
             space: self.space,
-            stops: self.stops,
+            stops: self.is_stopping,
             disk_us: u32::try_from(takes.as_micros()).unwrap_or(u32::MAX),
         }
     }
@@ -184,7 +184,7 @@ impl Replica {
     /// Whether every majority that answers includes a very slow disk, and no server with a much faster
     /// disk than this one could lead. Then an election would only add its promises to the wait
     /// (rule 48).
-    pub(super) fn depends_on_slow_disk(&self) -> bool {
+    pub(super) fn quorum_needs_slow_disk(&self) -> bool {
         let mine = self.fitness();
         let is_fast =
             |(_, peer): &(NodeId, &Peer)| self.is_reachable(peer) && !peer.fitness.is_very_slow();

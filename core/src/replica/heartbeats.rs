@@ -3,7 +3,7 @@
 
 use super::fitness::Fitness;
 use super::message::{LeaderBeat, Message};
-use super::quorum::quorum_value;
+use super::promise_quorum::quorum_value;
 use super::{Effect, Replica, Role};
 use crate::base::ids::{Ballot, Boot, NodeId, Slot};
 use crate::base::limits::PING_INTERVAL;
@@ -77,13 +77,13 @@ impl PingRounds {
 impl Replica {
     pub(super) fn start_ping_round(&mut self, out: &mut Vec<Effect>) {
         self.rounds.start(self.now);
-        self.advance_beat();
+        self.advance_leader_beat();
         for peer in self.config.peers() {
             self.send_ping(peer, out);
         }
         self.send_prepares(out);
         self.report_higher_promise(out);
-        self.confirm_rounds(out);
+        self.confirm_ping_rounds(out);
     }
 
     pub(super) fn send_ping(&self, to: NodeId, out: &mut Vec<Effect>) {
@@ -105,7 +105,7 @@ impl Replica {
         decided: Slot,
         out: &mut Vec<Effect>,
     ) {
-        self.on_beat(beat, out);
+        self.on_leader_beat(beat, out);
         self.catchup.on_peer_decided(from, decided);
         let message = Message::Pong {
             round,
@@ -113,7 +113,7 @@ impl Replica {
             beat: self.election.freshest_beat(),
             decided: self
                 .durable_slot
-                .upto(self.log.decided(), self.records, self.durable),
+                .advance(self.log.decided(), self.records, self.durable),
             clock_ns: self.now.as_nanos(),
             fitness: self.fitness(),
         };
@@ -124,7 +124,7 @@ impl Replica {
         if pong.round > self.rounds.round() {
             return; // answers no ping of this start
         }
-        self.on_beat(pong.beat, out);
+        self.on_leader_beat(pong.beat, out);
         self.acceptor.observe_ballot(pong.promised);
         self.catchup.on_peer_decided(from, pong.decided);
         let now = self.now;
@@ -142,7 +142,7 @@ impl Replica {
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
         };
-        peer.heard_at = Some(now);
+        peer.last_pong_at = Some(now);
         peer.decided = peer.decided.max(pong.decided);
         if let Role::Preparing(preparing) = &mut self.role
             && pong.promised > peer.promised
@@ -155,29 +155,27 @@ impl Replica {
             return;
         };
         leading.on_promise_reported(pong.promised, now);
-        let (ballot, first_round) = (leading.ballot(), leading.first_round());
+        let (ballot, first_round) = (leading.ballot(), leading.first_ping_round());
         // A voter that promised a higher ballot, durably or not, no longer confirms this leader.
         if pong.promised <= ballot && pong.round >= first_round && pong.round > peer.confirmed {
             peer.confirmed = pong.round;
             if let Some(sent_at) = self.rounds.sent_at(pong.round) {
                 let round = (pong.round, sent_at);
-                leading
-                    .clocks
-                    .on_peer_clock(from, pong.clock_ns, round, now);
+                leading.skew.on_peer_clock(from, pong.clock_ns, round, now);
                 if self.config.is_voter(from) {
                     leading
                         .clock
                         .on_voter_clock(from, pong.clock_ns, sent_at, now);
                 }
             }
-            self.confirm_rounds(out);
+            self.confirm_ping_rounds(out);
             self.resend_if_stalled(from);
         }
     }
 
     /// Confirms the latest round that a quorum has answered. An answer to a later round counts too,
     /// since it was given after the earlier one began.
-    fn confirm_rounds(&mut self, out: &mut Vec<Effect>) {
+    fn confirm_ping_rounds(&mut self, out: &mut Vec<Effect>) {
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
@@ -186,7 +184,7 @@ impl Replica {
         let mut answered: Vec<u64> = voters.map(|(_, peer)| peer.confirmed).collect();
         answered.push(self.rounds.round());
         let confirmed = quorum_value(&mut answered, self.config.quorum());
-        if confirmed < leading.first_round() || confirmed <= leading.confirmed_round() {
+        if confirmed < leading.first_ping_round() || confirmed <= leading.confirmed_round() {
             return;
         }
         if let Some(sent) = self.rounds.sent_at(confirmed) {

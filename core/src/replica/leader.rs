@@ -14,7 +14,7 @@ use super::epochs::EpochEndPhase;
 use super::fitness::DiskSpace;
 use super::log::MemoryLog;
 use super::message::LeaderBeat;
-use super::quorum::{PromiseQuorum, quorum_value};
+use super::promise_quorum::{PromiseQuorum, quorum_value};
 use super::{Effect, Replica, ReplicaBounds, Role};
 use crate::base::ids::{Ballot, NodeId, RecordNo, Slot, TraceId};
 use crate::base::limits::{
@@ -41,7 +41,7 @@ struct ProposedSlot {
     slot: Slot,
     since: HostTime,
     /// Since when it is the lowest undecided slot.
-    at: HostTime,
+    oldest_since: HostTime,
     bytes: usize,
     /// The trace identifiers of the requests in it, as far as they have any.
     traces: Vec<TraceId>,
@@ -67,13 +67,13 @@ pub(super) struct LeaderState {
     next: Slot,
     commit: Slot,
     /// The leader's own accepts that are not durable. Its vote counts after its own sync.
-    own: VecDeque<UnsyncedAccept>,
-    own_acked: Slot,
+    unsynced: VecDeque<UnsyncedAccept>,
+    local_acked: Slot,
     proposed: VecDeque<ProposedSlot>,
     proposed_bytes: usize,
     progress: BTreeMap<NodeId, FollowerProgress>,
     queue: ProposalQueue,
-    gathering: BatchingStats,
+    batching: BatchingStats,
     /// Whether the node wants an entry even without commands, because agreed time must be written.
     wants_entry: bool,
     /// Whether the node has decided entries to apply first.
@@ -81,11 +81,11 @@ pub(super) struct LeaderState {
     /// Since when commands wait, and no entry could be proposed.
     blocked_since: Option<HostTime>,
     pub(super) clock: AgreedClock,
-    pub(super) clocks: SkewDetector,
+    pub(super) skew: SkewDetector,
     /// The progress in ending the epoch.
     pub(super) ending: EpochEndPhase,
     /// How long the leader serves after the next failed attempt to end the epoch.
-    pub(super) ending_rest: Duration,
+    pub(super) ending_backoff: Duration,
     /// The leader transfer in progress.
     pub(super) hand_over: Option<LeaderTransfer>,
     /// When the leader next looks for a better one.
@@ -100,7 +100,7 @@ pub(super) struct LeaderState {
 
 impl LeaderState {
     /// The number of commands that wait for a slot.
-    pub(super) const fn queued_count(&self) -> usize {
+    pub(super) const fn queued_command_count(&self) -> usize {
         self.queue.len()
     }
 
@@ -111,7 +111,7 @@ impl LeaderState {
         since: HostTime,
         round: u64,
     ) -> Self {
-        let base = evidence.base();
+        let base = evidence.base_slot();
         let progress = |peer| (peer, FollowerProgress::starting_at(base.next()));
         Self {
             ballot: evidence.ballot(),
@@ -120,20 +120,20 @@ impl LeaderState {
             start: Slot::new(u64::MAX),
             next: base.next(),
             commit: base,
-            own: VecDeque::new(),
-            own_acked: base,
+            unsynced: VecDeque::new(),
+            local_acked: base,
             proposed: VecDeque::new(),
             proposed_bytes: 0,
             progress: peers.map(progress).collect(),
             queue: ProposalQueue::default(),
-            gathering: BatchingStats::default(),
+            batching: BatchingStats::default(),
             wants_entry: false,
             is_held: false,
             blocked_since: None,
             clock,
-            clocks: SkewDetector::new(since),
+            skew: SkewDetector::new(since),
             ending: EpochEndPhase::NotBefore(since),
-            ending_rest: Duration::ZERO,
+            ending_backoff: Duration::ZERO,
             hand_over: None,
             hand_over_after: since.plus(TRANSFER_COOLDOWN),
             outranked: None,
@@ -156,7 +156,7 @@ impl LeaderState {
         self.commit
     }
 
-    pub(super) const fn first_round(&self) -> u64 {
+    pub(super) const fn first_ping_round(&self) -> u64 {
         self.first_round
     }
 
@@ -166,7 +166,7 @@ impl LeaderState {
 
     /// Whether this ballot's first own entry is decided. Before that, the leader may not know of
     /// everything that was decided earlier.
-    pub(super) fn has_started(&self) -> bool {
+    pub(super) fn is_first_entry_decided(&self) -> bool {
         self.commit >= self.start
     }
 
@@ -193,8 +193,8 @@ impl LeaderState {
     }
 
     pub(super) fn on_local_durable(&mut self, through: RecordNo) {
-        while let Some(own) = self.own.pop_front_if(|own| own.record <= through) {
-            self.own_acked = self.own_acked.max(own.slot);
+        while let Some(own) = self.unsynced.pop_front_if(|own| own.record <= through) {
+            self.local_acked = self.local_acked.max(own.slot);
         }
     }
 
@@ -212,8 +212,8 @@ impl LeaderState {
     /// Whether proposals are no longer decided, or the leader's own disk hangs. In the second case
     /// followers may still decide what is proposed, but nothing new is proposed.
     fn is_stalled(&self, now: HostTime) -> bool {
-        let open = self.proposed.front().map(|first| first.at);
-        let own = self.own.front().map(|first| first.at);
+        let open = self.proposed.front().map(|first| first.oldest_since);
+        let own = self.unsynced.front().map(|first| first.at);
         open.into_iter()
             .chain(own)
             .any(|at| now.since(at) > self.stall_after)
@@ -243,19 +243,19 @@ impl LeaderState {
         self.proposed.push_back(ProposedSlot {
             slot,
             since: at,
-            at,
+            oldest_since: at,
             bytes,
             traces: Vec::new(),
         });
         self.proposed_bytes += bytes;
-        self.own.push_back(UnsyncedAccept { record, slot, at });
+        self.unsynced.push_back(UnsyncedAccept { record, slot, at });
     }
 
     /// The slot up to which `node` has acknowledged the log of this ballot. Zero for a server that
     /// lost data.
     pub(super) fn acked_slot(&self, node: NodeId, me: NodeId) -> Slot {
         if node == me {
-            return self.own_acked;
+            return self.local_acked;
         }
         let progress = self.progress.get(&node);
         let counts = progress.filter(|progress| !progress.reverted);
@@ -284,7 +284,7 @@ impl LeaderState {
             .voters()
             .map(|voter| self.acked_slot(voter, config.me()));
         let mut acked: Vec<Slot> = acked.collect();
-        acked.push(self.own_acked);
+        acked.push(self.local_acked);
         quorum_value(&mut acked, config.quorum())
     }
 
@@ -296,7 +296,7 @@ impl LeaderState {
         self.commit = commit;
         while let Some(first) = self.proposed.pop_front_if(|first| first.slot <= commit) {
             let took = now.since(first.since);
-            self.gathering.on_decided(took);
+            self.batching.on_decided(took);
             out.push(Effect::Decided {
                 slot: first.slot,
                 took,
@@ -305,7 +305,7 @@ impl LeaderState {
             self.proposed_bytes -= first.bytes;
         }
         if let Some(first) = self.proposed.front_mut() {
-            first.at = first.at.max(now);
+            first.oldest_since = first.oldest_since.max(now);
         }
     }
 
@@ -356,7 +356,7 @@ impl Replica {
     }
 
     /// Asks for an entry at the next flush, even without commands, because a deadline is due.
-    pub fn request_entry(&mut self) {
+    pub fn request_time_entry(&mut self) {
         if let Role::Leading(leading) = &mut self.role {
             leading.wants_entry = true;
         }
@@ -364,7 +364,7 @@ impl Replica {
 
     /// Keeps commands in the queue while the node is behind with applying the log. In the log a flood
     /// would be ahead of all later commands, and in the queue it is not.
-    pub(crate) fn hold_proposals(&mut self, is_held: bool) {
+    pub(crate) fn set_proposals_held(&mut self, is_held: bool) {
         if let Role::Leading(leading) = &mut self.role {
             leading.is_held = is_held;
         }
@@ -382,10 +382,12 @@ impl Replica {
             return self.become_follower(out); // it could not write its first entry
         }
         assert!(
-            self.log.decided() <= evidence.base(),
+            self.log.decided() <= evidence.base_slot(),
             "a leader's base is all that it knows to be decided"
         );
-        let stamp = evidence.start_time().max(self.election.decided_time());
+        let stamp = evidence
+            .start_time()
+            .max(self.election.latest_decided_stamp());
         let clock = AgreedClock::new(stamp, sent, self.now);
         let peers = self.config.peers();
         let leading = LeaderState::new(evidence, peers, clock, self.now, self.rounds.round());
@@ -393,14 +395,14 @@ impl Replica {
             peer.confirmed = 0;
         }
         if let Some(source) = evidence.most_complete_voter() {
-            self.catchup.on_peer_decided(source, evidence.base());
+            self.catchup.on_peer_decided(source, evidence.base_slot());
         }
         self.role = Role::Leading(Box::new(leading));
-        self.log.drop_above(evidence.last());
-        for entry in evidence.chosen() {
+        self.log.drop_accepted_above(evidence.last_slot());
+        for entry in evidence.entries_to_repropose() {
             self.propose_entry(entry.clone(), out);
         }
-        let ends = evidence.chosen().last().map(Entry::kind) == Some(EntryKind::Stop);
+        let ends = evidence.entries_to_repropose().last().map(Entry::kind) == Some(EntryKind::Stop);
         let start = (!ends).then(|| {
             let start = Entry::leader_start(evidence.ballot(), stamp, &self.start_note);
             self.propose_entry(start, out)
@@ -408,7 +410,7 @@ impl Replica {
         if let Role::Leading(leading) = &mut self.role {
             match start {
                 Some(start) => leading.start = start,
-                None => leading.ending = EpochEndPhase::Signed,
+                None => leading.ending = EpochEndPhase::StopSignProposed,
             }
         }
         self.start_ping_round(out);
@@ -437,7 +439,7 @@ impl Replica {
         lane_and_cost: LaneAndCost<'_>,
         out: &mut Vec<Effect>,
     ) {
-        self.sort_proposals(lane_and_cost, out);
+        self.assign_proposals_to_lanes(lane_and_cost, out);
         for proposed in 0..GROUP_ENTRIES_MAX {
             let Role::Leading(leading) = &mut self.role else {
                 return;
@@ -445,7 +447,7 @@ impl Replica {
             let has_work = leading.wants_entry || !leading.queue.is_empty();
             let may = leading.can_propose(self.now, &self.bounds) && self.space != DiskSpace::Full;
             let gathers = proposed == 0 && leading.batching_deadline(self.now).is_some();
-            if !has_work || !may || leading.own.len() > proposed || gathers {
+            if !has_work || !may || leading.unsynced.len() > proposed || gathers {
                 if !leading.queue.is_empty() {
                     leading.blocked_since.get_or_insert(self.now);
                 }
@@ -455,12 +457,12 @@ impl Replica {
             let was_stalled =
                 blocked_since.is_some_and(|at| self.now.since(at) >= ELECTION_TIMEOUT);
             let most = self.bounds.entry_commands;
-            let (builder, traces) = leading.queue.take_entry(most, was_stalled);
+            let (builder, traces) = leading.queue.take_entry_batch(most, was_stalled);
             if builder.is_empty() && !leading.wants_entry {
                 return;
             }
             leading.wants_entry = false;
-            leading.gathering.on_proposed(builder.len());
+            leading.batching.on_proposed(builder.len());
             let stamp = leading.clock.read(self.now);
             self.propose_entry(builder.finish(EntryKind::Batch, stamp), out);
             if let Role::Leading(leading) = &mut self.role
@@ -493,7 +495,7 @@ impl Replica {
     }
 
     pub(super) fn tick_leader(&mut self, out: &mut Vec<Effect>) {
-        let waits_for_disk = self.is_leader() && self.depends_on_slow_disk();
+        let waits_for_disk = self.is_leader() && self.quorum_needs_slow_disk();
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
@@ -508,6 +510,6 @@ impl Replica {
         if leading.must_step_down(self.now, &self.log) {
             return self.become_follower(out);
         }
-        self.check_clocks(out);
+        self.check_clock_skew(out);
     }
 }

@@ -6,7 +6,7 @@
 //! kept for followers that lag
 //! ```
 
-use super::memory_use::QueueUsage;
+use super::queue_usage::QueueUsage;
 use super::record::RecoveredEntry;
 use crate::base::ids::{Ballot, Slot};
 use crate::base::limits::{WINDOW_BYTES_MAX, WINDOW_SLOTS_MAX};
@@ -81,13 +81,13 @@ impl MemoryLog {
         log
     }
 
-    pub(super) fn set_window(&mut self, bounds: LogWindow) {
+    pub(super) fn set_window_limits(&mut self, bounds: LogWindow) {
         self.bounds = bounds;
-        self.trim();
+        self.trim_decided_window();
     }
 
     /// Removes the oldest decided entries from memory when there are too many.
-    fn trim(&mut self) {
+    fn trim_decided_window(&mut self) {
         let LogWindow {
             slots_max,
             bytes_max,
@@ -102,8 +102,7 @@ impl MemoryLog {
         self.decided
     }
 
-    /// The last slot with an accepted entry.
-    pub(super) fn last(&self) -> Slot {
+    pub(super) fn last_accepted_slot(&self) -> Slot {
         self.open
             .last_key_value()
             .map_or(self.decided, |(slot, _)| *slot)
@@ -113,7 +112,7 @@ impl MemoryLog {
         self.open.get(&slot)
     }
 
-    pub(super) fn open_count(&self) -> usize {
+    pub(super) fn open_slot_count(&self) -> usize {
         self.open.len()
     }
 
@@ -193,7 +192,7 @@ impl MemoryLog {
         self.record_leader_start(entry.leader_start_at(self.decided));
         self.window_bytes += entry.bytes().len();
         self.window.push_back(entry);
-        self.trim();
+        self.trim_decided_window();
     }
 
     /// Jumps to `slot`, because a snapshot covers everything up to it. What this server had
@@ -218,7 +217,7 @@ impl MemoryLog {
     }
 
     /// Drops accepted entries above `last`. A quorum of promises proved that they were not chosen.
-    pub(super) fn drop_above(&mut self, last: Slot) {
+    pub(super) fn drop_accepted_above(&mut self, last: Slot) {
         self.open
             .retain(|slot, open| *slot <= last || open.ballot.is_none());
     }
@@ -241,13 +240,13 @@ impl MemoryLog {
     }
 
     /// The first decided slot in memory.
-    fn first(&self) -> Slot {
+    fn first_retained_slot(&self) -> Slot {
         let count = u64::try_from(self.window.len()).unwrap_or(u64::MAX);
         Slot::new(self.decided.get().saturating_sub(count).saturating_add(1))
     }
 
     pub(super) fn decided_entry(&self, slot: Slot) -> Option<&Entry> {
-        let index = slot.get().checked_sub(self.first().get())?;
+        let index = slot.get().checked_sub(self.first_retained_slot().get())?;
         self.window.get(usize::try_from(index).ok()?)
     }
 
@@ -260,7 +259,7 @@ impl MemoryLog {
     }
 
     /// Consecutive decided entries from `from` on, of at most `bytes_max` bytes, but at least one.
-    pub(super) fn decided_from(&self, from: Slot, bytes_max: usize) -> Vec<Entry> {
+    pub(super) fn decided_entries_from(&self, from: Slot, bytes_max: usize) -> Vec<Entry> {
         let mut entries = Vec::new();
         let (mut slot, mut bytes) = (from, 0);
         while let Some(entry) = self.decided_entry(slot) {

@@ -61,19 +61,19 @@ struct SnapshotDownload {
     /// The next chunk to give to the node.
     next: u32,
     /// The next chunk to request.
-    asked: u32,
+    requested: u32,
     /// How many chunks are written to the disk.
     stored: u32,
     /// Chunks that arrived before earlier ones.
     held: BTreeMap<u32, Bytes>,
-    moved_at: HostTime,
+    progress_at: HostTime,
     /// How often a source did not answer since the last chunk arrived.
-    silent: usize,
+    timeouts: usize,
     /// Peers that offered another snapshot instead.
     denied: BTreeSet<NodeId>,
     /// The newest offer that is older than this snapshot. It is used if no peer has this one any
     /// more.
-    instead: Option<OfferedSnapshot>,
+    fallback: Option<OfferedSnapshot>,
 }
 
 impl SnapshotDownload {
@@ -83,13 +83,13 @@ impl SnapshotDownload {
             chunks,
             source: from,
             next: 0,
-            asked: 0,
+            requested: 0,
             stored: 0,
             held: BTreeMap::new(),
-            moved_at: now,
-            silent: 0,
+            progress_at: now,
+            timeouts: 0,
             denied: BTreeSet::new(),
-            instead: None,
+            fallback: None,
         }
     }
 
@@ -98,8 +98,8 @@ impl SnapshotDownload {
     fn on_other_offer(&mut self, offer: OfferedSnapshot, is_of_use: bool) {
         self.denied.insert(offer.from);
         let is_better = |best: OfferedSnapshot| best.id.slot < offer.id.slot;
-        if is_of_use && self.instead.is_none_or(is_better) {
-            self.instead = Some(offer);
+        if is_of_use && self.fallback.is_none_or(is_better) {
+            self.fallback = Some(offer);
         }
     }
 
@@ -109,12 +109,12 @@ impl SnapshotDownload {
     /// changes to another snapshot after one unanswered request to each peer.
     fn next_source(&self, there: &[NodeId], peers: usize) -> Option<NodeId> {
         let may_have = || there.iter().filter(|peer| !self.denied.contains(peer));
-        let silent_max = if self.instead.is_some() && self.next == 0 {
+        let silent_max = if self.fallback.is_some() && self.next == 0 {
             may_have().count().saturating_sub(1)
         } else {
             2 * peers
         };
-        if self.silent > silent_max {
+        if self.timeouts > silent_max {
             return None;
         }
         let later = may_have().find(|peer| **peer > self.source);
@@ -132,8 +132,8 @@ impl SnapshotDownload {
         let window = self.next.saturating_add(SNAPSHOT_WINDOW);
         let end = window.min(self.stored.saturating_add(open));
         let end = end.min(self.chunks);
-        let from = self.asked.max(self.next);
-        self.asked = self.asked.max(end);
+        let from = self.requested.max(self.next);
+        self.requested = self.requested.max(end);
         (from..end)
             .filter(|index| !self.held.contains_key(index))
             .collect()
@@ -149,13 +149,13 @@ struct SnapshotRequest {
     /// The slot of the latest snapshot that came due meanwhile.
     due: Slot,
     /// When to ask the next peer, and the peer asked last. Peers are asked one at a time.
-    ask_at: HostTime,
-    asked: Option<NodeId>,
+    send_at: HostTime,
+    last_peer: Option<NodeId>,
     /// The last snapshot could not be stored. Nothing is fetched before this time.
-    rests_until: HostTime,
+    paused_until: HostTime,
     /// How long to wait after the next failure. Each attempt costs the transfer of a whole
     /// snapshot.
-    rest: Duration,
+    backoff: Duration,
 }
 
 impl SnapshotRequest {
@@ -163,21 +163,21 @@ impl SnapshotRequest {
         Self {
             from: due,
             due,
-            ask_at: send_at,
-            asked: None,
-            rests_until: HostTime::ZERO,
-            rest: SNAPSHOT_REQUEST_EVERY,
+            send_at,
+            last_peer: None,
+            paused_until: HostTime::ZERO,
+            backoff: SNAPSHOT_REQUEST_EVERY,
         }
     }
 
     fn back_off(&mut self, now: HostTime) {
-        self.pause_until(now.plus(self.rest));
-        self.rest = (self.rest * 2).min(SNAPSHOT_REQUEST_WAIT_MAX);
+        self.pause_until(now.plus(self.backoff));
+        self.backoff = (self.backoff * 2).min(SNAPSHOT_REQUEST_WAIT_MAX);
     }
 
     const fn pause_until(&mut self, until: HostTime) {
-        self.rests_until = until;
-        self.ask_at = until;
+        self.paused_until = until;
+        self.send_at = until;
     }
 }
 
@@ -191,36 +191,38 @@ pub(super) struct SnapshotTransfer {
     incoming: Option<SnapshotDownload>,
     request: Option<SnapshotRequest>,
     /// The last snapshot could not be used. Nothing is fetched before this time.
-    rests_until: Option<HostTime>,
+    paused_until: Option<HostTime>,
 }
 
 impl SnapshotTransfer {
     pub(super) fn wake_at(&self) -> Option<HostTime> {
         let Some(incoming) = &self.incoming else {
-            return self.request.map(|request| request.ask_at);
+            return self.request.map(|request| request.send_at);
         };
-        let waits = incoming.asked > incoming.next;
-        waits.then(|| incoming.moved_at.plus(SNAPSHOT_SOURCE_TIMEOUT))
+        let waits = incoming.requested > incoming.next;
+        waits.then(|| incoming.progress_at.plus(SNAPSHOT_SOURCE_TIMEOUT))
     }
 
     /// The number of chunks that have arrived and are not written.
-    pub(super) fn unwritten_chunks(&self) -> usize {
+    pub(super) fn unwritten_chunk_count(&self) -> usize {
         self.incoming.as_ref().map_or(0, |incoming| {
             let unwritten = incoming.next.saturating_sub(incoming.stored);
             incoming.held.len() + usize::try_from(unwritten).unwrap_or(usize::MAX)
         })
     }
 
-    fn is_requested(&self, id: SnapshotId, now: HostTime) -> bool {
+    fn satisfies_request(&self, id: SnapshotId, now: HostTime) -> bool {
         let is_due =
-            |request: SnapshotRequest| id.slot >= request.from && now >= request.rests_until;
+            |request: SnapshotRequest| id.slot >= request.from && now >= request.paused_until;
         self.request.is_some_and(is_due)
     }
 
     /// The number of chunks of the snapshot `id`, if this server has it.
     fn chunk_count(&self, id: SnapshotId) -> Option<u32> {
         let mut snapshot = self.newest.iter().chain(&self.older);
-        let known = snapshot.find(|snapshot| snapshot.id == id).map(|snapshot| snapshot.chunks);
+        let known = snapshot
+            .find(|snapshot| snapshot.id == id)
+            .map(|snapshot| snapshot.chunks);
         known.or_else(|| self.pins.chunk_count(id))
     }
 }
@@ -333,7 +335,7 @@ impl Replica {
         }
     }
 
-    pub(super) fn on_snapshot_get(
+    pub(super) fn on_chunk_request(
         &mut self,
         from: NodeId,
         id: SnapshotId,
@@ -375,28 +377,29 @@ impl Replica {
             }
             if id.slot <= incoming.id.slot || !is_of_use {
                 incoming.on_other_offer(offer, is_of_use);
-                return self.try_another_source(out);
+                return self.switch_snapshot_source(out);
             }
         }
         if is_of_use {
-            self.begin_download(offer, out);
+            self.begin_snapshot_download(offer, out);
         }
     }
 
     fn is_offer_useful(&self, OfferedSnapshot { id, chunks, .. }: OfferedSnapshot) -> bool {
-        let rests = self.transfer.rests_until.is_some_and(|at| self.now < at);
-        let is_needed = id.slot > self.log.decided() || self.transfer.is_requested(id, self.now);
+        let rests = self.transfer.paused_until.is_some_and(|at| self.now < at);
+        let is_needed =
+            id.slot > self.log.decided() || self.transfer.satisfies_request(id, self.now);
         is_needed && chunks > 0 && !rests
     }
 
     /// Begins to fetch a snapshot, and abandons the current one.
-    fn begin_download(&mut self, offer: OfferedSnapshot, out: &mut Vec<Effect>) {
+    fn begin_snapshot_download(&mut self, offer: OfferedSnapshot, out: &mut Vec<Effect>) {
         if self.is_leader() {
             // The entries below this leader's base exist only in a snapshot, and a leader never
             // installs one. Another server has more.
             self.become_follower(out);
         }
-        self.abandon_download(out);
+        self.abandon_snapshot_download(out);
         self.transfer.incoming = Some(SnapshotDownload::begin(offer, self.now));
         self.request_chunks(out);
     }
@@ -413,7 +416,8 @@ impl Replica {
         let Some(incoming) = &mut self.transfer.incoming else {
             return;
         };
-        let is_requested = incoming.id == id && (incoming.next..incoming.asked).contains(&index);
+        let is_requested =
+            incoming.id == id && (incoming.next..incoming.requested).contains(&index);
         if !is_requested || bytes.len() > SNAPSHOT_CHUNK_BYTES {
             return;
         }
@@ -427,7 +431,7 @@ impl Replica {
                 bytes,
             }));
             incoming.next += 1;
-            (incoming.moved_at, incoming.silent) = (self.now, 0);
+            (incoming.progress_at, incoming.timeouts) = (self.now, 0);
         }
         self.request_chunks(out);
     }
@@ -439,8 +443,8 @@ impl Replica {
             && incoming.id == id
         {
             incoming.stored = incoming.stored.max(stored);
-            if incoming.asked <= incoming.next {
-                incoming.moved_at = now; // only this server's disk was slow
+            if incoming.requested <= incoming.next {
+                incoming.progress_at = now; // only this server's disk was slow
             }
             self.request_chunks(out);
         }
@@ -451,14 +455,14 @@ impl Replica {
             return self.tick_snapshot_request(out);
         };
         let id = incoming.id;
-        if id.slot <= self.log.decided() && !self.transfer.is_requested(id, self.now) {
-            return self.abandon_download(out); // the log has caught up without it
+        if id.slot <= self.log.decided() && !self.transfer.satisfies_request(id, self.now) {
+            return self.abandon_snapshot_download(out); // the log has caught up without it
         }
         if self.transfer.wake_at().is_some_and(|at| at <= self.now) {
             if let Some(incoming) = &mut self.transfer.incoming {
-                incoming.silent += 1;
+                incoming.timeouts += 1;
             }
-            self.try_another_source(out);
+            self.switch_snapshot_source(out);
         }
     }
 
@@ -467,13 +471,18 @@ impl Replica {
         let Some(request) = &mut self.transfer.request else {
             return;
         };
-        if now < request.ask_at {
+        if now < request.send_at {
             return;
         }
-        let later = self.config.peers().find(|peer| Some(*peer) > request.asked);
-        request.asked = later.or_else(|| self.config.peers().next());
-        request.ask_at = now.plus(SNAPSHOT_REQUEST_EVERY);
-        let SnapshotRequest { from, asked: last_peer, .. } = *request;
+        let later = self
+            .config
+            .peers()
+            .find(|peer| Some(*peer) > request.last_peer);
+        request.last_peer = later.or_else(|| self.config.peers().next());
+        request.send_at = now.plus(SNAPSHOT_REQUEST_EVERY);
+        let SnapshotRequest {
+            from, last_peer, ..
+        } = *request;
         if let Some(peer) = last_peer {
             out.push(Effect::send(peer, Message::SnapshotWanted { from }));
         }
@@ -481,21 +490,21 @@ impl Replica {
 
     /// Goes on with another source, from the first missing chunk. If every reachable peer was asked
     /// in vain, no peer has the snapshot any more. An older one and the log after it must do.
-    fn try_another_source(&mut self, out: &mut Vec<Effect>) {
+    fn switch_snapshot_source(&mut self, out: &mut Vec<Effect>) {
         let (now, there, peers) = (self.now, self.reachable_peers_or_all(), self.peers.len());
         let Some(incoming) = &mut self.transfer.incoming else {
             return;
         };
         if let Some(source) = incoming.next_source(&there, peers) {
             incoming.source = source;
-            incoming.moved_at = now;
-            incoming.asked = incoming.next;
+            incoming.progress_at = now;
+            incoming.requested = incoming.next;
             return self.request_chunks(out);
         }
-        let instead = incoming.instead;
+        let instead = incoming.fallback;
         match instead.filter(|offer| self.is_offer_useful(*offer)) {
-            Some(offer) => self.begin_download(offer, out),
-            None => self.abandon_download(out),
+            Some(offer) => self.begin_snapshot_download(offer, out),
+            None => self.abandon_snapshot_download(out),
         }
     }
 
@@ -523,7 +532,7 @@ impl Replica {
         }
     }
 
-    fn abandon_download(&mut self, out: &mut Vec<Effect>) {
+    fn abandon_snapshot_download(&mut self, out: &mut Vec<Effect>) {
         if let Some(incoming) = self.transfer.incoming.take() {
             out.push(Effect::Abandon { id: incoming.id });
         }
@@ -531,10 +540,10 @@ impl Replica {
 
     /// Gives up the snapshot because this server has no capacity for it at the moment. It is
     /// fetched again after a pause.
-    pub fn postpone_snapshot(&mut self, id: SnapshotId) {
+    pub fn postpone_snapshot_download(&mut self, id: SnapshotId) {
         let incoming = &mut self.transfer.incoming;
         if incoming.take_if(|incoming| incoming.id == id).is_some() {
-            self.transfer.rests_until = Some(self.now.plus(SNAPSHOT_SOURCE_TIMEOUT));
+            self.transfer.paused_until = Some(self.now.plus(SNAPSHOT_SOURCE_TIMEOUT));
         }
     }
 
@@ -542,7 +551,7 @@ impl Replica {
     /// that lacks the entries soon asks again, because it cannot go on without them. One that only
     /// keeps the snapshot for others doubles its pause each time.
     pub fn reject_snapshot(&mut self, id: SnapshotId) {
-        self.postpone_snapshot(id);
+        self.postpone_snapshot_download(id);
         let now = self.now;
         if let Some(request) = &mut self.transfer.request
             && id.slot >= request.from
@@ -580,7 +589,7 @@ impl Replica {
         }
         self.log.skip_to_snapshot(id.slot);
         self.end_epoch(membership);
-        self.end_epoch_if_stopped();
+        self.end_epoch_on_stop_sign();
         self.send_accepted_after_catch_up(out);
         if let Some(incoming) = incoming {
             let from = self.log.decided().next();

@@ -97,7 +97,7 @@ fn a_server_whose_disk_hangs_learns_nothing() {
     assert_eq!(replica.decided(), Slot::new(2), "a disk may take a while");
     receive(&mut replica, 400, decided(3));
     assert_eq!(replica.decided(), Slot::new(2));
-    replica.on_durable(at(500), replica.record_progress().0);
+    replica.on_records_durable(at(500), replica.appended_and_durable_records().0);
     receive(&mut replica, 500, decided(3));
     assert_eq!(replica.decided(), Slot::new(3));
 }

@@ -34,7 +34,7 @@ pub(super) fn clamped_slice(bytes: &[u8], from: usize, to: usize) -> &[u8] {
 }
 
 /// Whether every byte is zero. Compares sixteen at a time.
-pub(super) fn is_zero(bytes: &[u8]) -> bool {
+pub(super) fn is_all_zero(bytes: &[u8]) -> bool {
     let (blocks, rest) = bytes.as_chunks::<16>();
     blocks.iter().all(|block| u128::from_le_bytes(*block) == 0)
         && rest.iter().all(|byte| *byte == 0)
@@ -42,15 +42,15 @@ pub(super) fn is_zero(bytes: &[u8]) -> bool {
 
 /// The end of the last atom that is not all zero, or `from` if there is none. An atom begins at
 /// `from`.
-pub(super) fn written_end(bytes: &[u8], from: usize) -> usize {
+pub(super) fn nonzero_data_end(bytes: &[u8], from: usize) -> usize {
     let rest = bytes.get(from..).unwrap_or_default();
     let atoms = rest.chunks(ATOM_BYTES);
-    let dirty = atoms.len() - atoms.rev().take_while(|atom| is_zero(atom)).count();
+    let dirty = atoms.len() - atoms.rev().take_while(|atom| is_all_zero(atom)).count();
     from + (dirty * ATOM_BYTES).min(rest.len())
 }
 
 /// The CRC-32 of `parts` in a row, continued from the checksum `before`.
-pub(super) fn crc_over(before: u32, parts: &[&[u8]]) -> u32 {
+pub(super) fn extend_crc(before: u32, parts: &[&[u8]]) -> u32 {
     let mut hasher = Hasher::new_with_initial(before);
     parts.iter().for_each(|part| hasher.update(part));
     hasher.finalize()

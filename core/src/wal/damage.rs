@@ -57,12 +57,12 @@ pub enum DamageKind {
         found: u32,
     },
     /// A record is longer than the rest of its segment.
-    #[error("a record has {len} bytes, and only {room} are left")]
+    #[error("a record has {len} bytes, and only {remaining} are left")]
     Length {
         /// The length that the record names.
         len: u64,
         /// The bytes left in the segment.
-        room: u64,
+        remaining: u64,
     },
     /// A later version of Tenure wrote the record.
     #[error("record version {found}; this server supports 1")]
@@ -132,18 +132,21 @@ pub enum DamageKind {
 
 /// A field of a log or a snapshot has a wrong value.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("{what} is {found}, but should be {expected}")]
+#[error("{field} is {found}, but should be {expected}")]
 pub struct WrongField {
-    pub(super) what: &'static str,
+    pub(super) field: &'static str,
     pub(super) expected: u64,
     pub(super) found: u64,
 }
 
-/// Checks that the field `field` has the value that it must have.
-pub(super) fn check_field(field: &'static str, expected: u64, found: u64) -> Result<(), WrongField> {
+pub(super) fn check_field_equals(
+    field: &'static str,
+    expected: u64,
+    found: u64,
+) -> Result<(), WrongField> {
     if expected != found {
         return Err(WrongField {
-            what: field,
+            field,
             expected,
             found,
         });

@@ -15,8 +15,8 @@
 //! The first eight bytes are never all zero. A group is stored with them last, so recovery
 //! recognizes a group that was only partly stored.
 
-use super::bytes::{clamped_slice, crc_over, get_ballot, put_ballot, round_up, to_u64, to_usize};
-use super::damage::{DamageKind, check_field};
+use super::bytes::{clamped_slice, extend_crc, get_ballot, put_ballot, round_up, to_u64, to_usize};
+use super::damage::{DamageKind, check_field_equals};
 use crate::base::ids::{Ballot, Epoch, GroupId, Lsn, Slot};
 use bytes::{Buf, BufMut};
 
@@ -67,7 +67,7 @@ pub(super) struct RecordHeader {
     pub(super) len: u32,
     pub(super) chain: u32,
     pub(super) group: GroupId,
-    pub(super) back: u32,
+    pub(super) group_offset: u32,
     pub(super) epoch: Epoch,
     pub(super) ballot: Ballot,
     pub(super) base: Slot,
@@ -83,7 +83,7 @@ impl RecordHeader {
             len: 0,
             chain: 0,
             group: GroupId::new(0),
-            back: 0,
+            group_offset: 0,
             epoch: Epoch::new(0),
             ballot: Ballot::ZERO,
             base: Slot::new(0),
@@ -98,7 +98,7 @@ impl RecordHeader {
 
     /// The position at which the record's group begins.
     pub(super) fn group_start(&self) -> Option<Lsn> {
-        let start = self.lsn.get().checked_sub(u64::from(self.back));
+        let start = self.lsn.get().checked_sub(u64::from(self.group_offset));
         start.map(Lsn::new)
     }
 
@@ -113,7 +113,7 @@ impl RecordHeader {
         to.put_u32_le(self.len);
         to.put_u32_le(self.chain);
         to.put_u32_le(self.group.get());
-        to.put_u32_le(self.back);
+        to.put_u32_le(self.group_offset);
         to.put_u64_le(self.epoch.get());
         put_ballot(&mut to, self.ballot);
         to.put_u64_le(self.base.get());
@@ -124,9 +124,9 @@ impl RecordHeader {
 
     /// The chained checksum after this record, where `before` is the chained checksum so far.
     /// `payload` includes its padding.
-    pub(super) fn chain_after(&self, before: u32, payload: &[u8]) -> u32 {
+    pub(super) fn next_chained_crc(&self, before: u32, payload: &[u8]) -> u32 {
         let bytes = Self { chain: 0, ..*self }.encode_with_crc(0);
-        crc_over(before, &[&bytes, payload])
+        extend_crc(before, &[&bytes, payload])
     }
 
     /// Encodes the header with its checksum.
@@ -151,14 +151,14 @@ impl RecordHeader {
             return Err(DamageKind::Version { found: version });
         }
         let kind = RecordKind::from_code(kind).ok_or(DamageKind::Kind { found: kind })?;
-        check_field("the flags byte", 0, flags.into())?;
+        check_field_equals("the flags byte", 0, flags.into())?;
         Ok(Self {
             kind,
             lsn: Lsn::new(from.get_u64_le()),
             len: from.get_u32_le(),
             chain: from.get_u32_le(),
             group: GroupId::new(from.get_u32_le()),
-            back: from.get_u32_le(),
+            group_offset: from.get_u32_le(),
             epoch: Epoch::new(from.get_u64_le()),
             ballot: get_ballot(&mut from),
             base: Slot::new(from.get_u64_le()),
@@ -173,7 +173,7 @@ pub(super) fn record_bytes(len: usize) -> usize {
 }
 
 fn head_crc(seed: u32, bytes: &[u8; HEAD_BYTES]) -> u32 {
-    crc_over(seed, &[clamped_slice(bytes, 4, HEAD_BYTES)])
+    extend_crc(seed, &[clamped_slice(bytes, 4, HEAD_BYTES)])
 }
 
 /// A record that passed its checks.
@@ -197,7 +197,7 @@ pub(super) fn read_header_at(
         .and_then(|rest| rest.first_chunk::<HEAD_BYTES>())
         .ok_or(DamageKind::Length {
             len: to_u64(HEAD_BYTES),
-            room: to_u64(remaining),
+            remaining: to_u64(remaining),
         })?;
     let head = RecordHeader::decode(head, seed)?;
     let expected = Lsn::new(first.get() + to_u64(offset));
@@ -223,9 +223,9 @@ pub(super) fn read_record_at(
         .get(offset + HEAD_BYTES..offset.saturating_add(head.record_bytes()))
         .ok_or(DamageKind::Length {
             len: to_u64(head.record_bytes()),
-            room: to_u64(bytes.len() - offset),
+            remaining: to_u64(bytes.len() - offset),
         })?;
-    let expected = head.chain_after(before, payload);
+    let expected = head.next_chained_crc(before, payload);
     if head.chain != expected {
         return Err(DamageKind::Chain {
             expected,

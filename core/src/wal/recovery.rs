@@ -2,13 +2,15 @@
 
 use self::group::{BrokenGroup, GroupStart, IntactGroup, Segment};
 use self::slot_records::SlotRecords;
-use super::bytes::{clamped_slice, crc_over, is_zero, round_up, to_u64, to_usize, written_end};
+use super::bytes::{
+    clamped_slice, extend_crc, is_all_zero, nonzero_data_end, round_up, to_u64, to_usize,
+};
 use super::damage::{DamageKind, LogDamage};
 use super::end_marker::LogEnd;
-use super::index::{GroupExtent, SlotIndex};
 use super::record::CheckedRecord;
 use super::seal::GroupEnd;
 use super::segment::SegmentHeader;
+use super::slot_index::{GroupExtent, SlotIndex};
 use super::superblock::Superblock;
 use super::writer::{LogWriter, WritePosition};
 use super::{SECTOR_BYTES, SEGMENT_BYTES_MIN, SegmentSizes};
@@ -24,7 +26,9 @@ const STRAY_BYTES_MAX: usize = 64;
 /// Whether a segment would be all zero but for a few bytes that the disk has changed. No group was
 /// ever synced to it, so the host may set it to zero and treat it as empty.
 pub fn has_only_stray_bytes(segment: &[u8]) -> bool {
-    let sectors = segment.chunks(SECTOR_BYTES).filter(|bytes| !is_zero(bytes));
+    let sectors = segment
+        .chunks(SECTOR_BYTES)
+        .filter(|bytes| !is_all_zero(bytes));
     let stray = sectors.flatten().filter(|byte| **byte != 0);
     (1..=STRAY_BYTES_MAX).contains(&stray.take(STRAY_BYTES_MAX + 1).count())
 }
@@ -142,7 +146,7 @@ pub struct Recovery {
     dropped: Option<DroppedGroup>,
     /// The first empty segment after one with content.
     empty: Option<SegmentNo>,
-    winners: SlotRecords,
+    records: SlotRecords,
     index: SlotIndex,
 }
 
@@ -156,7 +160,7 @@ impl Recovery {
             at: None,
             dropped: None,
             empty: None,
-            winners: SlotRecords::above_floor(floor.0),
+            records: SlotRecords::above_floor(floor.0),
             index: SlotIndex::new(superblock.identity),
         }
     }
@@ -178,7 +182,7 @@ impl Recovery {
         if len < SEGMENT_BYTES_MIN || !bytes.len().is_multiple_of(SECTOR_BYTES) {
             return Err(segment_damage(number, DamageKind::SegmentLength { len }));
         }
-        if is_zero(bytes) {
+        if is_all_zero(bytes) {
             if self.is_first_after_truncation(number) {
                 // The log was truncated to this segment only after its header was synced.
                 return Err(missing_segment(number));
@@ -203,7 +207,7 @@ impl Recovery {
         let segment = Segment {
             number,
             bytes,
-            first: at.first,
+            first_lsn: at.first_lsn,
             seed: self.superblock.identity.checksum_seed(number),
         };
         self.read_groups(&segment, &mut at)?;
@@ -232,7 +236,7 @@ impl Recovery {
             Some(at) => Ok(WritePosition {
                 segment: number,
                 segment_bytes,
-                first: Lsn::new(at.first.get() + at.segment_bytes),
+                first_lsn: Lsn::new(at.first_lsn.get() + at.segment_bytes),
                 offset: 0,
                 ..at.clone()
             }),
@@ -260,7 +264,8 @@ impl Recovery {
     ) -> Result<(), LogDamage> {
         loop {
             let offset = to_usize(at.offset);
-            if offset > 0 && is_zero(clamped_slice(segment.bytes, offset, segment.bytes.len())) {
+            if offset > 0 && is_all_zero(clamped_slice(segment.bytes, offset, segment.bytes.len()))
+            {
                 return Ok(());
             }
             let start = GroupStart {
@@ -270,15 +275,15 @@ impl Recovery {
             };
             let start = match self.read_segment_header(segment, at, start)? {
                 Ok(start) => start,
-                Err(broken) => return self.drop_group(segment, start, broken),
+                Err(broken) => return self.drop_broken_group(segment, start, broken),
             };
             match group::read_group(segment, start) {
-                Ok(whole) => self.add_group(segment, at, start, whole)?,
+                Ok(whole) => self.add_intact_group(segment, at, start, whole)?,
                 // This group was synced, since the log was truncated to begin here.
                 Err(broken) if self.is_first_remaining_group(at) => {
                     return Err(segment.damage_at(broken.at, None, broken.problem));
                 }
-                Err(broken) => return self.drop_group(segment, start, broken),
+                Err(broken) => return self.drop_broken_group(segment, start, broken),
             }
         }
     }
@@ -302,7 +307,7 @@ impl Recovery {
             header.check_matches(&at.segment_header(self.superblock.identity, header.boot));
         compared.map_err(|problem| match &self.at {
             // The segment before lost whole groups from its end.
-            Some(before) if header.before.lsn > before.end.lsn => LogDamage {
+            Some(before) if header.previous_end.lsn > before.end.lsn => LogDamage {
                 segment: before.segment,
                 offset: before.offset,
                 slot: None,
@@ -312,12 +317,12 @@ impl Recovery {
         })?;
         Ok(Ok(GroupStart {
             records: SECTOR_BYTES,
-            chain: crc_over(start.chain, &[sector]),
+            chain: extend_crc(start.chain, &[sector]),
             ..start
         }))
     }
 
-    fn drop_group(
+    fn drop_broken_group(
         &mut self,
         segment: &Segment<'_>,
         start: GroupStart,
@@ -325,7 +330,7 @@ impl Recovery {
     ) -> Result<(), LogDamage> {
         let damage = segment.damage_at(broken.at, None, broken.problem.clone());
         let verdict = group::classify_broken_group(segment, start, broken)?;
-        let end = round_up(written_end(segment.bytes, start.at), SECTOR_BYTES);
+        let end = round_up(nonzero_data_end(segment.bytes, start.at), SECTOR_BYTES);
         self.dropped = Some(DroppedGroup {
             verdict,
             zero: ZeroRange {
@@ -338,8 +343,7 @@ impl Recovery {
         Ok(())
     }
 
-    /// Adds a whole group to what was recovered.
-    fn add_group(
+    fn add_intact_group(
         &mut self,
         segment: &Segment<'_>,
         at: &mut WritePosition,
@@ -350,26 +354,26 @@ impl Recovery {
         if whole.seal.number != at.groups + 1 {
             return wrong_seal("its number is not the next");
         }
-        if whole.seal.before_end != at.end
-            || (whole.seal.before != at.last && !self.is_first_remaining_group(at))
+        if whole.seal.previous_end != at.end
+            || (whole.seal.previous != at.last && !self.is_first_remaining_group(at))
         {
             return wrong_seal("the group before it is not the one that it repeats");
         }
         for (offset, found) in &whole.records {
             let slot = Some(found.head.slot);
             let damage = |problem| segment.damage_at(*offset, slot, problem);
-            self.check_promise(found).map_err(damage)?;
+            self.check_ballot_was_promised(found).map_err(damage)?;
             let location = damage(DamageKind::Missing);
-            self.winners.add_record(found, location).map_err(damage)?;
+            self.records.add_record(found, location).map_err(damage)?;
         }
         let span = GroupExtent {
             segment: segment.number,
             offset: to_u64(start.records),
-            first: segment.lsn(start.records),
+            first_lsn: segment.lsn(start.records),
             len: to_u64(whole.end - start.records),
             chain: start.chain,
         };
-        self.index.add(span, whole.seal.group.slots());
+        self.index.add_group(span, whole.seal.group.slots());
         at.offset = to_u64(whole.end);
         at.end = GroupEnd {
             lsn: segment.lsn(whole.end),
@@ -381,7 +385,7 @@ impl Recovery {
     }
 
     /// The promise is durable before any record of its ballot is written (rule 3).
-    fn check_promise(&self, found: &CheckedRecord<'_>) -> Result<(), DamageKind> {
+    fn check_ballot_was_promised(&self, found: &CheckedRecord<'_>) -> Result<(), DamageKind> {
         let promised = self.superblock.promised;
         if found.head.ballot > promised {
             return Err(DamageKind::PromiseLost {
@@ -396,7 +400,7 @@ impl Recovery {
     pub fn finish(self) -> Result<LogTail, LogDamage> {
         let superblock = self.superblock;
         let at = self.at.ok_or(missing_segment(superblock.first_segment))?;
-        let recovered = self.winners.finish(&superblock)?;
+        let recovered = self.records.finish(&superblock)?;
         let (identity, boot) = (superblock.identity, superblock.boot);
         Ok(LogTail {
             verdict: self

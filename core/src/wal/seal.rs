@@ -31,7 +31,7 @@ const RUN_BYTES: usize = 8;
 /// A record, as a seal describes it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct SealEntry {
-    pub(super) back: u32,
+    pub(super) group_offset: u32,
     pub(super) len: u32,
     pub(super) kind: RecordKind,
     pub(super) chain: u32,
@@ -44,7 +44,7 @@ impl SealEntry {
     /// Describes a record. `payload` is without its padding.
     pub(super) fn from_record(head: &RecordHeader, payload: &[u8]) -> Self {
         Self {
-            back: head.back,
+            group_offset: head.group_offset,
             len: head.len,
             kind: head.kind,
             chain: head.chain,
@@ -86,7 +86,7 @@ impl GroupSummary {
     }
 
     /// Whether atom `index` of the group may be all zero.
-    pub(super) fn allows_zero(&self, index: usize) -> bool {
+    pub(super) fn is_zero_atom_allowed(&self, index: usize) -> bool {
         let index = to_u64(index);
         self.zeros.iter().any(|run| {
             let first = u64::from(run.first);
@@ -95,9 +95,9 @@ impl GroupSummary {
     }
 
     /// The slot of the record that covers offset `back` of the group.
-    pub(super) fn slot_at(&self, back: usize) -> Option<Slot> {
+    pub(super) fn slot_at_offset(&self, back: usize) -> Option<Slot> {
         let mut from_the_end = self.records.iter().rev();
-        let record = from_the_end.find(|record| u64::from(record.back) <= to_u64(back))?;
+        let record = from_the_end.find(|record| u64::from(record.group_offset) <= to_u64(back))?;
         (record.slot != Slot::default()).then_some(record.slot)
     }
 }
@@ -116,8 +116,8 @@ pub(super) struct Seal {
     pub(super) number: u64,
     pub(super) through: RecordNo,
     pub(super) group: GroupSummary,
-    pub(super) before: GroupSummary,
-    pub(super) before_end: GroupEnd,
+    pub(super) previous: GroupSummary,
+    pub(super) previous_end: GroupEnd,
 }
 
 /// The maximum size of a seal's payload, for a group of `records` in `bytes` that follows the group
@@ -129,7 +129,7 @@ pub(super) fn payload_bytes_max(records: usize, bytes: usize, before: &GroupSumm
 
 impl Seal {
     pub(super) fn payload_bytes(&self) -> usize {
-        FIXED_BYTES + self.group.encoded_len() + self.before.encoded_len()
+        FIXED_BYTES + self.group.encoded_len() + self.previous.encoded_len()
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
@@ -139,16 +139,16 @@ impl Seal {
         to.put_u64_le(self.number);
         to.put_u64_le(self.through.get());
         to.put_u64_le(self.group.start.get());
-        to.put_u64_le(self.before.start.get());
-        to.put_u64_le(self.before_end.lsn.get());
-        to.put_u32_le(self.before_end.chain);
+        to.put_u64_le(self.previous.start.get());
+        to.put_u64_le(self.previous_end.lsn.get());
+        to.put_u32_le(self.previous_end.chain);
         to.put_u32_le(to_u32(self.group.records.len()));
-        to.put_u32_le(to_u32(self.before.records.len()));
+        to.put_u32_le(to_u32(self.previous.records.len()));
         to.put_u32_le(to_u32(self.group.zeros.len()));
-        to.put_u32_le(to_u32(self.before.zeros.len()));
+        to.put_u32_le(to_u32(self.previous.zeros.len()));
         to.put_u32_le(0);
         put_summary(&mut to, &self.group);
-        put_summary(&mut to, &self.before);
+        put_summary(&mut to, &self.previous);
         assert!(
             to.len() == self.payload_bytes(),
             "a seal is as long as it was reckoned"
@@ -188,15 +188,15 @@ impl Seal {
             number,
             through,
             group: get_summary(&mut rest, start, records, zeros)?,
-            before: get_summary(&mut rest, before_start, before_records, before_zeros)?,
-            before_end,
+            previous: get_summary(&mut rest, before_start, before_records, before_zeros)?,
+            previous_end: before_end,
         })
     }
 }
 
 fn put_summary(to: &mut Vec<u8>, summary: &GroupSummary) {
     for record in &summary.records {
-        to.put_u32_le(record.back);
+        to.put_u32_le(record.group_offset);
         to.put_u32_le(record.len);
         to.put_slice(&[record.kind.code(), 0, 0, 0]);
         to.put_u32_le(record.chain);
@@ -233,7 +233,7 @@ fn get_seal_entry(from: &mut &[u8]) -> Option<SealEntry> {
     let kind = RecordKind::from_code(from.get_u8());
     from.advance(3);
     Some(SealEntry {
-        back,
+        group_offset: back,
         len,
         kind: kind?,
         chain: from.get_u32_le(),

@@ -12,7 +12,7 @@
 //! no atom of it is all zero.
 
 use super::bytes::{clamped_slice, get_identity, put_identity};
-use super::damage::{DamageKind, check_field};
+use super::damage::{DamageKind, check_field_equals};
 use super::seal::{GroupEnd, GroupSummary};
 use super::writer::WritePosition;
 use super::{LogIdentity, SECTOR_BYTES};
@@ -34,8 +34,8 @@ pub(super) struct SegmentHeader {
     pub(super) identity: LogIdentity,
     pub(super) number: SegmentNo,
     pub(super) bytes: u64,
-    pub(super) first: Lsn,
-    pub(super) before: GroupEnd,
+    pub(super) first_lsn: Lsn,
+    pub(super) previous_end: GroupEnd,
     pub(super) groups: u64,
     pub(super) boot: Boot,
 }
@@ -58,9 +58,9 @@ impl SegmentHeader {
         put_identity(&mut body, &self.identity);
         body.put_u64_le(self.number.get());
         body.put_u64_le(self.bytes);
-        body.put_u64_le(self.first.get());
-        body.put_u64_le(self.before.lsn.get());
-        body.put_u32_le(self.before.chain);
+        body.put_u64_le(self.first_lsn.get());
+        body.put_u64_le(self.previous_end.lsn.get());
+        body.put_u32_le(self.previous_end.chain);
         body.put_u32_le(0);
         body.put_u64_le(self.groups);
         body.put_u64_le(self.boot.get());
@@ -89,13 +89,16 @@ impl SegmentHeader {
         if self.identity != expected.identity {
             return Err(DamageKind::SegmentHeader("it belongs to another log"));
         }
-        let check = |name, field: fn(&Self) -> u64| check_field(name, field(expected), field(self));
+        let check =
+            |name, field: fn(&Self) -> u64| check_field_equals(name, field(expected), field(self));
         check("the segment's number", |of| of.number.get())?;
         // The header is intact, so the file is wrong.
-        check_field("the segment's length", self.bytes, expected.bytes)?;
-        check("the first lsn", |of| of.first.get())?;
-        check("the end of the log before", |of| of.before.lsn.get())?;
-        check("the chain of the log before", |of| of.before.chain.into())?;
+        check_field_equals("the segment's length", self.bytes, expected.bytes)?;
+        check("the first lsn", |of| of.first_lsn.get())?;
+        check("the end of the log before", |of| of.previous_end.lsn.get())?;
+        check("the chain of the log before", |of| {
+            of.previous_end.chain.into()
+        })?;
         Ok(check("the number of groups before", |of| of.groups)?)
     }
 
@@ -116,8 +119,8 @@ impl SegmentHeader {
         };
         self.check_matches(&own)?;
         let countable = |count: u64| count < COUNTED_BELOW;
-        let ends = self.before.lsn <= self.first && self.groups > 0;
-        if !(ends && countable(self.first.get()) && countable(self.groups)) {
+        let ends = self.previous_end.lsn <= self.first_lsn && self.groups > 0;
+        if !(ends && countable(self.first_lsn.get()) && countable(self.groups)) {
             return Err(DamageKind::SegmentHeader(
                 "the position that it gives for the earlier log is impossible",
             ));
@@ -125,9 +128,9 @@ impl SegmentHeader {
         Ok(WritePosition {
             segment: number,
             segment_bytes,
-            first: self.first,
+            first_lsn: self.first_lsn,
             offset: 0,
-            end: self.before,
+            end: self.previous_end,
             groups: self.groups,
             last: GroupSummary::default(),
         })
@@ -164,8 +167,8 @@ impl SegmentHeader {
             identity,
             number,
             bytes,
-            first,
-            before,
+            first_lsn: first,
+            previous_end: before,
             groups: body.get_u64_le(),
             boot: Boot::new(body.get_u64_le()),
         })

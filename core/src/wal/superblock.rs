@@ -27,9 +27,9 @@ use super::bytes::{
     clamped_slice, get_ballot, get_identity, put_ballot, put_checksum, put_identity, to_u32,
     to_u64, to_usize,
 };
+use crate::base::feature_level::Level;
 use crate::base::hash::hash64;
 use crate::base::ids::{Ballot, Boot, SegmentNo, Slot};
-use crate::base::level::Level;
 use crate::config::Membership;
 use alloc::vec::Vec;
 use bytes::{Buf, BufMut, Bytes};
@@ -153,7 +153,7 @@ pub struct CopyWrite {
 /// so at most one change is in progress (rule 4).
 #[derive(Debug)]
 pub struct DurableSuperblock {
-    now: Superblock,
+    current: Superblock,
 }
 
 /// A change of the superblock that is not durable.
@@ -177,12 +177,12 @@ impl PendingSuperblock {
 
     /// Confirms that all writes were done and synced.
     pub fn confirm_durable(self) -> DurableSuperblock {
-        DurableSuperblock { now: self.next }
+        DurableSuperblock { current: self.next }
     }
 
     /// The change to `next`, preceded by `writes`.
     fn with_prior_writes(mut writes: Vec<CopyWrite>, next: Superblock) -> Self {
-        writes.extend((0..COPIES).map(|copy| next.copy_write(copy)));
+        writes.extend((0..COPIES).map(|copy| next.write_for_copy(copy)));
         Self { next, writes }
     }
 }
@@ -190,36 +190,40 @@ impl PendingSuperblock {
 impl DurableSuperblock {
     /// The content of the superblock.
     pub const fn superblock(&self) -> &Superblock {
-        &self.now
+        &self.current
     }
 
     /// Promises `ballot`. A `membership` begins its epoch, so every slot up to the epoch's base, or
     /// a snapshot that covers it, must be durable here (rule 29).
-    pub fn promise(self, ballot: Ballot, membership: Option<Membership>) -> PendingSuperblock {
-        assert!(ballot >= self.now.promised, "a promise never goes back");
+    pub fn begin_promise(
+        self,
+        ballot: Ballot,
+        membership: Option<Membership>,
+    ) -> PendingSuperblock {
+        assert!(ballot >= self.current.promised, "a promise never goes back");
         if let Some(next) = &membership {
             assert!(
-                ballot == Ballot::epoch_floor(next.epoch()) && ballot > self.now.promised,
+                ballot == Ballot::epoch_floor(next.epoch()) && ballot > self.current.promised,
                 "an epoch begins below all of its ballots, and above those of before"
             );
         }
         let next = Superblock {
             promised: ballot,
-            membership: membership.or_else(|| self.now.membership.clone()),
-            ..self.now.next_version()
+            membership: membership.or_else(|| self.current.membership.clone()),
+            ..self.current.next_version()
         };
         PendingSuperblock::with_prior_writes(Vec::new(), next)
     }
 
     /// Stores `level`. Programs that do not know it refuse the superblock from then on.
-    pub fn store_level(self, level: Level) -> PendingSuperblock {
+    pub fn begin_storing_level(self, level: Level) -> PendingSuperblock {
         assert!(
-            level.needs_storing() && level >= self.now.level,
+            level.needs_storing() && level >= self.current.level,
             "a stored level never goes back"
         );
         let next = Superblock {
             level,
-            ..self.now.next_version()
+            ..self.current.next_version()
         };
         PendingSuperblock::with_prior_writes(Vec::new(), next)
     }
@@ -227,15 +231,19 @@ impl DurableSuperblock {
     /// Moves the beginning of the log to `first_segment`. The snapshot of slot `snapshot` must be
     /// durable here and cover every record that goes (rule 5). The segments may be removed only
     /// when this change is done.
-    pub fn truncate(self, first_segment: SegmentNo, snapshot: Slot) -> PendingSuperblock {
+    pub fn begin_log_truncation(
+        self,
+        first_segment: SegmentNo,
+        snapshot: Slot,
+    ) -> PendingSuperblock {
         assert!(
-            first_segment >= self.now.first_segment && snapshot >= self.now.snapshot,
+            first_segment >= self.current.first_segment && snapshot >= self.current.snapshot,
             "what was removed from the log does not come back"
         );
         let next = Superblock {
             first_segment,
             snapshot,
-            ..self.now.next_version()
+            ..self.current.next_version()
         };
         PendingSuperblock::with_prior_writes(Vec::new(), next)
     }
@@ -283,7 +291,9 @@ pub fn open(
     // copies than before.
     let strays = read.iter().enumerate();
     let strays = strays.filter(|(_, copy)| copy.as_ref() != Some(agreed));
-    let repairs = strays.map(|(index, _)| agreed.copy_write(index)).collect();
+    let repairs = strays
+        .map(|(index, _)| agreed.write_for_copy(index))
+        .collect();
     let next = Superblock {
         boot: agreed.boot.next_at(since_1970),
         ..agreed.next_version()
@@ -339,7 +349,7 @@ impl Superblock {
         hash64(clamped_slice(&self.encode(0), NAMED_FROM, COPY_BYTES))
     }
 
-    fn copy_write(&self, copy: usize) -> CopyWrite {
+    fn write_for_copy(&self, copy: usize) -> CopyWrite {
         CopyWrite {
             offset: to_u64(copy) * COPY_STRIDE,
             bytes: Bytes::from(self.encode(copy)),
@@ -405,9 +415,9 @@ impl Superblock {
         }
         let config_bytes = to_usize(head.get_u32_le());
         let (config, mut rest) = rest.split_at(config_bytes.min(rest.len()));
-        let membership = take_membership(&mut rest)?;
+        let membership = decode_membership(&mut rest)?;
         let level = match version {
-            VERSION => take_level(&mut rest)?,
+            VERSION => decode_feature_level(&mut rest)?,
             _ => Level::FIRST,
         };
         let read = Self {
@@ -440,7 +450,7 @@ impl Superblock {
 }
 
 /// Decodes the voters. The checksum covers them, so an error means that another version wrote them.
-fn take_membership(rest: &mut &[u8]) -> Result<Option<Membership>, SuperblockError> {
+fn decode_membership(rest: &mut &[u8]) -> Result<Option<Membership>, SuperblockError> {
     let len = rest.try_get_u16_le().map(usize::from).unwrap_or_default();
     if len == 0 {
         return Ok(None);
@@ -450,7 +460,7 @@ fn take_membership(rest: &mut &[u8]) -> Result<Option<Membership>, SuperblockErr
     Ok(Some(found))
 }
 
-fn take_level(rest: &mut &[u8]) -> Result<Level, SuperblockError> {
+fn decode_feature_level(rest: &mut &[u8]) -> Result<Level, SuperblockError> {
     let found = rest.try_get_u16_le().unwrap_or_default();
     let level = Level::new(found).filter(|level| level.needs_storing());
     level.ok_or(SuperblockError::Level { found })

@@ -53,7 +53,7 @@ pub(super) fn accepted(round: u64, slot: u64, entry: Entry) -> Record {
 pub(super) fn durable_superblock() -> DurableSuperblock {
     let made = superblock::format(identity(), Bytes::new());
     made.confirm_durable()
-        .promise(ballot(99), None)
+        .begin_promise(ballot(99), None)
         .confirm_durable()
 }
 
@@ -144,7 +144,7 @@ pub(super) struct LogModel {
 }
 
 impl LogModel {
-    pub(super) fn decided(&self) -> Slot {
+    pub(super) fn decided_upto(&self) -> Slot {
         let hints = self.records.iter().filter_map(|record| match record {
             Record::DecidedHint { upto } => Some(*upto),
             _ => None,
@@ -178,7 +178,7 @@ impl LogModel {
     }
 
     pub(super) fn accepted(&self) -> Vec<RecoveredEntry> {
-        let from = self.decided().next();
+        let from = self.decided_upto().next();
         let slots = (from.get()..from.get() + 200).map(Slot::new);
         let found = slots.filter_map(|slot| {
             let (ballot, entry) = self.best_value(slot)?;
@@ -199,7 +199,7 @@ pub(super) struct WrittenLog {
     pub(super) writer: LogWriter,
     pub(super) model: LogModel,
     pub(super) groups: Vec<WriteGroup>,
-    pub(super) gathered: Vec<Record>,
+    pub(super) buffered: Vec<Record>,
     slots: Vec<Vec<Slot>>,
     number: RecordNo,
 }
@@ -211,7 +211,7 @@ impl WrittenLog {
             writer: writer(),
             model: LogModel::default(),
             groups: Vec::new(),
-            gathered: Vec::new(),
+            buffered: Vec::new(),
             slots: Vec::new(),
             number: RecordNo::default(),
         }
@@ -223,7 +223,7 @@ impl WrittenLog {
             self.writer.append(self.number.next(), &record).unwrap();
         }
         self.number = self.number.next();
-        self.gathered.push(record);
+        self.buffered.push(record);
     }
 
     pub(super) fn sync(&mut self) {
@@ -233,7 +233,7 @@ impl WrittenLog {
     }
 
     pub(super) fn write_trailing_seal(&mut self) {
-        if let Some(group) = self.writer.trailing_seal() {
+        if let Some(group) = self.writer.make_trailing_seal() {
             self.store_group(group);
         }
     }
@@ -243,8 +243,7 @@ impl WrittenLog {
         self.number
     }
 
-    /// Makes the next record the one after `number`.
-    pub(super) const fn continue_after(&mut self, number: RecordNo) {
+    pub(super) const fn set_last_record_number(&mut self, number: RecordNo) {
         self.number = number;
     }
 
@@ -257,12 +256,12 @@ impl WrittenLog {
 
     fn store_group(&mut self, group: WriteGroup) {
         self.image.store(&group);
-        let slots = self.gathered.iter().filter_map(|record| match record {
+        let slots = self.buffered.iter().filter_map(|record| match record {
             Record::Accepted { slot, .. } | Record::Decided { slot, .. } => Some(*slot),
             Record::DecidedHint { .. } => None,
         });
         self.slots.push(slots.collect());
-        self.model.records.append(&mut self.gathered);
+        self.model.records.append(&mut self.buffered);
         self.groups.push(group);
     }
 
@@ -280,7 +279,7 @@ impl WrittenLog {
 /// Whether a recovered log matches the model.
 pub(super) fn matches_model(tail: LogTail, model: &LogModel) -> bool {
     let (recovered, _) = tail.confirm_durable();
-    recovered.decided == model.decided() && recovered.accepted == model.accepted()
+    recovered.decided == model.decided_upto() && recovered.accepted == model.accepted()
 }
 
 /// Bytes as hexadecimal text, for golden vectors.

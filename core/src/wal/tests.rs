@@ -58,13 +58,13 @@ fn random_log(rng: &mut Rng) -> (WrittenLog, usize) {
                         matches!((r, &mine),
                         (Record::Accepted { ballot: a, slot: s, .. }, Record::Accepted { ballot: b, slot: t, .. }) if a == b && s == t)
                     };
-                    let known = log.model.records.iter().chain(&log.gathered).find(clash);
+                    let known = log.model.records.iter().chain(&log.buffered).find(clash);
                     let record = known.cloned().unwrap_or(mine);
                     log.append(record);
                 }
             }
         }
-        last = log.gathered.len();
+        last = log.buffered.len();
         log.sync();
         if rng.below(3) == 0 {
             log.write_trailing_seal();
@@ -116,15 +116,15 @@ fn crash_and_recover(
     let expected = if differs { model } else { whole };
     torn.apply_recovery(&tail);
     let (recovered, mut writer) = tail.confirm_durable();
-    assert_eq!(recovered.decided, expected.decided(), "lost {lost:?}");
+    assert_eq!(recovered.decided, expected.decided_upto(), "lost {lost:?}");
     assert_eq!(recovered.accepted, expected.accepted(), "lost {lost:?}");
     // The log continues at the point where it was cut off.
     let mut more = expected.clone();
-    let record = accepted(50, expected.decided().get() + 1, entry(5, 5, 600));
+    let record = accepted(50, expected.decided_upto().get() + 1, entry(5, 5, 600));
     writer.append(RecordNo::new(1), &record).unwrap();
     more.records.push(record);
     torn.store(&writer.seal().unwrap());
-    torn.store(&writer.trailing_seal().unwrap());
+    torn.store(&writer.make_trailing_seal().unwrap());
     assert!(
         matches_model(torn.recover().unwrap(), &more),
         "lost {lost:?}"

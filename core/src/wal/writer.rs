@@ -1,11 +1,11 @@
 //! Gathers records into groups. One sync makes a group durable.
 
-use super::bytes::{clamped_slice, crc_over, is_zero, round_up, to_u32, to_u64, to_usize};
+use super::bytes::{clamped_slice, extend_crc, is_all_zero, round_up, to_u32, to_u64, to_usize};
 use super::end_marker::LogEnd;
-use super::index::{GroupExtent, SlotIndex};
 use super::record::{HEAD_BYTES, RecordHeader, RecordKind, record_bytes};
 use super::seal::{GroupEnd, GroupSummary, Seal, SealEntry, ZeroRun, payload_bytes_max};
 use super::segment::{FILLER, SegmentHeader};
+use super::slot_index::{GroupExtent, SlotIndex};
 use super::{ATOM_BYTES, LogIdentity, SECTOR_BYTES, SegmentSizes};
 use crate::base::ids::{Boot, Epoch, Lsn, RecordNo, SegmentNo, Slot};
 use crate::replica::record::Record;
@@ -58,7 +58,7 @@ pub(super) struct WritePosition {
     pub(super) segment: SegmentNo,
     pub(super) segment_bytes: u64,
     /// The position of the segment's first byte in the log.
-    pub(super) first: Lsn,
+    pub(super) first_lsn: Lsn,
     /// The first free byte of the segment. 0 if the segment has no header.
     pub(super) offset: u64,
     /// The end of the last group, which may be in an earlier segment.
@@ -83,7 +83,7 @@ impl WritePosition {
         Self {
             segment,
             segment_bytes,
-            first: Lsn::new(0),
+            first_lsn: Lsn::new(0),
             offset: 0,
             end,
             groups: 0,
@@ -97,8 +97,8 @@ impl WritePosition {
             identity,
             number: self.segment,
             bytes: self.segment_bytes,
-            first: self.first,
-            before: self.end,
+            first_lsn: self.first_lsn,
+            previous_end: self.end,
             groups: self.groups,
             boot,
         }
@@ -115,11 +115,11 @@ pub struct LogWriter {
     through: RecordNo,
     /// The gathered records. Their headers are still empty, and the first sector is reserved for a
     /// segment header.
-    gathered: BytesMut,
+    buffer: BytesMut,
     heads: Vec<RecordHeader>,
     index: SlotIndex,
     /// Whether the last group opened its segment. That group may not be synced.
-    opened: bool,
+    opened_segment: bool,
 }
 
 impl LogWriter {
@@ -136,18 +136,18 @@ impl LogWriter {
             sizes,
             at,
             through: RecordNo::default(),
-            gathered: new_group_buffer(),
+            buffer: new_group_buffer(),
             heads: Vec::new(),
             index,
-            opened: false,
+            opened_segment: false,
         }
     }
 
     /// Adds a record. `number` is one more than that of the previous record in this boot.
     pub fn append(&mut self, number: RecordNo, record: &Record) -> Result<(), AppendError> {
         let (head, payload) = Self::header_and_payload(record);
-        let bytes = self.gathered.len() - SECTOR_BYTES + record_bytes(payload.len());
-        if !self.fits(bytes, self.heads.len() + 1) {
+        let bytes = self.buffer.len() - SECTOR_BYTES + record_bytes(payload.len());
+        if !self.fits_in_group(bytes, self.heads.len() + 1) {
             return Err(if self.heads.is_empty() {
                 AppendError::TooLarge {
                     bytes: payload.len(),
@@ -175,7 +175,7 @@ impl LogWriter {
     /// 12). It is to be stored and synced [`crate::base::limits::TRAILING_SEAL_AFTER`] after the last
     /// group, and once at every start. `None` if the log already ends with one, or if records wait
     /// for a seal.
-    pub fn trailing_seal(&mut self) -> Option<WriteGroup> {
+    pub fn make_trailing_seal(&mut self) -> Option<WriteGroup> {
         (self.heads.is_empty() && self.needs_trailing_seal()).then(|| self.close_group())
     }
 
@@ -190,7 +190,7 @@ impl LogWriter {
     }
 
     /// The index that finds decided entries. It includes a group as soon as the group is sealed.
-    pub fn index(&self) -> &SlotIndex {
+    pub fn slot_index(&self) -> &SlotIndex {
         &self.index
     }
 
@@ -199,21 +199,25 @@ impl LogWriter {
     pub fn first_needed_segment(&self, upto: Slot) -> SegmentNo {
         let last = self.at.segment;
         // Groups before the last one are synced; so the segment is safe once it has two.
-        let end = if self.opened { last.before() } else { last };
+        let end = if self.opened_segment {
+            last.before()
+        } else {
+            last
+        };
         self.index.first_segment_above(upto, end)
     }
 
     /// Removes the segments before `first` from the index, because their files are gone.
-    pub fn forget_before(&mut self, first: SegmentNo) {
+    pub fn unindex_segments_before(&mut self, first: SegmentNo) {
         assert!(
             first <= self.at.segment,
             "the segment that is written to stays"
         );
-        self.index.forget_before(first);
+        self.index.remove_segments_before(first);
     }
 
     /// The segment that the last group was written to.
-    pub fn segment(&self) -> SegmentNo {
+    pub fn current_segment(&self) -> SegmentNo {
         self.at.segment
     }
 
@@ -239,7 +243,7 @@ impl LogWriter {
     /// Whether the gathered group, with one more record of `more` payload bytes, may need the next
     /// segment.
     pub fn may_need_next_segment(&self, more: usize) -> bool {
-        let bytes = self.gathered.len() - SECTOR_BYTES + record_bytes(more);
+        let bytes = self.buffer.len() - SECTOR_BYTES + record_bytes(more);
         let group = self.group_bytes_max(bytes, self.heads.len() + 1);
         self.at.offset > 0 && to_u64(group) > self.free_bytes()
     }
@@ -272,10 +276,10 @@ impl LogWriter {
 
     /// Adds a record. Its header is filled in when its position is known.
     fn push(&mut self, head: RecordHeader, payload: &[u8]) {
-        let start = self.gathered.len();
-        self.gathered.put_bytes(0, HEAD_BYTES);
-        self.gathered.put_slice(payload);
-        self.gathered.resize(start + record_bytes(payload.len()), 0);
+        let start = self.buffer.len();
+        self.buffer.put_bytes(0, HEAD_BYTES);
+        self.buffer.put_slice(payload);
+        self.buffer.resize(start + record_bytes(payload.len()), 0);
         self.heads.push(RecordHeader {
             len: to_u32(payload.len()),
             ..head
@@ -290,7 +294,7 @@ impl LogWriter {
         }
     }
 
-    fn fits(&self, bytes: usize, records: usize) -> bool {
+    fn fits_in_group(&self, bytes: usize, records: usize) -> bool {
         let group = self
             .group_bytes_max(bytes, records)
             .saturating_add(SECTOR_BYTES);
@@ -307,13 +311,13 @@ impl LogWriter {
 
     fn close_group(&mut self) -> WriteGroup {
         let opens = self.roll_segment_if_full();
-        self.opened = opens;
-        let mut bytes = core::mem::replace(&mut self.gathered, new_group_buffer());
+        self.opened_segment = opens;
+        let mut bytes = core::mem::replace(&mut self.buffer, new_group_buffer());
         let heads = core::mem::take(&mut self.heads);
         let mut chain = self.at.end.chain;
         let mut bytes = if opens {
             let header = self.at.segment_header(self.identity, self.boot).encode();
-            chain = crc_over(chain, &[&header]);
+            chain = extend_crc(chain, &[&header]);
             if let Some(sector) = bytes.get_mut(..SECTOR_BYTES) {
                 sector.copy_from_slice(&header);
             }
@@ -326,22 +330,22 @@ impl LogWriter {
         let span = GroupExtent {
             segment: group.segment,
             offset: group.offset + header,
-            first: Lsn::new(self.at.first.get() + group.offset + header),
+            first_lsn: Lsn::new(self.at.first_lsn.get() + group.offset + header),
             len: to_u64(group.bytes.len()) - header,
             chain,
         };
-        self.index.add(span, self.at.last.slots());
+        self.index.add_group(span, self.at.last.slots());
         group
     }
 
     /// Moves to the next segment if the current one has no room. Returns whether the group opens
     /// its segment.
     fn roll_segment_if_full(&mut self) -> bool {
-        let bytes = self.gathered.len() - SECTOR_BYTES;
+        let bytes = self.buffer.len() - SECTOR_BYTES;
         let group = to_u64(self.group_bytes_max(bytes, self.heads.len()));
         if self.at.offset > 0 && group > self.free_bytes() {
             let (number, segment_bytes) = self.next_segment();
-            self.at.first = Lsn::new(self.at.first.get() + self.at.segment_bytes);
+            self.at.first_lsn = Lsn::new(self.at.first_lsn.get() + self.at.segment_bytes);
             self.at.segment = number;
             self.at.segment_bytes = segment_bytes;
             self.at.offset = 0;
@@ -356,7 +360,7 @@ impl LogWriter {
         opens: bool,
         chain: u32,
     ) -> WriteGroup {
-        let start = Lsn::new(self.at.first.get() + self.at.offset);
+        let start = Lsn::new(self.at.first_lsn.get() + self.at.offset);
         let mut placing = GroupLayout {
             seed: self.identity.checksum_seed(self.at.segment),
             start,
@@ -373,11 +377,11 @@ impl LogWriter {
             through: self.through,
             group: GroupSummary {
                 start,
-                zeros: zero_runs(bytes),
+                zeros: find_zero_runs(bytes),
                 records: core::mem::take(&mut placing.sealed),
             },
-            before: core::mem::take(&mut self.at.last),
-            before_end: self.at.end,
+            previous: core::mem::take(&mut self.at.last),
+            previous_end: self.at.end,
         };
         placing.pad(bytes, &seal);
         placing.append_record(bytes, RecordHeader::new(RecordKind::Seal), &seal.encode());
@@ -423,14 +427,14 @@ impl GroupLayout {
     fn fill_header(&mut self, bytes: &mut BytesMut, head: RecordHeader) {
         let mut head = RecordHeader {
             lsn: Lsn::new(self.start.get() + to_u64(self.at)),
-            back: to_u32(self.at),
+            group_offset: to_u32(self.at),
             ..head
         };
         let end = self.at + head.record_bytes();
         let record = bytes.get_mut(self.at..end);
         let halves = record.and_then(|record| record.split_first_chunk_mut::<HEAD_BYTES>());
         let (header, payload) = halves.expect("a gathered record lies in the group's bytes");
-        head.chain = head.chain_after(self.chain, payload);
+        head.chain = head.next_chained_crc(self.chain, payload);
         *header = head.encode(self.seed);
         if !matches!(head.kind, RecordKind::Seal | RecordKind::Pad) {
             let payload = clamped_slice(payload, 0, to_usize(head.len));
@@ -469,10 +473,10 @@ impl GroupLayout {
 }
 
 /// The runs of atoms in `bytes` that are all zero.
-fn zero_runs(bytes: &[u8]) -> Vec<ZeroRun> {
+fn find_zero_runs(bytes: &[u8]) -> Vec<ZeroRun> {
     let mut runs: Vec<ZeroRun> = Vec::new();
     for (index, atom) in bytes.chunks_exact(ATOM_BYTES).enumerate() {
-        if !is_zero(atom) {
+        if !is_all_zero(atom) {
             continue;
         }
         let index = to_u32(index);

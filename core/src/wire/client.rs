@@ -21,18 +21,18 @@ pub mod opcodes;
 mod fields;
 
 mod answers;
+mod authentication;
 mod claim;
 mod client_connection;
-mod events;
 mod limits_and_queues;
+mod lock_events;
+mod lock_views;
 mod metadata;
 mod proved_sessions;
 mod registers;
 mod requests;
 mod server_connection;
 mod session_contents;
-mod user;
-mod views;
 
 pub use client_connection::{
     AnswerError, ClientConnection, Explained, ReadPoint, Rejection, Response, ServerMessage,
@@ -98,7 +98,7 @@ pub struct Command<'a> {
 
 /// Reads the command at the front of `bytes`, and returns it with its length. `None` if it is not
 /// complete.
-pub fn lex(bytes: &[u8]) -> Result<Option<(Command<'_>, usize)>, StreamError> {
+pub fn parse_next_command(bytes: &[u8]) -> Result<Option<(Command<'_>, usize)>, StreamError> {
     let Some((number, rest)) = bytes.split_first_chunk::<2>() else {
         return Ok(None);
     };
@@ -108,14 +108,14 @@ pub fn lex(bytes: &[u8]) -> Result<Option<(Command<'_>, usize)>, StreamError> {
     let param = match class {
         0..=3 => head.map(|digits| (Param::Int(read_uint(digits)), digits.len())),
         4..=6 => head.map(|fixed| (Param::Fixed(fixed), fixed.len())),
-        8..=11 => lex_text(number, rest)?,
+        8..=11 => parse_text_param(number, rest)?,
         _ => Some((Param::Nothing, 0)),
     };
     Ok(param.map(|(param, len)| (Command { number, param }, 2 + len)))
 }
 
 /// Reads the string of `command`, and returns it with its size in the stream.
-fn lex_text(command: u16, rest: &[u8]) -> Result<Option<(Param<'_>, usize)>, StreamError> {
+fn parse_text_param(command: u16, rest: &[u8]) -> Result<Option<(Param<'_>, usize)>, StreamError> {
     let width = 1_usize << ((command >> 12) & 3);
     let Some((digits, rest)) = rest.split_at_checked(width) else {
         return Ok(None);

@@ -221,7 +221,7 @@ pub fn encode_message(header: &FrameHeader, message: &Message) -> EncodedFrame {
 /// The frame is copied to its own memory. Its entries stay in the node's window, and would
 /// otherwise keep the whole read buffer alive.
 pub fn decode(buffer: &mut BytesMut) -> Result<Option<Frame>, FrameError> {
-    let whole = frame_bytes(buffer)?.filter(|bytes| *bytes <= buffer.len());
+    let whole = peek_frame_len(buffer)?.filter(|bytes| *bytes <= buffer.len());
     let frame = whole.map(|bytes| parse(&Bytes::copy_from_slice(&buffer.split_to(bytes))));
     frame.transpose()
 }
@@ -229,7 +229,7 @@ pub fn decode(buffer: &mut BytesMut) -> Result<Option<Frame>, FrameError> {
 /// The length of the frame at the front of `buffer`, including the prefix. `None` if the length
 /// field is not complete. The length is checked against the limits, so a reader may reserve this
 /// much memory.
-pub fn frame_bytes(buffer: &[u8]) -> Result<Option<usize>, FrameError> {
+pub fn peek_frame_len(buffer: &[u8]) -> Result<Option<usize>, FrameError> {
     let Some(length) = buffer.first_chunk::<4>() else {
         return Ok(None);
     };
@@ -243,7 +243,7 @@ pub fn frame_bytes(buffer: &[u8]) -> Result<Option<usize>, FrameError> {
 
 /// Decodes one whole frame. Bytes after it are an error.
 pub fn parse(frame: &Bytes) -> Result<Frame, FrameError> {
-    check_frame_end(frame_bytes(frame)?.unwrap_or(HEADER_BYTES), frame.len())?;
+    check_frame_end(peek_frame_len(frame)?.unwrap_or(HEADER_BYTES), frame.len())?;
     let (kind, mut header) = parse_header(frame)?;
     let head = frame.get(HEADER_BYTES..).unwrap_or_default();
     let body = match kind {
@@ -254,7 +254,7 @@ pub fn parse(frame: &Bytes) -> Result<Frame, FrameError> {
         KIND_REFUSED => FrameBody::Refused(decode_whole_head(head)?),
         KIND_BOOTSTRAP => FrameBody::Bootstrap(decode_whole_head(head)?),
         KIND_MESSAGE => {
-            let (head, rest) = take_head::<codec::MessageHead>(head)?;
+            let (head, rest) = decode_canonical_head::<codec::MessageHead>(head)?;
             let mut parts = codec::FrameReader::new(frame, frame.len() - rest.len());
             let message = head.message(&mut parts)?;
             parts.finish()?;
@@ -292,7 +292,9 @@ fn parse_header(frame: &[u8]) -> Result<(u8, FrameHeader), FrameError> {
 
 /// Decodes a postcard head, and checks that this server would encode it in the same way. Postcard
 /// accepts integers with needless bytes, and a message should have only one encoding.
-fn take_head<T: DeserializeOwned + Serialize>(bytes: &[u8]) -> Result<(T, &[u8]), FrameError> {
+fn decode_canonical_head<T: DeserializeOwned + Serialize>(
+    bytes: &[u8],
+) -> Result<(T, &[u8]), FrameError> {
     let (head, rest) = postcard::take_from_bytes::<T>(bytes).map_err(|_| FrameError::Head)?;
     let size = postcard::experimental::serialized_size(&head).map_err(|_| FrameError::Head)?;
     if size + rest.len() != bytes.len() {
@@ -303,7 +305,7 @@ fn take_head<T: DeserializeOwned + Serialize>(bytes: &[u8]) -> Result<(T, &[u8])
 }
 
 fn decode_whole_head<T: DeserializeOwned + Serialize>(bytes: &[u8]) -> Result<T, FrameError> {
-    let (head, rest) = take_head(bytes)?;
+    let (head, rest) = decode_canonical_head(bytes)?;
     let found = HEADER_BYTES + bytes.len();
     check_frame_end(found - rest.len(), found).map(|()| head)
 }

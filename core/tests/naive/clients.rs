@@ -13,8 +13,8 @@ use bytes::Bytes;
 use callers::Caller;
 use claims::{grace_of, revoke_delay_of, ttl_of};
 use servers::RetryableGrant;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Boot, ChangeId, Fence, NodeId, SessionId, TicketId, Version, ZoneId};
-use tenure_core::base::level::Level;
 use tenure_core::config::{Access, Change};
 use tenure_core::protocol::answer::{Answer, Event, Grant};
 use tenure_core::protocol::command::{
@@ -31,7 +31,7 @@ const TICKETS_OBSERVED: usize = 24;
 
 /// What a renewal can name of a lease.
 pub(crate) struct Lease {
-    pub(crate) place: (ZoneId, Fence),
+    pub(crate) grant: (ZoneId, Fence),
     pub(crate) ends: u64,
     pub(crate) renewals: u32,
 }
@@ -218,7 +218,7 @@ impl Clients {
     /// The command that a drawn request means in an entry of this time. `None` if nothing exists
     /// yet that it could refer to.
     pub(crate) fn command(&mut self, timed: &TimedRequest, now: u64) -> Option<Command> {
-        let spec = &timed.ask;
+        let spec = &timed.spec;
         if let RequestSpec::Forwarded { nth } = spec {
             return self.nth_sent(*nth).cloned();
         }
@@ -271,7 +271,7 @@ impl Clients {
                 };
                 self.command_from(&Sender::Anonymous, zone, left)
             }
-            RequestSpec::Unheard { answer } => return self.undelivered_report(*answer),
+            RequestSpec::Undelivered { answer } => return self.undelivered_report(*answer),
             RequestSpec::Open { .. }
             | RequestSpec::KeepAlive { .. }
             | RequestSpec::Detach { .. }
@@ -303,7 +303,7 @@ impl Clients {
                 let (zone, pass) = self.gate_operation(*grant, *key, *fence)?;
                 self.command_from(sender, zone, pass)
             }
-            RequestSpec::Wrong { sender, what: kind } => self.invalid_command(sender, *kind),
+            RequestSpec::Wrong { sender, kind } => self.invalid_command(sender, *kind),
             RequestSpec::Again { .. } | RequestSpec::Forwarded { .. } => return None,
         })
     }

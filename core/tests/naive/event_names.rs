@@ -146,7 +146,8 @@ fn special_name(request: &Command, answer: &Answer) -> Option<&'static str> {
     if let (Operation::Detach { .. }, Answer::KeptAlive { .. }) = (&request.operation, answer) {
         return Some("lost by a server");
     }
-    if let (Operation::Unheard(undelivered), Answer::Renewed { .. }) = (&request.operation, answer) {
+    if let (Operation::Unheard(undelivered), Answer::Renewed { .. }) = (&request.operation, answer)
+    {
         return Some(match undelivered.session {
             None => "granted, and not heard of",
             Some(_) => "granted in a session, and not heard of",

@@ -1,7 +1,7 @@
 //! An entry of the log before it is encoded.
 
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Ballot, Epoch, Fence, NodeId, Round};
-use tenure_core::base::level::Level;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
 use tenure_core::protocol::answer::Event;
@@ -48,7 +48,7 @@ impl Input {
                 };
                 // Later leaders have later clocks, which do not change the fences (rule 31).
                 let floor = Fence::new(FENCE_FLOOR.get() * round);
-                Entry::leader_start(ballot, stamp, &log_codec::encode_start(floor, level))
+                Entry::leader_start(ballot, stamp, &log_codec::encode_leader_start(floor, level))
             }
             Kind::Noop => Entry::new(EntryKind::Noop, stamp, &[]),
             Kind::Batch => {

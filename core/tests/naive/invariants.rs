@@ -28,8 +28,8 @@ use metadata::LockMetadata;
 use min_fence::Gate;
 use queue_order::Arrival;
 use revoked::Revocation;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Boot, ChangeId, Fence, NodeId, SessionId, TicketId, Version, ZoneId};
-use tenure_core::base::level::Level;
 use tenure_core::base::limits::{GRACE, GRACE_INTERVAL};
 use tenure_core::config::Access;
 use tenure_core::machine::Limits;
@@ -90,7 +90,7 @@ pub(crate) struct Ledger {
     /// The fences of this entry.
     granted: Vec<(ZoneId, Fence)>,
     held: Vec<LiveGrant>,
-    kept: Vec<DelayedGrant>,
+    delayed: Vec<DelayedGrant>,
     written: Vec<LockMetadata>,
     gates: Vec<Gate>,
     /// The highest version that was reported.
@@ -125,8 +125,7 @@ struct LiveGrant {
     leased_until: Option<u64>,
     /// How often the lease was renewed under this fence.
     renewals: u32,
-    /// Set if an operator revoked it.
-    wanted: Option<Revocation>,
+    revocation: Option<Revocation>,
     entered: u32,
     delay_ms: u64,
 }
@@ -141,7 +140,7 @@ struct WaitingClaim {
     any_of: Option<LockSet>,
     life: Lifetime,
     session: Option<SessionId>,
-    came: Arrival,
+    arrival: Arrival,
     /// The end of the wait, of the time for which its position is kept, or of the offer.
     ends: u64,
     waits_until: u64,
@@ -158,7 +157,7 @@ struct LiveSession {
     grace_ms: Option<u64>,
     ends: u64,
     /// The end of its ttl after the last keep-alive.
-    kept: u64,
+    ttl_ends: u64,
     /// The last report of each server. Without a grace only the last one.
     reports: Vec<Report>,
     threads: bool,
@@ -177,7 +176,7 @@ impl Ledger {
             graced: None,
             highest: zones.iter().map(|zone| (*zone, floor)).collect(),
             held: Vec::new(),
-            kept: Vec::new(),
+            delayed: Vec::new(),
             written: Vec::new(),
             gates: Vec::new(),
             newest: Version::new(0),
@@ -198,7 +197,7 @@ impl Ledger {
     pub(crate) fn leases(&self) -> Vec<Lease> {
         let lease = |held: &LiveGrant| {
             Some(Lease {
-                place: (held.zone, held.fence),
+                grant: (held.zone, held.fence),
                 ends: held.leased_until?,
                 renewals: held.renewals,
             })
@@ -253,7 +252,9 @@ impl Ledger {
         living.for_each(|one| one.extend_to(floor));
         let leased = self.held.iter_mut().filter_map(|held| held.ends.as_mut());
         leased.for_each(longer);
-        self.kept.iter_mut().for_each(|delayed| longer(&mut delayed.ends));
+        self.delayed
+            .iter_mut()
+            .for_each(|delayed| longer(&mut delayed.ends));
     }
 
     /// Since the last change of leader no ttl ends before this.

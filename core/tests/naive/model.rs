@@ -70,8 +70,8 @@ use connections::Report;
 pub(crate) use dedup::is_retry_of;
 use lock_delay::DelayedGrant;
 use machine_choices::MachineChoices;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, RequestId, SessionId, TicketId, ZoneId};
-use tenure_core::base::level::Level;
 use tenure_core::base::limits::{DEDUPE_MS, GRACE, GRACE_INTERVAL};
 use tenure_core::config::{Access, ConfigVersion};
 use tenure_core::machine::Limits;
@@ -122,11 +122,10 @@ struct Zone {
     keyed: Vec<RememberedRequest>,
     /// Static grants that a client can ask for again, each with the requests that were answered with
     /// it. A server reports those whose client did not get the answer.
-    told: Vec<(Fence, Vec<CommandId>)>,
+    deliveries: Vec<(Fence, Vec<CommandId>)>,
     /// The capacities of locks that are in use by permits.
     capacities: Vec<(Key, u32)>,
-    /// What is written on locks.
-    cards: Vec<(Key, MetadataView)>,
+    lock_metadata: Vec<(Key, MetadataView)>,
     /// Whether a refusal is left for the next entry.
     late: bool,
 }
@@ -198,7 +197,7 @@ struct Session {
 struct RememberedRequest {
     name: RetryName,
     operation: Operation,
-    what: RequestOutcome,
+    outcome: RequestOutcome,
     /// When it is forgotten. `None` while its ticket or grant lives, and in a session.
     until: Option<Nanos>,
 }
@@ -210,7 +209,7 @@ enum RetryName {
 }
 
 enum RequestOutcome {
-    Said(Answer),
+    Answered(Answer),
     Waits(TicketId),
     Holds(Fence),
 }
@@ -325,9 +324,9 @@ impl Zone {
             sessions: Vec::new(),
             killed: Vec::new(),
             keyed: Vec::new(),
-            told: Vec::new(),
+            deliveries: Vec::new(),
             capacities: Vec::new(),
-            cards: Vec::new(),
+            lock_metadata: Vec::new(),
             late: false,
         }
     }
@@ -457,7 +456,7 @@ impl Zone {
     /// Ends a grant with all its keys. The answer to its request is kept for a while from now on.
     fn remove_grant(&mut self, fence: Fence, now: Nanos) -> Grant {
         for remembered in &mut self.keyed {
-            if matches!(remembered.what, RequestOutcome::Holds(of) if of == fence) {
+            if matches!(remembered.outcome, RequestOutcome::Holds(of) if of == fence) {
                 remembered.until = Some(retention_end(now));
             }
         }
@@ -476,14 +475,15 @@ impl Zone {
         }
         let sessions = self.sessions.iter_mut().flat_map(|s| &mut s.answers);
         for remembered in self.keyed.iter_mut().chain(sessions) {
-            if !matches!(remembered.what, RequestOutcome::Waits(ticket) if ticket == id) {
+            if !matches!(remembered.outcome, RequestOutcome::Waits(ticket) if ticket == id) {
                 continue;
             }
             if let Answer::Granted(grant) = &answer {
-                remembered.what = RequestOutcome::Holds(grant.fence);
+                remembered.outcome = RequestOutcome::Holds(grant.fence);
             } else {
-                remembered.what = RequestOutcome::Said(answer.clone());
-                remembered.until = matches!(remembered.name, RetryName::Key(_)).then(|| retention_end(now));
+                remembered.outcome = RequestOutcome::Answered(answer.clone());
+                remembered.until =
+                    matches!(remembered.name, RetryName::Key(_)).then(|| retention_end(now));
             }
         }
         emitted.push(Event::Ended { ticket: id, answer });

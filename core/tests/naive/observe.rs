@@ -36,7 +36,7 @@ impl Observation {
         };
         for zone in &known.zones {
             for key in &known.keys {
-                let lock = query::inspect(machine, *zone, key, now);
+                let lock = query::inspect_lock(machine, *zone, key, now);
                 seen.locks.push((*zone, lock));
             }
             for (_, id) in known.tickets.iter().filter(|(of, _)| of == zone) {
@@ -114,7 +114,7 @@ fn check_label_selectors(
 ) -> Result<(), String> {
     let selector = query::Selector::parse("down = any or old = any").expect("a selector");
     let labels = Some(selector);
-    let found = query::list(machine, zone, &query::Listing { labels, ..listing }, later);
+    let found = query::list_locks(machine, zone, &query::Listing { labels, ..listing }, later);
     let has_some = |lock: &&LockView| lock.card.as_ref().is_some_and(|c| !c.labels.is_empty());
     let labelled = all.iter().filter(has_some);
     if found.locks.iter().eq(labelled) {
@@ -135,10 +135,10 @@ pub(crate) fn check_reads_agree(
             limit: known.keys.len() + 1,
             ..query::Listing::default()
         };
-        let page = query::list(machine, *zone, &listing, later);
+        let page = query::list_locks(machine, *zone, &listing, later);
         check_label_selectors(machine, *zone, &page.locks, listing, later)?;
         for key in &known.keys {
-            let lock = query::inspect(machine, *zone, key, later);
+            let lock = query::inspect_lock(machine, *zone, key, later);
             let listed = page.locks.iter().find(|one| one.key == *key);
             // A lock may still count holders that are over, if their end is left to the next entry.
             let used = lock.holders.len() + lock.waiters.len() + lock.delays.len();
@@ -149,12 +149,12 @@ pub(crate) fn check_reads_agree(
             let held: Vec<Verdict> = lock
                 .holders
                 .iter()
-                .map(|holder| query::verify(machine, *zone, key, holder.fence, later))
+                .map(|holder| query::verify_fence(machine, *zone, key, holder.fence, later))
                 .filter(|verdict| verdict.held.is_some())
                 .collect();
             let highest = held.iter().map(|verdict| verdict.fence).max();
             for holder in &lock.holders {
-                let verdict = query::verify(machine, *zone, key, holder.fence, later);
+                let verdict = query::verify_fence(machine, *zone, key, holder.fence, later);
                 // A holder that is over by the leader's clock is shown without remaining time until
                 // an entry ends it.
                 let over = verdict.held.is_none() && holder.remaining_ms == Some(0);
@@ -164,7 +164,7 @@ pub(crate) fn check_reads_agree(
                 }
                 let left = Duration::from_millis(holder.remaining_ms.unwrap_or(0) + 1);
                 let after = later.plus(left);
-                let verdict = query::verify(machine, *zone, key, holder.fence, after);
+                let verdict = query::verify_fence(machine, *zone, key, holder.fence, after);
                 if holder.remaining_ms.is_some() == verdict.held.is_some() {
                     return Err(format!("{holder:?} verifies later as {verdict:?}"));
                 }

@@ -15,8 +15,8 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestCaseError;
 use std::collections::BTreeMap;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{ClusterId, NodeId, Seed, Slot, ZoneId};
-use tenure_core::base::level::Level;
 use tenure_core::config::{Member, SharedConfig};
 use tenure_core::machine::snapshot::{SnapshotRestorer, SnapshotSlice};
 use tenure_core::machine::{Limits, Machine};
@@ -63,13 +63,13 @@ struct World {
     /// than the model. Neither order is promised, so only the promises are checked.
     model: Option<Model>,
     ledger: Ledger,
-    book: Clients,
+    clients: Clients,
     before: Observation,
     slot: u64,
     rounds: u64,
-    met: Coverage,
+    coverage: Coverage,
     /// The entries with their events. The latest are shown with a broken promise.
-    told: Vec<(Input, Vec<Event>)>,
+    entries: Vec<(Input, Vec<Event>)>,
 }
 
 impl World {
@@ -80,14 +80,14 @@ impl World {
             machine: Machine::with_limits_and_seed(limits, Seed::new(7)).with_genesis(cluster()),
             model: with_model.then(|| Model::new(limits, &ZONES, level)),
             ledger: Ledger::new(level, limits, &ZONES),
-            book: Clients::new(&ZONES, limits.session_window, level),
+            clients: Clients::new(&ZONES, limits.session_window, level),
             before: Observation::default(),
             slot: 0,
             rounds: 0,
-            met: Coverage::new(),
-            told: Vec::new(),
+            coverage: Coverage::new(),
+            entries: Vec::new(),
         };
-        world.before = Observation::from_machine(&world.machine, &world.book.known);
+        world.before = Observation::from_machine(&world.machine, &world.clients.known);
         world.found_cluster();
         world
     }
@@ -104,23 +104,28 @@ impl World {
             threads: true,
             grace: None,
         };
-        let requests = [open(0), open(30)].map(|spec| TimedRequest { ask: spec, until: None });
+        let requests = [open(0), open(30)].map(|spec| TimedRequest { spec, until: None });
         let requests = requests.to_vec();
         self.step(&Step::Lead { gap: gap() }).expect("a leader");
-        let opened = self.step(&Step::Batch { gap: gap(), asks: requests });
+        let opened = self.step(&Step::Batch {
+            gap: gap(),
+            requests,
+        });
         opened.expect("two sessions");
     }
 
     fn step(&mut self, step: &Step) -> Result<(), Violation> {
         let (kind, gap, requests) = match step {
-            Step::Batch { gap, asks: requests } => (Kind::Batch, gap, requests.as_slice()),
+            Step::Batch { gap, requests } => (Kind::Batch, gap, requests.as_slice()),
             Step::Noop { gap } => (Kind::Noop, gap, [].as_slice()),
             Step::Lead { gap } => (Kind::Lead, gap, [].as_slice()),
             Step::Restart => return self.restart(),
         };
         let stamp = self.stamp(gap);
         let now = self.machine.stamp().as_nanos().max(stamp);
-        let commands = requests.iter().filter_map(|request| self.book.command(request, now));
+        let commands = requests
+            .iter()
+            .filter_map(|request| self.clients.command(request, now));
         let commands = commands.collect();
         self.apply(&Input {
             kind,
@@ -136,10 +141,10 @@ impl World {
         let entry = input.entry(self.rounds, self.level);
         self.machine
             .apply(Slot::new(self.slot), &entry, &mut events);
-        self.book.on_events(&input.commands, &events);
+        self.clients.on_events(&input.commands, &events);
         self.count_coverage(input, &events);
-        self.told.push((input.clone(), events.clone()));
-        let after = Observation::from_machine(&self.machine, &self.book.known);
+        self.entries.push((input.clone(), events.clone()));
+        let after = Observation::from_machine(&self.machine, &self.clients.known);
         let settled = self
             .machine
             .next_deadline()
@@ -157,11 +162,11 @@ impl World {
         invariants::ensure(audit.is_ok(), "the tables agree", details)?;
         let later = self.machine.stamp().plus(Duration::from_millis(900));
         for at in [self.machine.stamp(), later] {
-            check_reads_agree(&self.machine, &self.book.known, at)
+            check_reads_agree(&self.machine, &self.clients.known, at)
                 .map_err(|details| Violation("reads of one position agree", details))?;
         }
         self.compare(input, &events, &after, settled)?;
-        self.book.on_observation(&after, self.ledger.leases());
+        self.clients.on_observation(&after, self.ledger.leases());
         self.before = after;
         Ok(())
     }
@@ -188,7 +193,7 @@ impl World {
         let sends_back = leaves_work && has(|it| *it == Answer::Refused(Refusal::Outdated));
         let may_differ = sends_back || model.ends_several_offers(after.now);
         let expected = model.apply(input, events, after);
-        let model_state = model.observe(&self.book.known).sorted();
+        let model_state = model.observe(&self.clients.known).sorted();
         let agrees = check_same_events(&expected, events).and(check_same(
             "the model sees the same",
             &model_state,
@@ -217,7 +222,7 @@ impl World {
         self.machine.begin_snapshot();
         self.machine = restored(&mut self.machine, self.limits);
         check_same("a snapshot is the whole", &digest, &self.machine.digest())?;
-        let after = Observation::from_machine(&self.machine, &self.book.known);
+        let after = Observation::from_machine(&self.machine, &self.clients.known);
         check_same("a snapshot is the whole", &self.before, &after)
     }
 
@@ -250,7 +255,7 @@ impl World {
     fn count_coverage(&mut self, input: &Input, events: &[Event]) {
         for event in events {
             *self
-                .met
+                .coverage
                 .entry(event_names::event_name(input, event))
                 .or_default() += 1;
         }
@@ -329,7 +334,7 @@ fn run(level: Level, limits: Limits, with_model: bool, steps: &[Step]) -> Result
     let mut world = World::new(level, limits, with_model);
     for step in steps {
         let done = world.step(step);
-        done.map_err(|broken| with_recent_entries(broken, &world.told))?;
+        done.map_err(|broken| with_recent_entries(broken, &world.entries))?;
     }
     Ok(world)
 }
@@ -338,7 +343,7 @@ fn run(level: Level, limits: Limits, with_model: bool, steps: &[Step]) -> Result
 pub(crate) fn confirmed_history(limits: Limits, steps: &[Step]) -> Vec<(Input, Vec<Event>)> {
     let world = run(Level::LATEST, limits, true, steps);
     let world = world.unwrap_or_else(|Violation(promise, details)| panic!("{promise}: {details}"));
-    world.told
+    world.entries
 }
 
 pub(crate) fn to_test_error(Violation(promise, details): Violation) -> TestCaseError {
@@ -383,7 +388,7 @@ fn every_answer_is_met() {
         let steps = tree.expect("a drawing").current();
         let one = run(level, tight_limits(), true, &steps.0);
         let one = one.unwrap_or_else(|Violation(promise, details)| panic!("{promise}: {details}"));
-        for (word, count) in one.met {
+        for (word, count) in one.coverage {
             *coverage.entry(word).or_default() += count;
         }
         if EVENT_NAMES.iter().all(|word| coverage.contains_key(*word)) {

@@ -13,13 +13,13 @@ use core::fmt;
 pub(crate) use metadata::WriteSpec;
 use proptest::collection::vec;
 use proptest::prelude::*;
-use tenure_core::base::level::Level;
+use tenure_core::base::feature_level::Level;
 
 #[derive(Clone, Debug)]
 pub(crate) enum Step {
     Batch {
         gap: TimeGap,
-        asks: Vec<TimedRequest>,
+        requests: Vec<TimedRequest>,
     },
     Noop {
         gap: TimeGap,
@@ -35,7 +35,7 @@ pub(crate) enum Step {
 /// `None` means without limit.
 #[derive(Clone, Debug)]
 pub(crate) struct TimedRequest {
-    pub(crate) ask: RequestSpec,
+    pub(crate) spec: RequestSpec,
     pub(crate) until: Option<i64>,
 }
 
@@ -136,7 +136,7 @@ pub(crate) enum RequestSpec {
         returns: bool,
     },
     /// A client did not get an answer with a static grant.
-    Unheard {
+    Undelivered {
         answer: u8,
     },
     Open {
@@ -193,7 +193,7 @@ pub(crate) enum RequestSpec {
     /// An invalid request.
     Wrong {
         sender: Sender,
-        what: u8,
+        kind: u8,
     },
 }
 
@@ -274,7 +274,7 @@ impl fmt::Debug for Steps {
 
 fn step(mood: Contention) -> impl Strategy<Value = Step> {
     let requests = vec(timed_request(mood), 1..4);
-    let batch = (gap(mood), requests).prop_map(|(gap, requests)| Step::Batch { gap, asks: requests });
+    let batch = (gap(mood), requests).prop_map(|(gap, requests)| Step::Batch { gap, requests });
     prop_oneof![
         24 => batch,
         1 => gap(mood).prop_map(|gap| Step::Noop { gap }),
@@ -317,7 +317,7 @@ fn timed_request(mood: Contention) -> impl Strategy<Value = TimedRequest> {
         6 => Just(Some(1_000_000_000)),
         2 => (-1i64..2).prop_map(Some),
     ];
-    (request(mood), until).prop_map(|(spec, until)| TimedRequest { ask: spec, until })
+    (request(mood), until).prop_map(|(spec, until)| TimedRequest { spec, until })
 }
 
 /// The boxes keep what is drawn off the stack, where unoptimized builds have too little room for it.
@@ -354,7 +354,7 @@ fn sustaining_request(mood: Contention) -> impl Strategy<Value = RequestSpec> {
         4 => (sender(mood), 0u8..8, 0u8..8, 0u8..12)
             .prop_map(|(sender, grant, key, fence)| RequestSpec::Pass { sender, grant, key, fence }),
         mood.end_weight(2) => (0u8..10).prop_map(RequestSpec::Access),
-        1 => (sender(mood), 0u8..INVALID_KINDS).prop_map(|(sender, what)| RequestSpec::Wrong { sender, what }),
+        1 => (sender(mood), 0u8..INVALID_KINDS).prop_map(|(sender, what)| RequestSpec::Wrong { sender, kind: what }),
     ]
 }
 
@@ -389,7 +389,7 @@ fn ending_request(mood: Contention) -> impl Strategy<Value = RequestSpec> {
         3 => (sender(mood), 0u8..6).prop_map(|(sender, ticket)| RequestSpec::Cancel { sender, ticket }),
         8 => (0u8..6, server(), 0u8..8, any::<bool>())
             .prop_map(|(ticket, by, last, returns)| RequestSpec::Left { ticket, by, last, returns }),
-        4 => (0u8..4).prop_map(|answer| RequestSpec::Unheard { answer }),
+        4 => (0u8..4).prop_map(|answer| RequestSpec::Undelivered { answer }),
         1 => (sender(mood), 0u8..8).prop_map(|(sender, session)| RequestSpec::Close { sender, session }),
         1 => (sender(mood), 0u8..8).prop_map(|(sender, session)| RequestSpec::Kill { sender, session }),
         2 => (sender(mood), 0u8..ZONES, 0u8..8, 1u8..5)

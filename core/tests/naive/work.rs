@@ -29,8 +29,8 @@ use ledger::Ledger;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use strategy::{RequestSpec, Step};
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Seed, ZoneId};
-use tenure_core::base::level::Level;
 use tenure_core::config::PermittedLocks;
 use tenure_core::entry::Entry;
 use tenure_core::machine::{Limits, Machine};
@@ -89,10 +89,10 @@ struct World {
     twin: Machine,
     /// The entries since the twin began a snapshot, if it writes one.
     since_snapshot: Option<Vec<Entry>>,
-    book: Clients,
+    clients: Clients,
     ledger: Ledger,
     /// The entries with their events. The latest are shown with a broken promise.
-    told: Vec<(Input, Vec<Event>)>,
+    entries: Vec<(Input, Vec<Event>)>,
 }
 
 impl World {
@@ -105,9 +105,9 @@ impl World {
             machine: new(7),
             twin: new(8),
             since_snapshot: None,
-            book: Clients::new(pace),
+            clients: Clients::new(pace),
             ledger: Ledger::new(pace),
-            told: Vec::new(),
+            entries: Vec::new(),
         };
         world.apply(Kind::Lead, MS, &[]).expect("a leader");
         world
@@ -120,7 +120,7 @@ impl World {
             self.since_snapshot = Some(Vec::new());
         }
         if self.pace != Pace::Calm {
-            self.apply(Kind::Batch, until, &step.asks)?;
+            self.apply(Kind::Batch, until, &step.requests)?;
             while step.settles && !is_settled(&self.machine) {
                 self.apply(Kind::Noop, until, &[])?;
             }
@@ -130,12 +130,12 @@ impl World {
             let due = self.machine.next_deadline().map(|due| due.as_nanos());
             self.apply(Kind::Noop, due.unwrap_or(until).min(until), &[])?;
         }
-        let mut singles = step.asks.chunks(1);
+        let mut singles = step.requests.chunks(1);
         singles.try_for_each(|spec| self.apply(Kind::Batch, until, spec))
     }
 
     fn apply(&mut self, kind: Kind, stamp: u64, requests: &[RequestSpec]) -> Checked {
-        let commands = self.book.commands(requests, &self.machine);
+        let commands = self.clients.commands(requests, &self.machine);
         let input = Input {
             kind,
             stamp,
@@ -144,14 +144,15 @@ impl World {
         let (slot, entry) = (self.machine.applied().next(), input.entry(1, Level::LATEST));
         let (mut events, mut again) = (Vec::new(), Vec::new());
         self.machine.apply(slot, &entry, &mut events);
-        self.told.push((input.clone(), events.clone()));
+        self.entries.push((input.clone(), events.clone()));
         let audit = self.machine.audit();
         ensure(audit.is_ok(), "the tables agree", || format!("{audit:?}"))?;
         self.twin.apply(slot, &entry, &mut again);
         check_same("seeds and snapshots change no event", &events, &again)?;
         self.finish_snapshot(entry)?;
         let items = items_of(&self.machine);
-        self.book.on_events(&input, &events, &self.machine, &items);
+        self.clients
+            .on_events(&input, &events, &self.machine, &items);
         for event in &events {
             self.ledger
                 .count_coverage(&event_names::event_name(&input, event));
@@ -196,7 +197,7 @@ fn items_of(machine: &Machine) -> Vec<ItemView> {
             state: None,
             paging: Paging::default(),
         };
-        query::item_page(
+        query::list_queue_items(
             machine,
             (ZONE, &query),
             &PermittedLocks::ALL,
@@ -213,7 +214,7 @@ fn run(pace: Pace, steps: &[Step]) -> Result<Coverage, Violation> {
     let mut world = World::new(pace);
     for step in steps {
         let done = world.step(step);
-        done.map_err(|broken| with_recent_entries(broken, &world.told))?;
+        done.map_err(|broken| with_recent_entries(broken, &world.entries))?;
     }
     Ok(world.ledger.into_coverage())
 }

@@ -5,8 +5,8 @@ use crate::run::{check_same_events, cluster, confirmed_history, tight_limits};
 use crate::seeds::fixed_runner;
 use crate::strategy;
 use proptest::strategy::{Strategy, ValueTree};
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Boot, NodeId, Seed, Slot, ZoneId};
-use tenure_core::base::level::Level;
 use tenure_core::machine::{Limits, Machine};
 use tenure_core::protocol::answer::Event;
 use tenure_core::protocol::command::{

@@ -1,9 +1,9 @@
 //! A segment with random numbers and right checksums, as a bug of the writer could leave it, but
 //! not a disk. It is built from the format in the comments of `core/src/wal`, without the writer.
 
-use super::image::{DiskImage, identity};
+use super::disk_image::{DiskImage, sample_log_identity};
 use super::model::LogContent;
-use crate::choices::Choices;
+use crate::input_choices::Choices;
 use bytes::BufMut;
 use crc32fast::Hasher;
 use tenure_core::base::hash::hash64;
@@ -20,7 +20,7 @@ pub(super) fn check_forged_segment(choices: &mut Choices<'_>) {
     let mut image = DiskImage::fresh();
     let segment = image.segment_mut(SegmentNo::new(1));
     let mut forge = SegmentForger::new(choices, segment.len());
-    while !forge.draw.is_empty() && forge.bytes.len() + 6 * SECTOR_BYTES < segment.len() {
+    while !forge.choices.is_empty() && forge.bytes.len() + 6 * SECTOR_BYTES < segment.len() {
         forge.write_group();
     }
     let len = forge.bytes.len();
@@ -38,7 +38,7 @@ pub(super) fn check_forged_segment(choices: &mut Choices<'_>) {
 }
 
 fn checksum_seed(segment: u64) -> u32 {
-    let identity = identity();
+    let identity = sample_log_identity();
     let mut hasher = Hasher::new();
     hasher.update(&identity.cluster.0);
     hasher.update(&identity.node.get().to_le_bytes());
@@ -47,14 +47,14 @@ fn checksum_seed(segment: u64) -> u32 {
     hasher.finalize()
 }
 
-fn crc_from(before: u32, parts: &[&[u8]]) -> u32 {
+fn extend_crc(before: u32, parts: &[&[u8]]) -> u32 {
     let mut hasher = Hasher::new_with_initial(before);
     parts.iter().for_each(|part| hasher.update(part));
     hasher.finalize()
 }
 
 struct SegmentForger<'d, 'a> {
-    draw: &'d mut Choices<'a>,
+    choices: &'d mut Choices<'a>,
     bytes: Vec<u8>,
     chain: u32,
     groups: u64,
@@ -62,19 +62,19 @@ struct SegmentForger<'d, 'a> {
     start: usize,
     sealed: Vec<u8>,
     /// The same for the previous group, and its end.
-    before: (u64, Vec<u8>, u64, u32),
+    previous: (u64, Vec<u8>, u64, u32),
 }
 
 impl<'d, 'a> SegmentForger<'d, 'a> {
     fn new(choices: &'d mut Choices<'a>, len: usize) -> Self {
         let mut forge = Self {
-            draw: choices,
+            choices,
             bytes: Vec::new(),
             chain: 0,
             groups: 0,
             start: 0,
             sealed: Vec::new(),
-            before: (0, Vec::new(), 0, checksum_seed(0)),
+            previous: (0, Vec::new(), 0, checksum_seed(0)),
         };
         forge.write_header(len);
         forge
@@ -82,8 +82,8 @@ impl<'d, 'a> SegmentForger<'d, 'a> {
 
     /// The right number, or sometimes another one.
     fn maybe_wrong_u64(&mut self, honest: u64) -> u64 {
-        match self.draw.byte() {
-            strange @ 250.. => self.draw.boundary_number() ^ u64::from(strange & 1),
+        match self.choices.byte() {
+            strange @ 250.. => self.choices.boundary_number() ^ u64::from(strange & 1),
             _ => honest,
         }
     }
@@ -97,9 +97,9 @@ impl<'d, 'a> SegmentForger<'d, 'a> {
     /// The header of the segment: two copies in one sector.
     fn write_header(&mut self, len: usize) {
         let mut body = Vec::new();
-        body.put_slice(&identity().cluster.0);
-        body.put_u64_le(identity().node.get());
-        body.put_u64_le(identity().incarnation.get());
+        body.put_slice(&sample_log_identity().cluster.0);
+        body.put_u64_le(sample_log_identity().node.get());
+        body.put_u64_le(sample_log_identity().incarnation.get());
         let len = u64::try_from(len).expect("a length fits 64 bits");
         for honest in [1, len, 0, 0] {
             let number = self.maybe_wrong_u64(honest);
@@ -118,7 +118,7 @@ impl<'d, 'a> SegmentForger<'d, 'a> {
             self.bytes.put_slice(&body);
             self.bytes.resize(from + SECTOR_BYTES / 2, 0x5a);
         }
-        self.chain = crc_from(checksum_seed(0), &[&self.bytes]);
+        self.chain = extend_crc(checksum_seed(0), &[&self.bytes]);
     }
 
     fn write_group(&mut self) {
@@ -127,8 +127,8 @@ impl<'d, 'a> SegmentForger<'d, 'a> {
         } else {
             self.bytes.len()
         };
-        for _ in 0..self.draw.below(6) {
-            let kind = 1 + self.draw.byte() % 3;
+        for _ in 0..self.choices.below(6) {
+            let kind = 1 + self.choices.byte() % 3;
             let payload = if kind == 3 {
                 Vec::new()
             } else {
@@ -137,7 +137,7 @@ impl<'d, 'a> SegmentForger<'d, 'a> {
             self.write_record(kind, &payload);
         }
         let seal = self.seal_payload();
-        let whole = self.bytes.len() + record_bytes(HEAD_BYTES + seal.len());
+        let whole = self.bytes.len() + padded_record_len(HEAD_BYTES + seal.len());
         let mut gap = whole.next_multiple_of(SECTOR_BYTES) - whole;
         if gap > 0 {
             if gap < HEAD_BYTES {
@@ -148,17 +148,17 @@ impl<'d, 'a> SegmentForger<'d, 'a> {
         self.write_record(SEAL, &seal);
         let start = u64::try_from(self.start).expect("a length fits 64 bits");
         let end = u64::try_from(self.bytes.len()).expect("a length fits 64 bits");
-        self.before = (start, std::mem::take(&mut self.sealed), end, self.chain);
+        self.previous = (start, std::mem::take(&mut self.sealed), end, self.chain);
         self.groups += 1;
     }
 
     /// An entry without commands, or an invalid one.
     fn entry_payload(&mut self) -> Vec<u8> {
-        let mut entry = vec![1, self.draw.byte() % 4, 0, 0];
+        let mut entry = vec![1, self.choices.byte() % 4, 0, 0];
         let count = self.maybe_wrong_u32(0);
         entry.put_u32_le(count);
-        entry.put_u64_le(self.draw.boundary_number());
-        entry.resize(16 - usize::from(self.draw.byte() == 255), 0);
+        entry.put_u64_le(self.choices.boundary_number());
+        entry.resize(16 - usize::from(self.choices.byte() == 255), 0);
         entry
     }
 
@@ -182,15 +182,18 @@ impl<'d, 'a> SegmentForger<'d, 'a> {
             });
         }
         head.put_u64_le(if about {
-            self.draw.boundary_number()
+            self.choices.boundary_number()
         } else {
             0
         });
         let mut body = payload.to_vec();
-        body.resize(record_bytes(HEAD_BYTES + payload.len()) - HEAD_BYTES, 0);
-        self.chain = crc_from(self.chain, &[&head, &body]);
+        body.resize(
+            padded_record_len(HEAD_BYTES + payload.len()) - HEAD_BYTES,
+            0,
+        );
+        self.chain = extend_crc(self.chain, &[&head, &body]);
         head[20..24].copy_from_slice(&self.chain.to_le_bytes());
-        let crc = crc_from(checksum_seed(1), &[&head[4..]]);
+        let crc = extend_crc(checksum_seed(1), &[&head[4..]]);
         head[..4].copy_from_slice(&crc.to_le_bytes());
         if about {
             self.sealed.put_slice(&head[28..32]); // back
@@ -206,7 +209,7 @@ impl<'d, 'a> SegmentForger<'d, 'a> {
     }
 
     fn seal_payload(&mut self) -> Vec<u8> {
-        let (before_start, before, before_end, before_chain) = self.before.clone();
+        let (before_start, before, before_end, before_chain) = self.previous.clone();
         let start = u64::try_from(self.start).expect("a length fits 64 bits");
         let mut seal = Vec::new();
         seal.put_u64_le(0);
@@ -215,7 +218,7 @@ impl<'d, 'a> SegmentForger<'d, 'a> {
             seal.put_u64_le(number);
         }
         seal.put_u32_le(before_chain);
-        let zeros = usize::from(self.draw.byte() > 250);
+        let zeros = usize::from(self.choices.byte() > 250);
         for honest in [
             self.sealed.len() / SEALED_BYTES,
             before.len() / SEALED_BYTES,
@@ -228,7 +231,7 @@ impl<'d, 'a> SegmentForger<'d, 'a> {
         }
         seal.put_slice(&self.sealed);
         for _ in 0..2 * zeros {
-            let number = self.draw.boundary_number();
+            let number = self.choices.boundary_number();
             seal.put_u32_le(split_u64(number)[0]);
         }
         seal.put_slice(&before);
@@ -238,7 +241,7 @@ impl<'d, 'a> SegmentForger<'d, 'a> {
     }
 }
 
-fn record_bytes(len: usize) -> usize {
+fn padded_record_len(len: usize) -> usize {
     len.next_multiple_of(8)
 }
 

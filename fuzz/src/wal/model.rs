@@ -1,7 +1,8 @@
 //! A log that is written by random choices, and a naive model of its content.
 
-use super::image::{DiskImage, ballot, superblock};
-use crate::choices::Choices;
+use super::disk_image::sample_superblock;
+use super::disk_image::{DiskImage, ballot};
+use crate::input_choices::Choices;
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use tenure_core::base::ids::{Ballot, RecordNo, SegmentNo, Slot};
@@ -28,7 +29,7 @@ impl LogContent {
     }
 
     /// The content above a snapshot that covers everything up to `floor`.
-    pub(super) fn above(mut self, floor: Slot) -> Self {
+    pub(super) fn above_snapshot(mut self, floor: Slot) -> Self {
         self.decided = self.decided.max(floor);
         self.accepted.retain(|entry| entry.slot > self.decided);
         self
@@ -48,7 +49,7 @@ pub(super) struct ModelLog {
     pub(super) groups: Vec<WriteGroup>,
     /// The records of each group.
     records: Vec<Vec<Record>>,
-    gathered: Vec<Record>,
+    unsynced: Vec<Record>,
     writer: LogWriter,
     number: RecordNo,
 }
@@ -76,7 +77,7 @@ impl ModelLog {
             image,
             groups: Vec::new(),
             records: Vec::new(),
-            gathered: Vec::new(),
+            unsynced: Vec::new(),
             writer,
             number: RecordNo::default(),
         }
@@ -87,7 +88,8 @@ impl ModelLog {
         let mut log = Self::new();
         let (mut decided, mut held) = (0, BTreeSet::new());
         for _ in 0..choices.below(STEPS_MAX) {
-            let slot = decided + 1 + u64::try_from(choices.below(SLOTS_AHEAD)).expect("it is small");
+            let slot =
+                decided + 1 + u64::try_from(choices.below(SLOTS_AHEAD)).expect("it is small");
             match choices.byte() {
                 0..=39 => log.sync(),
                 40..=55 => log.write_trailing_seal(),
@@ -126,7 +128,7 @@ impl ModelLog {
             assert_eq!(appended, Ok(()), "an empty group has room");
         }
         self.number = number;
-        self.gathered.push(record);
+        self.unsynced.push(record);
     }
 
     fn sync(&mut self) {
@@ -136,15 +138,15 @@ impl ModelLog {
     }
 
     fn write_trailing_seal(&mut self) {
-        if let Some(group) = self.writer.trailing_seal() {
+        if let Some(group) = self.writer.make_trailing_seal() {
             self.store_group(group);
         }
     }
 
     fn store_group(&mut self, group: WriteGroup) {
-        self.image.store(&group);
+        self.image.store_group(&group);
         self.groups.push(group);
-        self.records.push(std::mem::take(&mut self.gathered));
+        self.records.push(std::mem::take(&mut self.unsynced));
     }
 
     /// Removes the segments without entries above slot `upto`. Returns the changed superblock.
@@ -153,9 +155,9 @@ impl ModelLog {
         for number in (1..first.get()).map(SegmentNo::new) {
             self.image.remove_segment(number);
         }
-        self.writer.forget_before(first);
-        superblock()
-            .truncate(first, upto)
+        self.writer.unindex_segments_before(first);
+        sample_superblock()
+            .begin_log_truncation(first, upto)
             .confirm_durable()
             .superblock()
             .clone()
@@ -169,11 +171,11 @@ impl ModelLog {
             LogContent::from_recovered(recovered),
             self.expected_content(self.groups.len())
         );
-        self.continue_after(self.groups.len(), writer);
+        self.continue_after_groups(self.groups.len(), writer);
     }
 
     /// Drops all but the first `groups` groups, and continues with `writer`.
-    pub(super) fn continue_after(&mut self, groups: usize, writer: LogWriter) {
+    pub(super) fn continue_after_groups(&mut self, groups: usize, writer: LogWriter) {
         self.groups.truncate(groups);
         self.records.truncate(groups);
         self.writer = writer;
@@ -182,7 +184,10 @@ impl ModelLog {
 
     /// Adds a record above all others, and a trailing seal.
     pub(super) fn append_sealed_record(&mut self, content: &LogContent) {
-        let slot = content.accepted.last().map_or(content.decided, |last| last.slot);
+        let slot = content
+            .accepted
+            .last()
+            .map_or(content.decided, |last| last.slot);
         self.append(accepted_record(98, slot.get() + 1));
         self.sync();
         self.write_trailing_seal();
@@ -237,11 +242,10 @@ impl ModelLog {
         best.map(|(ballot, entry)| (ballot, entry.clone()))
     }
 
-    /// Checks that every decided slot can be loaded through the index.
-    pub(super) fn check_loads(&self, content: &LogContent) {
+    pub(super) fn check_decided_slots_load(&self, content: &LogContent) {
         let mut next = Slot::new(1);
         while next <= content.decided {
-            let mut plan = self.writer.index().plan_read(next, content.decided);
+            let mut plan = self.writer.slot_index().plan_read(next, content.decided);
             while let Some(piece) = plan.next_piece() {
                 let from = usize::try_from(piece.offset).expect("a segment fits memory");
                 let len = usize::try_from(piece.len).expect("a segment fits memory");

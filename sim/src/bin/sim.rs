@@ -3,13 +3,13 @@
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 use tenure_core::base::hash::hash64_seeded;
+use tenure_sim::exhaustive_search::{self, Bounds, InjectedBug};
 use tenure_sim::mutants;
-use tenure_sim::run::replay::RunCase;
+use tenure_sim::run::case_file::RunCase;
 use tenure_sim::run::report::{Failure, Totals, capture_panics, cpu_time, source_commit};
 use tenure_sim::run::shrink::shrink;
 use tenure_sim::run::trace::Verbosity;
 use tenure_sim::scenario::Scenario;
-use tenure_sim::search::{self, Bounds, InjectedBug};
 
 const USAGE: &str = "\
 cargo sim [SEED]... [--scenario NAME] [--trace | --transcript] [--json]
@@ -29,7 +29,7 @@ struct Options {
     cpu: Option<Duration>,
     from: Option<u64>,
     scenario: Option<Scenario>,
-    print: Verbosity,
+    verbosity: Verbosity,
     json: bool,
     keep_going: bool,
     all_marks: bool,
@@ -50,7 +50,7 @@ fn main() -> ExitCode {
             ExitCode::from(2)
         });
     }
-    match parse(arguments).and_then(|options| run(&options)) {
+    match parse_options(arguments).and_then(|options| run(&options)) {
         Ok(code) => code,
         Err(problem) => {
             let names: Vec<&str> = Scenario::ALL.iter().map(|(name, _)| *name).collect();
@@ -60,7 +60,7 @@ fn main() -> ExitCode {
     }
 }
 
-fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Options, String> {
+fn parse_options(mut arguments: impl Iterator<Item = String>) -> Result<Options, String> {
     let mut options = Options::default();
     while let Some(argument) = arguments.next() {
         let mut value = || arguments.next().ok_or(format!("{argument} wants a value"));
@@ -74,8 +74,8 @@ fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Options, String>
             "--cpu" => options.cpu = Some(parse_seconds(&value()?)?),
             "--seeds" => options.count = Some(parse_number(&value()?)?),
             "--from" => options.from = Some(parse_number(&value()?)?),
-            "--trace" => options.print = Verbosity::All,
-            "--transcript" => options.print = Verbosity::Words,
+            "--trace" => options.verbosity = Verbosity::All,
+            "--transcript" => options.verbosity = Verbosity::Transcript,
             "--json" => options.json = true,
             "--all-marks" => options.all_marks = true,
             "--shrink" => options.shrink = true,
@@ -96,24 +96,26 @@ fn run_search(mut arguments: impl Iterator<Item = String>) -> Result<ExitCode, S
         match argument.as_str() {
             "--ballots" => bounds.ballots = parse_number(&value()?)?,
             "--commands" => bounds.commands = parse_number(&value()?)?,
-            "--signs" => bounds.signs = parse_number(&value()?)?,
+            "--signs" => bounds.stop_signs = parse_number(&value()?)?,
             "--crashes" => bounds.crashes = parse_number(&value()?)?,
             "--for" => bounds.time = parse_seconds(&value()?)?,
             "--lie" => {
                 let name = value()?;
-                bounds.lie =
+                bounds.bug =
                     Some(InjectedBug::from_name(&name).ok_or(format!("{name} is no lie"))?);
             }
             "--json" => json = true,
             "--whole" => whole = true,
-            "--remember" => bounds.remembers = true,
+            "--remember" => bounds.keeps_obsolete = true,
             other => return Err(format!("search does not know {other}")),
         }
     }
-    let found = search::search(&bounds);
-    search::print_result(&found, cpu_time(), json);
-    let is_short = whole && !found.is_whole;
-    Ok(ExitCode::from(u8::from(found.broken.is_some() || is_short)))
+    let found = exhaustive_search::search(&bounds);
+    exhaustive_search::print_result(&found, cpu_time(), json);
+    let is_short = whole && !found.is_complete;
+    Ok(ExitCode::from(u8::from(
+        found.violation.is_some() || is_short,
+    )))
 }
 
 fn parse_number(text: &str) -> Result<u64, String> {
@@ -135,7 +137,7 @@ const EXTRA: [Scenario; 2] = [Scenario::Work, Scenario::LateRequests];
 
 /// The scenario of the `index`-th seed of a hunt: every other seed runs the swarm, the rest take
 /// turns.
-fn scenario_of(index: u64) -> Scenario {
+fn scenario_for_seed_index(index: u64) -> Scenario {
     let others = Scenario::ALL
         .iter()
         .map(|(_, scenario)| *scenario)
@@ -152,21 +154,21 @@ fn scenario_of(index: u64) -> Scenario {
 fn run(options: &Options) -> Result<ExitCode, String> {
     capture_panics();
     if options.shrink {
-        return shrink_one(options);
+        return shrink_failing_run(options);
     }
     let began = Instant::now();
     let mut totals = Totals::default();
     let commit = source_commit();
-    let print = options.print;
+    let print = options.verbosity;
     for seed in &options.seeds {
         let scenario = options.scenario.unwrap_or(Scenario::Swarm);
-        if let Some(failure) = totals.run(scenario, *seed, print) {
+        if let Some(failure) = totals.run_seed(scenario, *seed, print) {
             print_failure(failure, &commit);
         }
     }
     if let Some(path) = &options.replay {
-        let ran = read_case(path)?.run(print);
-        if let Some(broken) = totals.add(ran) {
+        let ran = read_case_file(path)?.run(print);
+        if let Some(broken) = totals.add_result(ran) {
             eprintln!("{}", broken.text);
             return Ok(ExitCode::from(1));
         }
@@ -176,15 +178,15 @@ fn run(options: &Options) -> Result<ExitCode, String> {
     Ok(print_totals(options, &totals))
 }
 
-fn read_case(path: &str) -> Result<RunCase, String> {
+fn read_case_file(path: &str) -> Result<RunCase, String> {
     let text = std::fs::read_to_string(path).map_err(|error| format!("{path}: {error}"))?;
     RunCase::from_toml(&text).map_err(|problem| format!("{path}: {problem}"))
 }
 
 /// Prints the smallest run that violates the same property, as a file for `--replay`.
-fn shrink_one(options: &Options) -> Result<ExitCode, String> {
+fn shrink_failing_run(options: &Options) -> Result<ExitCode, String> {
     let case = match (&options.replay, options.seeds.first()) {
-        (Some(path), _) => read_case(path)?,
+        (Some(path), _) => read_case_file(path)?,
         (None, Some(seed)) => RunCase::draw(options.scenario.unwrap_or(Scenario::Swarm), *seed),
         (None, None) => return Err("--shrink wants a seed or a file".to_owned()),
     };
@@ -193,7 +195,7 @@ fn shrink_one(options: &Options) -> Result<ExitCode, String> {
         println!("# breaks no law");
         return Ok(ExitCode::SUCCESS);
     };
-    eprintln!("after {} runs: {}", small.runs, small.broken.text);
+    eprintln!("after {} runs: {}", small.runs, small.violation.text);
     print!("{}", small.case.to_toml(&source_commit()));
     Ok(ExitCode::from(1))
 }
@@ -215,11 +217,13 @@ fn run_seeds(options: &Options, totals: &mut Totals, commit: &str, began: Instan
             break;
         }
         let seed = hash64_seeded(base, &index.to_le_bytes());
-        let scenario = options.scenario.unwrap_or_else(|| scenario_of(index));
+        let scenario = options
+            .scenario
+            .unwrap_or_else(|| scenario_for_seed_index(index));
         let has_extra = options.scenario.is_none() && (index + 1).is_multiple_of(EXTRA_EVERY);
         let extra = EXTRA.into_iter().filter(|_| has_extra);
         for scenario in std::iter::once(scenario).chain(extra) {
-            if let Some(failure) = totals.run(scenario, seed, Verbosity::No) {
+            if let Some(failure) = totals.run_seed(scenario, seed, Verbosity::Silent) {
                 print_failure(failure, commit);
                 if !options.keep_going {
                     return;
@@ -246,7 +250,7 @@ fn print_totals(options: &Options, totals: &Totals) -> ExitCode {
     let cpu = cpu_time();
     if options.json {
         println!("{}", totals.to_json(cpu));
-    } else if options.print == Verbosity::No {
+    } else if options.verbosity == Verbosity::Silent {
         println!(
             "{} seeds, {} requests answered, {} elections, {:.1} simulated s, {:.1} CPU s, trace {:016x}",
             totals.seeds,

@@ -10,21 +10,21 @@ use tenure_core::protocol::key::Key;
 /// A request together with its answer.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum CallOutcome {
-    /// A grant. If it is `kept`, only a release ends it; others may end by time.
+    /// A grant. If it is `endless`, only a release ends it; others may end by time.
     Granted {
         /// The fence of the grant.
         fence: Fence,
         /// The mode of the grant.
         mode: Mode,
         /// Whether the grant never expires.
-        kept: bool,
+        endless: bool,
     },
     /// A release. Without an answer it may or may not have happened.
     Released {
         /// The fence of the grant.
         fence: Fence,
         /// Whether the grant had ended before.
-        already: bool,
+        was_ended: bool,
     },
     /// A conversion to a weaker mode. Without an answer it may or may not have happened.
     Converted {
@@ -52,7 +52,7 @@ pub struct Call {
     /// When the answer came; none if the client gave up or died.
     pub returned: Option<Nanos>,
     /// The request and its answer.
-    pub told: CallOutcome,
+    pub outcome: CallOutcome,
 }
 
 /// All calls of a run.
@@ -67,7 +67,7 @@ impl CallHistory {
     /// A call was answered.
     pub fn on_answer(&mut self, call: Call) {
         if let CallOutcome::Released { fence, .. } | CallOutcome::Converted { fence, .. } =
-            call.told
+            call.outcome
         {
             self.open.remove(&(call.client, fence, call.key.clone()));
         }
@@ -75,15 +75,15 @@ impl CallHistory {
     }
 
     /// A client asks to release a lock, which may happen at any time from now on.
-    pub fn on_release(&mut self, client: usize, key: &Key, called: Nanos, fence: Fence) {
+    pub fn on_release_requested(&mut self, client: usize, key: &Key, called: Nanos, fence: Fence) {
         let call = Call {
             client,
             key: key.clone(),
             called,
             returned: None,
-            told: CallOutcome::Released {
+            outcome: CallOutcome::Released {
                 fence,
-                already: true,
+                was_ended: true,
             },
         };
         self.open
@@ -92,7 +92,7 @@ impl CallHistory {
     }
 
     /// A client asks for a weaker mode, which it may get at any time from now on.
-    pub fn on_convert(
+    pub fn on_downgrade_requested(
         &mut self,
         client: usize,
         key: &Key,
@@ -104,14 +104,14 @@ impl CallHistory {
             key: key.clone(),
             called,
             returned: None,
-            told: CallOutcome::Converted { fence, mode },
+            outcome: CallOutcome::Converted { fence, mode },
         };
         self.open.insert((client, fence, key.clone()), call);
     }
 
     /// An operator asks to take a grant, which may end at any time from now on.
-    pub fn on_force(&mut self, key: &Key, called: Nanos, fence: Fence) {
-        self.on_release(usize::MAX, key, called, fence);
+    pub fn on_force_requested(&mut self, key: &Key, called: Nanos, fence: Fence) {
+        self.on_release_requested(usize::MAX, key, called, fence);
     }
 
     /// All calls. Those without an answer are last.

@@ -33,7 +33,7 @@ pub struct DedupChecker {
     /// Requests that were refused.
     refused: BTreeSet<RequestIdentity>,
     /// The names of dry runs.
-    questions: BTreeSet<RequestIdentity>,
+    dry_runs: BTreeSet<RequestIdentity>,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -61,7 +61,7 @@ impl DedupChecker {
         errors: &mut Violations,
     ) -> bool {
         errors.check(
-            !self.questions.contains(&request_identity(command)),
+            !self.dry_runs.contains(&request_identity(command)),
             "a dry run changes nothing",
             || format!("{command:?} was answered {answer:?}"),
         );
@@ -97,9 +97,9 @@ impl DedupChecker {
     }
 
     /// A client asks for a dry run. Without a name it can't be told from a real command.
-    pub fn on_dry_run(&mut self, command: &Command) {
+    pub fn on_dry_run_requested(&mut self, command: &Command) {
         if command.client != RetryIdentity::None {
-            self.questions.insert(request_identity(command));
+            self.dry_runs.insert(request_identity(command));
         }
     }
 

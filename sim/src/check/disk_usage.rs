@@ -16,7 +16,7 @@ pub const NEWEST: usize = 2;
 #[derive(Debug, Default)]
 pub struct DiskUsageChecker {
     /// The last snapshots that became durable in this start.
-    made: VecDeque<Slot>,
+    snapshots: VecDeque<Slot>,
     /// The log up to here was discarded.
     truncated: Slot,
 }
@@ -24,7 +24,7 @@ pub struct DiskUsageChecker {
 impl DiskUsageChecker {
     /// The server starts again.
     pub fn on_start(&mut self) {
-        self.made.clear();
+        self.snapshots.clear();
     }
 
     /// The server discards its log up to here.
@@ -34,7 +34,7 @@ impl DiskUsageChecker {
 
     /// A snapshot became durable. Checks the number of those that `server` keeps, in a cluster of
     /// `servers`.
-    pub fn on_snapshot(
+    pub fn on_snapshot_durable(
         &mut self,
         (server, servers): (usize, usize),
         slot: Slot,
@@ -47,12 +47,12 @@ impl DiskUsageChecker {
             "what a server keeps on its disk has a bound",
             || format!("server {} keeps {stored} snapshots", server + 1),
         );
-        self.made.push_back(slot);
+        self.snapshots.push_back(slot);
         // Each peer in turn may fetch a snapshot, which keeps the log behind it. The node does not
         // know the newest snapshot here yet.
         let most = NEWEST + 1 + peers * PIN_NEWER_MAX as usize;
-        if self.made.len() > most {
-            let oldest = self.made.pop_front().unwrap_or_default();
+        if self.snapshots.len() > most {
+            let oldest = self.snapshots.pop_front().unwrap_or_default();
             errors.check(
                 self.truncated >= oldest,
                 "what a server keeps on its disk has a bound",
@@ -75,7 +75,7 @@ mod tests {
     fn a_log_that_is_never_let_go_is_found() {
         let (mut usage, mut errors) = (DiskUsageChecker::default(), Violations::default());
         for slot in 1..=20 {
-            usage.on_snapshot((0, 3), Slot::new(slot), NEWEST, &mut errors);
+            usage.on_snapshot_durable((0, 3), Slot::new(slot), NEWEST, &mut errors);
         }
         assert!(errors.first().is_some());
     }
@@ -85,10 +85,10 @@ mod tests {
         let (mut usage, mut errors) = (DiskUsageChecker::default(), Violations::default());
         for slot in 1..=60_u64 {
             usage.on_truncate(Slot::new(slot.saturating_sub(9)));
-            usage.on_snapshot((0, 3), Slot::new(slot), NEWEST + 1, &mut errors);
+            usage.on_snapshot_durable((0, 3), Slot::new(slot), NEWEST + 1, &mut errors);
         }
         assert_eq!(errors.first(), None);
-        usage.on_snapshot((0, 3), Slot::new(61), NEWEST + 3, &mut errors);
+        usage.on_snapshot_durable((0, 3), Slot::new(61), NEWEST + 3, &mut errors);
         assert!(errors.first().is_some());
     }
 }

@@ -17,14 +17,19 @@ pub type RelocatingLeader = (usize, u64, ChangeId);
 /// The servers to which the leadership was moved, by which leader, and when.
 #[derive(Debug, Default)]
 pub struct PlacementChecker {
-    tried: BTreeMap<(RelocatingLeader, NodeId), Nanos>,
+    attempts: BTreeMap<(RelocatingLeader, NodeId), Nanos>,
 }
 
 impl PlacementChecker {
     /// A leader moves the leadership to a server in the preferred location.
-    pub fn on_relocated(&mut self, giver: RelocatingLeader, to: NodeId, errors: &mut Violations) {
+    pub fn on_leader_relocated(
+        &mut self,
+        giver: RelocatingLeader,
+        to: NodeId,
+        errors: &mut Violations,
+    ) {
         let now = errors.now;
-        if let Some(before) = self.tried.insert((giver, to), now) {
+        if let Some(before) = self.attempts.insert((giver, to), now) {
             let apart = now - before;
             errors.check(apart >= APART, "a place that failed is left alone", || {
                 let (server, ms) = (giver.0 + 1, apart / 1_000_000);
@@ -43,20 +48,29 @@ mod tests {
 
     /// Lets server 1 move the leadership to server 3 at these seconds, after these changes. Returns
     /// whether a property was violated.
-    fn is_violation(moves: &[(u64, u64)]) -> bool {
+    fn are_moves_reported(moves: &[(u64, u64)]) -> bool {
         let (mut placement, mut errors) = (PlacementChecker::default(), Violations::default());
         for (second, change) in moves {
             errors.now = second * SECOND;
             let giver = (0, 1, ChangeId::new(*change));
-            placement.on_relocated(giver, node_id(2), &mut errors);
+            placement.on_leader_relocated(giver, node_id(2), &mut errors);
         }
         errors.first().is_some()
     }
 
     #[test]
     fn a_location_that_is_tried_again_soon_failed_or_is_preferred_anew() {
-        assert!(is_violation(&[(5, 7), (16, 7)]), "it did not stay there");
-        assert!(!is_violation(&[(5, 7), (35, 7)]), "half a minute later");
-        assert!(!is_violation(&[(5, 7), (16, 9)]), "it was wanted back");
+        assert!(
+            are_moves_reported(&[(5, 7), (16, 7)]),
+            "it did not stay there"
+        );
+        assert!(
+            !are_moves_reported(&[(5, 7), (35, 7)]),
+            "half a minute later"
+        );
+        assert!(
+            !are_moves_reported(&[(5, 7), (16, 9)]),
+            "it was wanted back"
+        );
     }
 }

@@ -34,11 +34,11 @@ pub struct OpenRequests(BTreeMap<NodeId, BootState>);
 
 impl OpenRequests {
     fn boot_state(&mut self, process: &Process) -> &mut BootState {
-        self.0.entry(process.node.identity().0).or_default()
+        self.0.entry(process.node.id_and_boot().0).or_default()
     }
 
     /// A server has started. Its boot number does not tell that: it repeats after the loss of a disk.
-    pub fn on_started(&mut self, server: NodeId) {
+    pub fn on_server_started(&mut self, server: NodeId) {
         self.0.remove(&server);
     }
 
@@ -64,7 +64,7 @@ impl OpenRequests {
         outputs: &[Output],
         errors: &mut Violations,
     ) {
-        let (me, _) = process.node.identity();
+        let (me, _) = process.node.id_and_boot();
         let start = self.boot_state(process);
         for tag in outputs.iter().filter_map(ended_request) {
             start.open.remove(&tag);
@@ -83,7 +83,7 @@ impl OpenRequests {
         }
         start.unread_pongs.clear();
         let alone = start.uptime - start.contact_at;
-        let is_answering = |tag: &Tag| process.node.is_answering(*tag);
+        let is_answering = |tag: &Tag| process.node.is_answering_locally(*tag);
         let is_notified = alone < CUT_OFF_NOTICE || start.open.iter().all(is_answering);
         errors.check(is_notified, "a server that is cut off says so", || {
             format!("server {me} keeps {:?} after {alone:?}", start.open)

@@ -23,14 +23,14 @@ struct PromisedLease {
 #[derive(Debug, Default)]
 pub struct LeaseEndChecker {
     /// Whether a bound is known for this simulated world.
-    pub is_judged: bool,
+    pub is_enabled: bool,
     leases: BTreeMap<(ZoneId, Fence), PromisedLease>,
     leaders: u64,
 }
 
 impl LeaseEndChecker {
     /// A new leader began.
-    pub fn on_leader(&mut self) {
+    pub fn on_new_leader(&mut self) {
         self.leaders += 1;
     }
 
@@ -51,8 +51,8 @@ impl LeaseEndChecker {
 
     /// An entry was applied. Checks that no lease is overdue by more than the changes of leader can
     /// explain.
-    pub fn on_applied(&self, errors: &mut Violations) {
-        if !self.is_judged {
+    pub fn check_no_overdue_lease(&self, errors: &mut Violations) {
+        if !self.is_enabled {
             return;
         }
         for ((_, fence), promised) in &self.leases {

@@ -2,7 +2,7 @@
 //! clock keeps its specification, still believes to hold it.
 
 use super::Violations;
-use super::locks::{compatible, with_converted_part};
+use super::locks::{are_modes_compatible, with_converted_part};
 use crate::Nanos;
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{Fence, Slot, ZoneId};
@@ -13,7 +13,7 @@ use tenure_core::protocol::lock_set::{LockSet, Part};
 fn is_conflicting(one: &LockSet, other: &LockSet) -> bool {
     let meets = |part: &Part| {
         let same = other.of(&part.key);
-        same.is_some_and(|other| !compatible(part.mode, other.mode))
+        same.is_some_and(|other| !are_modes_compatible(part.mode, other.mode))
     };
     one.iter().any(meets)
 }
@@ -32,14 +32,14 @@ pub struct LeaseValidityChecker {
     held: BTreeMap<(ZoneId, Fence), ValidityWindow>,
     /// The grants that operators took, and their positions in the log. The old holder may believe
     /// in its grant for a while, and the next holder does not wait for that (rule 16).
-    taken: BTreeMap<(ZoneId, Fence), Slot>,
+    forced: BTreeMap<(ZoneId, Fence), Slot>,
     /// Grants that a conversion replaced, with the fence of the new grant.
     replaced: BTreeMap<(ZoneId, Fence), Fence>,
 }
 
 impl LeaseValidityChecker {
     /// A client was told that it holds these locks, and believes that until `until`.
-    pub fn on_held(
+    pub fn on_grant_received(
         &mut self,
         now: Nanos,
         client: usize,
@@ -81,7 +81,7 @@ impl LeaseValidityChecker {
 
     /// The holder has a stronger mode under a new fence. It relies on what it had before without a
     /// break.
-    pub fn on_replaced(&mut self, (zone, old): (ZoneId, Fence), new: Fence) {
+    pub fn on_upgraded(&mut self, (zone, old): (ZoneId, Fence), new: Fence) {
         self.replaced.insert((zone, old), new);
         if let Some(window) = self.held.remove(&(zone, old)) {
             self.held.insert((zone, new), window);
@@ -99,12 +99,12 @@ impl LeaseValidityChecker {
     /// An operator took a grant at this position of the log.
     pub fn on_forced(&mut self, zone: ZoneId, fence: Fence, slot: Slot) {
         self.held.remove(&(zone, fence));
-        self.taken.insert((zone, fence), slot);
+        self.forced.insert((zone, fence), slot);
     }
 
     /// Whether an operator took a grant.
     pub fn is_forced(&self, zone: ZoneId, fence: Fence) -> bool {
-        self.taken
+        self.forced
             .contains_key(&self.latest_replacement(zone, fence))
     }
 
@@ -116,7 +116,10 @@ impl LeaseValidityChecker {
         slot: Slot,
         errors: &mut Violations,
     ) {
-        let is_late = self.taken.get(&grant_id).is_some_and(|taken| *taken < slot);
+        let is_late = self
+            .forced
+            .get(&grant_id)
+            .is_some_and(|taken| *taken < slot);
         errors.check(
             !is_late,
             "no client relies longer on a lock that was taken",

@@ -10,7 +10,7 @@
 //! checkers of the log verify that it takes all of them at one point.
 
 use super::call_history::{Call, CallOutcome};
-use super::locks::compatible;
+use super::locks::are_modes_compatible;
 use crate::Nanos;
 use std::collections::{BTreeMap, BTreeSet};
 use tenure_core::base::ids::Fence;
@@ -28,7 +28,7 @@ pub enum Verdict {
     /// There is a sequential order.
     Linearizable,
     /// There is no sequential order. Holds the calls of the lock that have no place in one.
-    Not(String),
+    NotLinearizable(String),
     /// The search was given up after too many steps.
     Unknown,
 }
@@ -36,7 +36,7 @@ pub enum Verdict {
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 struct Holder {
     mode: Mode,
-    kept: bool,
+    endless: bool,
 }
 
 /// The state of a sequential lock.
@@ -52,18 +52,25 @@ impl SequentialLock {
     fn after_call(&self, outcome: &CallOutcome) -> Option<Self> {
         let mut next = self.clone();
         match outcome {
-            CallOutcome::Granted { fence, mode, kept: endless } => {
-                let meets = |holder: &Holder| !compatible(holder.mode, *mode);
-                let stands = |holder: &Holder| holder.kept && meets(holder);
+            CallOutcome::Granted {
+                fence,
+                mode,
+                endless,
+            } => {
+                let meets = |holder: &Holder| !are_modes_compatible(holder.mode, *mode);
+                let stands = |holder: &Holder| holder.endless && meets(holder);
                 if *fence <= self.last || self.holders.values().any(stands) {
                     return None;
                 }
                 next.holders.retain(|_, holder| !meets(holder));
                 let (mode, endless) = (*mode, *endless);
-                next.holders.insert(*fence, Holder { mode, kept: endless });
+                next.holders.insert(*fence, Holder { mode, endless });
                 next.last = *fence;
             }
-            CallOutcome::Released { fence, already } => {
+            CallOutcome::Released {
+                fence,
+                was_ended: already,
+            } => {
                 if next.holders.remove(fence).is_none() && !already {
                     return None;
                 }
@@ -75,7 +82,7 @@ impl SequentialLock {
             }
             CallOutcome::Read { fences } => {
                 let all_hold = fences.iter().all(|fence| self.holders.contains_key(fence));
-                let mut endless = self.holders.iter().filter(|(_, holder)| holder.kept);
+                let mut endless = self.holders.iter().filter(|(_, holder)| holder.endless);
                 if !all_hold || !endless.all(|(fence, _)| fences.contains(fence)) {
                     return None;
                 }
@@ -87,16 +94,16 @@ impl SequentialLock {
 
 /// Checks each lock alone: a history is linearizable if that of each object is (Herlihy and Wing,
 /// 1990, theorem 1).
-pub fn check(calls: &[Call]) -> Verdict {
+pub fn check_calls(calls: &[Call]) -> Verdict {
     let mut by_key: BTreeMap<_, Vec<&Call>> = BTreeMap::new();
     for call in calls {
         by_key.entry(&call.key).or_default().push(call);
     }
     let mut all_known = true;
     for calls in by_key.into_values() {
-        match check_lock(calls) {
+        match check_calls_of_lock(calls) {
             Verdict::Linearizable => {}
-            Verdict::Not(reason) => return Verdict::Not(reason),
+            Verdict::NotLinearizable(reason) => return Verdict::NotLinearizable(reason),
             Verdict::Unknown => all_known = false,
         }
     }
@@ -108,10 +115,10 @@ pub fn check(calls: &[Call]) -> Verdict {
 }
 
 /// Removes from reads the grants that no client was told of.
-fn without_undelivered(mut calls: Vec<Call>) -> Vec<Call> {
+fn strip_undelivered_grants(mut calls: Vec<Call>) -> Vec<Call> {
     let delivered: BTreeSet<Fence> = calls
         .iter()
-        .filter_map(|call| match call.told {
+        .filter_map(|call| match call.outcome {
             CallOutcome::Granted { fence, .. } => Some(fence),
             CallOutcome::Released { .. }
             | CallOutcome::Converted { .. }
@@ -119,7 +126,7 @@ fn without_undelivered(mut calls: Vec<Call>) -> Vec<Call> {
         })
         .collect();
     for call in &mut calls {
-        if let CallOutcome::Read { fences } = &mut call.told {
+        if let CallOutcome::Read { fences } = &mut call.outcome {
             fences.retain(|fence| delivered.contains(fence));
         }
     }
@@ -128,7 +135,7 @@ fn without_undelivered(mut calls: Vec<Call>) -> Vec<Call> {
 
 /// The beginning of a long history: the calls that had ended by some moment, and releases and
 /// conversions that had begun.
-fn history_prefix(mut calls: Vec<Call>) -> Vec<Call> {
+fn truncate_long_history(mut calls: Vec<Call>) -> Vec<Call> {
     calls.sort_by_key(|call| (call.called, end_time(call)));
     let Some(until) = calls.get(CALLS_MAX).map(|call| call.called) else {
         return calls;
@@ -139,7 +146,7 @@ fn history_prefix(mut calls: Vec<Call>) -> Vec<Call> {
             call.returned = None;
         }
         let is_less = matches!(
-            call.told,
+            call.outcome,
             CallOutcome::Released { .. } | CallOutcome::Converted { .. }
         );
         !is_open || is_less && call.called <= until
@@ -157,8 +164,9 @@ struct SearchStep {
     lock: SequentialLock,
 }
 
-fn check_lock(calls: Vec<&Call>) -> Verdict {
-    let calls = without_undelivered(history_prefix(calls.into_iter().cloned().collect()));
+fn check_calls_of_lock(calls: Vec<&Call>) -> Verdict {
+    let calls =
+        strip_undelivered_grants(truncate_long_history(calls.into_iter().cloned().collect()));
     let mut placed = vec![false; calls.len()];
     let mut lock = SequentialLock::default();
     let mut path: Vec<SearchStep> = Vec::new();
@@ -166,11 +174,11 @@ fn check_lock(calls: Vec<&Call>) -> Verdict {
     let mut from = 0;
     let mut furthest = 0;
     for _ in 0..TRIES_MAX {
-        let choice = candidates(&calls, &placed)
+        let choice = next_call_candidates(&calls, &placed)
             .into_iter()
             .filter(|call| *call >= from)
             .find_map(|call| {
-                let next = lock.after_call(&calls[call].told)?;
+                let next = lock.after_call(&calls[call].outcome)?;
                 placed[call] = true;
                 let is_new = tried.insert((to_bitset(&placed), next.clone()));
                 placed[call] = false;
@@ -196,7 +204,7 @@ fn check_lock(calls: Vec<&Call>) -> Verdict {
             return Verdict::Linearizable;
         } else {
             let stuck = calls.get(furthest).or(calls.last());
-            return Verdict::Not(format!(
+            return Verdict::NotLinearizable(format!(
                 "{furthest} of {} calls can be placed, then about {stuck:?}",
                 calls.len()
             ));
@@ -206,7 +214,7 @@ fn check_lock(calls: Vec<&Call>) -> Verdict {
 }
 
 /// The calls that may come next: no other unplaced call ended before they began.
-fn candidates(calls: &[Call], placed: &[bool]) -> Vec<usize> {
+fn next_call_candidates(calls: &[Call], placed: &[bool]) -> Vec<usize> {
     let open = || (0..calls.len()).filter(|call| !placed[*call]);
     // Calls are sorted by their beginnings, so no call that begins after the first end can end
     // sooner.

@@ -33,7 +33,7 @@ pub struct LiveGrant {
     /// The lock delay of the grant.
     delay_ms: u64,
     /// When the grant ends at the latest, whatever is renewed, because an operator revoked it.
-    last: Option<ClusterTime>,
+    revoked_end: Option<ClusterTime>,
 }
 
 /// A lost grant, which keeps other clients out until its lock delay is over.
@@ -48,7 +48,7 @@ struct LostGrant {
 struct GracePeriod {
     alive_after: ClusterTime,
     until: ClusterTime,
-    given: Option<ClusterTime>,
+    began_at: Option<ClusterTime>,
 }
 
 impl GracePeriod {
@@ -81,13 +81,13 @@ pub struct LockChecker {
     highest: BTreeMap<(ZoneId, Key), Fence>,
     /// Grants that overlap with an earlier one. That is right only if the earlier grant ended or was weakened in the same
     /// entry: the events report a grant before the release that made it possible.
-    met: Vec<((ZoneId, Fence), Fence, Part)>,
+    overlaps: Vec<((ZoneId, Fence), Fence, Part)>,
     sessions: BTreeMap<SessionId, Session>,
     /// The grants that operators took or revoked, by session.
-    taken: BTreeMap<SessionId, BTreeSet<Fence>>,
+    forced: BTreeMap<SessionId, BTreeSet<Fence>>,
     opened: BTreeSet<SessionId>,
     grace: GracePeriod,
-    touched: BTreeSet<(ZoneId, Key)>,
+    changed: BTreeSet<(ZoneId, Key)>,
     /// The last known capacity of each lock that is shared by permits.
     capacities: BTreeMap<(ZoneId, Key), u32>,
     /// The permits that were granted at once in this entry. They must fit at its end, with the largest capacity that the lock
@@ -95,9 +95,9 @@ pub struct LockChecker {
     permitted: BTreeMap<(ZoneId, Key), u32>,
     /// Keys that may still have to be cleaned up: those of closed sessions, and of expired lock delays. No event reports
     /// their end, but each uses room in an entry.
-    unsaid: usize,
+    pending_cleanup: usize,
     /// Agreed time at the previous entry.
-    before: ClusterTime,
+    last_stamp: ClusterTime,
     /// The number of grants.
     pub granted: u64,
     /// The number of leases that expired.
@@ -105,7 +105,7 @@ pub struct LockChecker {
     /// The number of renewals that moved the end of a lease earlier.
     pub shortened: u64,
     /// The number of renewals that asked for an earlier end, but came too late for that.
-    pub kept: u64,
+    pub not_shortened: u64,
     /// How often two clients held a lock at once.
     pub shared: u64,
 }
@@ -115,7 +115,7 @@ fn after_ms(stamp: ClusterTime, ms: u64) -> ClusterTime {
 }
 
 /// Whether a lock may be held in two modes at once.
-pub fn compatible(a: Mode, b: Mode) -> bool {
+pub fn are_modes_compatible(a: Mode, b: Mode) -> bool {
     /// Each mode with the compatible ones that follow it in this table, itself included.
     const BESIDE: [(Mode, &[Mode]); 6] = [
         (
@@ -176,25 +176,25 @@ impl LockChecker {
     }
 
     /// The number of keys that are held, or blocked by a lock delay.
-    pub fn occupied_keys(&self) -> usize {
+    pub fn occupied_lock_count(&self) -> usize {
         let live = self.live.values().map(|live| &live.parts);
         let lost = self.lost.values().map(|lost| &lost.parts);
         live.chain(lost).map(LockSet::count).sum()
     }
 
     /// The number of keys that may still have to be cleaned up without an event.
-    pub const fn pending_cleanup_keys(&self) -> usize {
-        self.unsaid
+    pub const fn pending_cleanup_count(&self) -> usize {
+        self.pending_cleanup
     }
 
     /// The locks whose holders changed since the last call.
-    pub fn take_touched(&mut self) -> BTreeSet<(ZoneId, Key)> {
-        std::mem::take(&mut self.touched)
+    pub fn take_changed_locks(&mut self) -> BTreeSet<(ZoneId, Key)> {
+        std::mem::take(&mut self.changed)
     }
 
-    fn touch(&mut self, zone: ZoneId, parts: &LockSet) {
+    fn record_changed_locks(&mut self, zone: ZoneId, parts: &LockSet) {
         let keys = parts.iter().map(|part| (zone, part.key.clone()));
-        self.touched.extend(keys);
+        self.changed.extend(keys);
     }
 
     /// The number of open sessions.
@@ -203,17 +203,17 @@ impl LockChecker {
     }
 
     /// A leader started. Agreed time was `before`, and is `now`.
-    pub fn on_leader(&mut self, before: ClusterTime, now: ClusterTime) {
+    pub fn on_new_leader(&mut self, before: ClusterTime, now: ClusterTime) {
         let grace = &mut self.grace;
         if grace
-            .given
+            .began_at
             .is_none_or(|began_at| now.since(began_at) >= GRACE_INTERVAL)
         {
             if before >= grace.until {
                 grace.alive_after = before;
             }
             grace.until = now.plus(GRACE);
-            grace.given = Some(now);
+            grace.began_at = Some(now);
         }
     }
 
@@ -242,8 +242,14 @@ impl LockChecker {
             Mode::Permits { n, .. } => Some(u64::from(n)),
             _ => None,
         };
-        let live = self.live.iter().map(|(grant_id, live)| (grant_id, &live.parts));
-        let lost = self.lost.iter().map(|(grant_id, lost)| (grant_id, &lost.parts));
+        let live = self
+            .live
+            .iter()
+            .map(|(grant_id, live)| (grant_id, &live.parts));
+        let lost = self
+            .lost
+            .iter()
+            .map(|(grant_id, lost)| (grant_id, &lost.parts));
         let mine = live.chain(lost).filter(|((z, _), _)| *z == zone);
         mine.filter_map(|(_, parts)| of(parts)).sum()
     }
@@ -257,7 +263,7 @@ impl LockChecker {
         errors: &mut Violations,
     ) {
         self.granted += 1;
-        self.touch(grant.zone, &grant.parts);
+        self.record_changed_locks(grant.zone, &grant.parts);
         for part in grant.parts.iter() {
             let lock = (grant.zone, part.key.clone());
             let highest = self.highest.entry(lock).or_default();
@@ -278,20 +284,20 @@ impl LockChecker {
             }
             for ((zone, fence), live) in &self.live {
                 let other = live.parts.of(&part.key).filter(|_| *zone == grant.zone);
-                match other.map(|other| compatible(other.mode, part.mode)) {
+                match other.map(|other| are_modes_compatible(other.mode, part.mode)) {
                     None => {}
                     Some(true) => self.shared += 1,
                     Some(false) => {
                         let overlap = ((*zone, *fence), grant.fence, part.clone());
-                        self.met.push(overlap);
+                        self.overlaps.push(overlap);
                     }
                 }
             }
             for ((zone, fence), lost) in &self.lost {
                 let other = lost.parts.of(&part.key).filter(|_| *zone == grant.zone);
-                if other.is_some_and(|other| !compatible(other.mode, part.mode)) {
+                if other.is_some_and(|other| !are_modes_compatible(other.mode, part.mode)) {
                     let overlap = ((*zone, *fence), grant.fence, part.clone());
-                    self.met.push(overlap);
+                    self.overlaps.push(overlap);
                 }
             }
         }
@@ -309,7 +315,7 @@ impl LockChecker {
             renewals: 0,
             entered: grant.entered,
             delay_ms: grant.delay_ms,
-            last: None,
+            revoked_end: None,
         };
         self.live.insert((grant.zone, grant.fence), live);
     }
@@ -322,7 +328,7 @@ impl LockChecker {
     }
 
     /// A grant was reported to a retry. From then on a static grant has no end, even if its server had told no client before.
-    pub fn on_replayed(&mut self, grant: &Grant) {
+    pub fn on_grant_replayed(&mut self, grant: &Grant) {
         let live = self.live.get_mut(&(grant.zone, grant.fence));
         if let Some(live) =
             live.filter(|_| grant.life == Lifetime::Static && grant.remaining_ms.is_none())
@@ -354,7 +360,7 @@ impl LockChecker {
                 session, ttl_ms, ..
             } => {
                 let deadline = after_ms(stamp, *ttl_ms);
-                let (grace, before) = (self.grace, self.before);
+                let (grace, before) = (self.grace, self.last_stamp);
                 let known = self.sessions.get(session);
                 let is_alive =
                     known.is_none_or(|known| grace.extend_deadline(known.latest_end()) > before);
@@ -368,8 +374,8 @@ impl LockChecker {
                 let of_it = |_: &_, live: &mut LiveGrant| live.session == Some(*session);
                 let ended: Vec<_> = self.live.extract_if(.., of_it).collect();
                 for ((zone, _), live) in ended {
-                    self.touch(zone, &live.parts);
-                    self.unsaid += live.parts.count();
+                    self.record_changed_locks(zone, &live.parts);
+                    self.pending_cleanup += live.parts.count();
                 }
             }
             _ => {}
@@ -402,9 +408,9 @@ impl LockChecker {
         {
             live.entered = entered;
         } else if let Some(live) = self.live.remove(&grant_id) {
-            self.touch(zone, &live.parts);
-            let session = live.session.filter(|_| live.last.is_some());
-            if let Some(taken) = session.and_then(|session| self.taken.get_mut(&session)) {
+            self.record_changed_locks(zone, &live.parts);
+            let session = live.session.filter(|_| live.revoked_end.is_some());
+            if let Some(taken) = session.and_then(|session| self.forced.get_mut(&session)) {
                 taken.remove(&fence);
             }
         }
@@ -421,30 +427,30 @@ impl LockChecker {
             errors.record("only a current grant is revoked", format!("fence {fence}"));
             return;
         };
-        let is_earlier = live.last.is_none_or(|before| last <= before);
+        let is_earlier = live.revoked_end.is_none_or(|before| last <= before);
         errors.check(is_earlier, "no revocation is put off", || {
             format!("fence {fence}, {live:?}, then {last:?}")
         });
-        live.last = Some(last);
+        live.revoked_end = Some(last);
         if let Some(session) = live.session {
-            self.taken.entry(session).or_default().insert(fence);
+            self.forced.entry(session).or_default().insert(fence);
         }
     }
 
     /// Whether the time of a revoked grant is over, though it may not be swept yet.
     pub fn is_past_revocation(&self, live: &LiveGrant, stamp: ClusterTime) -> bool {
-        live.last
+        live.revoked_end
             .is_some_and(|last| self.grace.extend_deadline(last) <= stamp)
     }
 
     /// Whether an operator revoked an active grant.
     pub fn is_revoked(&self, grant_id: (ZoneId, Fence)) -> bool {
         let live = self.live.get(&grant_id);
-        live.is_some_and(|live| live.last.is_some())
+        live.is_some_and(|live| live.revoked_end.is_some())
     }
 
     /// A grant ended without a request of its holder.
-    pub fn on_lost(
+    pub fn on_grant_lost(
         &mut self,
         zone: ZoneId,
         fence: Fence,
@@ -455,14 +461,14 @@ impl LockChecker {
             errors.record("only what stands is lost", format!("fence {fence}"));
             return;
         };
-        self.touch(zone, &live.parts);
+        self.record_changed_locks(zone, &live.parts);
         self.begin_lock_delay((zone, fence), &live, stamp);
         // An expired grant holds nothing, though its end may be reported later.
         let session = live.session.and_then(|id| self.sessions.get(&id));
         let is_session_over =
             session.is_none_or(|session| self.grace.extend_deadline(session.deadline) <= stamp);
         errors.check(
-            is_session_over || live.last.is_some_and(|last| stamp >= last),
+            is_session_over || live.revoked_end.is_some_and(|last| stamp >= last),
             "a living session keeps its locks unless they are revoked",
             || format!("fence {fence} at {stamp:?}, {live:?}"),
         );
@@ -477,7 +483,12 @@ impl LockChecker {
     }
 
     /// Keeps other clients out of a lost grant for as long as its lock delay.
-    fn begin_lock_delay(&mut self, grant_id: (ZoneId, Fence), live: &LiveGrant, stamp: ClusterTime) {
+    fn begin_lock_delay(
+        &mut self,
+        grant_id: (ZoneId, Fence),
+        live: &LiveGrant,
+        stamp: ClusterTime,
+    ) {
         if live.delay_ms > 0 {
             let (parts, until) = (live.parts.clone(), after_ms(stamp, live.delay_ms));
             self.lost.insert(grant_id, LostGrant { parts, until });
@@ -497,29 +508,29 @@ impl LockChecker {
             format!("fence {fence}")
         });
         if let Some(live) = live {
-            self.touch(zone, &live.parts);
+            self.record_changed_locks(zone, &live.parts);
             self.begin_lock_delay((zone, fence), &live, stamp);
             if let Some(session) = live.session {
-                self.taken.entry(session).or_default().insert(fence);
+                self.forced.entry(session).or_default().insert(fence);
             }
         }
     }
 
     /// The number of grants that operators took or revoked in the session of an active grant.
-    pub fn forced_in_session(&self, zone: ZoneId, fence: Fence) -> Option<usize> {
+    pub fn forced_count_in_session(&self, zone: ZoneId, fence: Fence) -> Option<usize> {
         let session = self.live_grant(zone, fence)?.session?;
-        Some(self.taken.get(&session).map_or(0, BTreeSet::len))
+        Some(self.forced.get(&session).map_or(0, BTreeSet::len))
     }
 
     /// An entry was applied, with room for `budget` further ends. Whatever is overdue by more than the grace period must be
     /// gone, unless that room was used up too (rule 42).
-    pub fn on_applied(&mut self, stamp: ClusterTime, budget: usize, errors: &mut Violations) {
+    pub fn on_entry_applied(&mut self, stamp: ClusterTime, budget: usize, errors: &mut Violations) {
         let grace = self.grace;
         let over = |_: &_, lost: &mut LostGrant| grace.extend_deadline(lost.until) <= stamp;
         for (_, lost) in self.lost.extract_if(.., over) {
-            self.unsaid += lost.parts.count();
+            self.pending_cleanup += lost.parts.count();
         }
-        for (old, new, part) in self.met.drain(..) {
+        for (old, new, part) in self.overlaps.drain(..) {
             let lost = self.lost.get(&old);
             errors.check(lost.is_none(), "a lock delay keeps others out", || {
                 format!("granted under {new} while {} was lost: {lost:?}", old.1)
@@ -527,7 +538,7 @@ impl LockChecker {
             let live = self.live.get(&old);
             let other = live.and_then(|live| live.parts.of(&part.key));
             errors.check(
-                other.is_none_or(|other| compatible(other.mode, part.mode)),
+                other.is_none_or(|other| are_modes_compatible(other.mode, part.mode)),
                 "mutual exclusion in the log",
                 || format!("granted under {new} while {} stands: {live:?}", old.1),
             );
@@ -540,14 +551,14 @@ impl LockChecker {
                 || format!("{key:?}: {taken} of {capacity}"),
             );
         }
-        self.before = stamp;
-        let unsaid = self.unsaid.min(budget);
-        self.unsaid -= unsaid;
+        self.last_stamp = stamp;
+        let unsaid = self.pending_cleanup.min(budget);
+        self.pending_cleanup -= unsaid;
         if unsaid == budget {
             return;
         }
         let late = |deadline: ClusterTime| grace.extend_deadline(deadline) < stamp;
-        let is_over = |live: &LiveGrant| match live.last {
+        let is_over = |live: &LiveGrant| match live.revoked_end {
             // The end of a renewed grant is told in whole milliseconds.
             Some(last) => {
                 let reported = live.deadline.map_or(last, |deadline| after_ms(deadline, 1));

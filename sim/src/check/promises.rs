@@ -30,7 +30,7 @@ pub struct PromisePart<'a> {
 pub struct PromiseChecker {
     boot: Boot,
     /// The highest ballot that the server told another one it promised.
-    said: Ballot,
+    sent: Ballot,
     /// The highest ballot on the image of its superblock.
     durable: Ballot,
     /// The entry of each slot on its disk image, at the highest ballot; without a ballot if it is
@@ -40,7 +40,7 @@ pub struct PromiseChecker {
     snapshot: Slot,
     /// The last ballot that the server led under. A new leader learns from a quorum of promises
     /// which values were not chosen, and forgets them.
-    led: Ballot,
+    led_ballot: Ballot,
     /// The last slot that it knew to be decided from its disk at its last start.
     recovered: Slot,
     /// Whether it lost its disk.
@@ -64,7 +64,7 @@ impl PromiseChecker {
 
     /// The server tells a candidate, or by an acknowledgement a leader, that it promised `ballot`.
     pub fn on_promise_sent(&mut self, server: usize, ballot: Ballot, errors: &mut Violations) {
-        self.said = self.said.max(ballot);
+        self.sent = self.sent.max(ballot);
         errors.check(
             ballot <= self.durable,
             "a promise waits for the disk",
@@ -79,8 +79,8 @@ impl PromiseChecker {
     }
 
     /// The server proposes under `ballot`.
-    pub fn on_lead(&mut self, ballot: Ballot) {
-        self.led = self.led.max(ballot);
+    pub fn on_leading(&mut self, ballot: Ballot) {
+        self.led_ballot = self.led_ballot.max(ballot);
     }
 
     /// The server tells a candidate what it accepted. All that it reports about one ballot, in
@@ -113,17 +113,20 @@ impl PromiseChecker {
         // The server may have accepted or learned entries under this ballot while the promise
         // waited for the disk.
         let counts = |held: &Ballot| {
-            *held >= self.led && *held < part.ballot && held.epoch == part.ballot.epoch
+            *held >= self.led_ballot && *held < part.ballot && held.epoch == part.ballot.epoch
         };
         for (slot, (held, hash)) in self.image.range(part.first..end) {
             let Some(held) = held.filter(counts) else {
                 continue;
             };
             let reported = part.reports.iter().find(|report| report.slot == *slot);
-            let is_reported = reported.is_some_and(|reported| reported.ballot > held || reported.entry.hash() == *hash);
+            let is_reported = reported
+                .is_some_and(|reported| reported.ballot > held || reported.entry.hash() == *hash);
             errors.check(is_reported, "a promise tells what is on the disk", || {
                 let reported = reported.map(|reported| reported.ballot);
-                format!("server {number} holds slot {slot} under {held}, and tells {reported:?} of it")
+                format!(
+                    "server {number} holds slot {slot} under {held}, and tells {reported:?} of it"
+                )
             });
         }
     }
@@ -168,7 +171,7 @@ impl PromiseChecker {
     }
 
     /// A whole snapshot is on the disk image.
-    pub fn on_snapshot(&mut self, slot: Slot) {
+    pub fn on_snapshot_durable(&mut self, slot: Slot) {
         self.snapshot = self.snapshot.max(slot);
     }
 
@@ -181,13 +184,13 @@ impl PromiseChecker {
     }
 
     /// Whether the disk image has an entry for this slot, or a snapshot above it.
-    pub fn has_slot(&self, slot: Slot) -> bool {
+    pub fn has_slot_on_disk(&self, slot: Slot) -> bool {
         slot <= self.snapshot.max(self.recovered) || self.image.contains_key(&slot)
     }
 
     /// Whether the disk image has all that is chosen up to here, or may have had it before the disk
     /// was lost.
-    pub fn has_all_chosen(&self, upto: Slot, votes: &VoteChecker) -> bool {
+    pub fn has_all_chosen_on_disk(&self, upto: Slot, votes: &VoteChecker) -> bool {
         if self.is_lost {
             return true;
         }
@@ -245,13 +248,13 @@ impl PromiseChecker {
             || format!("server {name}: boot {} after {}", recovered.boot, self.boot),
         );
         errors.check(
-            recovered.promised >= self.durable.max(self.said),
+            recovered.promised >= self.durable.max(self.sent),
             "promises never go back",
             || {
                 format!(
                     "server {name} recovered {}, promised {}",
                     recovered.promised,
-                    self.durable.max(self.said)
+                    self.durable.max(self.sent)
                 )
             },
         );

@@ -2,7 +2,7 @@
 //! having come a minute earlier.
 
 use super::Violations;
-use super::locks::compatible;
+use super::locks::are_modes_compatible;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tenure_core::base::ids::{TicketId, ZoneId};
@@ -13,10 +13,10 @@ use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// The position of a waiter. Conversions, whose first field is false, go before all other claims.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-struct QueueKey(bool, Duration, TicketId);
+struct QueuePosition(bool, Duration, TicketId);
 
-impl QueueKey {
-    fn of(acquire: &Acquire, arrived: ClusterTime, ticket: TicketId) -> Self {
+impl QueuePosition {
+    fn of_claim(acquire: &Acquire, arrived: ClusterTime, ticket: TicketId) -> Self {
         let levels_below = u32::from(9 - acquire.priority);
         let minutes = Duration::from_secs(60) * levels_below;
         Self(true, arrived.since(ClusterTime::ZERO) + minutes, ticket)
@@ -30,14 +30,14 @@ impl QueueKey {
 /// The wait queues by key, in the order of their positions.
 #[derive(Debug, Default)]
 pub struct QueueOrderChecker {
-    lines: BTreeMap<(ZoneId, Key), BTreeMap<QueueKey, Mode>>,
-    of_ticket: BTreeMap<TicketId, (ZoneId, QueueKey, LockSet)>,
+    queues: BTreeMap<(ZoneId, Key), BTreeMap<QueuePosition, Mode>>,
+    by_ticket: BTreeMap<TicketId, (ZoneId, QueuePosition, LockSet)>,
     /// Claims for any of several locks. The log does not tell which queues they leave, so they are
     /// in none here.
-    any: BTreeSet<TicketId>,
+    any_of: BTreeSet<TicketId>,
     /// Waiters that were disconnected for a while. They are in no queue here, because the log does
     /// not tell when they came back.
-    away: BTreeSet<TicketId>,
+    disconnected: BTreeSet<TicketId>,
     /// Waiters that were offered their locks, or got them from a holder.
     served: BTreeSet<TicketId>,
     last: TicketId,
@@ -46,13 +46,13 @@ pub struct QueueOrderChecker {
 impl QueueOrderChecker {
     /// The number of queue entries in use.
     pub fn entry_count(&self) -> usize {
-        let parts = self.of_ticket.values().map(|(_, _, parts)| parts);
+        let parts = self.by_ticket.values().map(|(_, _, parts)| parts);
         parts.map(LockSet::count).sum()
     }
 
     /// The number of keys that a waiting ticket asks for.
-    pub fn key_count(&self, ticket: TicketId) -> usize {
-        let known = self.of_ticket.get(&ticket);
+    pub fn requested_lock_count(&self, ticket: TicketId) -> usize {
+        let known = self.by_ticket.get(&ticket);
         known.map_or(0, |(_, _, parts)| parts.count())
     }
 
@@ -64,7 +64,7 @@ impl QueueOrderChecker {
         (acquire, arrived): (&Acquire, ClusterTime),
         errors: &mut Violations,
     ) -> bool {
-        let turn = QueueKey::of(acquire, arrived, ticket);
+        let turn = QueuePosition::of_claim(acquire, arrived, ticket);
         let passes = self.enqueue((zone, &acquire.parts), turn, acquire.any.is_some(), errors);
         if acquire.parts.indirect().is_some() {
             // The log does not tell in which queue it waits. It must still pass no other claim.
@@ -82,19 +82,19 @@ impl QueueOrderChecker {
         arrived: ClusterTime,
         errors: &mut Violations,
     ) {
-        let turn = QueueKey::of_conversion(arrived, ticket);
+        let turn = QueuePosition::of_conversion(arrived, ticket);
         self.enqueue((zone, parts), turn, false, errors);
     }
 
     fn enqueue(
         &mut self,
         (zone, parts): (ZoneId, &LockSet),
-        turn: QueueKey,
+        turn: QueuePosition,
         is_any: bool,
         errors: &mut Violations,
     ) -> bool {
         let ticket = turn.2;
-        if self.of_ticket.contains_key(&ticket) {
+        if self.by_ticket.contains_key(&ticket) {
             return false; // a repeated answer with the same ticket
         }
         errors.check(self.last < ticket, "tickets rise", || {
@@ -103,14 +103,14 @@ impl QueueOrderChecker {
         self.last = ticket;
         let mut passes = false;
         if is_any {
-            self.any.insert(ticket);
+            self.any_of.insert(ticket);
         }
         for part in parts.iter().filter(|_| !is_any) {
-            let line = self.lines.entry((zone, part.key.clone())).or_default();
+            let line = self.queues.entry((zone, part.key.clone())).or_default();
             passes |= line.last_key_value().is_some_and(|(last, _)| turn < *last);
             line.insert(turn, part.mode);
         }
-        self.of_ticket.insert(ticket, (zone, turn, parts.clone()));
+        self.by_ticket.insert(ticket, (zone, turn, parts.clone()));
         passes
     }
 
@@ -126,23 +126,23 @@ impl QueueOrderChecker {
 
     /// The client of a ticket is disconnected. Others go before it, and it may go before them when
     /// it is back.
-    pub fn on_skipped(&mut self, ticket: TicketId) {
+    pub fn on_waiter_disconnected(&mut self, ticket: TicketId) {
         self.served.remove(&ticket);
-        self.any.remove(&ticket);
-        self.away.insert(ticket);
+        self.any_of.remove(&ticket);
+        self.disconnected.insert(ticket);
         self.leave_queues(ticket);
     }
 
     /// A ticket was granted or offered its locks.
     pub fn on_served(&mut self, ticket: TicketId, errors: &mut Violations) {
-        let Some((zone, turn, parts)) = self.of_ticket.get(&ticket) else {
+        let Some((zone, turn, parts)) = self.by_ticket.get(&ticket) else {
             return;
         };
-        if !self.served.insert(ticket) || self.away.contains(&ticket) {
+        if !self.served.insert(ticket) || self.disconnected.contains(&ticket) {
             return;
         }
         let passed = |part: &Part| self.first_overtaken(*zone, &part.key, (*turn, part.mode));
-        if self.any.contains(&ticket) {
+        if self.any_of.contains(&ticket) {
             let passed = parts.iter().all(|part| passed(part).is_some());
             errors.check(!passed, "first come, first served", || {
                 format!("ticket {ticket} passed others on each of {parts:?}")
@@ -163,11 +163,11 @@ impl QueueOrderChecker {
         &self,
         zone: ZoneId,
         key: &Key,
-        (turn, mode): (QueueKey, Mode),
-    ) -> Option<QueueKey> {
-        let line = self.lines.get(&(zone, key.clone()))?;
+        (turn, mode): (QueuePosition, Mode),
+    ) -> Option<QueuePosition> {
+        let line = self.queues.get(&(zone, key.clone()))?;
         let mut before = line.range(..turn);
-        let passed = before.find(|(_, other)| !compatible(mode, **other))?;
+        let passed = before.find(|(_, other)| !are_modes_compatible(mode, **other))?;
         Some(*passed.0)
     }
 
@@ -180,7 +180,7 @@ impl QueueOrderChecker {
         errors: &mut Violations,
     ) {
         let newest = TicketId::new(u64::MAX);
-        let turn = QueueKey::of(acquire, arrived, newest);
+        let turn = QueuePosition::of_claim(acquire, arrived, newest);
         self.check_no_overtaking((zone, &acquire.parts), turn, errors);
     }
 
@@ -192,14 +192,14 @@ impl QueueOrderChecker {
         arrived: ClusterTime,
         errors: &mut Violations,
     ) {
-        let turn = QueueKey::of_conversion(arrived, TicketId::new(u64::MAX));
+        let turn = QueuePosition::of_conversion(arrived, TicketId::new(u64::MAX));
         self.check_no_overtaking((zone, parts), turn, errors);
     }
 
     fn check_no_overtaking(
         &self,
         (zone, parts): (ZoneId, &LockSet),
-        turn: QueueKey,
+        turn: QueuePosition,
         errors: &mut Violations,
     ) {
         for part in parts.iter() {
@@ -211,20 +211,20 @@ impl QueueOrderChecker {
     }
 
     /// A ticket ended.
-    pub fn on_ended(&mut self, ticket: TicketId) {
+    pub fn on_ticket_ended(&mut self, ticket: TicketId) {
         self.served.remove(&ticket);
-        self.any.remove(&ticket);
-        self.away.remove(&ticket);
+        self.any_of.remove(&ticket);
+        self.disconnected.remove(&ticket);
         self.leave_queues(ticket);
-        self.of_ticket.remove(&ticket);
+        self.by_ticket.remove(&ticket);
     }
 
     fn leave_queues(&mut self, ticket: TicketId) {
-        let Some((zone, turn, parts)) = self.of_ticket.get(&ticket) else {
+        let Some((zone, turn, parts)) = self.by_ticket.get(&ticket) else {
             return;
         };
         for part in parts.iter() {
-            if let Some(line) = self.lines.get_mut(&(*zone, part.key.clone())) {
+            if let Some(line) = self.queues.get_mut(&(*zone, part.key.clone())) {
                 line.remove(turn);
             }
         }

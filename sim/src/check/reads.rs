@@ -30,7 +30,7 @@ impl ReadChecker {
     }
 
     /// Every lock that was ever held.
-    pub fn keys(&self) -> Vec<(ZoneId, Key)> {
+    pub fn locks_ever_held(&self) -> Vec<(ZoneId, Key)> {
         self.holders.keys().cloned().collect()
     }
 
@@ -84,7 +84,7 @@ impl ReadChecker {
     }
 
     /// A client was told whether a grant holds a lock.
-    pub fn on_verdict(
+    pub fn on_verify_answered(
         &self,
         (began, slot): (Slot, Slot),
         zone: ZoneId,

@@ -2,7 +2,7 @@
 //! its sending if its client dated it, and otherwise from its arrival at a server.
 
 use super::Violations;
-use super::not_applied::{ReceivedRequest, RequestIdentity};
+use super::not_applied_replies::{ReceivedRequest, RequestIdentity};
 use crate::Nanos;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -35,7 +35,7 @@ pub struct DeadlineChecker {
     proposed: BTreeMap<ClusterTime, Nanos>,
     /// The stamps of the chosen entries, with the true time by which each was proposed.
     chosen: Vec<(Nanos, ClusterTime)>,
-    done: BTreeSet<RequestIdentity>,
+    applied: BTreeSet<RequestIdentity>,
 }
 
 impl DeadlineChecker {
@@ -60,7 +60,7 @@ impl DeadlineChecker {
     }
 
     /// An entry was chosen, and agreed time is `stamp`.
-    pub fn on_entry(&mut self, stamp: ClusterTime) {
+    pub fn on_entry_chosen(&mut self, stamp: ClusterTime) {
         self.proposed = self.proposed.split_off(&stamp);
         if let Some(at) = self.proposed.get(&stamp) {
             let last = self.chosen.last().map_or(0, |(at, _)| *at);
@@ -69,14 +69,19 @@ impl DeadlineChecker {
     }
 
     /// A command took effect at `stamp`, or its answer was repeated.
-    pub fn on_applied(&mut self, command: &Command, stamp: ClusterTime, errors: &mut Violations) {
+    pub fn on_command_applied(
+        &mut self,
+        command: &Command,
+        stamp: ClusterTime,
+        errors: &mut Violations,
+    ) {
         let Some(name) = RequestIdentity::of_command(command) else {
             return;
         };
         let CommandId { node, boot, .. } = command.command_id;
         let begin = self.begins.get(&(node, boot, name.clone()));
         // A server with a wrong clock cannot tell for how long it has had a request.
-        let is_checked = self.done.insert(name) && errors.clock_slack == 0;
+        let is_checked = self.applied.insert(name) && errors.clock_slack == 0;
         let Some(begin) = begin.filter(|_| is_checked) else {
             return;
         };

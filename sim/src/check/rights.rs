@@ -26,7 +26,7 @@ pub struct RightsChecker {
 
 impl RightsChecker {
     /// Checks the commands of an entry before it is applied.
-    pub fn on_entry(
+    pub fn check_entry_commands(
         &mut self,
         now: ClusterTime,
         commands: &BTreeMap<CommandId, Command>,
@@ -47,7 +47,7 @@ impl RightsChecker {
             let past = self.past.iter().map(|(_, rights)| rights);
             let mut known = past.chain(self.last.iter().map(|(_, rights)| rights));
             let may = |rights: &config::Rights| {
-                let mut keys = locks_of(&command.operation).into_iter();
+                let mut keys = locks_needing_rights(&command.operation).into_iter();
                 keys.all(|key| may_lock(rights, &user, key))
             };
             errors.check(
@@ -60,13 +60,18 @@ impl RightsChecker {
 
     /// Checks that a user still has the right to the locks of its claim when it gets them or begins
     /// to wait, after an entry at `now`. That entry may have changed the rights before or after.
-    pub fn on_served(&self, now: ClusterTime, command: &Command, errors: &mut Violations) {
+    pub fn check_claim_still_allowed(
+        &self,
+        now: ClusterTime,
+        command: &Command,
+        errors: &mut Violations,
+    ) {
         let user = String::from_utf8_lossy(&command.principal);
         let past = self.past.iter().filter(|(until, _)| *until == now);
         let last = self.last.iter().map(|(_, rights)| rights);
         let mut known = past.map(|(_, rights)| rights).chain(last);
         let may = |rights: &config::Rights| {
-            let mut keys = locks_of(&command.operation).into_iter();
+            let mut keys = locks_needing_rights(&command.operation).into_iter();
             keys.all(|key| may_lock(rights, &user, key))
         };
         errors.check(
@@ -77,7 +82,7 @@ impl RightsChecker {
     }
 
     /// Records the rights after an entry.
-    pub fn on_applied(&mut self, now: ClusterTime, shared: &SharedConfig) {
+    pub fn record_rights(&mut self, now: ClusterTime, shared: &SharedConfig) {
         let change = shared.version().change;
         if self.last.as_ref().is_some_and(|(last, _)| *last == change) {
             return;
@@ -90,7 +95,7 @@ impl RightsChecker {
 }
 
 /// The locks that a command takes, keeps or changes. A release needs no right.
-fn locks_of(operation: &Operation) -> Vec<&Key> {
+fn locks_needing_rights(operation: &Operation) -> Vec<&Key> {
     match operation {
         Operation::Acquire(acquire) => acquire.parts.iter().map(|part| &part.key).collect(),
         Operation::Convert(convert) => convert.parts.iter().map(|part| &part.key).collect(),
@@ -115,18 +120,17 @@ fn may_lock(rights: &config::Rights, user: &str, key: &Key) -> bool {
 mod tests {
     use super::*;
     use crate::scenario::{Plan, Scenario};
-    use crate::server::genesis;
+    use crate::server::genesis_config;
     use crate::workload::ZONE;
     use tenure_core::base::ids::{Boot, NodeId, Slot};
     use tenure_core::config::{Change, Right, Rule, UserQuota};
     use tenure_core::protocol::command::{RetryIdentity, Validity};
 
-    fn path(name: &str) -> Key {
+    fn path_key(name: &str) -> Key {
         Key::from_path(name).expect("a path is a key")
     }
 
-    /// Whether the checker reports a user's change of a lock as forbidden.
-    fn is_reported(rights: &RightsChecker, now: ClusterTime, lock: &str) -> bool {
+    fn is_reported_as_forbidden(rights: &RightsChecker, now: ClusterTime, lock: &str) -> bool {
         let command_id = CommandId {
             node: NodeId::new(1),
             boot: Boot::new(1),
@@ -139,26 +143,26 @@ mod tests {
             client: RetryIdentity::None,
             command_id,
             operation: Operation::Resize {
-                key: path(lock),
+                key: path_key(lock),
                 capacity: 1,
             },
         };
         let (mut rights, mut errors) = (rights.clone(), Violations::default());
-        rights.on_entry(now, &BTreeMap::from([(command_id, command)]), &mut errors);
+        rights.check_entry_commands(now, &BTreeMap::from([(command_id, command)]), &mut errors);
         errors.first().is_some()
     }
 
     #[test]
     fn a_right_counts_until_no_server_can_believe_in_it() {
         let knobs = Plan::draw(Scenario::Calm, 1).host;
-        let (mut shared, mut rights) = (genesis(3, &knobs), RightsChecker::default());
-        rights.on_applied(ClusterTime::ZERO, &shared);
-        assert!(is_reported(&rights, ClusterTime::ZERO, "a"));
+        let (mut shared, mut rights) = (genesis_config(3, &knobs), RightsChecker::default());
+        rights.record_rights(ClusterTime::ZERO, &shared);
+        assert!(is_reported_as_forbidden(&rights, ClusterTime::ZERO, "a"));
         let rule = Rule {
             user: "ann".to_owned(),
             right: Right {
                 verb: Verb::Lock,
-                locks: Locks::One(path("a").as_bytes().to_vec()),
+                locks: Locks::One(path_key("a").as_bytes().to_vec()),
                 zone: Some(ZONE),
                 quota: UserQuota::NONE,
             },
@@ -167,11 +171,15 @@ mod tests {
             let last = shared.version().change;
             let changed = shared.apply(Slot::new(slot), ClusterTime::ZERO, "", last, &change);
             shared = changed.expect("the rules allow it");
-            rights.on_applied(ClusterTime::ZERO, &shared);
+            rights.record_rights(ClusterTime::ZERO, &shared);
         }
-        assert!(!is_reported(&rights, ClusterTime::ZERO.plus(LATE), "a"));
-        assert!(is_reported(&rights, ClusterTime::ZERO, "b"));
+        assert!(!is_reported_as_forbidden(
+            &rights,
+            ClusterTime::ZERO.plus(LATE),
+            "a"
+        ));
+        assert!(is_reported_as_forbidden(&rights, ClusterTime::ZERO, "b"));
         let later = ClusterTime::ZERO.plus(LATE + Duration::from_millis(1));
-        assert!(is_reported(&rights, later, "a"));
+        assert!(is_reported_as_forbidden(&rights, later, "a"));
     }
 }

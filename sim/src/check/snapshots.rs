@@ -11,17 +11,18 @@ use tenure_core::machine::{Machine, StateScope};
 pub struct SnapshotChecker {
     /// The expected snapshots, with the hash of the state of the checkers' machine. None for a
     /// snapshot that was made late.
-    due: BTreeMap<Slot, (SnapshotId, Option<u64>)>,
+    expected: BTreeMap<Slot, (SnapshotId, Option<u64>)>,
 }
 
 impl SnapshotChecker {
     /// A snapshot is due by the checkers' machine.
-    pub fn on_due(&mut self, machine: &mut Machine) {
+    pub fn record_expected_snapshot(&mut self, machine: &mut Machine) {
         machine.begin_snapshot();
         loop {
             match machine.write_snapshot_slice(usize::MAX) {
                 Some(SnapshotSlice::Done { id, .. }) => {
-                    self.due.insert(id.slot, (id, Some(machine.state_hash())));
+                    self.expected
+                        .insert(id.slot, (id, Some(machine.state_hash())));
                     return;
                 }
                 Some(SnapshotSlice::More | SnapshotSlice::Chunk { .. }) => {}
@@ -40,9 +41,9 @@ impl SnapshotChecker {
         errors: &mut Violations,
     ) {
         if is_late {
-            self.due.entry(id.slot).or_insert((id, None));
+            self.expected.entry(id.slot).or_insert((id, None));
         }
-        let known = self.due.get(&id.slot).map(|(known, _)| *known);
+        let known = self.expected.get(&id.slot).map(|(known, _)| *known);
         errors.check(known == Some(id), "equal logs give equal snapshots", || {
             format!("server {} has {id}, it should be {known:?}", server + 1)
         });
@@ -57,7 +58,7 @@ impl SnapshotChecker {
         errors: &mut Violations,
     ) {
         self.on_completed(server, id, false, errors);
-        let known = self.due.get(&id.slot).and_then(|(_, hash)| *hash);
+        let known = self.expected.get(&id.slot).and_then(|(_, hash)| *hash);
         let is_same = machine.applied() != id.slot
             || machine.scope() == StateScope::Witness
             || known.is_none_or(|known| known == machine.state_hash());

@@ -53,7 +53,7 @@ impl StaticGrantChecker {
     }
 
     /// The log gave a grant an end. Returns whether no client had heard of the grant.
-    pub fn on_end_set(&mut self, fence: Fence) -> bool {
+    pub fn on_expiry_set(&mut self, fence: Fence) -> bool {
         let mut claims = self.claims.values_mut();
         claims.any(|claim| claim.endless.take_if(|(of, _)| *of == fence).is_some())
     }
@@ -66,14 +66,14 @@ impl StaticGrantChecker {
     }
 
     /// A server installed a snapshot, and so did not see the answers to its commands.
-    pub fn on_installed(&mut self, node: NodeId) {
+    pub fn on_snapshot_installed(&mut self, node: NodeId) {
         let proposed = |claim: &UndeliveredClaim| claim.servers.iter().any(|(of, _)| *of == node);
         let skipped = self.claims.extract_if(.., |_, claim| proposed(claim));
         self.unchecked.extend(skipped.map(|(holder, _)| holder));
     }
 
     /// Checks the grants that are still held, and whose servers are healthy and have not restarted.
-    pub fn check(
+    pub fn check_no_ownerless_grant(
         &self,
         now: ClusterTime,
         is_held: impl Fn(Fence) -> bool,

@@ -46,7 +46,7 @@ pub struct VoteChecker {
     bases: BTreeMap<Ballot, Slot>,
     reproposed: u64,
     /// The memberships in proposed stop-signs.
-    begun: Vec<Membership>,
+    stop_signs: Vec<Membership>,
 }
 
 impl VoteChecker {
@@ -62,7 +62,7 @@ impl VoteChecker {
             leaders: BTreeMap::new(),
             bases: BTreeMap::new(),
             reproposed: 0,
-            begun: Vec::new(),
+            stop_signs: Vec::new(),
         }
     }
 
@@ -72,7 +72,7 @@ impl VoteChecker {
     }
 
     /// What is chosen for a slot.
-    pub fn chosen(&self, slot: Slot) -> Option<&Chosen> {
+    pub fn chosen_value(&self, slot: Slot) -> Option<&Chosen> {
         self.chosen.get(&slot)
     }
 
@@ -82,7 +82,13 @@ impl VoteChecker {
     }
 
     /// `server`, started for the `boot`-th time, acts as the owner of `ballot`.
-    pub fn on_lead(&mut self, server: usize, boot: Boot, ballot: Ballot, errors: &mut Violations) {
+    pub fn on_leading(
+        &mut self,
+        server: usize,
+        boot: Boot,
+        ballot: Ballot,
+        errors: &mut Violations,
+    ) {
         errors.check(
             ballot.node.get() == server as u64 + 1,
             "a ballot is used by its owner alone",
@@ -103,7 +109,7 @@ impl VoteChecker {
 
     /// The owner of `ballot` proposes only above `base` under it. Everything up to `base` must be
     /// chosen.
-    pub fn on_base(&mut self, ballot: Ballot, base: Slot, errors: &mut Violations) {
+    pub fn check_ballot_base(&mut self, ballot: Ballot, base: Slot, errors: &mut Violations) {
         let known = *self.bases.entry(ballot).or_insert(base);
         errors.check(known == base, "a ballot has one base", || {
             format!("{ballot}: {known} and {base}")
@@ -117,7 +123,7 @@ impl VoteChecker {
     }
 
     /// The base of a ballot: its owner proposes only above this slot.
-    pub fn base(&self, ballot: Ballot) -> Slot {
+    pub fn ballot_base(&self, ballot: Ballot) -> Slot {
         self.bases.get(&ballot).copied().unwrap_or_default()
     }
 
@@ -167,9 +173,9 @@ impl VoteChecker {
 
     /// Records a proposed stop-sign by the membership that it begins. Returns whether it was known.
     pub fn record_stop_sign(&mut self, next: &Membership) -> bool {
-        let is_known = self.begun.contains(next);
+        let is_known = self.stop_signs.contains(next);
         if !is_known {
-            self.begun.push(next.clone());
+            self.stop_signs.push(next.clone());
         }
         is_known
     }
@@ -182,7 +188,7 @@ impl VoteChecker {
 
     /// Whether this value is chosen for this slot.
     pub fn is_chosen(&self, slot: Slot, hash: u64) -> bool {
-        let chosen = self.chosen(slot);
+        let chosen = self.chosen_value(slot);
         chosen.is_some_and(|chosen| chosen.entry.hash() == hash)
     }
 
@@ -339,7 +345,7 @@ impl VoteChecker {
     /// A server read this entry back as decided, or sends it as decided.
     pub fn on_decided_entry(&self, slot: Slot, entry: &Entry, errors: &mut Violations) {
         let same = self
-            .chosen(slot)
+            .chosen_value(slot)
             .is_some_and(|chosen| chosen.entry.hash() == entry.hash());
         errors.check(same, "agreement", || {
             format!("slot {slot} is given out as decided with a value that is not chosen")

@@ -13,7 +13,7 @@ pub struct Clock {
     anchor_true: Nanos,
     anchor_local: u64,
     rate_ppm: i64,
-    read: u64,
+    last_read: u64,
 }
 
 impl Clock {
@@ -23,7 +23,7 @@ impl Clock {
             anchor_true: now,
             anchor_local: local,
             rate_ppm,
-            read: local,
+            last_read: local,
         }
     }
 
@@ -42,14 +42,14 @@ impl Clock {
     /// The time that the clock shows. If its source went back, it stands still, as a host's clock
     /// must.
     pub fn read(&mut self, now: Nanos) -> HostTime {
-        self.read = self.read.max(self.source_time(now));
-        HostTime::from_nanos(self.read)
+        self.last_read = self.last_read.max(self.source_time(now));
+        HostTime::from_nanos(self.last_read)
     }
 
     /// The first moment at which the clock shows at least `local`, if it is not changed before.
     pub fn true_time_of(&self, now: Nanos, local: HostTime) -> Nanos {
         let target = local.as_nanos();
-        if target <= self.read.max(self.source_time(now)) {
+        if target <= self.last_read.max(self.source_time(now)) {
             return now;
         }
         let ahead = i128::from(target - self.anchor_local);
@@ -63,13 +63,13 @@ impl Clock {
     }
 
     /// Makes the source jump forward.
-    pub fn jump(&mut self, now: Nanos, by: Nanos) {
+    pub fn jump_forward(&mut self, now: Nanos, by: Nanos) {
         self.reset_anchor(now);
         self.anchor_local = self.anchor_local.saturating_add(by);
     }
 
     /// Makes the source jump back.
-    pub fn step_back(&mut self, now: Nanos, by: Nanos) {
+    pub fn jump_back(&mut self, now: Nanos, by: Nanos) {
         self.read(now);
         self.reset_anchor(now);
         self.anchor_local = self.anchor_local.saturating_sub(by);
@@ -85,7 +85,7 @@ impl Clock {
     /// goes on from what it shows.
     pub fn repair(&mut self, now: Nanos, rate_ppm: i64) {
         self.reset_anchor(now);
-        self.anchor_local = self.anchor_local.max(self.read);
+        self.anchor_local = self.anchor_local.max(self.last_read);
         self.rate_ppm = rate_ppm;
     }
 
@@ -104,7 +104,7 @@ mod tests {
     fn a_clock_never_goes_back() {
         let mut clock = Clock::new(0, 1_000, 200);
         let before = clock.read(5_000_000);
-        clock.step_back(5_000_000, 1_000_000);
+        clock.jump_back(5_000_000, 1_000_000);
         assert_eq!(clock.read(5_500_000), before);
         assert!(clock.read(7_000_000) > before);
     }

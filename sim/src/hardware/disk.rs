@@ -3,9 +3,9 @@
 //! group. One sector of 512 bytes is never half written (rule 12).
 
 mod damage;
-mod folder;
+mod snapshot_folder;
 
-pub use folder::{Folder, FolderSync};
+pub use snapshot_folder::{FolderSync, SnapshotFolder};
 
 use crate::rand::Rand;
 use crate::run::coverage::{Mark, Marks};
@@ -35,7 +35,7 @@ impl File {
         from..(from + ATOM_BYTES).min(self.cache.len())
     }
 
-    fn store(&mut self, range: std::ops::Range<usize>, bytes: &[u8]) {
+    fn store_durably(&mut self, range: std::ops::Range<usize>, bytes: &[u8]) {
         if self.durable.len() == range.start {
             return self.durable.extend_from_slice(bytes); // zeros first would slow down every run
         }
@@ -86,7 +86,7 @@ pub struct Disk {
     /// The most bytes that its files may use together; none if there is no limit.
     capacity: Option<u64>,
     /// The names of the snapshots.
-    pub snapshots: Folder,
+    pub snapshots: SnapshotFolder,
 }
 
 impl Disk {
@@ -133,16 +133,16 @@ impl Disk {
 
     /// Whether the files may grow by so many bytes. Only growth fails on a full disk.
     pub fn has_space(&self, bytes: u64) -> bool {
-        let full = |capacity| self.used().saturating_add(bytes) > capacity;
+        let full = |capacity| self.used_bytes().saturating_add(bytes) > capacity;
         !self.capacity.is_some_and(full)
     }
 
     /// Lets the files grow by at most `growth` bytes from now on, or without a limit.
     pub fn limit_growth(&mut self, growth: Option<u64>) {
-        self.capacity = growth.map(|growth| self.used() + growth);
+        self.capacity = growth.map(|growth| self.used_bytes() + growth);
     }
 
-    fn used(&self) -> u64 {
+    fn used_bytes(&self) -> u64 {
         let there = self.files.values().filter(|file| !file.removed);
         there.map(|file| file.cache.len() as u64).sum()
     }
@@ -154,7 +154,7 @@ impl Disk {
     }
 
     /// Whether everything written to the log and the superblock is durable.
-    pub fn has_log_stored(&self) -> bool {
+    pub fn is_log_durable(&self) -> bool {
         let mut log = self.files.range(..UNNAMED);
         log.all(|(_, file)| file.removed || file.dirty.is_empty())
     }
@@ -219,7 +219,7 @@ impl Disk {
             if file.cache[range.clone()] == bytes[..] {
                 file.dirty.remove(sector);
             }
-            file.store(range, bytes);
+            file.store_durably(range, bytes);
         }
     }
 
@@ -227,7 +227,7 @@ impl Disk {
     pub fn crash(&mut self, fate: CrashMode, rand: &mut Rand, marks: &mut Marks) {
         if fate == CrashMode::Cached {
             let is_dirty = self.files.values().any(|file| !file.dirty.is_empty());
-            marks.sometimes(is_dirty, Mark::OnlyCached);
+            marks.hit_if(is_dirty, Mark::OnlyCached);
             let folder = &self.snapshots;
             return self
                 .files
@@ -241,7 +241,7 @@ impl Disk {
                 return folder.may_have_name(*number);
             }
             let gone = was_removed && fate.draw_survival(rand);
-            marks.sometimes(was_removed && !gone, Mark::Undeleted);
+            marks.hit_if(was_removed && !gone, Mark::Undeleted);
             !gone
         });
         for file in self.files.values_mut() {
@@ -258,9 +258,9 @@ impl Disk {
                     lost += 1;
                 }
             }
-            marks.sometimes(survived > 0, Mark::SectorKept);
-            marks.sometimes(lost > 0, Mark::SectorLost);
-            marks.sometimes(survived > 0 && lost > 0, Mark::Torn);
+            marks.hit_if(survived > 0, Mark::SectorKept);
+            marks.hit_if(lost > 0, Mark::SectorLost);
+            marks.hit_if(survived > 0 && lost > 0, Mark::Torn);
             file.cache.clone_from(&file.durable);
         }
     }

@@ -71,13 +71,13 @@ pub struct Frame {
     /// The message.
     pub message: Message,
     /// Whether this is a replay of an earlier frame.
-    pub is_old: bool,
+    pub is_replay: bool,
 }
 
 impl Frame {
     /// The frame as a replay.
     const fn into_replay(mut self) -> Self {
-        self.is_old = true;
+        self.is_replay = true;
         self
     }
 }
@@ -115,7 +115,7 @@ impl Net {
             let rate = knobs.bytes_per_s.saturating_mul(rates.log_uniform(1, 50));
             link.bytes_per_s = if rates.chance(700_000) { rate } else { 0 };
         }
-        let distances = draw_distances(seed, servers, knobs.distance);
+        let distances = draw_link_latencies(seed, servers, knobs.distance);
         Self {
             knobs,
             rand,
@@ -135,38 +135,38 @@ impl Net {
     }
 
     /// Whether the link from `from` to `to` is not cut.
-    pub fn is_open(&self, from: usize, to: usize) -> bool {
+    pub fn is_link_open(&self, from: usize, to: usize) -> bool {
         !self.links[from * self.servers + to].cut
     }
 
     /// Cuts one direction of a link, or restores it.
-    pub fn cut(&mut self, from: usize, to: usize, cut: bool) {
+    pub fn set_link_cut(&mut self, from: usize, to: usize, cut: bool) {
         self.link(from, to).cut = cut;
     }
 
     /// Holds back the frames of one direction that are sent between these moments. They arrive in a
     /// burst at the end.
-    pub fn clog(&mut self, (from, to): (usize, usize), begin: Nanos, until: Nanos) {
+    pub fn clog_link(&mut self, (from, to): (usize, usize), begin: Nanos, until: Nanos) {
         self.link(from, to).clog(begin, until);
     }
 
     /// Makes one direction fail and recover in turns.
-    pub fn flap(&mut self, (from, to): (usize, usize), turn: Nanos, until: Nanos) {
+    pub fn flap_link(&mut self, (from, to): (usize, usize), turn: Nanos, until: Nanos) {
         self.link(from, to).flap(turn, until);
     }
 
     /// Makes the receiver of a link take only one frame in each `gap`.
-    pub fn read_slowly(&mut self, (from, to): (usize, usize), gap: Nanos, until: Nanos) {
-        self.link(from, to).read_slowly(gap, until);
+    pub fn throttle_receiver(&mut self, (from, to): (usize, usize), gap: Nanos, until: Nanos) {
+        self.link(from, to).throttle_receiver(gap, until);
     }
 
     /// Drops frames with more bytes of entries than this, like a path with a broken MTU.
-    pub fn black_hole(&mut self, from: usize, to: usize, bytes_max: Option<usize>) {
+    pub fn drop_large_frames(&mut self, from: usize, to: usize, bytes_max: Option<usize>) {
         self.link(from, to).bytes_max = bytes_max;
     }
 
     /// Drops one kind of message in one direction.
-    pub fn set_loss(&mut self, from: usize, to: usize, loss: Option<LostMessageKind>) {
+    pub fn drop_message_kind(&mut self, from: usize, to: usize, loss: Option<LostMessageKind>) {
         self.link(from, to).loss = loss;
     }
 
@@ -208,14 +208,14 @@ impl Net {
             && again.to_start == frame.to_start
         {
             marks.hit(Mark::Replay);
-            marks.sometimes(again.from_boot < frame.from_boot, Mark::StaleBoot);
+            marks.hit_if(again.from_boot < frame.from_boot, Mark::StaleBoot);
             let at = now + self.draw_delay(index, marks);
             arrivals.push((at, again.into_replay()));
         }
         if self.knobs.replay_ppm > 0 {
             self.links[index].store_for_replay(frame.clone());
         }
-        if self.is_lost(now, index, &frame, marks) {
+        if self.is_frame_lost(now, index, &frame, marks) {
             return arrivals;
         }
         if self.rand.chance(self.knobs.duplicate_ppm) {
@@ -225,13 +225,13 @@ impl Net {
         }
         let bytes = HEAD_BYTES + entry_bytes(&frame.message);
         let at = self.arrival_time(now, index, bytes, marks);
-        let frame = self.maybe_corrupt(frame, marks);
+        let frame = self.maybe_corrupt_chunk(frame, marks);
         arrivals.push((at, frame));
         arrivals
     }
 
     /// Sometimes changes a byte of a snapshot chunk.
-    fn maybe_corrupt(&mut self, mut frame: Frame, marks: &mut Marks) -> Frame {
+    fn maybe_corrupt_chunk(&mut self, mut frame: Frame, marks: &mut Marks) -> Frame {
         if let Message::SnapshotChunk { bytes, .. } = &mut frame.message
             && self.rand.chance(self.knobs.corrupt_ppm)
         {
@@ -244,7 +244,13 @@ impl Net {
         frame
     }
 
-    fn is_lost(&mut self, now: Nanos, index: usize, frame: &Frame, marks: &mut Marks) -> bool {
+    fn is_frame_lost(
+        &mut self,
+        now: Nanos,
+        index: usize,
+        frame: &Frame,
+        marks: &mut Marks,
+    ) -> bool {
         let knobs = &self.knobs;
         let is_beat = matches!(frame.message, Message::Ping { .. } | Message::Pong { .. });
         let frames_max = knobs.under_way_max;
@@ -254,7 +260,7 @@ impl Net {
             Mark::BeatDrop
         } else if self.is_beyond_quorum(now, frame) {
             Mark::Thinned
-        } else if frames_max > 0 && self.links[index].is_full(now, frames_max)
+        } else if frames_max > 0 && self.links[index].is_send_queue_full(now, frames_max)
             || self.links[index].is_congested(now, WAITING_BYTES_MAX)
         {
             Mark::Overflow
@@ -311,14 +317,14 @@ impl Net {
             delay = delay.saturating_mul(100).min(3_000_000_000);
         }
         let distance = self.distances[index];
-        marks.sometimes(distance > 0, Mark::FarApart);
+        marks.hit_if(distance > 0, Mark::FarApart);
         distance + self.knobs.delay_min + delay
     }
 }
 
 /// Draws the distances, which are the same in both directions. Each is at least half of `most`, so
 /// that no two servers are near each other.
-fn draw_distances(seed: u64, servers: usize, most: Nanos) -> Vec<Nanos> {
+fn draw_link_latencies(seed: u64, servers: usize, most: Nanos) -> Vec<Nanos> {
     let mut rand = Rand::stream(seed, "distances");
     let mut distances = vec![0; servers * servers];
     for (from, to) in (0..servers).flat_map(|from| (0..from).map(move |to| (from, to))) {

@@ -1,6 +1,6 @@
 //! Builds mutants and hunts them.
 
-use super::weave::{CHOICE, CHOOSE, MAIN, MutantSchema};
+use super::combined_build::{CHOICE, CHOOSE, MAIN, MutantSchema};
 use super::{Mutant, Verdict, workspace_root};
 use std::collections::BTreeSet;
 use std::fs;
@@ -73,7 +73,7 @@ impl MutantRunner {
     }
 
     /// Copies the files that git knows, with their present content, and no others.
-    fn copy_tree(&self) -> Result<(), String> {
+    fn copy_source_tree(&self) -> Result<(), String> {
         let listed = run_command(
             Command::new("git")
                 .args(["ls-files", "-co", "--exclude-standard"])
@@ -104,9 +104,9 @@ impl MutantRunner {
     }
 
     /// Puts as many mutants as possible into one build, and returns their names.
-    pub(super) fn weave(&self, mutants: &[Mutant]) -> Result<BTreeSet<String>, String> {
+    pub(super) fn combine_mutants(&self, mutants: &[Mutant]) -> Result<BTreeSet<String>, String> {
         let (mut loom, mut woven) = (MutantSchema::default(), BTreeSet::new());
-        self.copy_tree()?;
+        self.copy_source_tree()?;
         for mutant in mutants {
             let files = mutant.text.lines();
             let files: Vec<&str> = files
@@ -131,7 +131,10 @@ impl MutantRunner {
         }
         for name in loom.changed_files() {
             let text = fs::read_to_string(workspace_root().join(name)).map_err(error_text)?;
-            write_file(&self.tree.join(name), loom.weave(name, &text).as_bytes())?;
+            write_file(
+                &self.tree.join(name),
+                loom.combined_source(name, &text).as_bytes(),
+            )?;
         }
         self.edit_file("core/src/lib.rs", |text| text + CHOICE)?;
         let choose = format!("{MAIN}{CHOOSE}");
@@ -140,7 +143,7 @@ impl MutantRunner {
         let tree = self.tree.display();
         self.build()
             .map_err(|reason| format!("the tree with all mutants, in {tree}, {reason}"))?;
-        fs::copy(self.built_binary(), self.woven_binary()).map_err(error_text)?;
+        fs::copy(self.built_binary(), self.combined_binary()).map_err(error_text)?;
         Ok(woven)
     }
 
@@ -156,7 +159,7 @@ impl MutantRunner {
     }
 
     /// The program with many mutants.
-    fn woven_binary(&self) -> PathBuf {
+    fn combined_binary(&self) -> PathBuf {
         self.home.join("many")
     }
 
@@ -198,17 +201,17 @@ impl MutantRunner {
         seconds: u64,
     ) -> Result<Verdict, String> {
         if !woven {
-            self.copy_tree()?;
+            self.copy_source_tree()?;
             self.apply_patch(mutant)?;
         }
-        let mut sim = self.woven_binary();
+        let mut sim = self.combined_binary();
         if !woven {
             self.build()
                 .map_err(|reason| format!("{} {reason}", mutant.name))?;
             sim = self.built_binary();
         }
         let scenario = mutant
-            .header_value("scenario")
+            .patch_header_value("scenario")
             .map(|name| ["--scenario", name]);
         // The kernel ends a process that exceeds its CPU time.
         let limited = r#"ulimit -t "$0" && exec "$@""#;

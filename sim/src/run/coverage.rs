@@ -358,7 +358,7 @@ impl Marks {
     }
 
     /// Counts a mark if `condition` holds.
-    pub fn sometimes(&mut self, condition: bool, mark: Mark) {
+    pub fn hit_if(&mut self, condition: bool, mark: Mark) {
         if condition {
             self.hit(mark);
         }

@@ -23,7 +23,7 @@ const REPEAT_EVERY: u64 = 100;
 fn check_determinism(one: &RunResult, other: &RunResult) -> Option<RunViolation> {
     let (one, other) = (one.trace_hash, other.trace_hash);
     (one != other).then(|| RunViolation {
-        law: "a seed runs the same way twice".to_owned(),
+        property: "a seed runs the same way twice".to_owned(),
         text: format!("a seed runs the same way twice: {one:016x} and {other:016x}"),
         at: None,
     })
@@ -37,7 +37,7 @@ pub struct Failure {
     /// The scenario of the seed.
     pub scenario: Scenario,
     /// The fixed name of the property.
-    pub law: String,
+    pub property: String,
     /// A description of what happened.
     pub text: String,
 }
@@ -95,7 +95,7 @@ pub fn take_panic() -> Option<String> {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RunViolation {
     /// The fixed name of the property.
-    pub law: String,
+    pub property: String,
     /// A description of what happened.
     pub text: String,
     /// The true time of the violation; none after a panic.
@@ -110,7 +110,8 @@ impl RunViolation {
     /// place in the source.
     pub fn is_same_bug(&self, other: &Self) -> bool {
         let location = |broken: &Self| broken.text.rsplit(" at ").next().map(str::to_owned);
-        self.law == other.law && (self.law != ASSERTION || location(self) == location(other))
+        self.property == other.property
+            && (self.property != ASSERTION || location(self) == location(other))
     }
 }
 
@@ -120,7 +121,7 @@ pub struct RunResult {
     /// What the run counted; none after a panic.
     pub outcome: Option<Outcome>,
     /// The first violated property.
-    pub broken: Option<RunViolation>,
+    pub violation: Option<RunViolation>,
     /// A hash of everything that happened.
     pub trace_hash: u64,
 }
@@ -131,12 +132,12 @@ pub fn run_plan(plan: Plan, seed: u64, print: Verbosity) -> RunResult {
     match catch_unwind(AssertUnwindSafe(run)) {
         Ok(outcome) => {
             let broken = outcome.violation.as_ref().map(|found| RunViolation {
-                law: found.law.to_owned(),
+                property: found.property.to_owned(),
                 text: found.to_string(),
                 at: Some(found.at),
             });
             RunResult {
-                broken,
+                violation: broken,
                 trace_hash: outcome.trace_hash,
                 outcome: Some(outcome),
             }
@@ -146,8 +147,8 @@ pub fn run_plan(plan: Plan, seed: u64, print: Verbosity) -> RunResult {
             RunResult {
                 outcome: None,
                 trace_hash: hash64_seeded(seed, text.as_bytes()),
-                broken: Some(RunViolation {
-                    law: ASSERTION.to_owned(),
+                violation: Some(RunViolation {
+                    property: ASSERTION.to_owned(),
                     text,
                     at: None,
                 }),
@@ -158,24 +159,29 @@ pub fn run_plan(plan: Plan, seed: u64, print: Verbosity) -> RunResult {
 
 impl Totals {
     /// Runs one seed and adds its result. Returns the failure, if there was one.
-    pub fn run(&mut self, scenario: Scenario, seed: u64, print: Verbosity) -> Option<&Failure> {
+    pub fn run_seed(
+        &mut self,
+        scenario: Scenario,
+        seed: u64,
+        print: Verbosity,
+    ) -> Option<&Failure> {
         let mut ran = run_plan(Plan::draw(scenario, seed), seed, print);
-        if seed.is_multiple_of(REPEAT_EVERY) && ran.broken.is_none() {
-            let again = run_plan(Plan::draw(scenario, seed), seed, Verbosity::No);
-            ran.broken = check_determinism(&ran, &again);
+        if seed.is_multiple_of(REPEAT_EVERY) && ran.violation.is_none() {
+            let again = run_plan(Plan::draw(scenario, seed), seed, Verbosity::Silent);
+            ran.violation = check_determinism(&ran, &again);
         }
-        let RunViolation { law: property, text, .. } = self.add(ran)?;
+        let RunViolation { property, text, .. } = self.add_result(ran)?;
         self.failures.push(Failure {
             seed,
             scenario,
-            law: property,
+            property,
             text,
         });
         self.failures.last()
     }
 
     /// Adds the result of one run, and returns its violation.
-    pub fn add(&mut self, ran: RunResult) -> Option<RunViolation> {
+    pub fn add_result(&mut self, ran: RunResult) -> Option<RunViolation> {
         self.seeds += 1;
         if let Some(outcome) = ran.outcome {
             self.acked += outcome.acked;
@@ -184,11 +190,11 @@ impl Totals {
             self.events += outcome.events;
             self.marks.add(&outcome.marks);
         }
-        self.add_hash(ran.trace_hash);
-        ran.broken
+        self.add_trace_hash(ran.trace_hash);
+        ran.violation
     }
 
-    fn add_hash(&mut self, of_run: u64) {
+    fn add_trace_hash(&mut self, of_run: u64) {
         self.trace_hash = hash64_seeded(self.trace_hash, &of_run.to_le_bytes());
     }
 
@@ -256,7 +262,7 @@ impl Totals {
                 &mut json,
                 format_args!(
                     "{comma}{{\"seed\":\"{seed:#x}\",\"scenario\":\"{scenario}\",\"law\":\"{}\"}}",
-                    escape_json(&failure.law)
+                    escape_json(&failure.property)
                 ),
             );
         }

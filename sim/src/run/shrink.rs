@@ -4,7 +4,7 @@
 //! moment, so an item can be removed without changing another one. The lists are reduced by delta
 //! debugging (Zeller and Hildebrandt, Simplifying and Isolating Failure-Inducing Input, 2002).
 
-use crate::run::replay::RunCase;
+use crate::run::case_file::RunCase;
 use crate::run::report::RunViolation;
 use crate::run::trace::Verbosity;
 use crate::scenario::{DecisionSchedule, Plan, PlannedFault, TinyLimits};
@@ -16,7 +16,7 @@ pub struct ShrinkResult {
     /// The smallest run found.
     pub case: RunCase,
     /// The violation in that run.
-    pub broken: RunViolation,
+    pub violation: RunViolation,
     /// The number of runs that the reduction needed.
     pub runs: u64,
 }
@@ -65,26 +65,26 @@ const SIMPLER: &[Simplification] = &[
 
 struct Shrinker {
     best: RunCase,
-    broken: RunViolation,
+    violation: RunViolation,
     runs: u64,
     until: Instant,
 }
 
 /// The smallest run with the same violation as `case`; none if `case` has no violation.
 pub fn shrink(case: RunCase, time: Duration) -> Option<ShrinkResult> {
-    let broken = case.run(Verbosity::No).broken?;
+    let broken = case.run(Verbosity::Silent).violation?;
     let mut search = Shrinker {
         best: case,
-        broken,
+        violation: broken,
         runs: 1,
         until: Instant::now() + time,
     };
     loop {
         let before = search.plan_size();
         search.drop_after_violation();
-        search.cut_faults();
-        search.cut_decisions();
-        search.shrink_participants();
+        search.minimize_faults();
+        search.minimize_decisions();
+        search.minimize_servers_and_clients();
         for simpler in SIMPLER {
             search.try_change(*simpler);
         }
@@ -94,14 +94,14 @@ pub fn shrink(case: RunCase, time: Duration) -> Option<ShrinkResult> {
     }
     let Shrinker {
         mut best,
-        broken,
+        violation: broken,
         runs,
         ..
     } = search;
-    best.law = Some(broken.law.clone());
+    best.law = Some(broken.property.clone());
     Some(ShrinkResult {
         case: best,
-        broken,
+        violation: broken,
         runs,
     })
 }
@@ -129,14 +129,14 @@ impl Shrinker {
         }
         let mut case = self.best.clone();
         change(&mut case.plan);
-        if case.plan.check().is_err() {
+        if case.plan.validate().is_err() {
             return false;
         }
         self.runs += 1;
-        match case.run(Verbosity::No).broken {
-            Some(broken) if broken.is_same_bug(&self.broken) => {
+        match case.run(Verbosity::Silent).violation {
+            Some(broken) if broken.is_same_bug(&self.violation) => {
                 self.best = case;
-                self.broken = broken;
+                self.violation = broken;
                 true
             }
             Some(_) | None => false,
@@ -145,7 +145,7 @@ impl Shrinker {
 
     /// Removes everything after the violation.
     fn drop_after_violation(&mut self) {
-        if let Some(end) = self.broken.at {
+        if let Some(end) = self.violation.at {
             self.try_change(|plan| {
                 plan.faults.retain(|fault| fault.at <= end);
                 for wishes in &mut plan.wishes {
@@ -155,21 +155,21 @@ impl Shrinker {
         }
     }
 
-    fn cut_faults(&mut self) {
+    fn minimize_faults(&mut self) {
         let faults = self.best.plan.faults.clone();
-        ddmin(faults, |left: &[PlannedFault]| {
+        minimize_failing_list(faults, |left: &[PlannedFault]| {
             let left = left.to_vec();
             self.try_change(|plan| plan.faults = left)
         });
     }
 
-    fn cut_decisions(&mut self) {
+    fn minimize_decisions(&mut self) {
         let wishes = self.best.plan.wishes.iter().enumerate();
         let mut all: Vec<(usize, u64)> = wishes
             .flat_map(|(client, wishes)| wishes.0.iter().map(move |at| (client, *at)))
             .collect();
         all.sort_unstable_by_key(|(client, at)| (*at, *client));
-        ddmin(all, |left: &[(usize, u64)]| {
+        minimize_failing_list(all, |left: &[(usize, u64)]| {
             self.try_change(|plan| {
                 plan.wishes = vec![DecisionSchedule::default(); plan.wishes.len()];
                 for (client, at) in left {
@@ -180,7 +180,7 @@ impl Shrinker {
     }
 
     /// Removes servers, and clients without decisions at the end of the list.
-    fn shrink_participants(&mut self) {
+    fn minimize_servers_and_clients(&mut self) {
         for servers in 1..self.best.plan.servers {
             if self.try_change(|plan| plan.servers = servers) {
                 break;
@@ -197,7 +197,10 @@ impl Shrinker {
 
 /// The shortest part of `items`, in their order, for which `fails` still holds. Unless the time
 /// runs out, every item of the result is necessary.
-fn ddmin<T: Clone>(mut items: Vec<T>, mut fails: impl FnMut(&[T]) -> bool) -> Vec<T> {
+fn minimize_failing_list<T: Clone>(
+    mut items: Vec<T>,
+    mut fails: impl FnMut(&[T]) -> bool,
+) -> Vec<T> {
     if items.is_empty() || fails(&[]) {
         return Vec::new();
     }

@@ -11,29 +11,32 @@ use tenure_core::node::output::Output;
 pub enum Verbosity {
     /// Nothing. Only the hash is computed.
     #[default]
-    No,
+    Silent,
     /// Every output of each server, in `Debug` format.
     All,
     /// The main events, in the stable format of transcripts.
-    Words,
+    Transcript,
 }
 
 /// The trace of a run: its printed events, and a hash.
 #[derive(Debug, Default)]
 pub struct Trace {
-    print: Verbosity,
+    mode: Verbosity,
     hash: u64,
 }
 
 impl Trace {
     /// A trace that is printed, or only hashed.
     pub const fn new(print: Verbosity) -> Self {
-        Self { print, hash: 0 }
+        Self {
+            mode: print,
+            hash: 0,
+        }
     }
 
     /// What the run prints.
     pub const fn verbosity(&self) -> Verbosity {
-        self.print
+        self.mode
     }
 
     /// Adds numbers that identify an event to the hash.
@@ -45,17 +48,17 @@ impl Trace {
 
     /// Prints an event at a server.
     pub fn print_event(&self, now: Nanos, server: &Server, event: &str) {
-        if self.print != Verbosity::No {
+        if self.mode != Verbosity::Silent {
             println!("{}", format_line(now, server, event));
         }
     }
 
     /// Prints an output of a server.
     pub fn print_output(&self, now: Nanos, server: &Server, output: &Output) {
-        let text = match self.print {
-            Verbosity::No => None,
+        let text = match self.mode {
+            Verbosity::Silent => None,
             Verbosity::All => Some(format!("{output:?}")),
-            Verbosity::Words => describe_output(output),
+            Verbosity::Transcript => describe_output(output),
         };
         if let Some(text) = text {
             println!("{}", format_line(now, server, &text));

@@ -33,7 +33,7 @@ pub fn format_line(now: Nanos, server: &Server, event: &str) -> String {
     let view = process.node.view();
     let (accepted, chosen, applied) = (view.accepted, view.decided, view.applied);
     let slots = format!("{}/{accepted}/{chosen}/{applied}", view.promised);
-    let (tail, durable) = process.storage.record_numbers();
+    let (tail, durable) = process.storage.appended_and_durable();
     let disk = format!("{tail}/{durable}");
     let (role, ballot) = (view.role, view.ballot.to_string());
     format!("{time}  {name}  {role:<9}  {ballot:<6} {slots:<15} {disk:<6} {event}")
@@ -127,7 +127,7 @@ pub fn describe_message(message: &Message) -> Option<String> {
         ..
     } = message
     {
-        let reports = describe_reports(reports);
+        let reports = describe_accepted_reports(reports);
         return Some(format!(
             "promise {ballot}: chosen to {decided}, then {reports}"
         ));
@@ -175,7 +175,7 @@ pub fn describe_message(message: &Message) -> Option<String> {
     text.or_else(|| Some(variant_name(message).to_lowercase()))
 }
 
-fn describe_reports(reports: &[AcceptedReport]) -> String {
+fn describe_accepted_reports(reports: &[AcceptedReport]) -> String {
     if reports.is_empty() {
         return "nothing".to_owned();
     }

@@ -140,11 +140,11 @@ impl FailurePattern {
             | Self::Flapping
             | Self::Swizzle
             | Self::Unelected
-            | Self::Shunned => PatternProperties::for_links(3, 1_500 * MS),
+            | Self::Shunned => PatternProperties::for_link_fault(3, 1_500 * MS),
             Self::QuorumLoss | Self::Constrained | Self::Howard => {
-                PatternProperties::for_links(5, 1_500 * MS)
+                PatternProperties::for_link_fault(5, 1_500 * MS)
             }
-            Self::SiteLost => PatternProperties::for_links(3, SECOND),
+            Self::SiteLost => PatternProperties::for_link_fault(3, SECOND),
             Self::Killed | Self::Asked => PatternProperties::for_leader_fault(300 * MS),
             Self::Stopped | Self::CutOff | Self::LowSpace | Self::HungDisk => {
                 PatternProperties::for_leader_fault(SECOND)
@@ -174,7 +174,7 @@ struct PatternProperties {
 
 impl PatternProperties {
     /// A pattern of connections, in which the leader may stay the same.
-    const fn for_links(servers_min: usize, bound: Nanos) -> Self {
+    const fn for_link_fault(servers_min: usize, bound: Nanos) -> Self {
         Self {
             servers_min,
             bound,

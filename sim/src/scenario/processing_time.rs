@@ -18,7 +18,7 @@ const INPUTS_MIN: usize = 16;
 
 impl Plan {
     /// Other scenarios than the swarm check times during their faults, so they get only real prices.
-    pub(super) fn draw_costs(&mut self, scenario: Scenario, seed: u64) {
+    pub(super) fn draw_processing_times(&mut self, scenario: Scenario, seed: u64) {
         let mut rand = Rand::stream(seed, "costs");
         if !rand.chance(200_000) {
             return;

@@ -29,7 +29,7 @@ impl std::fmt::Debug for DecisionSchedule {
 
 impl Plan {
     /// Draws the lists that the options ask for.
-    pub(super) fn draw_lists(&mut self, seed: u64) {
+    pub(super) fn draw_faults_and_decisions(&mut self, seed: u64) {
         self.faults = draw_faults(&self.nemesis, self.safety, seed);
         let (closes, holds) = (self.nemesis.closes_every, self.nemesis.holds_every);
         self.add_faults(Fault::CloseZone, closes, Rand::stream(seed, "closings"));
@@ -39,7 +39,7 @@ impl Plan {
             let often = takers.log_uniform(500, 30_000);
             self.load.force_ppm = if takers.chance(600_000) { often } else { 0 };
         }
-        let end = self.drain_at();
+        let end = self.client_drain_time();
         let wishes = |client| {
             let mut rand = Rand::nth_stream(seed, "wishes", client);
             let mut at = 200 * MS + rand.below(300 * MS);
@@ -67,7 +67,7 @@ impl Plan {
     }
 
     /// Checks that a run can begin with this plan, which may come from a file.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), String> {
         let rules = [
             (
                 (1..=MEMBERS_MAX).contains(&self.servers),
@@ -97,7 +97,7 @@ impl Plan {
     }
 
     /// When clients stop beginning new requests.
-    pub const fn drain_at(&self) -> Nanos {
+    pub const fn client_drain_time(&self) -> Nanos {
         self.safety + self.liveness / 4
     }
 }

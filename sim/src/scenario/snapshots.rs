@@ -40,7 +40,7 @@ impl SnapshotKnobs {
     }
 
     /// The limits of a server with these options.
-    pub(super) fn limits(&self) -> NodeLimits {
+    pub(super) fn node_limits(&self) -> NodeLimits {
         NodeLimits {
             machine: machine::Limits {
                 snapshot_bytes: self.bytes,

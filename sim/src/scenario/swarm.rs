@@ -107,7 +107,7 @@ impl Plan {
     }
 
     /// In some seeds the servers are far apart.
-    pub(super) fn draw_distance(&mut self, seed: u64) {
+    pub(super) fn draw_server_distance(&mut self, seed: u64) {
         let mut rand = Rand::stream(seed, "stretch");
         if rand.chance(100_000) {
             self.net.distance = rand.log_uniform(MS, FAR);

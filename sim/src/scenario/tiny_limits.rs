@@ -130,8 +130,8 @@ impl Plan {
 
 impl HostKnobs {
     /// The limits of a server, which are the same for all servers.
-    pub fn limits(&self) -> NodeLimits {
-        let mut limits = self.snapshots.limits();
+    pub fn node_limits(&self) -> NodeLimits {
+        let mut limits = self.snapshots.node_limits();
         let tiny = &self.limits;
         let machine = limits.machine;
         limits.machine = machine::Limits {

@@ -2,7 +2,7 @@
 //! members.
 
 use super::ScriptedCluster;
-use crate::server::{member, node_id};
+use crate::server::{member_entry, node_id};
 use crate::workload::operator;
 use bytes::Bytes;
 use tenure_core::base::hash::hash64;
@@ -97,12 +97,12 @@ impl ScriptedCluster {
         let Some(fence) = self.fences.get(client).copied() else {
             panic!("{client} was granted nothing");
         };
-        let word = if fence < self.store {
+        let word = if fence < self.store_fence {
             "refuses"
         } else {
             "takes"
         };
-        self.store = self.store.max(fence);
+        self.store_fence = self.store_fence.max(fence);
         let sentence =
             format!("#           the store {word} a write of {client} under fence {fence}\n");
         self.text.push_str(&sentence);
@@ -110,29 +110,30 @@ impl ScriptedCluster {
 
     /// An operator asks a server to add `newcomer` as a voter, and starts the newcomer.
     pub fn add_voter(&mut self, newcomer: usize, number: usize) {
-        let change = Change::Add(member(newcomer - 1, false));
-        self.request_change(number, change, &format!("let {newcomer} vote"));
-        self.checkers.apply_chosen(&mut self.marks);
-        self.servers[newcomer - 1].joined = Some(self.checkers.history.shared_config().clone());
+        let change = Change::Add(member_entry(newcomer - 1, false));
+        self.request_config_change(number, change, &format!("let {newcomer} vote"));
+        self.checkers.replay_chosen_entries(&mut self.marks);
+        self.servers[newcomer - 1].joined = Some(self.checkers.replay.shared_config().clone());
         self.power_on(newcomer);
     }
 
     /// An operator asks a server to drain `member`.
-    pub fn drain(&mut self, member: usize, number: usize) {
+    pub fn drain_member(&mut self, member: usize, number: usize) {
         let node = node_id(member - 1);
         let change = Change::Drain { node, drains: true };
-        self.request_change(number, change, &format!("drain {member}"));
+        self.request_config_change(number, change, &format!("drain {member}"));
     }
 
     /// An operator asks a server to remove `member` from the cluster.
-    pub fn remove(&mut self, member: usize, number: usize) {
+    pub fn remove_member(&mut self, member: usize, number: usize) {
         let node = node_id(member - 1);
-        self.request_change(number, Change::Remove { node }, &format!("remove {member}"));
+        self.request_config_change(number, Change::Remove { node }, &format!("remove {member}"));
     }
 
-    fn request_change(&mut self, number: usize, change: Change, wish: &str) {
-        self.checkers.apply_chosen(&mut self.marks);
-        let request = operator::change_request(self.checkers.history.shared_config(), change, 1);
+    fn request_config_change(&mut self, number: usize, change: Change, wish: &str) {
+        self.checkers.replay_chosen_entries(&mut self.marks);
+        let request =
+            operator::config_change_request(self.checkers.replay.shared_config(), change, 1);
         self.record_event(number - 1, &format!("the operator asks it to {wish}"));
         self.push_input(number - 1, request);
         self.run_until_idle();

@@ -19,14 +19,14 @@ pub struct Script {
     /// The number of servers that are added later.
     joining: usize,
     /// Sets the options of this page's servers: disk space, limits, snapshots.
-    differ: fn(&mut HostKnobs),
+    configure: fn(&mut HostKnobs),
     script: fn(&mut ScriptedCluster),
 }
 
 impl Script {
     /// Runs the script and returns its transcript.
     pub fn play(&self) -> String {
-        let mut stage = ScriptedCluster::new(self.servers, self.joining, self.differ);
+        let mut stage = ScriptedCluster::new(self.servers, self.joining, self.configure);
         (self.script)(&mut stage);
         stage.into_transcript()
     }
@@ -37,10 +37,10 @@ pub const PAGES: &[Script] = &[
     new_script("0001-lost-promise", 3, lost_promise),
     new_script("0002-duelling-candidates", 3, duelling_candidates),
     new_script("0003-hole-in-the-log", 3, hole_in_the_log),
-    new_script("0004-half-a-quorum-found", 5, half_a_quorum_found),
-    new_script("0005-half-a-quorum-missed", 5, half_a_quorum_missed),
+    new_script("0004-half-a-quorum-found", 5, minority_accept_found),
+    new_script("0005-half-a-quorum-missed", 5, minority_accept_missed),
     new_script("0006-torn-tail", 3, torn_tail),
-    new_script("0007-late-write-fenced-off", 3, late_write),
+    new_script("0007-late-write-fenced-off", 3, late_write_fenced_off),
     with_snapshots(new_script("0008-cold-follower", 3, cold_follower)),
     new_script("0009-time-of-a-deposed-leader", 3, time_of_a_deposed_leader),
     with_joining_servers(new_script("0010-stop-sign", 3, stop_sign), 1),
@@ -59,7 +59,7 @@ const fn new_script(
         name,
         servers,
         joining: 0,
-        differ: |_| {},
+        configure: |_| {},
         script,
     }
 }
@@ -71,13 +71,19 @@ const fn with_snapshots(page: Script) -> Script {
         knobs.snapshots.window_slots = 2;
         knobs.segment_bytes = 16 << 10;
     };
-    Script { differ, ..page }
+    Script {
+        configure: differ,
+        ..page
+    }
 }
 
 /// A page on which a leader may have only one open slot.
-const fn with_one_open_slot(page: Script) -> Script {
+const fn limit_to_one_open_slot(page: Script) -> Script {
     let differ = |knobs: &mut HostKnobs| knobs.limits.open_slots = Some(1);
-    Script { differ, ..page }
+    Script {
+        configure: differ,
+        ..page
+    }
 }
 
 /// A page on which `joining` servers are added.
@@ -87,22 +93,22 @@ const fn with_joining_servers(page: Script, joining: usize) -> Script {
 
 fn lost_promise(s: &mut ScriptedCluster) {
     s.wait_for_leader();
-    s.narrate(
+    s.add_narration(
         "Lost promise. A promise binds as soon as it is on disk, even if no candidate receives it.",
     );
-    s.narrate(
+    s.add_narration(
         "Server 1 is disconnected. Server 2 becomes a candidate, and the promise of 3 is lost on its way.",
     );
     s.isolate(1);
     s.drop_messages(3, 2, "promise");
     s.advance_ms(210);
-    s.narrate("Server 3 restarts, and is now connected to 1 instead of 2. It keeps a promise that no other server knows.");
+    s.add_narration("Server 3 restarts, and is now connected to 1 instead of 2. It keeps a promise that no other server knows.");
     s.crash(3, CrashMode::Lost);
     s.repair_links();
     s.isolate(2);
     s.power_on(3);
     s.acquire("ann", 1, 5_000, 0);
-    s.narrate(
+    s.add_narration(
         "All servers are connected. The next leader has a higher ballot, and ann gets her answer.",
     );
     s.repair_links();
@@ -112,34 +118,34 @@ fn lost_promise(s: &mut ScriptedCluster) {
 
 fn duelling_candidates(s: &mut ScriptedCluster) {
     s.wait_for_leader();
-    s.narrate(
+    s.add_narration(
         "Duelling candidates. Server 1 dies, and the proposals of 2 and 3 to each other are lost.",
     );
     s.crash(1, CrashMode::Kept);
     s.drop_messages(2, 3, "accept");
     s.drop_messages(3, 2, "accept");
     s.advance_ms(3_000);
-    s.narrate("Each in turn got promises, and decided nothing. Then accepts arrive again.");
+    s.add_narration("Each in turn got promises, and decided nothing. Then accepts arrive again.");
     s.repair_links();
     s.wait_for_leader();
 }
 
 fn hole_in_the_log(s: &mut ScriptedCluster) {
     s.wait_for_leader();
-    s.narrate(
+    s.add_narration(
         "Hole in the log. The accept of one slot is lost on its way to 3, the next one arrives.",
     );
     s.drop_messages(1, 3, "accept");
     s.acquire("ann", 1, 5_000, 0);
     s.repair_links();
     s.acquire("bob", 1, 5_000, 5_000);
-    s.narrate(
+    s.add_narration(
         "Server 3 accepted nothing above the hole: it asked for the missing slot, and got both.",
     );
     s.advance_ms(200);
 }
 
-fn half_a_quorum(s: &mut ScriptedCluster) {
+fn set_up_minority_accept(s: &mut ScriptedCluster) {
     for follower in 3..=5 {
         s.drop_messages(1, follower, "accept");
     }
@@ -148,52 +154,54 @@ fn half_a_quorum(s: &mut ScriptedCluster) {
     s.repair_links();
 }
 
-fn half_a_quorum_found(s: &mut ScriptedCluster) {
+fn minority_accept_found(s: &mut ScriptedCluster) {
     s.wait_for_leader();
-    s.narrate("Half a quorum. Ann's command reaches 1 and 2 of five servers, and 1 dies.");
-    half_a_quorum(s);
-    s.narrate("The next leader learns of it from 2, cannot know whether it was chosen, and proposes it again.");
+    s.add_narration("Half a quorum. Ann's command reaches 1 and 2 of five servers, and 1 dies.");
+    set_up_minority_accept(s);
+    s.add_narration("The next leader learns of it from 2, cannot know whether it was chosen, and proposes it again.");
     s.wait_for_leader();
 }
 
-fn half_a_quorum_missed(s: &mut ScriptedCluster) {
+fn minority_accept_missed(s: &mut ScriptedCluster) {
     s.wait_for_leader();
-    s.narrate("Half a quorum, missed. Ann's command reaches 1 and 2 of five servers, 1 dies, and 2 is disconnected.");
-    half_a_quorum(s);
+    s.add_narration("Half a quorum, missed. Ann's command reaches 1 and 2 of five servers, 1 dies, and 2 is disconnected.");
+    set_up_minority_accept(s);
     s.isolate(2);
-    s.narrate("The next leader's quorum does not have it. Its slot gets another value.");
+    s.add_narration("The next leader's quorum does not have it. Its slot gets another value.");
     s.wait_for_leader();
-    s.narrate("Server 2 comes back, and accepts the later ballot's value over its own.");
+    s.add_narration("Server 2 comes back, and accepts the later ballot's value over its own.");
     s.repair_links();
     s.advance_ms(400);
 }
 
 fn torn_tail(s: &mut ScriptedCluster) {
     s.wait_for_leader();
-    s.narrate("Torn tail. The power of 3 goes while a group of several sectors is on its way to its disk.");
+    s.add_narration("Torn tail. The power of 3 goes while a group of several sectors is on its way to its disk.");
     s.set_lock_path("long/".to_owned() + &"name".repeat(250));
-    s.slow_disk(3);
+    s.hang_disk(3);
     s.acquire("ann", 1, 5_000, 0);
     s.crash(3, CrashMode::Mixed);
-    s.narrate("It had not acknowledged the group, so it may drop it. It gets the entry again.");
+    s.add_narration(
+        "It had not acknowledged the group, so it may drop it. It gets the entry again.",
+    );
     s.power_on(3);
     s.advance_ms(400);
 }
 
-fn late_write(s: &mut ScriptedCluster) {
+fn late_write_fenced_off(s: &mut ScriptedCluster) {
     s.wait_for_leader();
-    s.narrate(
+    s.add_narration(
         "Late write, fenced off. Ann gets the lock, writes, and sleeps; bob waits in the queue.",
     );
     s.acquire("ann", 1, 600, 0);
     s.write_with_fence("ann");
     s.acquire("bob", 2, 600, 5_000);
-    s.narrate(
+    s.add_narration(
         "Her lease ends in the log. Bob is offered the lock, his server confirms, and he holds it.",
     );
     s.advance_ms(1_000);
     s.write_with_fence("bob");
-    s.narrate("Ann wakes up, and still relies on the lock.");
+    s.add_narration("Ann wakes up, and still relies on the lock.");
     s.write_with_fence("ann");
 }
 
@@ -205,19 +213,19 @@ fn cold_follower(s: &mut ScriptedCluster) {
         s.acquire("ann", 1, 60_000, 0);
         s.advance_ms(1);
     }
-    s.narrate("Cold follower. Server 3 was down while ann took sixty locks, and the others truncated their logs.");
+    s.add_narration("Cold follower. Server 3 was down while ann took sixty locks, and the others truncated their logs.");
     s.power_on(3);
     s.hold_messages(3, 1);
     s.hold_messages(3, 2);
     s.advance_ms(45);
-    s.narrate("It asks for the slots after its last one. The others go on: two of three are enough for bob.");
+    s.add_narration("It asks for the slots after its last one. The others go on: two of three are enough for bob.");
     s.set_lock_path("bobs/lock".to_owned());
     s.acquire("bob", 2, 60_000, 0);
-    s.narrate("Those slots were truncated: a snapshot replaces them. The slots above it come from the log.");
+    s.add_narration("Those slots were truncated: a snapshot replaces them. The slots above it come from the log.");
     s.release_messages(3, 1);
     s.release_messages(3, 2);
     s.advance_ms(200);
-    s.narrate("Server 3 votes again: together with the leader it is a quorum.");
+    s.add_narration("Server 3 votes again: together with the leader it is a quorum.");
     s.crash(2, CrashMode::Kept);
     s.set_lock_path("carols/lock".to_owned());
     s.acquire("carol", 3, 60_000, 0);
@@ -226,7 +234,7 @@ fn cold_follower(s: &mut ScriptedCluster) {
 
 fn time_of_a_deposed_leader(s: &mut ScriptedCluster) {
     s.wait_for_leader();
-    s.narrate("Time of a deposed leader. Nothing is written for 4 s. Then 1 is disconnected, and 2 and 3 restart.");
+    s.add_narration("Time of a deposed leader. Nothing is written for 4 s. Then 1 is disconnected, and 2 and 3 restart.");
     s.advance_ms(4_000);
     s.isolate(1);
     s.crash(2, CrashMode::Kept);
@@ -235,9 +243,9 @@ fn time_of_a_deposed_leader(s: &mut ScriptedCluster) {
     s.power_on(3);
     s.advance_ms(600);
     s.wait_for_leader();
-    s.narrate("They forgot the agreed time, which continues from the last entry. Ann gets a lease of 2 s.");
+    s.add_narration("They forgot the agreed time, which continues from the last entry. Ann gets a lease of 2 s.");
     s.acquire("ann", 2, 2_000, 0);
-    s.narrate("Server 1 is back and leads. Its own time was 4 s ahead, and does not count for ann's lease.");
+    s.add_narration("Server 1 is back and leads. Its own time was 4 s ahead, and does not count for ann's lease.");
     s.repair_links();
     s.advance_ms(100);
     s.crash(2, CrashMode::Kept);
@@ -247,41 +255,43 @@ fn time_of_a_deposed_leader(s: &mut ScriptedCluster) {
 
 fn stop_sign(s: &mut ScriptedCluster) {
     s.wait_for_leader();
-    s.narrate("Stop-sign. Server 4 joins. It gets the log like a follower, and has no vote.");
+    s.add_narration("Stop-sign. Server 4 joins. It gets the log like a follower, and has no vote.");
     s.drop_messages(1, 3, "accept 1.1.1: 3 stop");
     s.drop_messages(1, 4, "accept 1.1.1: 3 stop");
     s.drop_messages(2, 1, "accepted 1.1.1 to 3");
     s.add_voter(4, 1);
     s.advance_ms(242);
-    s.narrate("It has all, so 1 ended its epoch with a sign that names the next voters, and only 2 has it. Ann must wait: above a sign nothing is proposed.");
+    s.add_narration("It has all, so 1 ended its epoch with a sign that names the next voters, and only 2 has it. Ann must wait: above a sign nothing is proposed.");
     s.acquire("ann", 1, 5_000, 0);
-    s.narrate("Then 1 dies. The next leader learns of the sign, and proposes it again, and nothing above it in this epoch.");
+    s.add_narration("Then 1 dies. The next leader learns of the sign, and proposes it again, and nothing above it in this epoch.");
     s.crash(1, CrashMode::Kept);
     s.repair_links();
     s.wait_for_leader();
-    s.narrate("Above it a new instance began, in which 4 votes: of four, three are a quorum.");
+    s.add_narration(
+        "Above it a new instance began, in which 4 votes: of four, three are a quorum.",
+    );
     s.acquire("ann", 4, 5_000, 0);
-    s.narrate("Server 1 wakes up in the old epoch. It takes no accept of the new one before it has learned the sign, and all below it.");
+    s.add_narration("Server 1 wakes up in the old epoch. It takes no accept of the new one before it has learned the sign, and all below it.");
     s.power_on(1);
     s.advance_ms(100);
 }
 
 fn removed_leader(s: &mut ScriptedCluster) {
     s.wait_for_leader();
-    s.narrate("Removed leader. Server 1 leads, and is to be removed. It ends its epoch itself, and gets no answer.");
+    s.add_narration("Removed leader. Server 1 leads, and is to be removed. It ends its epoch itself, and gets no answer.");
     s.drop_messages(2, 1, "accepted 1.1.1 to 3");
     s.drop_messages(3, 1, "accepted 1.1.1 to 3");
-    s.remove(1, 1);
+    s.remove_member(1, 1);
     s.isolate(1);
-    s.narrate("The sign is chosen, but 1 does not know that. It still leads, and proposes nothing above its sign. Bob has to wait.");
+    s.add_narration("The sign is chosen, but 1 does not know that. It still leads, and proposes nothing above its sign. Bob has to wait.");
     s.advance_ms(100);
     s.acquire("bob", 1, 5_000, 0);
     s.advance_ms(80);
-    s.narrate("Server 2 led and found the sign; 2 and 3 vote from now on. What 3 accepts first is lost, so the new epoch does not work yet.");
+    s.add_narration("Server 2 led and found the sign; 2 and 3 vote from now on. What 3 accepts first is lost, so the new epoch does not work yet.");
     s.repair_links();
     s.drop_messages(3, 2, "accepted 2.1.2");
     s.advance_ms(60);
-    s.narrate("Now it works. Until then 2 also sent the log to 1, which forwarded bob's command, answers him, and stops.");
+    s.add_narration("Now it works. Until then 2 also sent the log to 1, which forwarded bob's command, answers him, and stops.");
     s.repair_links();
     s.wait_for_leader();
     s.advance_ms(1_000);

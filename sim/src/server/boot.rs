@@ -1,8 +1,8 @@
 //! The start of a server, from power on to its first message: it reads and rewrites the superblock,
 //! reads the log, and makes the end of the log safe.
 
+use super::log_storage::{DiskDone, ScheduledDiskOp, Storage};
 use super::snapshots::StoredSnapshots;
-use super::storage::{DiskDone, ScheduledDiskOp, Storage};
 use super::{CLUSTER, DataLoss, Server, ServerState, node_id};
 use crate::Nanos;
 use crate::check::Violations;
@@ -37,17 +37,17 @@ enum BootStep {
     Tail {
         durable: DurableSuperblock,
         tail: Box<LogTail>,
-        kept: Box<StoredSnapshots>,
+        snapshots: Box<StoredSnapshots>,
         syncs: Vec<PendingSync>,
     },
 }
 
 impl Server {
-    fn identity(&self) -> LogIdentity {
+    fn log_identity(&self) -> LogIdentity {
         LogIdentity {
             cluster: CLUSTER,
             node: node_id(self.index),
-            incarnation: self.door.incarnation,
+            incarnation: self.directories.incarnation,
         }
     }
 
@@ -59,13 +59,13 @@ impl Server {
         errors: &mut Violations,
     ) -> Option<Nanos> {
         if self.disk.read(SUPERBLOCK).is_empty() {
-            self.format();
+            self.format_data_directory();
         }
         // A snapshot name that a dead process left in the cache is treated like a durable one.
         let names = self.disk.snapshots.begin_sync();
         self.disk.snapshots.end_sync(&names);
         let copies = superblock_copies(self.disk.read(SUPERBLOCK));
-        match superblock::open(copies, self.since_1970(now)) {
+        match superblock::open(copies, self.unix_time(now)) {
             Ok(pending) => Some(self.write_superblock_copy(now, pending, 0, marks)),
             Err(error) => {
                 let reason = format!("{error}");
@@ -77,7 +77,7 @@ impl Server {
 
     /// The date of the host. A simulated millisecond counts as a second, so that no two starts are
     /// in the same second, as with real processes.
-    fn since_1970(&self, now: Nanos) -> Duration {
+    fn unix_time(&self, now: Nanos) -> Duration {
         let seconds = if self.knobs.dated { 1 + now / MS } else { 0 };
         Duration::from_secs(seconds)
     }
@@ -90,15 +90,15 @@ impl Server {
         marks: &mut Marks,
         errors: &mut Violations,
     ) {
-        let is_damaged = self.door.lost == Some(DataLoss::Damaged);
-        marks.sometimes(is_damaged, Mark::DamageNoticed);
+        let is_damaged = self.directories.lost == Some(DataLoss::Damaged);
+        marks.hit_if(is_damaged, Mark::DamageNoticed);
         errors.check(is_damaged, property, || reason);
     }
 
     /// Makes a new data directory, which is synced before the run begins.
-    fn format(&mut self) {
+    fn format_data_directory(&mut self) {
         self.disk.create(SUPERBLOCK, FILE_BYTES as usize);
-        let pending = superblock::format(self.identity(), self.config_bytes());
+        let pending = superblock::format(self.log_identity(), self.config_bytes());
         for write in pending.writes() {
             self.disk
                 .write(SUPERBLOCK, write.offset as usize, &write.bytes);
@@ -130,8 +130,8 @@ impl Server {
             .begin_sync(SUPERBLOCK, write.offset as usize, write.bytes.len());
         let mut slow = false;
         let at = now + self.sync_delay(now, &mut slow);
-        marks.sometimes(slow, Mark::SlowSync);
-        self.life = ServerState::Opening(Box::new(BootState {
+        marks.hit_if(slow, Mark::SlowSync);
+        self.state = ServerState::Booting(Box::new(BootState {
             step: BootStep::Copies {
                 pending,
                 written,
@@ -149,7 +149,7 @@ impl Server {
         checkers: &mut Checkers,
         marks: &mut Marks,
     ) -> Option<Nanos> {
-        let ServerState::Opening(opening) = std::mem::replace(&mut self.life, ServerState::Down)
+        let ServerState::Booting(opening) = std::mem::replace(&mut self.state, ServerState::Down)
         else {
             return None;
         };
@@ -163,25 +163,25 @@ impl Server {
                 if written + 1 < pending.writes().len() {
                     return Some(self.write_superblock_copy(now, pending, written + 1, marks));
                 }
-                self.recover(now, pending.confirm_durable(), checkers, marks)
+                self.recover_from_disk(now, pending.confirm_durable(), checkers, marks)
             }
             BootStep::Tail {
                 durable,
                 tail,
-                kept: snapshots,
+                snapshots,
                 syncs,
             } => {
                 for sync in &syncs {
                     self.disk.end_sync(sync);
                 }
                 let (recovered, writer) = tail.confirm_durable();
-                marks.sometimes(!recovered.accepted.is_empty(), Mark::Recovered);
-                marks.sometimes(snapshots.1.is_some(), Mark::Restored);
+                marks.hit_if(!recovered.accepted.is_empty(), Mark::Recovered);
+                marks.hit_if(snapshots.1.is_some(), Mark::Restored);
                 self.check_recovered(&recovered, checkers);
                 if let Some(restored) = &snapshots.1 {
-                    checkers.on_installed(self.index, restored.id, &restored.machine);
+                    checkers.on_snapshot_installed(self.index, restored.id, &restored.machine);
                     // The name may have become durable in the moment of the crash.
-                    checkers.promises[self.index].on_snapshot(restored.id.slot);
+                    checkers.promises[self.index].on_snapshot_durable(restored.id.slot);
                 }
                 let first = durable.superblock().first_segment;
                 let storage = Storage::new(durable, writer);
@@ -192,7 +192,7 @@ impl Server {
         }
     }
 
-    fn recover(
+    fn recover_from_disk(
         &mut self,
         now: Nanos,
         durable: DurableSuperblock,
@@ -207,7 +207,10 @@ impl Server {
                 return None;
             }
         };
-        let whole = snapshots.1.as_ref().map_or(Slot::new(0), |found| found.id.slot);
+        let whole = snapshots
+            .1
+            .as_ref()
+            .map_or(Slot::new(0), |found| found.id.slot);
         let tail = match self.read_log(durable.superblock(), whole) {
             Ok(tail) => tail,
             Err(damage) => {
@@ -216,7 +219,7 @@ impl Server {
                 return None;
             }
         };
-        marks.sometimes(tail.verdict == TailVerdict::Torn, Mark::RecoveredTorn);
+        marks.hit_if(tail.verdict == TailVerdict::Torn, Mark::RecoveredTorn);
         let mut syncs = Vec::new();
         if let Some(zeroing) = tail.zero {
             let segment = zeroing.segment.get();
@@ -228,11 +231,11 @@ impl Server {
         syncs.push(self.disk.begin_sync(tail.sync.get(), 0, usize::MAX));
         let mut slow = false;
         let at = now + self.sync_delay(now, &mut slow);
-        self.life = ServerState::Opening(Box::new(BootState {
+        self.state = ServerState::Booting(Box::new(BootState {
             step: BootStep::Tail {
                 durable,
                 tail: Box::new(tail),
-                kept: Box::new(snapshots),
+                snapshots: Box::new(snapshots),
                 syncs,
             },
         }));
@@ -242,7 +245,7 @@ impl Server {
     /// What the server stores in its role, by the epoch in its superblock.
     fn state_scope(&self, superblock: &Superblock) -> StateScope {
         let membership = superblock.membership.clone();
-        let membership = membership.unwrap_or_else(|| self.genesis().membership());
+        let membership = membership.unwrap_or_else(|| self.genesis_config().membership());
         StateScope::for_node(&membership, node_id(self.index))
     }
 
@@ -278,7 +281,7 @@ impl Server {
             usage,
             ..
         } = checkers;
-        let is_stored = self.disk.has_log_stored();
+        let is_stored = self.disk.is_log_durable();
         for held in recovered.accepted.iter().filter(|_| is_stored) {
             if let Some(ballot) = held.ballot {
                 votes.on_vote(self.index, ballot, held.slot, &held.entry, errors);
@@ -294,7 +297,7 @@ impl Server {
 
     /// Whether the server reads its disk.
     pub fn is_booting(&self) -> bool {
-        matches!(self.life, ServerState::Opening(_))
+        matches!(self.state, ServerState::Booting(_))
     }
 
     /// The promise in the durable superblock.

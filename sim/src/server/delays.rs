@@ -17,9 +17,9 @@ use tenure_core::node::input::Input;
 
 impl Server {
     /// Whether the work of its last round is not done yet.
-    pub fn is_working(&self, now: Nanos) -> bool {
+    pub fn is_busy_with_round(&self, now: Nanos) -> bool {
         let process = self.process_ref();
-        process.is_some_and(|process| now < self.round_at + process.work_took)
+        process.is_some_and(|process| now < self.round_at + process.work_time)
     }
 
     /// Makes the process wait for a sync of the log that lasts until `ends`, if the host would.
@@ -31,7 +31,7 @@ impl Server {
         let takes = Duration::from_nanos(ends - now);
         if !process.syncs.is_slow() {
             marks.hit(Mark::SyncBlocks);
-            marks.sometimes(takes > SYNC_BLOCKS_MAX, Mark::StandbyTakesOver);
+            marks.hit_if(takes > SYNC_BLOCKS_MAX, Mark::StandbyTakesOver);
             let until = now + takes.min(SYNC_BLOCKS_MAX).as_nanos() as Nanos;
             process.busy_until = process.busy_until.max(until);
         }
@@ -48,7 +48,7 @@ impl Server {
     }
 
     /// Passes loaded entries to the node later.
-    pub fn delay_load(
+    pub fn delay_loaded_entries(
         &mut self,
         now: Nanos,
         first: Slot,
@@ -62,7 +62,7 @@ impl Server {
     }
 
     /// Passes a loaded chunk to the node later, if the disk holds it up. Otherwise returns it.
-    pub fn delay_chunk(
+    pub fn delay_loaded_chunk(
         &mut self,
         now: Nanos,
         loaded: Input,

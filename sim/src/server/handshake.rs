@@ -19,11 +19,11 @@ pub const fn first_incarnation(index: usize) -> Incarnation {
 pub enum DataLoss {
     /// The directory is empty. The server's file lists the members, so it asks them to found the
     /// cluster again.
-    Asks,
+    Rebootstrap,
     /// The directory is empty, and an operator formatted it by hand under the old number.
     Formatted,
     /// The directory was replaced by an earlier copy.
-    SetBack,
+    RolledBack,
     /// A part of the data was changed.
     Damaged,
 }
@@ -60,8 +60,8 @@ impl KnownDirectories {
         AdmittedPeers {
             handshake,
             config: config.clone(),
-            met: BTreeMap::new(),
-            unwelcome_at: BTreeSet::new(),
+            admitted: BTreeMap::new(),
+            refused_by: BTreeSet::new(),
         }
     }
 }
@@ -73,25 +73,25 @@ pub struct AdmittedPeers {
     pub handshake: PeerHandshake,
     config: Config,
     /// The start of each admitted peer.
-    met: BTreeMap<usize, u64>,
-    unwelcome_at: BTreeSet<NodeId>,
+    admitted: BTreeMap<usize, u64>,
+    refused_by: BTreeSet<NodeId>,
 }
 
 impl AdmittedPeers {
     /// Whether this start of `peer` and this process have admitted each other.
     pub fn is_admitted(&self, peer: usize, start: u64) -> bool {
-        self.met.get(&peer) == Some(&start)
+        self.admitted.get(&peer) == Some(&start)
     }
 
     /// This start of `peer` and this process have admitted each other.
     pub fn record_admitted(&mut self, peer: usize, start: u64) {
-        self.met.insert(peer, start);
-        self.unwelcome_at.remove(&node_id(peer));
+        self.admitted.insert(peer, start);
+        self.refused_by.remove(&node_id(peer));
     }
 
     /// The configuration changed. Connections to servers that are no longer members are closed.
     pub fn set_config(&mut self, config: Config) {
-        self.met
+        self.admitted
             .retain(|peer, _| config.may_be_peer(node_id(*peer)));
         self.handshake.set_config(config.clone());
         self.config = config;
@@ -107,8 +107,8 @@ impl AdmittedPeers {
 
     /// `peer` refuses this process for good. Returns whether so many do that it can never serve.
     pub fn record_final_refusal(&mut self, peer: NodeId) -> bool {
-        self.unwelcome_at.insert(peer);
-        let refusing = self.unwelcome_at.iter();
+        self.refused_by.insert(peer);
+        let refusing = self.refused_by.iter();
         let refusing = refusing.filter(|node| self.config.is_voter(**node)).count();
         let votes = self.config.membership().seats().len();
         votes - refusing < self.config.quorum()
@@ -117,41 +117,41 @@ impl AdmittedPeers {
 
 impl Server {
     /// Admits a peer, after its data directory is written to the file, or refuses it.
-    pub fn admit(&mut self, hello: &Hello) -> Result<(), HelloRefusal> {
-        let super::ServerState::Up(process) = &mut self.life else {
+    pub fn admit_peer(&mut self, hello: &Hello) -> Result<(), HelloRefusal> {
+        let super::ServerState::Up(process) = &mut self.state else {
             return Ok(());
         };
-        let handshake = &mut process.guests.handshake;
-        handshake.admit(hello)?;
-        self.door.known = handshake.incarnations();
+        let handshake = &mut process.peers.handshake;
+        handshake.admit_peer(hello)?;
+        self.directories.known = handshake.incarnations();
         Ok(())
     }
 
     /// Removes the data directory of a server that is down.
     pub fn wipe_data(&mut self, how: DataLoss) {
         self.disk = Disk::default();
-        self.door = KnownDirectories {
-            incarnation: Incarnation::new(self.door.incarnation.get() + 1_000),
+        self.directories = KnownDirectories {
+            incarnation: Incarnation::new(self.directories.incarnation.get() + 1_000),
             lost: Some(how),
             known: BTreeMap::new(),
         };
-        self.kept = None;
+        self.former_scope = None;
     }
 
     /// Whether the server was neither removed, nor cut off for good, nor lost its data directory.
     pub const fn is_intact(&self) -> bool {
-        !self.has_lost_data() && !self.is_gone && !self.is_outside
+        !self.has_lost_data() && !self.is_removed && !self.is_excluded
     }
 
     /// Whether it lost all or a part of its data directory.
     pub const fn has_lost_data(&self) -> bool {
-        self.door.lost.is_some()
+        self.directories.lost.is_some()
     }
 }
 
 impl Process {
     /// The first message to `peer`.
-    pub fn hello(&self, peer: usize) -> Hello {
-        self.guests.handshake.hello(node_id(peer))
+    pub fn hello_message(&self, peer: usize) -> Hello {
+        self.peers.handshake.hello(node_id(peer))
     }
 }

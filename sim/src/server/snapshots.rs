@@ -2,7 +2,7 @@
 //! chunk by chunk, is synced and gets its name, and the folder is synced. Only then the snapshot is
 //! durable.
 
-use super::storage::{DiskDone, ScheduledDiskOp};
+use super::log_storage::{DiskDone, ScheduledDiskOp};
 use super::{CLUSTER, Server};
 use crate::Nanos;
 use crate::check::disk_usage;
@@ -18,7 +18,7 @@ use tenure_core::machine::{Machine, StateScope};
 use tenure_core::node::input::Input;
 use tenure_core::node::output::SnapshotRestorePlan;
 use tenure_core::node::storage::snapshots::RestoredSnapshot;
-use tenure_core::wal::snapshot::{ChunkIndex, SnapshotEncoder, SnapshotReader};
+use tenure_core::wal::snapshot_file::{ChunkIndex, SnapshotEncoder, SnapshotReader};
 
 /// The number of newest snapshots that are always kept.
 const KEPT: usize = disk_usage::NEWEST;
@@ -57,7 +57,7 @@ enum SnapshotStep {
 pub struct Snapshots {
     building: Option<UnfinishedSnapshot>,
     finishing: Option<SyncingSnapshot>,
-    kept: BTreeMap<SnapshotId, (u64, ChunkIndex)>,
+    stored: BTreeMap<SnapshotId, (u64, ChunkIndex)>,
     /// Whether a snapshot was given up since the last one that was kept. The next one may be at any
     /// slot.
     pub is_late: bool,
@@ -67,7 +67,7 @@ pub struct Snapshots {
     /// Whether the node was told that space is low. It keeps nothing for others then.
     is_low: bool,
     /// When the last snapshot was kept.
-    made_at: Nanos,
+    stored_at: Nanos,
     pub(super) truncated_at: Nanos,
 }
 
@@ -89,14 +89,14 @@ impl Snapshots {
     }
 
     /// Whether the file that is being written comes from a peer.
-    pub fn is_from_peer(&self) -> bool {
+    pub fn is_receiving_from_peer(&self) -> bool {
         let building = self.building.as_ref();
         building.is_some_and(|building| building.restore.is_some())
     }
 
     /// Whether a peer's snapshot would have to wait, because only one is written at a time.
     pub fn is_busy(&self) -> bool {
-        self.finishing.is_some() || self.building.is_some() && !self.is_from_peer()
+        self.finishing.is_some() || self.building.is_some() && !self.is_receiving_from_peer()
     }
 
     /// Whether a snapshot has a name that is not durable yet.
@@ -139,13 +139,13 @@ impl Server {
             let found = read_snapshot_file(*id, self.disk.read(*file));
             let (contents, chunks) =
                 found.map_err(|damage| format!("server {}: {damage}", self.index + 1))?;
-            snapshots.kept.insert(*id, (*file, contents));
+            snapshots.stored.insert(*id, (*file, contents));
             older = newest.replace((*id, chunks));
         }
         let Some((id, chunks)) = newest else {
             return Ok((snapshots, None));
         };
-        let limits = self.knobs.limits();
+        let limits = self.knobs.node_limits();
         let restore = SnapshotRestorer::new(id, limits.machine, Seed::new(self.seed));
         let mut restore = restore.with_scope(form);
         let fed = chunks
@@ -166,7 +166,7 @@ impl Server {
     }
 
     /// Appends a chunk to the snapshot file. The first chunk begins a new file.
-    pub fn add_chunk(
+    pub fn append_snapshot_chunk(
         &mut self,
         now: Nanos,
         (slot, index): (Slot, u32),
@@ -179,9 +179,9 @@ impl Server {
             .rand
             .seek_to_time(now)
             .chance(self.knobs.chunk_drop_ppm);
-        marks.sometimes(is_dropped, Mark::ChunkDropped);
+        marks.hit_if(is_dropped, Mark::ChunkDropped);
         let disk = &mut self.disk;
-        let process = super::process_of(&mut self.life)?;
+        let process = super::process_of(&mut self.state)?;
         let stored = (now + self.knobs.sync_min, DiskDone::Chunk { slot, index });
         let snapshots = &mut process.snapshots;
         if index == 0 {
@@ -189,7 +189,7 @@ impl Server {
             let (encoder, header) = SnapshotEncoder::begin(CLUSTER, slot);
             let file = disk.create_unnamed();
             disk.append(file, &header);
-            let restore = received.map(|of| of.restore());
+            let restore = received.map(|of| of.restorer());
             snapshots.building = Some(UnfinishedSnapshot {
                 file,
                 encoder,
@@ -199,11 +199,16 @@ impl Server {
         let Some(building) = &mut snapshots.building else {
             return Some(stored); // the snapshot was given up
         };
-        let next = (building.encoder.slot(), building.encoder.next_chunk());
+        let next = (
+            building.encoder.slot(),
+            building.encoder.next_chunk_number(),
+        );
         if is_dropped || next != (slot, index) {
             return Some(stored); // the end will show that a chunk is missing
         }
-        if !disk.has_space(process.storage.reserved(sizes) + bytes.len() as u64 + HEAD_BYTES) {
+        if !disk
+            .has_space(process.storage.spare_segment_bytes(sizes) + bytes.len() as u64 + HEAD_BYTES)
+        {
             snapshots.remove_unfinished(disk);
             snapshots.drop_old(disk, 1, &[]);
             snapshots.was_pruned = true;
@@ -219,14 +224,14 @@ impl Server {
     }
 
     /// Gives up the snapshot that is being written.
-    pub fn drop_snapshot(&mut self) {
-        if let Some(process) = super::process_of(&mut self.life) {
+    pub fn abort_snapshot(&mut self) {
+        if let Some(process) = super::process_of(&mut self.state) {
             process.snapshots.remove_unfinished(&mut self.disk);
         }
     }
 
     /// The last chunk was written. Begins to sync the file.
-    pub fn finish_snapshot(
+    pub fn begin_snapshot_sync(
         &mut self,
         now: Nanos,
         (id, chunks): (SnapshotId, u32),
@@ -234,9 +239,10 @@ impl Server {
         marks: &mut Marks,
     ) -> Option<ScheduledDiskOp> {
         let disk = &mut self.disk;
-        let process = super::process_of(&mut self.life)?;
+        let process = super::process_of(&mut self.state)?;
         let snapshots = &mut process.snapshots;
-        let is_whole = |building: &mut UnfinishedSnapshot| building.encoder.next_chunk() == chunks;
+        let is_whole =
+            |building: &mut UnfinishedSnapshot| building.encoder.next_chunk_number() == chunks;
         let building = snapshots.building.take_if(is_whole);
         let Some(UnfinishedSnapshot {
             file,
@@ -284,7 +290,7 @@ impl Server {
     ) -> Option<ScheduledDiskOp> {
         let index = self.index;
         let disk = &mut self.disk;
-        let process = super::process_of(&mut self.life)?;
+        let process = super::process_of(&mut self.state)?;
         let mut finishing = process.snapshots.finishing.take()?;
         let id = finishing.contents.id;
         match &finishing.step {
@@ -307,24 +313,24 @@ impl Server {
         } = finishing;
         // The snapshot may exist already, because a peer's and the server's own have the same name.
         // The later file replaces the earlier one.
-        if let Some((old, _)) = process.snapshots.kept.insert(id, (file, contents)) {
+        if let Some((old, _)) = process.snapshots.stored.insert(id, (file, contents)) {
             disk.remove(old);
         }
-        marks.sometimes(process.snapshots.is_late, Mark::SnapshotLate);
+        marks.hit_if(process.snapshots.is_late, Mark::SnapshotLate);
         process.snapshots.is_late = false;
         process.snapshots.was_pruned = process.snapshots.is_low;
-        marks.sometimes(
-            recurs_too_soon(&mut process.snapshots.made_at, now),
+        marks.hit_if(
+            recurs_too_soon(&mut process.snapshots.stored_at, now),
             Mark::SnapshotStorm,
         );
         let is_witness = process.node.view().machine.scope() == StateScope::Witness;
-        marks.sometimes(is_witness, Mark::OpaqueTaken);
+        marks.hit_if(is_witness, Mark::OpaqueTaken);
         process.snapshots.drop_old(disk, KEPT, &keep);
-        let stored = process.snapshots.kept.len();
+        let stored = process.snapshots.stored.len();
         let (whose, usage) = ((index, self.servers), &mut checkers.usage[index]);
-        usage.on_snapshot(whose, id.slot, stored, &mut checkers.errors);
+        usage.on_snapshot_durable(whose, id.slot, stored, &mut checkers.errors);
         let is_pinned = stored > KEPT;
-        marks.sometimes(is_pinned, Mark::SnapshotPinned);
+        marks.hit_if(is_pinned, Mark::SnapshotPinned);
         process.inbox.push_back(match machine {
             Some(machine) => Input::SnapshotRestored { id, machine },
             None => Input::SnapshotDurable { id },
@@ -335,14 +341,14 @@ impl Server {
             .durable_file(id)
             .map(|file| disk.durable_content(file));
         if image.is_some_and(|bytes| read_snapshot_file(id, bytes).is_ok()) {
-            checkers.promises[index].on_snapshot(id.slot);
+            checkers.promises[index].on_snapshot_durable(id.slot);
         }
         None
     }
 
     /// Reads a chunk of a kept snapshot.
-    pub fn load_chunk(&self, id: SnapshotId, index: u32) -> Option<Bytes> {
-        let (file, contents) = self.process_ref()?.snapshots.kept.get(&id)?;
+    pub fn load_snapshot_chunk(&self, id: SnapshotId, index: u32) -> Option<Bytes> {
+        let (file, contents) = self.process_ref()?.snapshots.stored.get(&id)?;
         let range = contents.chunk_range(index)?;
         let from = range.offset as usize;
         let bytes = &self.disk.read(*file)[from..from + range.bytes];
@@ -357,7 +363,7 @@ impl Snapshots {
     pub(super) fn is_file_in_use(&self, file: u64) -> bool {
         let building = self.building.as_ref().map(|building| building.file);
         let finishing = self.finishing.as_ref().map(|finishing| finishing.file);
-        let is_stored = self.kept.values().any(|(stored, _)| *stored == file);
+        let is_stored = self.stored.values().any(|(stored, _)| *stored == file);
         is_stored || building == Some(file) || finishing == Some(file)
     }
 
@@ -371,10 +377,10 @@ impl Snapshots {
     /// Removes all but the newest snapshots and those in `also`. The removal is not synced, so a
     /// crash may bring them back.
     fn drop_old(&mut self, disk: &mut Disk, keep: usize, also: &[SnapshotId]) {
-        let old = self.kept.keys().rev().skip(keep);
+        let old = self.stored.keys().rev().skip(keep);
         let old: Vec<SnapshotId> = old.filter(|id| !also.contains(id)).copied().collect();
         for id in old {
-            if let Some((file, _)) = self.kept.remove(&id) {
+            if let Some((file, _)) = self.stored.remove(&id) {
                 disk.snapshots.unlink(id);
                 disk.remove(file);
             }

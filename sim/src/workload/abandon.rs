@@ -20,8 +20,8 @@ impl Client {
             return self.disconnect(request, scene);
         }
         let at = scene.now + self.rand.below(timeout);
-        let reason = WakeReason::HangUp { request };
-        scene.acts.push(ClientAction::Wake { at, why: reason });
+        let reason = WakeReason::Disconnect { request };
+        scene.actions.push(ClientAction::Wake { at, reason });
     }
 
     /// Disconnects, unless the request was answered. No answer to it arrives afterwards.
@@ -32,20 +32,20 @@ impl Client {
         scene.marks.hit(Mark::ClientHangUp);
         let op = self.ops.get_mut(&attempt.op);
         let is_queued = op.is_some_and(|op| {
-            op.left = true;
+            op.disconnected = true;
             op.ticket.is_some()
         });
-        scene.marks.sometimes(is_queued, Mark::WaiterHangUp);
+        scene.marks.hit_if(is_queued, Mark::WaiterHangUp);
         self.abandon_attempt(attempt.server, request, scene);
     }
 
     /// The single locks that the client waits for without having disconnected, and the slots since
     /// when.
     pub fn awaited_locks(&self) -> impl Iterator<Item = (&Key, Slot)> {
-        let waits = |op: &&Op| op.ticket.is_some() && !op.cancelling && !op.left;
+        let waits = |op: &&Op| op.ticket.is_some() && !op.cancelling && !op.disconnected;
         self.attempts.values().filter_map(move |attempt| {
             let op = self.ops.get(&attempt.op).filter(waits)?;
-            match &op.doing {
+            match &op.kind {
                 OpKind::Acquire(acquire)
                     if acquire.any.is_none() && acquire.parts.indirect().is_none() =>
                 {
@@ -57,9 +57,9 @@ impl Client {
     }
 
     fn abandon_attempt(&self, server: usize, request: u64, scene: &mut ClientContext<'_>) {
-        let conn = self.conn();
+        let conn = self.connection_id();
         let tag = Tag { conn, request };
-        scene.acts.push(ClientAction::HangUp { server, tag });
+        scene.actions.push(ClientAction::Disconnect { server, tag });
     }
 
     /// Ends an operation and its other attempts.
@@ -73,7 +73,7 @@ impl Client {
             self.abandon_attempt(attempt.server, request, scene);
         }
         let op = self.ops.remove(&id)?;
-        op.stop_relying(scene);
+        op.abandon_converting_grant(scene);
         if let Named::Session { seq, .. } = op.request.client {
             self.open_seqs.remove(&seq.get());
         }

@@ -26,7 +26,7 @@ impl Client {
         let Some(attempt) = self.attempts.get(&tag.request).copied() else {
             return;
         };
-        if tag.conn != self.conn() {
+        if tag.conn != self.connection_id() {
             return;
         }
         if !matches!(
@@ -47,30 +47,32 @@ impl Client {
             } => {
                 self.last_slot = self.last_slot.max(*slot);
                 self.check_log_order(attempt.op, *slot, scene);
-                self.on_decided(attempt.op, answer, (*token, *slot), scene);
+                self.on_log_answer(attempt.op, answer, (*token, *slot), scene);
             }
             Reply::Resumed => {
                 scene.marks.hit(Mark::SessionResumed);
                 self.finish_operation(attempt.op, scene);
             }
             Reply::Lock { view, slot, .. } => {
-                self.on_lock_read(view, (attempt.told, *slot), scene);
+                self.on_lock_read(view, (attempt.min_slot, *slot), scene);
                 let fences = view.holders.iter().map(|holder| holder.fence).collect();
                 if let Some(op) = self.finish_operation(attempt.op, scene) {
                     self.record_call(&view.key, &op, CallOutcome::Read { fences }, scene);
                 }
             }
             Reply::Verdict { verdict, slot, .. } => {
-                self.on_verified(attempt.op, verdict, (attempt.told, *slot), scene);
+                self.on_verified(attempt.op, verdict, (attempt.min_slot, *slot), scene);
                 self.finish_operation(attempt.op, scene);
             }
-            Reply::Events { page, .. } => self.on_event_page(attempt.op, page, scene),
-            Reply::Position { place: position, .. } => self.on_position(attempt.op, position.as_ref(), scene),
+            Reply::Events { page, .. } => self.on_lock_event_page(attempt.op, page, scene),
+            Reply::Position {
+                place: position, ..
+            } => self.on_queue_position(attempt.op, position.as_ref(), scene),
             Reply::DryRun { outcome, slot, .. } => {
-                self.on_dry_run_answered(attempt.op, outcome, (attempt.told, *slot), scene);
+                self.on_dry_run_answered(attempt.op, outcome, (attempt.min_slot, *slot), scene);
             }
             Reply::Locks { page, slot, .. } => {
-                self.on_list_page(attempt.op, page, (attempt.told, *slot), scene);
+                self.on_list_page(attempt.op, page, (attempt.min_slot, *slot), scene);
             }
             Reply::Config { .. }
             | Reply::Sessions { .. }
@@ -84,7 +86,7 @@ impl Client {
             | Reply::Me { .. } => {
                 self.finish_operation(attempt.op, scene);
             }
-            Reply::Failed(failure) => self.on_failed(attempt.op, failure, scene),
+            Reply::Failed(failure) => self.on_request_failed(attempt.op, failure, scene),
         }
     }
 
@@ -92,9 +94,9 @@ impl Client {
     fn check_log_order(&self, id: u64, slot: Slot, scene: &mut ClientContext<'_>) {
         if let Some(op) = self.ops.get(&id) {
             scene.checkers.errors.check(
-                slot > op.told,
+                slot > op.min_slot,
                 "what is asked after an answer stands behind it",
-                || format!("{:?} at {slot}, asked after {}", op.doing, op.told),
+                || format!("{:?} at {slot}, asked after {}", op.kind, op.min_slot),
             );
         }
     }
@@ -106,7 +108,7 @@ impl Client {
             key: key.clone(),
             called: op.began,
             returned: Some(scene.now),
-            told: outcome,
+            outcome,
         });
     }
 
@@ -128,22 +130,23 @@ impl Client {
         scene.marks.hit(Mark::ReadAnswered);
         scene
             .marks
-            .sometimes(!view.holders.is_empty(), Mark::ReadOfHeld);
+            .hit_if(!view.holders.is_empty(), Mark::ReadOfHeld);
         let checkers = &mut *scene.checkers;
         checkers
-            .history
+            .replay
             .reads
             .on_read(slots, ZONE, view, &mut checkers.errors);
         checkers
-            .history
+            .replay
             .check_metadata_read(slots.1, ZONE, view, &mut checkers.errors);
         if let Some(metadata) = &view.card {
-            self.cards.insert(view.key.clone(), metadata.version);
+            self.versions.insert(view.key.clone(), metadata.version);
         }
         self.remember_last_waiter(view);
         for holder in &view.holders {
-            if self.seen.len() < 8 && self.held.iter().all(|held| held.fence != holder.fence) {
-                self.seen
+            if self.seen_grants.len() < 8 && self.held.iter().all(|held| held.fence != holder.fence)
+            {
+                self.seen_grants
                     .push((view.key.clone(), holder.fence, holder.session));
             }
         }
@@ -160,18 +163,18 @@ impl Client {
     ) {
         scene.marks.hit(Mark::Verified);
         let checkers = &mut *scene.checkers;
-        let (reads, errors) = (&checkers.history.reads, &mut checkers.errors);
-        reads.on_verdict(slots, ZONE, verdict, errors);
+        let (reads, errors) = (&checkers.replay.reads, &mut checkers.errors);
+        reads.on_verify_answered(slots, ZONE, verdict, errors);
         let Some(op) = self.ops.get(&id) else {
             return;
         };
         errors.check(
-            !matches!(op.doing, OpKind::Forge) || verdict.held.is_none(),
+            !matches!(op.kind, OpKind::Forge) || verdict.held.is_none(),
             "only a client with the proof releases",
             || format!("a forged token was answered {verdict:?}"),
         );
         let local = self.clock.read(scene.now).as_nanos() + errors.clock_slack;
-        let (OpKind::Verify { until }, None) = (&op.doing, &verdict.held) else {
+        let (OpKind::Verify { until }, None) = (&op.kind, &verdict.held) else {
             return;
         };
         // If the client believed in the grant when it asked and still does, the grant held in
@@ -179,7 +182,7 @@ impl Client {
         let held = |held: &super::HeldGrant| {
             held.fence == verdict.fence && held.until > local && !held.releasing
         };
-        let is_taken = checkers.beliefs.is_forced(ZONE, verdict.fence);
+        let is_taken = checkers.validity.is_forced(ZONE, verdict.fence);
         errors.check(
             *until <= local || !self.held.iter().any(held) || is_taken,
             "nothing ends while its holder relies on it",
@@ -187,7 +190,7 @@ impl Client {
         );
     }
 
-    fn on_decided(
+    fn on_log_answer(
         &mut self,
         id: u64,
         answer: &Answer,
@@ -206,13 +209,13 @@ impl Client {
         let Some(op) = self.finish_operation(id, scene) else {
             return;
         };
-        self.record_answer(&op, answer, scene);
-        if let OpKind::Convert(change) = &op.doing {
+        self.record_answer_as_calls(&op, answer, scene);
+        if let OpKind::Convert(change) = &op.kind {
             self.on_converted(change, (answer, token), op.first_sent, scene);
         }
         let errors = &mut scene.checkers.errors;
         errors.check(
-            !matches!(op.doing, OpKind::Forge) || matches!(answer, Answer::Refused(_)),
+            !matches!(op.kind, OpKind::Forge) || matches!(answer, Answer::Refused(_)),
             "only a client with the proof releases",
             || format!("a forged proof was answered {answer:?}"),
         );
@@ -220,7 +223,7 @@ impl Client {
             Answer::Granted(grant) => {
                 scene.marks.hit(Mark::Granted);
                 match token {
-                    Some(_) if matches!(op.doing, OpKind::Convert(_)) => {}
+                    Some(_) if matches!(op.kind, OpKind::Convert(_)) => {}
                     Some(token) => self.on_granted(grant, token, op.first_sent, scene),
                     None => errors.record("a grant has its token", grant.fence.to_string()),
                 }
@@ -259,11 +262,11 @@ impl Client {
         }
     }
 
-    fn record_answer(&mut self, op: &Op, answer: &Answer, scene: &mut ClientContext<'_>) {
+    fn record_answer_as_calls(&mut self, op: &Op, answer: &Answer, scene: &mut ClientContext<'_>) {
         match (answer, &op.request.ask) {
             // Of a re-entrant grant only the first entry counts as a grant, and only the last
             // release as a release.
-            (Answer::Granted(grant), _) if !self.is_first_entry(grant) => {}
+            (Answer::Granted(grant), _) if !self.is_first_grant_answer(grant) => {}
             (Answer::Released { entered: 1.., .. }, _) => {}
             (Answer::Granted(grant), _) => {
                 let op = &self.backdate_to_first_claim(op, grant);
@@ -271,12 +274,12 @@ impl Client {
                     let outcome = CallOutcome::Granted {
                         fence: grant.fence,
                         mode: part.mode,
-                        kept: grant.life == Lifetime::Static && grant.remaining_ms.is_none(),
+                        endless: grant.life == Lifetime::Static && grant.remaining_ms.is_none(),
                     };
                     self.record_call(&part.key, op, outcome, scene);
                 }
             }
-            (Answer::Converted { .. }, _) if matches!(op.doing, OpKind::Keep) => {}
+            (Answer::Converted { .. }, _) if matches!(op.kind, OpKind::ConvertToSame) => {}
             (Answer::Converted { fence }, ClientRequest::Convert(convert)) => {
                 for part in convert.parts.iter() {
                     let (fence, mode) = (*fence, part.mode);
@@ -289,7 +292,10 @@ impl Client {
             ) => {
                 let fence = *fence;
                 let already = matches!(answer, Answer::Released { already: true, .. });
-                let outcome = || CallOutcome::Released { fence, already };
+                let outcome = || CallOutcome::Released {
+                    fence,
+                    was_ended: already,
+                };
                 let held = self.held.iter().find(|held| held.fence == fence);
                 match held {
                     Some(held) => {
@@ -310,7 +316,10 @@ impl Client {
                 self.record_call(
                     &proof.key,
                     op,
-                    CallOutcome::Released { fence, already },
+                    CallOutcome::Released {
+                        fence,
+                        was_ended: already,
+                    },
                     scene,
                 );
             }
@@ -318,7 +327,7 @@ impl Client {
         }
     }
 
-    pub(super) fn extend_validity(
+    pub(super) fn extend_grant_validity(
         &mut self,
         fence: Fence,
         (until, slot): (u64, Slot),
@@ -331,7 +340,7 @@ impl Client {
             held.until = held.until.max(until);
             let checkers = &mut *scene.checkers;
             checkers
-                .beliefs
+                .validity
                 .on_extended((ZONE, fence), until_true, slot, &mut checkers.errors);
         }
     }
@@ -369,7 +378,7 @@ impl Client {
             // The client may believe in a revoked grant until its end.
             let revoked = taken.iter().find(|taken| taken.fence == fence);
             let ms = revoked.map_or(ttl_ms, |revoked| revoked.remaining_ms.min(ttl_ms));
-            self.extend_validity(fence, (until(ms), slot), scene);
+            self.extend_grant_validity(fence, (until(ms), slot), scene);
         }
     }
 
@@ -384,7 +393,7 @@ impl Client {
         scene.marks.hit(Mark::SessionOpened);
         // The server may have lost the connection to this client since it opened the session. Until
         // the first keep-alive the client can rely only on the grace period.
-        let grace_ms = self.grace_ms();
+        let grace_ms = self.session_grace_ms();
         let sure_ms = ttl_ms.min(grace_ms.unwrap_or(ttl_ms));
         self.session = Some(Session {
             id,
@@ -392,14 +401,14 @@ impl Client {
             ttl_ms,
             until: first_sent.saturating_add(lease_validity_ns(sure_ms)),
             closing: false,
-            taken: Vec::new(),
+            forced: Vec::new(),
         });
         self.next_seq = 0;
         self.open_seqs.clear();
         let pause_ms = grace_ms.map_or(ttl_ms / 4, |_| 0);
         let at = scene.now + pause_ms * 1_000_000;
         let reason = WakeReason::KeepAlive;
-        scene.acts.push(ClientAction::Wake { at, why: reason });
+        scene.actions.push(ClientAction::Wake { at, reason });
     }
 
     fn on_session_closed(&mut self, session: SessionId, scene: &mut ClientContext<'_>) {
@@ -417,7 +426,7 @@ impl Client {
             .iter()
             .filter(|held| held.life == Lifetime::Session);
         for held in mine {
-            scene.checkers.beliefs.on_abandoned(ZONE, held.fence);
+            scene.checkers.validity.on_abandoned(ZONE, held.fence);
         }
         self.held.retain(|held| held.life != Lifetime::Session);
         let named = |op: &Op| matches!(op.request.client, Named::Session { .. });
@@ -445,7 +454,7 @@ impl Client {
     /// Checks that a wait was cancelled only because the client cancelled it, disconnected or
     /// closed its session.
     fn check_cancellation(&self, op: &Op, errors: &mut Violations) {
-        let is_requested = op.cancelling || op.left || !self.is_op_session_open(op);
+        let is_requested = op.cancelling || op.disconnected || !self.is_op_session_open(op);
         errors.check(is_requested, "a client that waits is not cancelled", || {
             format!("client {} waited, and never hung up", self.index)
         });
@@ -454,7 +463,7 @@ impl Client {
     fn on_refused(&mut self, op: &Op, refusal: &Refusal, scene: &mut ClientContext<'_>) {
         let errors = &mut scene.checkers.errors;
         let local = self.clock.read(scene.now).as_nanos() + errors.clock_slack;
-        match (&op.doing, refusal) {
+        match (&op.kind, refusal) {
             (
                 OpKind::Renew { fence } | OpKind::Release { fence } | OpKind::Transfer { fence },
                 Refusal::NotHeld,
@@ -464,7 +473,7 @@ impl Client {
                 };
                 errors.check(
                     !self.held.iter().any(is_relied_on)
-                        || scene.checkers.beliefs.is_forced(ZONE, *fence),
+                        || scene.checkers.validity.is_forced(ZONE, *fence),
                     "nothing ends while its holder relies on it",
                     || format!("client {} was told that {fence} is not held", self.index),
                 );
@@ -493,7 +502,7 @@ impl Client {
             (OpKind::Forge, _) => {}
             (_, Refusal::Forgotten) => errors.record(
                 "a retry gets its answer",
-                format!("client {}: {:?} was forgotten", self.index, op.doing),
+                format!("client {}: {:?} was forgotten", self.index, op.kind),
             ),
             (_, _) => {}
         }
@@ -521,14 +530,14 @@ impl Client {
         if named.is_some_and(|id| id != session.id) {
             return;
         }
-        let is_killed = scene.checkers.history.is_killed(session.id);
+        let is_killed = scene.checkers.replay.is_session_killed(session.id);
         errors.check(
             session.closing || session.until <= local || is_killed,
             "nothing ends while its holder believes",
             || format!("client {} was told that its session is gone", self.index),
         );
         let is_told = *refusal == Refusal::SessionKilled;
-        scene.marks.sometimes(is_told, Mark::ToldOfKill);
+        scene.marks.hit_if(is_told, Mark::ToldOfKill);
         errors.check(
             !is_told || is_killed,
             "a client is told that an operator ended its session",
@@ -537,23 +546,23 @@ impl Client {
         self.on_session_ended(scene);
     }
 
-    fn on_failed(&mut self, id: u64, failure: &Failure, scene: &mut ClientContext<'_>) {
+    fn on_request_failed(&mut self, id: u64, failure: &Failure, scene: &mut ClientContext<'_>) {
         let Some(op) = self.ops.get(&id) else {
             return;
         };
-        let forged = matches!(op.doing, OpKind::Forge);
+        let forged = matches!(op.kind, OpKind::Forge);
         let errors = &mut scene.checkers.errors;
         match failure {
             Failure::BadProof => {
-                scene.marks.sometimes(forged, Mark::BadProofRefused);
+                scene.marks.hit_if(forged, Mark::BadProofRefused);
                 errors.check(forged, "the right proof is taken", || {
-                    format!("{:?}", op.doing)
+                    format!("{:?}", op.kind)
                 });
                 self.finish_operation(id, scene);
                 return;
             }
             Failure::Invalid(reason) => {
-                let detail = format!("{:?}: {reason}", op.doing);
+                let detail = format!("{:?}: {reason}", op.kind);
                 errors.record("a right request is taken", detail);
                 return;
             }
@@ -564,7 +573,7 @@ impl Client {
                 scene.marks.hit(Mark::UserRefused);
             }
             Failure::Unauthenticated(_) | Failure::Forbidden(_) | Failure::NoSuchZone => {
-                let detail = format!("{:?}: {failure}", op.doing);
+                let detail = format!("{:?}: {failure}", op.kind);
                 errors.record(
                     "clients that need no rights are refused nothing for want of them",
                     detail,
@@ -589,9 +598,9 @@ impl Client {
                 // Another server may be ready: the client asks it soon, without waiting for its
                 // patience to end.
                 let attempts = op.sent;
-                scene.acts.push(ClientAction::Wake {
+                scene.actions.push(ClientAction::Wake {
                     at: scene.now + ELSEWHERE_AFTER,
-                    why: WakeReason::Retry { op: id, attempts },
+                    reason: WakeReason::Retry { op: id, attempts },
                 });
             }
             Failure::Late { slot } => return self.on_refused_as_late(id, *slot, scene),
@@ -599,7 +608,7 @@ impl Client {
             Failure::NoQuorum => scene.marks.hit(Mark::AnsweredNoQuorum),
             Failure::Unknown => scene.marks.hit(Mark::AnsweredUnknown),
         }
-        if op.request.client == Named::None && !op.doing.is_read() {
+        if op.request.client == Named::None && !op.kind.is_read() {
             self.abandon_operation(id, scene);
         }
     }

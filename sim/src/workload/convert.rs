@@ -37,7 +37,7 @@ pub(super) struct Conversion {
 }
 
 impl Conversion {
-    pub(super) const fn keys(&self) -> &LockSet {
+    pub(super) const fn locks(&self) -> &LockSet {
         &self.to
     }
 
@@ -57,10 +57,10 @@ fn is_convertible(held: &HeldGrant) -> bool {
 impl Client {
     /// Converts a held lock from time to time. Returns whether it did.
     pub(super) fn maybe_convert(&mut self, scene: &mut ClientContext<'_>) -> bool {
-        if !self.converter.chance(self.knobs.convert_ppm) {
+        if !self.convert_rand.chance(self.knobs.convert_ppm) {
             return false;
         }
-        let closing = self.is_closing();
+        let closing = self.is_closing_session();
         if !closing && self.maybe_convert_to_same(scene) {
             return true;
         }
@@ -72,9 +72,9 @@ impl Client {
             return false;
         };
         let part = Part { mode, ..part };
-        let waits = !is_less && self.converter.chance(WAIT_PPM);
+        let waits = !is_less && self.convert_rand.chance(WAIT_PPM);
         let wait_ms = if waits {
-            self.converter.log_uniform(WAIT_MS.0, WAIT_MS.1)
+            self.convert_rand.log_uniform(WAIT_MS.0, WAIT_MS.1)
         } else {
             0
         };
@@ -101,7 +101,7 @@ impl Client {
     /// While a conversion waits, asks for the modes that the client has already. That changes
     /// nothing, whatever happens to the other request. Returns whether it did.
     fn maybe_convert_to_same(&mut self, scene: &mut ClientContext<'_>) -> bool {
-        let waiting = self.ops.values().find_map(|op| match &op.doing {
+        let waiting = self.ops.values().find_map(|op| match &op.kind {
             OpKind::Convert(change) if op.ticket.is_some() => Some(change.held.clone()),
             _ => None,
         });
@@ -115,7 +115,7 @@ impl Client {
             wait_ms: 0,
         });
         let name = self.next_identity();
-        self.start_operation(OpKind::Keep, name, request, scene);
+        self.start_operation(OpKind::ConvertToSame, name, request, scene);
         true
     }
 
@@ -123,40 +123,40 @@ impl Client {
     fn random_other_mode(&mut self, had: Mode) -> Option<(Mode, bool)> {
         if let Mode::Permits { n: had, capacity } = had {
             let others = capacity.checked_sub(1).filter(|others| *others > 0)?;
-            let n = self.converter.range(1, others.into()) as u32;
+            let n = self.convert_rand.range(1, others.into()) as u32;
             let n = if n < had { n } else { n + 1 };
             return Some((Mode::Permits { n, capacity }, n < had));
         }
         let had = LADDER.iter().position(|mode| *mode == had)?;
-        let strength = self.random_other_strength(had);
+        let strength = self.random_other_mode_index(had);
         Some((LADDER[strength], strength < had))
     }
 
     /// Mostly a stronger mode: most locks are taken in the strongest one, and the client wants that
     /// back.
-    fn random_other_strength(&mut self, had: usize) -> usize {
+    fn random_other_mode_index(&mut self, had: usize) -> usize {
         let above = LADDER.len() - 1 - had;
-        let is_above = above > 0 && (had == 0 || self.converter.chance(MORE_PPM));
+        let is_above = above > 0 && (had == 0 || self.convert_rand.chance(MORE_PPM));
         if is_above {
-            had + 1 + self.converter.index(above)
+            had + 1 + self.convert_rand.index(above)
         } else {
-            self.converter.index(had)
+            self.convert_rand.index(had)
         }
     }
 
     fn rely_on_weaker_mode(&self, held: &HeldGrant, part: &Part, scene: &mut ClientContext<'_>) {
         let checkers = &mut *scene.checkers;
-        checkers.beliefs.on_downgraded((ZONE, held.fence), part);
+        checkers.validity.on_downgraded((ZONE, held.fence), part);
         let less = (held.fence, part.mode);
         checkers
             .calls
-            .on_convert(self.index, &part.key, scene.now, less);
+            .on_downgrade_requested(self.index, &part.key, scene.now, less);
     }
 
     /// Whether a grant is being converted.
     pub(super) fn is_converting(&self, fence: Fence) -> bool {
         let is_it =
-            |op: &Op| matches!(&op.doing, OpKind::Convert(change) if change.held.fence == fence);
+            |op: &Op| matches!(&op.kind, OpKind::Convert(change) if change.held.fence == fence);
         self.ops.values().any(is_it)
     }
 
@@ -164,17 +164,20 @@ impl Client {
     pub(super) fn renew_converted(&self, fence: Fence, scene: &mut ClientContext<'_>) {
         if self.is_converting(fence) {
             let (at, reason) = (scene.now + RENEW_AFTER, WakeReason::Renew { fence });
-            scene.acts.push(ClientAction::Wake { at, why: reason });
+            scene.actions.push(ClientAction::Wake { at, reason });
         }
     }
 
     /// The client closes its session, which also ends the grants that are being converted.
     pub(super) fn stop_converting(&self, scene: &mut ClientContext<'_>) {
         for op in self.ops.values() {
-            if let OpKind::Convert(change) = &op.doing
+            if let OpKind::Convert(change) = &op.kind
                 && change.held.life == Lifetime::Session
             {
-                scene.checkers.beliefs.on_abandoned(ZONE, change.held.fence);
+                scene
+                    .checkers
+                    .validity
+                    .on_abandoned(ZONE, change.held.fence);
             }
         }
     }
@@ -194,13 +197,13 @@ impl Client {
                     self.on_upgraded(held, (grant, token), first_sent, scene);
                 }
             }
-            Answer::Converted { .. } => self.on_same_grant_kept(held, &change.to, scene),
+            Answer::Converted { .. } => self.on_converted_in_place(held, &change.to, scene),
             Answer::Refused(Refusal::NotHeld) => {
                 let errors = &mut scene.checkers.errors;
                 let local = self.clock.read(scene.now).as_nanos() + errors.clock_slack;
                 let is_over = held.until <= local || !self.is_grant_session_open(held);
                 errors.check(
-                    is_over || scene.checkers.beliefs.is_forced(ZONE, held.fence),
+                    is_over || scene.checkers.validity.is_forced(ZONE, held.fence),
                     "nothing ends while its holder relies on it",
                     || format!("{} was not held when it was converted", held.fence),
                 );
@@ -214,7 +217,7 @@ impl Client {
                 | Refusal::Revoked
                 | Refusal::Cancelled
                 | Refusal::ZoneClosed,
-            ) => self.on_same_grant_kept(held, &held.parts, scene),
+            ) => self.on_converted_in_place(held, &held.parts, scene),
             // Another attempt may still take effect, so the client lets the grant expire.
             _ => {}
         }
@@ -236,7 +239,7 @@ impl Client {
         scene: &mut ClientContext<'_>,
     ) {
         if held.life == Lifetime::Session {
-            return self.hold_grant(grant, token, first_sent, scene);
+            return self.record_held_grant(grant, token, first_sent, scene);
         }
         let left = grant.remaining_ms.map_or(0, lease_validity_ns);
         let until = held.until.max(first_sent.saturating_add(left));
@@ -244,7 +247,7 @@ impl Client {
     }
 
     /// The client has the same grant, with these parts.
-    fn on_same_grant_kept(
+    fn on_converted_in_place(
         &mut self,
         held: &HeldGrant,
         parts: &LockSet,
@@ -254,9 +257,9 @@ impl Client {
             return;
         }
         let until = self.valid_until(scene, held.until);
-        let (errors, beliefs) = (&mut scene.checkers.errors, &mut scene.checkers.beliefs);
+        let (errors, beliefs) = (&mut scene.checkers.errors, &mut scene.checkers.validity);
         let grant_id = (ZONE, held.fence);
-        beliefs.on_held(scene.now, self.index, (grant_id, parts), until, errors);
+        beliefs.on_grant_received(scene.now, self.index, (grant_id, parts), until, errors);
         self.held.push(HeldGrant {
             parts: parts.clone(),
             ..held.clone()

@@ -61,7 +61,7 @@ impl Client {
         request: &ClientRequest,
         scene: &mut ClientContext<'_>,
     ) {
-        if scene.draining || matches!(doing, OpKind::Forge) || !self.numbers.is_multiple_of(8) {
+        if scene.draining || matches!(doing, OpKind::Forge) || !self.serial.is_multiple_of(8) {
             return;
         }
         let Some(operation) = to_log_operation(request) else {
@@ -76,11 +76,14 @@ impl Client {
             command_id: COMMAND_ID,
             operation,
         };
-        scene.checkers.history.on_dry_run_requested(&command);
+        scene.checkers.replay.on_dry_run_requested(&command);
         let request = Box::new(request.clone());
         let is_stale = false;
-        let request = ClientRequest::Explain { ask: request, is_stale };
-        self.start_operation(OpKind::Explain(Box::new(command)), client, request, scene);
+        let request = ClientRequest::Explain {
+            ask: request,
+            is_stale,
+        };
+        self.start_operation(OpKind::DryRun(Box::new(command)), client, request, scene);
     }
 
     /// A dry run was answered.
@@ -100,8 +103,8 @@ impl Client {
             "a read sees what was answered before it",
             || format!("{outcome:?} at {slot}, answers had spoken of {began}"),
         );
-        if let OpKind::Explain(command) = &op.doing {
-            let (history, errors) = (&mut checkers.history, &mut checkers.errors);
+        if let OpKind::DryRun(command) = &op.kind {
+            let (history, errors) = (&mut checkers.replay, &mut checkers.errors);
             history.on_dry_run_answered((slot, command), outcome, errors, scene.marks);
         }
     }
@@ -124,7 +127,7 @@ impl Client {
         slots: (Slot, Slot),
         scene: &mut ClientContext<'_>,
     ) {
-        scene.marks.sometimes(page.locks.len() > 1, Mark::Listed);
+        scene.marks.hit_if(page.locks.len() > 1, Mark::Listed);
         let keys = page.locks.iter().map(|lock| &lock.key);
         scene.checkers.errors.check(
             keys.is_sorted_by(|one, next| one < next),

@@ -20,8 +20,8 @@ impl Client {
     /// Takes a grant that the client saw, which may have ended since, or one of its own. If the
     /// grant belongs to a session, the client sometimes ends the session instead. Returns whether
     /// it did.
-    pub(super) fn maybe_force(&mut self, scene: &mut ClientContext<'_>) -> bool {
-        if self.knobs.force_ppm == 0 || !self.taker.chance(self.knobs.force_ppm) {
+    pub(super) fn maybe_force_release(&mut self, scene: &mut ClientContext<'_>) -> bool {
+        if self.knobs.force_ppm == 0 || !self.force_rand.chance(self.knobs.force_ppm) {
             return false;
         }
         let Some((key, fence, session)) = self.random_seen_grant() else {
@@ -31,27 +31,27 @@ impl Client {
             by: format!("client-{}", self.index),
             reason: "for a test".to_owned(),
         };
-        let (doing, request) = match session.filter(|_| self.taker.chance(KILL_PPM)) {
+        let (doing, request) = match session.filter(|_| self.force_rand.chance(KILL_PPM)) {
             Some(session) => (OpKind::Kill, ClientRequest::Kill(Kill { session, cause })),
             None => {
                 let force = Force {
                     key,
                     fence,
-                    after_ms: self.random_notice_ms(),
+                    after_ms: self.random_revoke_delay_ms(),
                     cause,
                 };
                 (OpKind::Force, ClientRequest::Force(force))
             }
         };
-        let name = Named::Key(self.request_id());
+        let name = Named::Key(self.next_request_id());
         self.start_operation(doing, name, request, scene);
         true
     }
 
     /// The time that the holder gets; none if the operator takes the grant at once.
-    fn random_notice_ms(&mut self) -> Option<u64> {
-        let waits = self.taker.chance(REVOKE_PPM);
-        waits.then(|| self.taker.below(AFTER_MS_MAX))
+    fn random_revoke_delay_ms(&mut self) -> Option<u64> {
+        let waits = self.force_rand.chance(REVOKE_PPM);
+        waits.then(|| self.force_rand.below(AFTER_MS_MAX))
     }
 
     fn random_seen_grant(&mut self) -> Option<(Key, Fence, Option<SessionId>)> {
@@ -59,22 +59,22 @@ impl Client {
             let proof = &held.proof;
             (proof.key.clone(), held.fence, proof.session)
         });
-        let all: Vec<_> = self.seen.iter().cloned().chain(own).collect();
-        let index = self.taker.index(all.len().max(1));
+        let all: Vec<_> = self.seen_grants.iter().cloned().chain(own).collect();
+        let index = self.force_rand.index(all.len().max(1));
         all.get(index).cloned()
     }
 
     /// A keep-alive tells which grants of the session operators took or revoked.
     pub(super) fn on_grants_forced(&mut self, taken: &[TakenGrant], scene: &mut ClientContext<'_>) {
         if let Some(session) = &mut self.session {
-            session.taken = taken.to_vec();
+            session.forced = taken.to_vec();
         }
         for taken in taken {
             let is_gone = taken.remaining_ms == 0;
             let mark = [Mark::ToldToGiveBack, Mark::ToldOfTaken][usize::from(is_gone)];
             scene.marks.hit(mark);
             if is_gone {
-                scene.checkers.beliefs.on_abandoned(ZONE, taken.fence);
+                scene.checkers.validity.on_abandoned(ZONE, taken.fence);
                 self.held.retain(|held| held.fence != taken.fence);
             }
         }

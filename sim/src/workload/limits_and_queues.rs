@@ -39,27 +39,26 @@ fn channel_key(queue: &str, pairs: Option<&Key>) -> Key {
     Key::channel(queue, pairs).expect("these are the names of a channel")
 }
 
-fn take_item_parts(queue: &str, selector: Option<&Selector>, order: ChannelOrder) -> LockSet {
+fn item_claim_lock_set(queue: &str, selector: Option<&Selector>, order: ChannelOrder) -> LockSet {
     LockSet::next_item(queue, selector, order).expect("this is the name of a queue")
 }
 
 impl Client {
-    /// Does something with limits or work queues.
-    pub(super) fn start_work_action(&mut self, scene: &mut ClientContext<'_>) {
+    pub(super) fn start_limit_or_item_action(&mut self, scene: &mut ClientContext<'_>) {
         match self.rand.below(100) {
             0..12 => self.change_limit(scene),
             12..40 => self.push_item(scene),
-            40..70 => self.claim(Self::random_limited_claim, scene),
-            _ => self.claim(|client| Some(client.random_item_claim()), scene),
+            40..70 => self.claim_random_locks(Self::random_limited_claim, scene),
+            _ => self.claim_random_locks(|client| Some(client.random_item_claim()), scene),
         }
     }
 
-    fn pick<T: Copy>(&mut self, all: &[T]) -> T {
+    fn random_element<T: Copy>(&mut self, all: &[T]) -> T {
         all[self.rand.index(all.len())]
     }
 
     fn change_limit(&mut self, scene: &mut ClientContext<'_>) {
-        let (name, group, lowest) = self.pick(&LIMITS);
+        let (name, group, lowest) = self.random_element(&LIMITS);
         let name = name.to_owned();
         let request = if self.rand.chance(100_000) {
             ClientRequest::RemoveLimit { name }
@@ -69,54 +68,68 @@ impl Client {
             let max = self.rand.chance(900_000).then_some(max);
             ClientRequest::SetLimit { name, group, max }
         };
-        let name = Named::Key(self.request_id());
+        let name = Named::Key(self.next_request_id());
         self.start_operation(OpKind::Write, name, request, scene);
     }
 
     /// Any repository, and a further pair with one of these values.
-    fn any_pairs(&mut self, name: &str, values: &[&str]) -> Key {
-        let pairs = [("repo", self.pick(&REPOS)), (name, self.pick(values))];
+    fn random_pairs_key(&mut self, name: &str, values: &[&str]) -> Key {
+        let pairs = [
+            ("repo", self.random_element(&REPOS)),
+            (name, self.random_element(values)),
+        ];
         let pairs = pairs.map(|(name, value)| (name, Value::String(value.into())));
         Key::from_pairs(&pairs).expect("these are pairs")
     }
 
     /// A claim for limits, sometimes with one of the locks that other claims compete for.
     fn random_limited_claim(&mut self) -> Option<LockSet> {
-        let permits = self.pick(&[1, 1, 1, 2]);
-        let key = self.any_pairs("user", &USERS).limited(permits).ok()?;
+        let permits = self.random_element(&[1, 1, 1, 2]);
+        let key = self
+            .random_pairs_key("user", &USERS)
+            .limited(permits)
+            .ok()?;
         let mode = Mode::Shared;
         let mut parts = vec![Part { key, mode }];
         if self.rand.chance(300_000) {
-            let (key, mode) = (self.any_key(), self.pick(&[mode, Mode::Exclusive]));
+            let (key, mode) = (
+                self.random_lock_key(),
+                self.random_element(&[mode, Mode::Exclusive]),
+            );
             parts.push(Part { key, mode });
         }
-        let is_busy = parts.iter().any(|part| self.is_busy_with(&part.key));
+        let is_busy = parts
+            .iter()
+            .any(|part| self.is_holding_or_claiming(&part.key));
         LockSet::new(parts).ok().filter(|_| !is_busy)
     }
 
     fn random_item_claim(&mut self) -> LockSet {
         let selector = self.rand.chance(300_000).then(|| {
-            let text = format!("repo = {:?}", self.pick(&REPOS));
+            let text = format!("repo = {:?}", self.random_element(&REPOS));
             Selector::parse(&text).expect("this is a selector")
         });
-        let (queue, order) = (self.pick(&QUEUES), self.pick(&ChannelOrder::ALL));
-        take_item_parts(queue, selector.as_ref(), order)
+        let (queue, order) = (
+            self.random_element(&QUEUES),
+            self.random_element(&ChannelOrder::ALL),
+        );
+        item_claim_lock_set(queue, selector.as_ref(), order)
     }
 
     fn push_item(&mut self, scene: &mut ClientContext<'_>) {
-        if self.is_closing() {
+        if self.is_closing_session() {
             return;
         }
-        let pairs = self.any_pairs("part", &["front", "back"]);
+        let pairs = self.random_pairs_key("part", &["front", "back"]);
         let is_delayed = self.rand.chance(150_000);
         let request = ClientRequest::Push {
-            channel: channel_key(self.pick(&QUEUES), Some(&pairs)),
+            channel: channel_key(self.random_element(&QUEUES), Some(&pairs)),
             // Each push has its own data, by which the checkers recognize it.
-            data: Bytes::from(format!("client-{}/{}", self.index, self.numbers)),
+            data: Bytes::from(format!("client-{}/{}", self.index, self.serial)),
             replace: self.rand.chance(400_000),
             delay_ms: u64::from(is_delayed) * self.rand.log_uniform(1, 2_000),
-            priority: self.pick(&[0, 0, 5, 9]),
-            attempts: self.pick(&[0, 1, 2, 3]),
+            priority: self.random_element(&[0, 0, 5, 9]),
+            attempts: self.random_element(&[0, 1, 2, 3]),
             retries_last: self.rand.chance(300_000),
         };
         let name = self.next_identity();
@@ -124,7 +137,7 @@ impl Client {
     }
 
     /// The request by which a worker ends its attempt at an item.
-    pub(super) fn report_request(&mut self, proof: Proof, is_draining: bool) -> ClientRequest {
+    pub(super) fn item_report_request(&mut self, proof: Proof, is_draining: bool) -> ClientRequest {
         match self.rand.below(100) {
             0..10 if !is_draining => ClientRequest::FailAttempt { proof },
             10..20 if !is_draining => ClientRequest::fail_attempt(proof, Some(3), "no disk".into()),
@@ -135,15 +148,15 @@ impl Client {
 
     /// At the end of a run, asks the queues in turn for what is left in them.
     pub(super) fn drain_work_queues(&mut self, scene: &mut ClientContext<'_>) {
-        let is_claiming = |op: &Op| matches!(op.doing, OpKind::Acquire(_));
-        let is_busy = self.is_closing() || self.ops.values().any(is_claiming);
+        let is_claiming = |op: &Op| matches!(op.kind, OpKind::Acquire(_));
+        let is_busy = self.is_closing_session() || self.ops.values().any(is_claiming);
         if self.knobs.work_ppm == 0 || is_busy || scene.now < self.polls_at {
             return;
         }
         self.polls_at = scene.now + POLL;
-        self.looks += 1;
-        let queue = QUEUES[self.looks as usize % QUEUES.len()];
-        let parts = take_item_parts(queue, None, ChannelOrder::Oldest);
+        self.reads += 1;
+        let queue = QUEUES[self.reads as usize % QUEUES.len()];
+        let parts = item_claim_lock_set(queue, None, ChannelOrder::Oldest);
         self.start_claim(parts, LAST_LEASE, false, scene);
     }
 
@@ -165,27 +178,27 @@ impl Client {
             ) => {
                 self.held.retain(|held| held.fence != proof.fence);
                 if retry_ms.is_none() || self.rand.chance(200_000) {
-                    self.retry_or_drop(&proof.key, *item, scene);
+                    self.retry_or_drop_item(&proof.key, *item, scene);
                 }
             }
             // A worker may have the item by now, or an offer for it.
             (Answer::Pushed { item, .. }, ClientRequest::Push { channel, .. })
                 if self.rand.chance(100_000) =>
             {
-                self.retry_or_drop(channel, *item, scene);
+                self.retry_or_drop_item(channel, *item, scene);
             }
             _ => {}
         }
     }
 
-    fn retry_or_drop(&mut self, of: &Key, item: ItemId, scene: &mut ClientContext<'_>) {
+    fn retry_or_drop_item(&mut self, of: &Key, item: ItemId, scene: &mut ClientContext<'_>) {
         let queue = channel_key(of.queue(), None);
         let request = if self.rand.chance(500_000) {
             ClientRequest::RetryItem { queue, item }
         } else {
             ClientRequest::DropItem { queue, item }
         };
-        let name = Named::Key(self.request_id());
+        let name = Named::Key(self.next_request_id());
         self.start_operation(OpKind::Write, name, request, scene);
     }
 }

@@ -10,13 +10,13 @@ use tenure_core::protocol::key::{Key, Value};
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::tags::Tags;
 
-fn taints() -> Tags {
+fn sample_taints() -> Tags {
     Tags::of(&[("night", Value::U8(1))]).expect("one pair is a set of pairs")
 }
 
 impl Client {
     /// Changes the capacity of a lock that is shared by permits, mostly back to the usual one.
-    pub(super) fn resize(&mut self, scene: &mut ClientContext<'_>) {
+    pub(super) fn change_lock_capacity(&mut self, scene: &mut ClientContext<'_>) {
         let index = self.rand.index(self.keys.len());
         if !is_semaphore(index) {
             return;
@@ -28,7 +28,7 @@ impl Client {
             self.rand.range(1, 6) as u32
         };
         let key = self.keys[index].clone();
-        let name = Named::Key(self.request_id());
+        let name = Named::Key(self.next_request_id());
         self.start_operation(
             OpKind::Write,
             name,
@@ -40,7 +40,7 @@ impl Client {
     /// Writes metadata on a lock, as its holder if the client holds it. Every other write is
     /// conditional on the version that the client saw. Nothing is drawn for that, as for all reads.
     pub(super) fn write_metadata(&mut self, key: Key, scene: &mut ClientContext<'_>) {
-        if (self.looks / 5) % 3 == 2 {
+        if (self.reads / 5) % 3 == 2 {
             return self.change_min_fence(key, scene);
         }
         let is_mine = |held: &&super::HeldGrant| held.proof.key == key && !held.releasing;
@@ -49,24 +49,28 @@ impl Client {
             .iter()
             .find(is_mine)
             .map(|held| held.proof.clone());
-        let seen = self.cards.get(&key).copied();
-        let turn = self.looks / 5;
+        let seen = self.versions.get(&key).copied();
+        let turn = self.reads / 5;
         let write = Write {
             key,
             fence: None,
             expect: seen.filter(|_| turn.is_multiple_of(2)),
             value: Some(Bytes::from(format!(
                 "client-{}: {}",
-                self.index, self.looks
+                self.index, self.reads
             ))),
             labels: None,
             // The next write by any client removes the taint.
-            taints: Some(if turn % 4 == 3 { taints() } else { Tags::NONE }),
+            taints: Some(if turn % 4 == 3 {
+                sample_taints()
+            } else {
+                Tags::NONE
+            }),
         };
         let name = match proof {
             // A write with the proof of a session's grant belongs to that session.
             Some(_) => self.next_identity(),
-            None => Named::Key(self.request_id()),
+            None => Named::Key(self.next_request_id()),
         };
         let write = Box::new(write);
         self.start_operation(
@@ -82,10 +86,10 @@ impl Client {
     fn change_min_fence(&mut self, key: Key, scene: &mut ClientContext<'_>) {
         let is_mine = |held: &&super::HeldGrant| held.parts.of(&key).is_some();
         let held = self.held.iter().find(is_mine).map(|held| held.fence);
-        let seen = self.seen.iter().find(|(seen, ..)| *seen == key);
+        let seen = self.seen_grants.iter().find(|(seen, ..)| *seen == key);
         let fence = held.or(seen.map(|(_, fence, _)| *fence));
-        let fence = fence.filter(|_| !(self.looks / 15).is_multiple_of(8));
-        let name = Named::Key(self.request_id());
+        let fence = fence.filter(|_| !(self.reads / 15).is_multiple_of(8));
+        let name = Named::Key(self.next_request_id());
         self.start_operation(
             OpKind::Write,
             name,
@@ -97,14 +101,14 @@ impl Client {
     /// The taints that the client tolerates. Half of the clients tolerate all.
     pub(super) fn tolerated_taints(&self) -> Tags {
         if self.index.is_multiple_of(2) {
-            taints()
+            sample_taints()
         } else {
             Tags::NONE
         }
     }
 
     /// One client in three accepts any one of the locks that it names.
-    pub(super) fn any_of(&self, parts: &LockSet, reentrant: bool) -> Option<u8> {
+    pub(super) fn any_of_option(&self, parts: &LockSet, reentrant: bool) -> Option<u8> {
         let by_permits = |mode| matches!(mode, Mode::Permits { .. });
         let is_plain = !reentrant && !parts.iter().any(|part| by_permits(part.mode));
         let has_choice = parts.count() > 1 && parts.indirect().is_none();

@@ -34,13 +34,13 @@ pub(super) enum OpKind {
         /// Until when the client believed in the grant when it asked; zero if it did not.
         until: u64,
     },
-    Place,
+    Position,
     /// The query of the lock history.
     Watch(EventQuery),
     /// The command of the dry run.
-    Explain(Box<Command>),
+    DryRun(Box<Command>),
     /// A conversion to the modes that the client has already.
-    Keep,
+    ConvertToSame,
     Forge,
     Force,
     Kill,
@@ -49,12 +49,12 @@ pub(super) enum OpKind {
 
 #[derive(Clone, Debug)]
 pub(super) struct Op {
-    pub(super) doing: OpKind,
+    pub(super) kind: OpKind,
     pub(super) request: Request,
     /// True time of the first attempt, for the checkers.
     pub(super) began: Nanos,
     /// The highest position of the log in any answer before the first attempt.
-    pub(super) told: Slot,
+    pub(super) min_slot: Slot,
     /// The client's clock at the first attempt, from which deadlines count.
     pub(super) first_sent: u64,
     pub(super) sent: usize,
@@ -63,7 +63,7 @@ pub(super) struct Op {
     pub(super) queued: Slot,
     pub(super) cancelling: bool,
     /// Whether the client disconnected and sent the request again.
-    pub(super) left: bool,
+    pub(super) disconnected: bool,
 }
 
 /// One attempt, at one server.
@@ -72,7 +72,7 @@ pub(super) struct Attempt {
     pub(super) op: u64,
     pub(super) server: usize,
     /// The highest position of the log in any answer before this attempt.
-    pub(super) told: Slot,
+    pub(super) min_slot: Slot,
 }
 
 impl OpKind {
@@ -80,15 +80,15 @@ impl OpKind {
     pub(super) const fn is_read(&self) -> bool {
         matches!(
             self,
-            Self::Inspect | Self::Verify { .. } | Self::Place | Self::Watch(_) | Self::Explain(_)
+            Self::Inspect | Self::Verify { .. } | Self::Position | Self::Watch(_) | Self::DryRun(_)
         )
     }
 
     /// Whether the operation claims or converts this lock.
-    pub(super) fn is_for(&self, key: &Key) -> bool {
+    pub(super) fn is_claim_for_lock(&self, key: &Key) -> bool {
         match self {
             Self::Acquire(acquire) => acquire.parts.of(key).is_some(),
-            Self::Convert(change) => change.keys().of(key).is_some(),
+            Self::Convert(change) => change.locks().of(key).is_some(),
             _ => false,
         }
     }
@@ -96,9 +96,9 @@ impl OpKind {
 
 impl Op {
     /// The client gives up the operation, and no longer believes in a grant that it was converting.
-    pub(super) fn stop_relying(&self, scene: &mut ClientContext<'_>) {
-        if let OpKind::Convert(change) = &self.doing {
-            scene.checkers.beliefs.on_abandoned(ZONE, change.fence());
+    pub(super) fn abandon_converting_grant(&self, scene: &mut ClientContext<'_>) {
+        if let OpKind::Convert(change) = &self.kind {
+            scene.checkers.validity.on_abandoned(ZONE, change.fence());
         }
     }
 }

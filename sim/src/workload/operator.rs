@@ -10,7 +10,7 @@ const OPERATOR: u64 = u64::MAX;
 
 /// A request by which the operator, who has seen `shared`, asks for a change of it. Each request
 /// needs its own number.
-pub fn change_request(shared: &SharedConfig, change: Change, request: u64) -> Input {
+pub fn config_change_request(shared: &SharedConfig, change: Change, request: u64) -> Input {
     let configure = Configure {
         expect: shared.version().change,
         by: "operator".to_owned(),

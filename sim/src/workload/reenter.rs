@@ -14,7 +14,7 @@ const ENTERING_MAX: usize = 4;
 
 /// The claim of an operation, if it is re-entrant.
 fn reentrant_claim(op: &Op) -> Option<&Acquire> {
-    match &op.doing {
+    match &op.kind {
         OpKind::Acquire(acquire) if acquire.reentrant => Some(acquire),
         _ => None,
     }
@@ -68,7 +68,7 @@ impl Client {
         }
         if self.rand.chance(100_000) {
             let key = self.keys[self.rand.index(self.keys.len())].clone();
-            if parts.of(&key).is_none() && !self.is_busy_with(&key) {
+            if parts.of(&key).is_none() && !self.is_holding_or_claiming(&key) {
                 let mode = Mode::Shared;
                 varied.push(Part { key, mode });
             }
@@ -77,8 +77,8 @@ impl Client {
     }
 
     /// Whether this is the first answer with this grant. Several claims may enter the same one.
-    pub(super) fn is_first_entry(&mut self, grant: &Grant) -> bool {
-        grant.entered == 0 || self.told.insert(grant.fence)
+    pub(super) fn is_first_grant_answer(&mut self, grant: &Grant) -> bool {
+        grant.entered == 0 || self.reported.insert(grant.fence)
     }
 
     /// Whether a claim is in progress that may enter this grant.
@@ -99,7 +99,7 @@ impl Client {
     ) {
         let fence = grant.fence;
         let Some(held) = self.held.iter_mut().find(|held| held.fence == fence) else {
-            self.hold_grant(grant, token, first_sent, scene);
+            self.record_held_grant(grant, token, first_sent, scene);
             if scene.draining && grant.key().kind() == KeyKind::Channel {
                 self.release(fence, scene); // other items wait
             }

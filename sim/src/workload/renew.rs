@@ -28,9 +28,9 @@ impl Client {
         };
         self.start_operation(OpKind::Renew { fence }, name, request, scene);
         let ttl_ms = other.unwrap_or(ttl_ms);
-        scene.acts.push(ClientAction::Wake {
+        scene.actions.push(ClientAction::Wake {
             at: scene.now + ttl_ms * 1_000_000 / 3,
-            why: WakeReason::Renew { fence },
+            reason: WakeReason::Renew { fence },
         });
     }
 
@@ -48,9 +48,9 @@ impl Client {
             return;
         };
         held.renewal = held.renewal.max(number.unwrap_or(0));
-        if held.ttl_asked <= sent {
+        if held.ttl_changed_at <= sent {
             let until = sent.saturating_add(lease_validity_ns(ttl_ms));
-            self.extend_validity(fence, (until, slot), scene);
+            self.extend_grant_validity(fence, (until, slot), scene);
         }
     }
 
@@ -76,9 +76,9 @@ impl Client {
         if let Some(held) = self.held.iter_mut().find(is_it) {
             held.life = Lifetime::Lease { ttl_ms };
             held.until = held.until.min(until);
-            held.ttl_asked = local;
+            held.ttl_changed_at = local;
         }
-        let beliefs = &mut scene.checkers.beliefs;
+        let beliefs = &mut scene.checkers.validity;
         beliefs.on_shortened((ZONE, fence), until_true);
         Some(ttl_ms)
     }

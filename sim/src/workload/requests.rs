@@ -4,7 +4,7 @@ use super::operation::{Attempt, Op, OpKind};
 use super::{Client, ClientAction, ClientContext, RequestNaming, WakeReason, ZONE};
 use crate::Nanos;
 use crate::run::coverage::Mark;
-use crate::server::{SITES, site};
+use crate::server::{SITES, site_name};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use tenure_core::base::ids::{Fence, Slot, Tag, TraceId};
@@ -38,9 +38,9 @@ impl Client {
             self.release_all(scene);
             self.drain_work_queues(scene);
             let at = scene.now + self.rand.exponential(self.knobs.think);
-            scene.acts.push(ClientAction::Wake {
+            scene.actions.push(ClientAction::Wake {
                 at,
-                why: WakeReason::Decide,
+                reason: WakeReason::Decide,
             });
             return;
         }
@@ -54,19 +54,19 @@ impl Client {
         if self.ops.len() >= OPS_MAX {
             return; // more requests would only overload the servers
         }
-        if self.operator.chance(3_000) {
+        if self.config_rand.chance(3_000) {
             self.change_config(scene);
             return;
         }
-        if self.maybe_force(scene) || self.maybe_convert(scene) {
+        if self.maybe_force_release(scene) || self.maybe_convert(scene) {
             return;
         }
-        if self.kind == RequestNaming::Session && self.session.is_none() {
+        if self.naming == RequestNaming::Session && self.session.is_none() {
             self.open_session(scene);
             return;
         }
         if self.rand.chance(self.knobs.work_ppm) {
-            self.start_work_action(scene);
+            self.start_limit_or_item_action(scene);
         } else if self.rand.chance(self.knobs.read_ppm) {
             self.read_or_verify(scene);
         } else if self.rand.chance(self.knobs.forge_ppm) {
@@ -78,28 +78,28 @@ impl Client {
         } else if self.rand.chance(10_000) {
             self.resume_session(scene);
         } else if self.knobs.modes_ppm > 0 && self.rand.chance(15_000) {
-            self.resize(scene);
+            self.change_lock_capacity(scene);
         } else if !self.maybe_reenter(scene) {
-            self.claim(Self::random_lock_set, scene);
+            self.claim_random_locks(Self::random_lock_set, scene);
         }
     }
 
     /// Reads a lock. Every other time it verifies a grant that it knows of, if there is one.
     /// Nothing is drawn for that, so the other draws of a seed stay the same.
     fn read_or_verify(&mut self, scene: &mut ClientContext<'_>) {
-        let key = self.any_key();
-        self.looks += 1;
-        if self.looks.is_multiple_of(3) {
-            return self.read_history(key, scene);
+        let key = self.random_lock_key();
+        self.reads += 1;
+        if self.reads.is_multiple_of(3) {
+            return self.read_lock_events(key, scene);
         }
-        if self.looks.is_multiple_of(5) {
+        if self.reads.is_multiple_of(5) {
             return self.write_metadata(key, scene);
         }
-        if self.looks.is_multiple_of(7) {
+        if self.reads.is_multiple_of(7) {
             return self.list_locks(scene);
         }
         let name = Named::None;
-        if self.looks.is_multiple_of(2) {
+        if self.reads.is_multiple_of(2) {
             let is_held =
                 |held: &&super::HeldGrant| held.parts.of(&key).is_some() && !held.releasing;
             if let Some(held) = self.held.iter().find(is_held) {
@@ -112,10 +112,10 @@ impl Client {
                     scene,
                 );
             }
-            let index = self.seen.iter().position(|(seen, ..)| *seen == key);
+            let index = self.seen_grants.iter().position(|(seen, ..)| *seen == key);
             if let Some(index) = index {
-                let (key, fence, session) = self.seen.swap_remove(index);
-                let forged = self.looks.is_multiple_of(4);
+                let (key, fence, session) = self.seen_grants.swap_remove(index);
+                let forged = self.reads.is_multiple_of(4);
                 let verify = Verify {
                     token: forged.then_some(Token([0xf0; 32])),
                     session,
@@ -146,19 +146,19 @@ impl Client {
     fn change_config(&mut self, scene: &mut ClientContext<'_>) {
         let policy = Policy {
             members_min: 0,
-            leader_location: site(self.operator.index(SITES)),
+            leader_location: site_name(self.config_rand.index(SITES)),
         };
         let configure = Configure {
             expect: self.config_seen,
             by: format!("client-{}", self.index),
             change: Change::Policy(policy),
         };
-        let name = Named::Key(self.request_id());
+        let name = Named::Key(self.next_request_id());
         let request = ClientRequest::Admin(Admin::Configure(configure));
         self.start_operation(OpKind::Configure, name, request, scene);
     }
 
-    pub(super) fn any_key(&mut self) -> Key {
+    pub(super) fn random_lock_key(&mut self) -> Key {
         let index = self.rand.index(self.keys.len());
         self.keys[index].clone()
     }
@@ -176,7 +176,7 @@ impl Client {
     }
 
     fn open_session(&mut self, scene: &mut ClientContext<'_>) {
-        if self.ops.values().any(|op| matches!(op.doing, OpKind::Open)) {
+        if self.ops.values().any(|op| matches!(op.kind, OpKind::Open)) {
             return;
         }
         let identifier = if self.rand.chance(500_000) {
@@ -186,7 +186,7 @@ impl Client {
         };
         let (low, high) = self.knobs.ttl_ms;
         let ttl_ms = self.rand.log_uniform(low, high);
-        let name = Named::Key(self.request_id());
+        let name = Named::Key(self.next_request_id());
         self.start_operation(
             OpKind::Open,
             name,
@@ -195,7 +195,7 @@ impl Client {
                 identifier,
                 // Half of the clients tell their session that they send one request at a time.
                 threads: self.index % 2 == 1,
-                grace_ms: self.grace_ms(),
+                grace_ms: self.session_grace_ms(),
             },
             scene,
         );
@@ -203,7 +203,7 @@ impl Client {
 
     /// The grace period of sessions that end with their connection. One client in three has such a
     /// session.
-    pub(super) fn grace_ms(&self) -> Option<u64> {
+    pub(super) fn session_grace_ms(&self) -> Option<u64> {
         self.index.is_multiple_of(3).then_some(GRACE_MS_MIN)
     }
 
@@ -221,11 +221,11 @@ impl Client {
             .iter()
             .filter(|held| held.life == Lifetime::Session)
         {
-            scene.checkers.beliefs.on_abandoned(ZONE, held.fence);
+            scene.checkers.validity.on_abandoned(ZONE, held.fence);
         }
         self.held.retain(|held| held.life != Lifetime::Session);
         self.stop_converting(scene);
-        let name = Named::Key(self.request_id());
+        let name = Named::Key(self.next_request_id());
         self.start_operation(
             OpKind::Close,
             name,
@@ -264,20 +264,22 @@ impl Client {
             scene,
         );
         let at = scene.now + pause;
-        scene.acts.push(ClientAction::Wake {
+        scene.actions.push(ClientAction::Wake {
             at,
-            why: WakeReason::KeepAlive,
+            reason: WakeReason::KeepAlive,
         });
     }
 
     /// Claims the locks that `choose` draws, unless the client has enough claims.
-    pub(super) fn claim(
+    pub(super) fn claim_random_locks(
         &mut self,
         choose: fn(&mut Self) -> Option<LockSet>,
         scene: &mut ClientContext<'_>,
     ) {
-        let is_claim = |op: &Op| matches!(op.doing, OpKind::Acquire(_));
-        if self.is_closing() || self.ops.values().filter(|op| is_claim(op)).count() >= CLAIMS_MAX {
+        let is_claim = |op: &Op| matches!(op.kind, OpKind::Acquire(_));
+        if self.is_closing_session()
+            || self.ops.values().filter(|op| is_claim(op)).count() >= CLAIMS_MAX
+        {
             return;
         }
         let Some(parts) = choose(self) else {
@@ -289,7 +291,7 @@ impl Client {
         let lease = Lifetime::Lease {
             ttl_ms: self.rand.log_uniform(low, high),
         };
-        let life = match self.kind {
+        let life = match self.naming {
             RequestNaming::Session if self.rand.chance(700_000) => Lifetime::Session,
             RequestNaming::Keyed if is_direct && self.rand.chance(150_000) => {
                 self.static_lifetime(lease)
@@ -319,7 +321,7 @@ impl Client {
         scene: &mut ClientContext<'_>,
     ) {
         let waits = !scene.draining && self.rand.chance(self.knobs.wait_ppm);
-        let any = self.any_of(&parts, reentrant);
+        let any = self.any_of_option(&parts, reentrant);
         let acquire = Acquire {
             parts,
             life,
@@ -330,9 +332,9 @@ impl Client {
                 0
             },
             // Each claim has its own holder name, by which the checkers recognize it.
-            holder: Bytes::from(format!("client-{}/{}", self.index, self.numbers)),
+            holder: Bytes::from(format!("client-{}/{}", self.index, self.serial)),
             delay_ms: self.random_lock_delay(),
-            priority: self.priority(),
+            priority: self.claim_priority(),
             tolerates: self.tolerated_taints(),
             any,
         };
@@ -347,7 +349,7 @@ impl Client {
 
     /// One client in four has a priority, which changes over time. Nothing is drawn for that, so
     /// the other draws of a seed stay the same.
-    fn priority(&self) -> u8 {
+    fn claim_priority(&self) -> u8 {
         if self.index % 4 == 2 {
             (self.acked % 10) as u8
         } else {
@@ -356,8 +358,8 @@ impl Client {
     }
 
     fn random_lock_delay(&mut self) -> u64 {
-        if self.loser.chance(self.knobs.delay_ppm) {
-            self.loser.log_uniform(1, 3_000)
+        if self.delay_rand.chance(self.knobs.delay_ppm) {
+            self.delay_rand.log_uniform(1, 3_000)
         } else {
             0
         }
@@ -370,15 +372,15 @@ impl Client {
         let mut parts: Vec<Part> = Vec::new();
         for _ in 0..count {
             let index = self.rand.index(self.keys.len());
-            let (key, mode) = (self.keys[index].clone(), self.any_mode(index));
-            if parts.iter().all(|part| part.key != key) && !self.is_busy_with(&key) {
+            let (key, mode) = (self.keys[index].clone(), self.random_mode(index));
+            if parts.iter().all(|part| part.key != key) && !self.is_holding_or_claiming(&key) {
                 parts.push(Part { key, mode });
             }
         }
         LockSet::new(parts).ok()
     }
 
-    fn any_mode(&mut self, index: usize) -> Mode {
+    fn random_mode(&mut self, index: usize) -> Mode {
         const ADVANCED: [Mode; 4] = [
             Mode::Null,
             Mode::ConcurrentRead,
@@ -405,10 +407,11 @@ impl Client {
         }
     }
 
-    pub(super) fn is_busy_with(&self, key: &Key) -> bool {
+    pub(super) fn is_holding_or_claiming(&self, key: &Key) -> bool {
         let mut held = self.held.iter();
         let mut ops = self.ops.values();
-        held.any(|held| held.parts.of(key).is_some()) || ops.any(|op| op.doing.is_for(key))
+        held.any(|held| held.parts.of(key).is_some())
+            || ops.any(|op| op.kind.is_claim_for_lock(key))
     }
 
     fn cancel_a_wait(&mut self, scene: &mut ClientContext<'_>) {
@@ -434,11 +437,11 @@ impl Client {
 
     /// Sends a request with a forged proof.
     fn send_forged_proof(&mut self, scene: &mut ClientContext<'_>) {
-        if self.seen.is_empty() {
+        if self.seen_grants.is_empty() {
             return;
         }
-        let index = self.rand.index(self.seen.len());
-        let (key, fence, session) = self.seen.swap_remove(index);
+        let index = self.rand.index(self.seen_grants.len());
+        let (key, fence, session) = self.seen_grants.swap_remove(index);
         let token = Token([self.rand.next_u64() as u8; 32]);
         let proof = Proof {
             key,
@@ -448,7 +451,7 @@ impl Client {
             bound: None,
         };
         scene.marks.hit(Mark::Forged);
-        let name = Named::Key(self.request_id());
+        let name = Named::Key(self.next_request_id());
         let request = if self.rand.chance(500_000) {
             ClientRequest::release(proof)
         } else {
@@ -478,9 +481,7 @@ impl Client {
         if held.entries > 1 && !all {
             held.entries -= 1;
             let checkers = &mut scene.checkers;
-            checkers
-                .history
-                .on_release_requested(scene.now, ZONE, fence);
+            checkers.replay.on_release_requested(scene.now, ZONE, fence);
             let name = self.next_identity();
             self.start_operation(
                 OpKind::Release { fence },
@@ -490,26 +491,26 @@ impl Client {
             );
             return;
         }
-        scene.marks.sometimes(all, Mark::LeftAtOnce);
+        scene.marks.hit_if(all, Mark::LeftAtOnce);
         held.releasing = true;
         held.forgotten = false;
-        scene.checkers.beliefs.on_abandoned(ZONE, fence);
+        scene.checkers.validity.on_abandoned(ZONE, fence);
         scene
             .checkers
-            .history
+            .replay
             .on_release_requested(scene.now, ZONE, fence);
         let parts = held.parts.clone();
         for part in parts.iter() {
             let calls = &mut scene.checkers.calls;
-            calls.on_release(self.index, &part.key, scene.now, fence);
+            calls.on_release_requested(self.index, &part.key, scene.now, fence);
         }
         let name = self.next_identity();
         let (doing, request) = match proof.key.kind() {
             KeyKind::Channel => (
                 OpKind::Release { fence },
-                self.report_request(proof, draining),
+                self.item_report_request(proof, draining),
             ),
-            _ => self.release_or_transfer((fence, &parts), proof, all),
+            _ => self.release_or_transfer_request((fence, &parts), proof, all),
         };
         self.start_operation(doing, name, request, scene);
     }
@@ -522,7 +523,7 @@ impl Client {
         scene: &mut ClientContext<'_>,
     ) {
         self.maybe_dry_run(&doing, &call, scene);
-        let id = self.next_number();
+        let id = self.next_serial_number();
         let first_sent = self.local_time(scene.now);
         let principal = match &call {
             ClientRequest::Admin(_) => Principal::Local,
@@ -540,16 +541,16 @@ impl Client {
             ask: call,
         };
         let op = Op {
-            doing,
+            kind: doing,
             request,
             began: scene.now,
-            told: scene.checkers.history.reads.answered,
+            min_slot: scene.checkers.replay.reads.answered,
             first_sent,
             sent: 0,
             ticket: None,
             queued: Slot::new(0),
             cancelling: false,
-            left: false,
+            disconnected: false,
         };
         self.ops.insert(id, op);
         self.send_attempt(id, scene);
@@ -561,9 +562,9 @@ impl Client {
     }
 
     pub(super) fn send_attempt(&mut self, id: u64, scene: &mut ClientContext<'_>) {
-        let request = self.next_number();
+        let request = self.next_serial_number();
         let tag = Tag {
-            conn: self.conn(),
+            conn: self.connection_id(),
             request,
         };
         let (server, timeout) = (self.home, self.rand.exponential(self.knobs.patience));
@@ -581,22 +582,22 @@ impl Client {
         let pause = pause.min(most);
         let attempts = op.sent;
         op.request.timing = timing;
-        scene.acts.push(ClientAction::Ask {
+        scene.actions.push(ClientAction::Send {
             server,
             tag,
             request: Box::new(op.request.clone()),
         });
-        scene.acts.push(ClientAction::Wake {
+        scene.actions.push(ClientAction::Wake {
             at: scene.now + pause,
-            why: WakeReason::Retry { op: id, attempts },
+            reason: WakeReason::Retry { op: id, attempts },
         });
-        let min_slot = scene.checkers.history.reads.answered;
+        let min_slot = scene.checkers.replay.reads.answered;
         self.attempts.insert(
             request,
             Attempt {
                 op: id,
                 server,
-                told: min_slot,
+                min_slot,
             },
         );
         if self.rand.chance(self.knobs.hang_up_ppm) {
@@ -605,7 +606,12 @@ impl Client {
     }
 
     /// No answer came in time.
-    pub(super) fn retry(&mut self, id: u64, attempts: usize, scene: &mut ClientContext<'_>) {
+    pub(super) fn retry_after_timeout(
+        &mut self,
+        id: u64,
+        attempts: usize,
+        scene: &mut ClientContext<'_>,
+    ) {
         let Some(op) = self.ops.get(&id) else {
             return;
         };
@@ -613,9 +619,9 @@ impl Client {
             return;
         }
         let named = op.request.client != Named::None;
-        let read = op.doing.is_read();
+        let read = op.kind.is_read();
         // Each renewal has a new number (rule 15), and the next one comes anyway.
-        let named = named && !matches!(op.doing, OpKind::Renew { .. });
+        let named = named && !matches!(op.kind, OpKind::Renew { .. });
         self.home = self.rand.index(scene.servers);
         if named || read {
             scene.marks.hit(Mark::ClientRetry);
@@ -623,7 +629,7 @@ impl Client {
             let attempts = self.attempts.values().filter(|attempt| attempt.op == id);
             let tried: BTreeSet<usize> = attempts.map(|attempt| attempt.server).collect();
             let is_everywhere = scene.servers > 1 && tried.len() == scene.servers;
-            scene.marks.sometimes(is_everywhere, Mark::AskedEverywhere);
+            scene.marks.hit_if(is_everywhere, Mark::AskedEverywhere);
             return;
         }
         // A request without a name can't be retried. The client disconnects, and never learns the

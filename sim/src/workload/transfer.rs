@@ -13,24 +13,24 @@ const WAITING_SEEN_MAX: usize = 8;
 impl Client {
     /// Remembers the last waiter of a lock, because a transfer to it passes all others.
     pub(super) fn remember_last_waiter(&mut self, view: &LockView) {
-        self.waiting.retain(|(key, _)| *key != view.key);
+        self.seen_waiters.retain(|(key, _)| *key != view.key);
         if let Some(last) = view.waiters.last()
-            && self.waiting.len() < WAITING_SEEN_MAX
+            && self.seen_waiters.len() < WAITING_SEEN_MAX
         {
-            self.waiting.push((view.key.clone(), last.ticket));
+            self.seen_waiters.push((view.key.clone(), last.ticket));
         }
     }
 
     /// A known waiter for one of these locks. It is tried only once.
     fn take_known_waiter(&mut self, parts: &LockSet) -> Option<TicketId> {
-        let mut waiting = self.waiting.iter();
+        let mut waiting = self.seen_waiters.iter();
         let at = waiting.position(|(key, _)| parts.of(key).is_some())?;
-        Some(self.waiting.swap_remove(at).1)
+        Some(self.seen_waiters.swap_remove(at).1)
     }
 
     /// The request by which the client gives up a lock. A transfer of a grant that was entered
     /// several times is refused.
-    pub(super) fn release_or_transfer(
+    pub(super) fn release_or_transfer_request(
         &mut self,
         (fence, parts): (Fence, &LockSet),
         proof: Proof,

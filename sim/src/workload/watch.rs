@@ -4,7 +4,7 @@ use super::operation::OpKind;
 use super::{Client, ClientContext};
 use crate::run::coverage::Mark;
 use bytes::Bytes;
-use tenure_core::node::input::{ClientRequest, Query, Watch, Watched};
+use tenure_core::node::input::{ClientRequest, Query, Watch, WatchTarget};
 use tenure_core::protocol::command::RetryIdentity as Named;
 use tenure_core::protocol::key::Key;
 use tenure_core::query::{EventPage, EventQuery, PositionView, Scope};
@@ -17,26 +17,26 @@ const WAIT_MS: u64 = 300;
 impl Client {
     /// Reads the lock history from the end of the last answer on, whichever server gave it: for all
     /// locks or for one, and with or without waiting. Nothing is drawn for that, as for all reads.
-    pub(super) fn read_history(&mut self, key: Key, scene: &mut ClientContext<'_>) {
-        if self.looks / 3 % 4 == 3
-            && let Some((_, ticket)) = self.waiting.last()
+    pub(super) fn read_lock_events(&mut self, key: Key, scene: &mut ClientContext<'_>) {
+        if self.reads / 3 % 4 == 3
+            && let Some((_, ticket)) = self.seen_waiters.last()
         {
             let request = ClientRequest::Read(Query::Position { ticket: *ticket });
-            return self.start_operation(OpKind::Place, Named::None, request, scene);
+            return self.start_operation(OpKind::Position, Named::None, request, scene);
         }
-        let of = if self.looks.is_multiple_of(2) {
+        let of = if self.reads.is_multiple_of(2) {
             let (prefix, selector) = (Bytes::new(), None);
             Scope::Locks { prefix, selector }
         } else {
             Scope::Lock(key)
         };
-        let (after, limit) = (Some(self.heard), EVENTS);
+        let (after, limit) = (Some(self.last_event), EVENTS);
         let query = EventQuery { of, after, limit };
-        let request = match self.looks / 3 % 4 {
+        let request = match self.reads / 3 % 4 {
             0 => ClientRequest::Read(Query::Events(query.clone())),
             1 => ClientRequest::Stale(Query::Events(query.clone())),
             _ => ClientRequest::Watch(Watch {
-                what: Watched::Locks(query.clone()),
+                what: WatchTarget::Locks(query.clone()),
                 wait_ms: WAIT_MS,
             }),
         };
@@ -44,7 +44,7 @@ impl Client {
     }
 
     /// A server told the position of a waiting claim.
-    pub(super) fn on_position(
+    pub(super) fn on_queue_position(
         &mut self,
         op: u64,
         position: Option<&PositionView>,
@@ -52,7 +52,7 @@ impl Client {
     ) {
         scene
             .marks
-            .sometimes(position.is_some(), Mark::ToldWhereItStands);
+            .hit_if(position.is_some(), Mark::ToldWhereItStands);
         if let Some(position) = position {
             let ahead = u64::try_from(position.ahead.len()).unwrap_or(u64::MAX);
             scene.checkers.errors.check(
@@ -65,7 +65,7 @@ impl Client {
     }
 
     /// A server told events of locks.
-    pub(super) fn on_event_page(
+    pub(super) fn on_lock_event_page(
         &mut self,
         op: u64,
         page: &EventPage,
@@ -74,21 +74,21 @@ impl Client {
         let Some(op) = self.finish_operation(op, scene) else {
             return;
         };
-        let OpKind::Watch(query) = op.doing else {
+        let OpKind::Watch(query) = op.kind else {
             return;
         };
         let has_events = !page.transitions.is_empty();
-        scene.marks.sometimes(has_events, Mark::ToldWhatHappened);
-        scene.marks.sometimes(page.is_cut, Mark::HistoryCut);
+        scene.marks.hit_if(has_events, Mark::ToldWhatHappened);
+        scene.marks.hit_if(page.is_cut, Mark::HistoryCut);
         let is_over = !has_events && matches!(op.request.ask, ClientRequest::Watch(_));
-        scene.marks.sometimes(is_over, Mark::NothingHappened);
+        scene.marks.hit_if(is_over, Mark::NothingHappened);
         let checkers = &mut *scene.checkers;
         checkers
-            .history
+            .replay
             .check_event_page(&query, page, &mut checkers.errors);
         // After an answer about one lock, the client goes on from the last answer about all locks.
         if matches!(query.of, Scope::Locks { .. }) {
-            self.heard = self.heard.max(page.upto);
+            self.last_event = self.last_event.max(page.upto);
         }
     }
 }

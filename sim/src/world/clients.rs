@@ -1,6 +1,6 @@
 //! The actions of clients, and the storages behind their locks.
 
-use super::event::Event;
+use super::event_queue::Event;
 use super::{Phase, World};
 use crate::Nanos;
 use crate::run::coverage::Mark;
@@ -24,7 +24,7 @@ impl World {
             draining: self.phase == Phase::Draining,
             checkers: &mut self.checkers,
             marks: &mut self.marks,
-            acts: &mut acts,
+            actions: &mut acts,
         };
         act(&mut self.clients[client], &mut scene);
         for wish in acts {
@@ -35,17 +35,17 @@ impl World {
     fn handle_client_action(&mut self, client: usize, act: ClientAction) {
         let travel = 30_000 + self.wire.exponential(self.net.knobs().delay_mean);
         match act {
-            ClientAction::Ask {
+            ClientAction::Send {
                 server,
                 tag,
                 mut request,
             } => {
                 let (server, sent) = (self.reachable_server(server), self.now);
-                let (at, gone_at) = self.request_arrival(server, &mut request, sent + travel);
-                self.asked.insert(tag, (server, gone_at));
+                let (at, gone_at) = self.request_arrival_times(server, &mut request, sent + travel);
+                self.requests.insert(tag, (server, gone_at));
                 self.queue.push(
                     at,
-                    Event::Ask {
+                    Event::Request {
                         server,
                         tag,
                         request,
@@ -53,23 +53,29 @@ impl World {
                     },
                 );
             }
-            ClientAction::HangUp { server, tag } => {
-                let (server, gone_at) = self.asked.remove(&tag).unwrap_or((server, 0));
+            ClientAction::Disconnect { server, tag } => {
+                let (server, gone_at) = self.requests.remove(&tag).unwrap_or((server, 0));
                 let at = (self.now + travel).max(gone_at);
-                self.queue.push(at, Event::Gone { server, tag });
+                self.queue.push(at, Event::Disconnected { server, tag });
             }
             ClientAction::Close { server, conn } => {
-                let at = (self.now + travel).max(self.holds.delayed_until(server) + 1);
+                let at = (self.now + travel).max(self.delays.delayed_until(server) + 1);
                 self.queue.push(at, Event::Closed { server, conn });
             }
-            ClientAction::Wake { at, why: reason } => {
+            ClientAction::Wake { at, reason } => {
                 let life = self.clients[client].crash_count();
-                self.queue
-                    .push(at.max(self.now + 1), Event::Client { client, life, why: reason });
+                self.queue.push(
+                    at.max(self.now + 1),
+                    Event::Client {
+                        client,
+                        crashes: life,
+                        reason,
+                    },
+                );
             }
             ClientAction::Write { key, fence } => {
                 let late = self.wire.chance(200_000);
-                self.marks.sometimes(late, Mark::LateWrite);
+                self.marks.hit_if(late, Mark::LateWrite);
                 let travel = if late {
                     self.wire.exponential(3 * SECOND)
                 } else {
@@ -91,11 +97,11 @@ impl World {
     ) {
         if let Some(process) = self.servers[server].process_ref() {
             let receiver = (node_id(server), process.boot);
-            let is_abandoned = self.now > sent + SECOND && !self.asked.contains_key(&tag);
-            self.marks.sometimes(is_abandoned, Mark::AbandonedArrives);
+            let is_abandoned = self.now > sent + SECOND && !self.requests.contains_key(&tag);
+            self.marks.hit_if(is_abandoned, Mark::AbandonedArrives);
             self.checkers.open_requests.on_request(process, tag);
-            let history = &mut self.checkers.history;
-            history.callers.on_request(receiver, tag, &request);
+            let history = &mut self.checkers.replay;
+            history.not_applied.on_request(receiver, tag, &request);
             let has_waited_here = request.timing.arrived.is_some();
             let times = (sent, if has_waited_here { sent } else { self.now });
             history.deadlines.on_request(receiver, &request, times);
@@ -108,13 +114,13 @@ impl World {
 
     /// In the liveness phase clients find a healthy server.
     fn reachable_server(&self, server: usize) -> usize {
-        let is_right = self.core.contains(&server) && self.is_serving_clients(server);
+        let is_right = self.healthy.contains(&server) && self.is_serving_clients(server);
         if self.phase == Phase::Safety || is_right {
             return server;
         }
         let take = (0..self.servers.len()).filter(|index| self.is_serving_clients(*index));
         let take: Vec<usize> = take.collect();
-        let whole = take.iter().filter(|index| self.core.contains(index));
+        let whole = take.iter().filter(|index| self.healthy.contains(index));
         let whole: Vec<usize> = whole.copied().collect();
         // Servers that joined later are healthy, too.
         let those = if whole.is_empty() { take } else { whole };

@@ -45,7 +45,7 @@ impl World {
     /// Holds back the requests for a server, at most until the faults end.
     pub(super) fn delay_requests(&mut self, fault: Fault, server: usize) {
         let is_long = fault != Fault::HoldRequests;
-        if is_long && self.now < self.holds.long_end {
+        if is_long && self.now < self.delays.long_end {
             return;
         }
         let time = if is_long {
@@ -55,33 +55,33 @@ impl World {
         };
         let end = self.plan.safety.min(self.now + time);
         if is_long {
-            self.holds.long_end = end;
-            self.holds.paused = (fault == Fault::PauseLong).then_some(server);
+            self.delays.long_end = end;
+            self.delays.paused = (fault == Fault::PauseLong).then_some(server);
         }
         if fault == Fault::PauseLong {
             let is_whole = end - self.now > REMEMBERED;
-            self.marks.sometimes(is_whole, Mark::LongPause);
-            self.pause(server, end - self.now);
+            self.marks.hit_if(is_whole, Mark::LongPause);
+            self.pause_server(server, end - self.now);
         } else {
-            let end = end.max(self.holds.delayed_until(server));
-            self.holds.ends.insert(server, end);
+            let end = end.max(self.delays.delayed_until(server));
+            self.delays.ends.insert(server, end);
         }
     }
 
     /// When a request reaches its server, and from when the server can learn that its client has
     /// disconnected. Without a hold the request arrives at `at`.
-    pub(super) fn request_arrival(
+    pub(super) fn request_arrival_times(
         &mut self,
         server: usize,
         request: &mut Request,
         at: Nanos,
     ) -> (Nanos, Nanos) {
-        let mut held = self.holds.delayed_until(server).saturating_sub(self.now);
-        if self.holds.paused == Some(server) && self.now < self.holds.long_end {
+        let mut held = self.delays.delayed_until(server).saturating_sub(self.now);
+        if self.delays.paused == Some(server) && self.now < self.delays.long_end {
             // A host reads its sockets in any order, so the node may hear the present time first.
             // The host notices its pause, and stamps the request with an earlier time.
             request.timing.arrived = Some(self.servers[server].clock.read(self.now));
-            let at = at.max(self.holds.long_end) + self.wire.below(READ_AFTER_PAUSE);
+            let at = at.max(self.delays.long_end) + self.wire.below(READ_AFTER_PAUSE);
             return (at, at + self.wire.log_uniform(1, 100 * MS));
         }
         if held == 0 {
@@ -92,9 +92,8 @@ impl World {
         {
             held = held.min(UNDATED_HOLD_MAX);
         }
-        self.marks.sometimes(held > SECOND, Mark::RequestHeld);
-        self.marks
-            .sometimes(held > REMEMBERED, Mark::RequestHeldLong);
+        self.marks.hit_if(held > SECOND, Mark::RequestHeld);
+        self.marks.hit_if(held > REMEMBERED, Mark::RequestHeldLong);
         let at = at + held;
         (at, at + self.wire.log_uniform(1, 100 * MS))
     }

@@ -12,11 +12,11 @@ impl World {
         if server.process_ref().is_none() {
             return;
         }
-        let Some(image) = server.image.take() else {
-            server.image = Some(server.disk.durable_copy());
+        let Some(image) = server.backup.take() else {
+            server.backup = Some(server.disk.durable_copy());
             return;
         };
-        if self.crash_for_data_loss(index, DataLoss::SetBack) {
+        if self.crash_for_data_loss(index, DataLoss::RolledBack) {
             self.marks.hit(Mark::SetBack);
             self.servers[index].disk = image;
         }
@@ -27,28 +27,28 @@ impl World {
         if self.crash_for_data_loss(index, DataLoss::Damaged) {
             let disk = &mut self.servers[index].disk;
             let is_changed = disk.flip_a_bit(&mut self.nemesis);
-            self.marks.sometimes(is_changed, Mark::Damaged);
+            self.marks.hit_if(is_changed, Mark::Damaged);
         }
     }
 
     /// Crashes a server whose disk changes, if the others are a majority without it, now and later.
     /// Returns whether it did.
     fn crash_for_data_loss(&mut self, index: usize, how: DataLoss) -> bool {
-        if !self.can_lose_disk(index) || !self.is_covered_by_others(index) {
+        if !self.can_lose_disk(index) || !self.is_data_on_all_other_voters(index) {
             return false;
         }
-        self.crash(index, Mark::Crash);
-        self.servers[index].door.lost = Some(how);
+        self.crash_server(index, Mark::Crash);
+        self.servers[index].directories.lost = Some(how);
         self.checkers.promises[index].on_disk_lost();
         true
     }
 
     /// Whether each other voter has durably everything that this one accepted and promised.
     /// Otherwise a majority could need this server, and no rule protects against its loss of data.
-    fn is_covered_by_others(&self, index: usize) -> bool {
+    fn is_data_on_all_other_voters(&self, index: usize) -> bool {
         let has = |voter: usize| {
             let view = self.servers[voter].process_ref()?.node.view();
-            let is_stored = self.checkers.promises[voter].has_slot(view.accepted);
+            let is_stored = self.checkers.promises[voter].has_slot_on_disk(view.accepted);
             is_stored.then_some((view.promised, view.accepted))
         };
         let others: Vec<_> = self.other_voters(index).into_iter().map(has).collect();
@@ -62,11 +62,10 @@ impl World {
             })
     }
 
-    /// Whether a server lost only a part of its data.
-    pub(super) fn has_partial_data(&self, index: usize) -> bool {
+    pub(super) fn has_partial_data_loss(&self, index: usize) -> bool {
         matches!(
-            self.servers[index].door.lost,
-            Some(DataLoss::SetBack | DataLoss::Damaged)
+            self.servers[index].directories.lost,
+            Some(DataLoss::RolledBack | DataLoss::Damaged)
         )
     }
 }

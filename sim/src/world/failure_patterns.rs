@@ -3,7 +3,7 @@
 //! stays.
 
 use super::World;
-use super::event::Event;
+use super::event_queue::Event;
 use crate::Nanos;
 use crate::hardware::net::LostMessageKind;
 use crate::rand::Rand;
@@ -31,17 +31,17 @@ const ELECTIONS_MAX: u64 = 3;
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum PatternStep {
     /// Repairs everything, and draws the next pattern.
-    Mend,
+    Repair,
     /// Creates the pattern.
-    Set,
+    Apply,
     /// Checks that a leader serves, because the bound is over.
-    Bound,
+    CheckRecovery,
     /// Checks that the same leader still serves.
-    Look,
+    CheckStable,
     /// Cuts a flapping link, or restores it.
     Flap,
     /// Disconnects the leader from the candidate that competes with it.
-    Shun,
+    CutCandidate,
 }
 
 /// A leader that must stay, with its ballot and the number of elections until then.
@@ -56,9 +56,9 @@ struct StableLeader {
 #[derive(Debug)]
 pub(super) struct PatternState {
     rand: Rand,
-    graph: FailurePattern,
+    pattern: FailurePattern,
     /// The patterns that come next.
-    deck: Vec<FailurePattern>,
+    upcoming: Vec<FailurePattern>,
     /// The number of the pattern. Steps that were planned for an earlier one are ignored.
     number: u64,
     /// The server that the pattern is about.
@@ -67,7 +67,7 @@ pub(super) struct PatternState {
     leader: usize,
     elections: u64,
     chosen: Slot,
-    reign: Option<StableLeader>,
+    stable_leader: Option<StableLeader>,
     flapping: Option<(usize, usize, bool)>,
 }
 
@@ -75,14 +75,14 @@ impl PatternState {
     pub(super) fn new(seed: u64) -> Self {
         Self {
             rand: Rand::stream(seed, "graphs"),
-            graph: FailurePattern::Whole,
-            deck: Vec::new(),
+            pattern: FailurePattern::Whole,
+            upcoming: Vec::new(),
             number: 0,
             subject: 0,
             leader: 0,
             elections: 0,
             chosen: Slot::new(0),
-            reign: None,
+            stable_leader: None,
             flapping: None,
         }
     }
@@ -90,72 +90,74 @@ impl PatternState {
 
 impl PatternState {
     /// Draws the next pattern. Each one comes once before any is repeated.
-    fn draw(&mut self, servers: usize) -> FailurePattern {
-        if self.deck.is_empty() {
-            self.deck = FailurePattern::all_shuffled(&mut self.rand, servers);
+    fn draw_next_pattern(&mut self, servers: usize) -> FailurePattern {
+        if self.upcoming.is_empty() {
+            self.upcoming = FailurePattern::all_shuffled(&mut self.rand, servers);
         }
-        self.deck.pop().unwrap_or(FailurePattern::Whole)
+        self.upcoming.pop().unwrap_or(FailurePattern::Whole)
     }
 }
 
 impl World {
     pub(super) fn schedule_pattern_step(&mut self, after: Nanos, step: PatternStep) {
-        let number = self.graphs.number;
+        let number = self.patterns.number;
         self.queue
-            .push(self.now + after, Event::Graph { number, step });
+            .push(self.now + after, Event::Pattern { number, step });
     }
 
     pub(super) fn on_pattern_step(&mut self, number: u64, step: PatternStep) {
-        if self.graphs.number != number || self.phase != super::Phase::Safety {
+        if self.patterns.number != number || self.phase != super::Phase::Safety {
             return;
         }
         match step {
-            PatternStep::Mend => self.end_pattern(),
-            PatternStep::Set => self.begin_pattern(),
-            PatternStep::Bound => self.check_recovery_bound(),
-            PatternStep::Look => self.check_leader_stays(),
+            PatternStep::Repair => self.end_pattern(),
+            PatternStep::Apply => self.begin_pattern(),
+            PatternStep::CheckRecovery => self.check_recovery_bound(),
+            PatternStep::CheckStable => self.check_leader_stays(),
             PatternStep::Flap => self.flap_link(),
-            PatternStep::Shun => self.cut_both(self.graphs.leader, self.graphs.subject),
+            PatternStep::CutCandidate => {
+                self.cut_both_directions(self.patterns.leader, self.patterns.subject)
+            }
         }
     }
 
     fn end_pattern(&mut self) {
-        self.graphs.number += 1;
-        self.graphs.reign = None;
-        self.graphs.flapping = None;
+        self.patterns.number += 1;
+        self.patterns.stable_leader = None;
+        self.patterns.flapping = None;
         self.repair_links();
         for index in 0..self.servers.len() {
-            self.servers[index].repair_disk();
+            self.servers[index].repair_disk_and_cpu();
             let space = DiskSpace::Enough;
             self.push_input_if_running(index, Input::Space { space });
             self.queue
                 .push(self.now + MS, Event::PowerOn { server: index });
         }
         let servers = self.servers.len();
-        self.graphs.graph = match self.plan.host.arbiter {
+        self.patterns.pattern = match self.plan.host.arbiter {
             Some(arbiter) => {
-                self.change_arbiter(arbiter);
+                self.maybe_toggle_arbiter_role(arbiter);
                 FailurePattern::SiteLost
             }
-            None => self.graphs.draw(servers),
+            None => self.patterns.draw_next_pattern(servers),
         };
-        if self.graphs.graph == FailurePattern::Constrained {
+        if self.patterns.pattern == FailurePattern::Constrained {
             // The server that will be the only one with a majority misses what is decided until
             // then.
-            self.graphs.subject = self.graphs.rand.index(servers);
-            let hub = self.graphs.subject;
-            self.isolate(hub);
+            self.patterns.subject = self.patterns.rand.index(servers);
+            let hub = self.patterns.subject;
+            self.isolate_server(hub);
         }
-        self.schedule_pattern_step(WHOLE, PatternStep::Set);
+        self.schedule_pattern_step(WHOLE, PatternStep::Apply);
     }
 
     /// Sometimes makes the quorum-only server a full voter, or quorum-only again.
-    fn change_arbiter(&mut self, arbiter: usize) {
+    fn maybe_toggle_arbiter_role(&mut self, arbiter: usize) {
         let node = node_id(arbiter);
-        let shared = self.checkers.history.shared_config().clone();
+        let shared = self.checkers.replay.shared_config().clone();
         let Some((leader, _)) = self
-            .highest_leader()
-            .filter(|_| self.graphs.rand.chance(500_000))
+            .highest_ballot_leader()
+            .filter(|_| self.patterns.rand.chance(500_000))
         else {
             return;
         };
@@ -168,54 +170,54 @@ impl World {
         };
         self.marks.hit(Mark::ArbiterChanges);
         let change = Change::Role { node, role };
-        self.request_change(leader, &shared, change);
+        self.request_config_change(leader, &shared, change);
     }
 
     fn begin_pattern(&mut self) {
-        let graph = self.graphs.graph;
-        let leader = self.highest_leader().map(|(index, _)| index);
-        let leader = leader.unwrap_or_else(|| self.graphs.rand.index(self.servers.len()));
-        self.graphs.elections = self.marks.count(Mark::Election);
-        self.graphs.chosen = self.checkers.votes.chosen_through();
-        self.graphs.leader = leader;
+        let graph = self.patterns.pattern;
+        let leader = self.highest_ballot_leader().map(|(index, _)| index);
+        let leader = leader.unwrap_or_else(|| self.patterns.rand.index(self.servers.len()));
+        self.patterns.elections = self.marks.count(Mark::Election);
+        self.patterns.chosen = self.checkers.votes.chosen_through();
+        self.patterns.leader = leader;
         self.apply_pattern(graph, leader);
         self.marks.hit(graph.coverage_mark());
-        self.trace(leader, &format!("graph {graph:?}"));
-        if self.hub_exists() {
-            self.schedule_pattern_step(graph.recovery_bound(), PatternStep::Bound);
+        self.trace_event(leader, &format!("graph {graph:?}"));
+        if self.has_majority_connection() {
+            self.schedule_pattern_step(graph.recovery_bound(), PatternStep::CheckRecovery);
         }
-        self.schedule_pattern_step(graph.recovery_bound() + STAYS, PatternStep::Mend);
+        self.schedule_pattern_step(graph.recovery_bound() + STAYS, PatternStep::Repair);
     }
 
     fn apply_pattern(&mut self, graph: FailurePattern, leader: usize) {
         let servers = self.servers.len();
         let mut order: Vec<usize> = (0..servers).collect();
-        self.graphs.rand.shuffle(&mut order);
+        self.patterns.rand.shuffle(&mut order);
         let other = order[usize::from(order[0] == leader)];
         let any = order[0];
         match graph {
             FailurePattern::Whole => {}
-            FailurePattern::Triangle => self.cut_both(any, order[1]),
-            FailurePattern::QuorumLoss => self.keep_links(|a, b| a == other || b == other),
+            FailurePattern::Triangle => self.cut_both_directions(any, order[1]),
+            FailurePattern::QuorumLoss => self.cut_links_except(|a, b| a == other || b == other),
             FailurePattern::Constrained => {
                 self.repair_links();
-                let hub = self.graphs.subject;
-                self.keep_links(|a, b| (a == hub || b == hub) && a != leader && b != leader);
+                let hub = self.patterns.subject;
+                self.cut_links_except(|a, b| (a == hub || b == hub) && a != leader && b != leader);
             }
             FailurePattern::Chain => {
                 let position = |server| order.iter().position(|at| *at == server).unwrap_or(0);
-                self.keep_links(|a, b| position(a).abs_diff(position(b)) == 1);
+                self.cut_links_except(|a, b| position(a).abs_diff(position(b)) == 1);
             }
             FailurePattern::Howard => {
                 let position = |server| order.iter().position(|at| *at == server).unwrap_or(0);
-                self.keep_links(|a, b| {
+                self.cut_links_except(|a, b| {
                     let (low, high) = (position(a).min(position(b)), position(a).max(position(b)));
                     high < 3 || (low, high) == (1, 3) || (low, high) == (2, 4)
                 });
             }
             FailurePattern::Random => self.cut_random_links(),
             FailurePattern::Mute | FailurePattern::Deaf => {
-                let one = if self.graphs.rand.chance(500_000) {
+                let one = if self.patterns.rand.chance(500_000) {
                     leader
                 } else {
                     other
@@ -226,16 +228,16 @@ impl World {
                     } else {
                         (peer, one)
                     };
-                    self.net.cut(from, to, true);
+                    self.net.set_link_cut(from, to, true);
                 }
             }
-            FailurePattern::OneWay => self.net.cut(any, order[1], true),
+            FailurePattern::OneWay => self.net.set_link_cut(any, order[1], true),
             FailurePattern::Flapping => {
-                self.graphs.flapping = Some((any, order[1], false));
+                self.patterns.flapping = Some((any, order[1], false));
                 self.schedule_pattern_step(MS, PatternStep::Flap);
             }
             FailurePattern::Swizzle => self.swizzle_links(&order),
-            FailurePattern::SiteLost => self.lose_site(),
+            FailurePattern::SiteLost => self.fail_one_site(),
             FailurePattern::Unelected | FailurePattern::Shunned => {
                 self.start_failing_election(graph, leader, other)
             }
@@ -256,14 +258,14 @@ impl World {
             FailurePattern::BlackHole => {
                 // A limit that is small enough to matter at once. With a larger one a leader that
                 // gets only small requests could decide for seconds.
-                let bytes_max = self.graphs.rand.log_uniform(20, 28) as usize;
+                let bytes_max = self.patterns.rand.log_uniform(20, 28) as usize;
                 for peer in 0..servers {
-                    self.net.black_hole(leader, peer, Some(bytes_max));
+                    self.net.drop_large_frames(leader, peer, Some(bytes_max));
                 }
             }
             FailurePattern::SlowDisk => {
                 let times = 50 * MS / self.plan.host.sync_mean;
-                self.servers[leader].slow_disk(times.max(100));
+                self.servers[leader].slow_down_disk(times.max(100));
             }
             FailurePattern::HungDisk => {
                 let until = self.now + graph.recovery_bound() + STAYS;
@@ -276,18 +278,18 @@ impl World {
                 },
             ),
             FailurePattern::Asked => {
-                let target = self.graphs.rand.index(servers);
-                let to = self.graphs.rand.chance(500_000).then(|| node_id(other));
+                let target = self.patterns.rand.index(servers);
+                let to = self.patterns.rand.chance(500_000).then(|| node_id(other));
                 self.push_input_if_running(target, Input::HandOver { to });
             }
             FailurePattern::Killed => {
-                self.crash(leader, Mark::Crash);
+                self.crash_server(leader, Mark::Crash);
                 for peer in (0..servers).filter(|peer| *peer != leader) {
                     self.notify_link_state(peer, leader, false);
                 }
             }
-            FailurePattern::Stopped => self.pause(leader, graph.recovery_bound() + STAYS),
-            FailurePattern::CutOff => self.keep_links(|a, b| a != leader && b != leader),
+            FailurePattern::Stopped => self.pause_server(leader, graph.recovery_bound() + STAYS),
+            FailurePattern::CutOff => self.cut_links_except(|a, b| a != leader && b != leader),
             FailurePattern::Whole
             | FailurePattern::Triangle
             | FailurePattern::QuorumLoss
@@ -308,55 +310,55 @@ impl World {
 
     /// A server is told to stand for election, but its prepares reach no peer, or one too few.
     fn start_failing_election(&mut self, graph: FailurePattern, leader: usize, candidate: usize) {
-        self.graphs.subject = candidate;
+        self.patterns.subject = candidate;
         let servers = self.servers.len();
-        let reaches_one = servers > 3 && self.graphs.rand.chance(500_000);
+        let reaches_one = servers > 3 && self.patterns.rand.chance(500_000);
         let others: Vec<usize> = (0..servers)
             .filter(|peer| ![leader, candidate].contains(peer))
             .collect();
-        let reached = reaches_one.then(|| others[self.graphs.rand.index(others.len())]);
+        let reached = reaches_one.then(|| others[self.patterns.rand.index(others.len())]);
         for peer in (0..servers).filter(|peer| Some(*peer) != reached) {
             self.net
-                .set_loss(candidate, peer, Some(LostMessageKind::Prepares));
+                .drop_message_kind(candidate, peer, Some(LostMessageKind::Prepares));
         }
         for peer in reached.into_iter().chain([candidate]) {
             self.net
-                .set_loss(leader, peer, Some(LostMessageKind::Accepts));
+                .drop_message_kind(leader, peer, Some(LostMessageKind::Accepts));
         }
         let to = Some(node_id(candidate));
         self.push_input_if_running(leader, Input::HandOver { to });
         if graph == FailurePattern::Shunned {
-            self.schedule_pattern_step(100 * MS, PatternStep::Shun);
+            self.schedule_pattern_step(100 * MS, PatternStep::CutCandidate);
         }
     }
 
     /// One of three sites is lost. The sites have one server each, or two, two and one.
-    fn lose_site(&mut self) {
+    fn fail_one_site(&mut self) {
         let servers = self.servers.len();
-        let lost = self.graphs.rand.index(SITES);
+        let lost = self.patterns.rand.index(SITES);
         let is_there = |server: usize| server % SITES == lost;
         self.marks.hit(Mark::SiteLost);
-        if self.graphs.rand.chance(500_000) {
-            return self.keep_links(|a, b| is_there(a) == is_there(b));
+        if self.patterns.rand.chance(500_000) {
+            return self.cut_links_except(|a, b| is_there(a) == is_there(b));
         }
         for server in (0..servers).filter(|server| is_there(*server)) {
-            self.crash(server, Mark::Crash);
+            self.crash_server(server, Mark::Crash);
             for peer in (0..servers).filter(|peer| !is_there(*peer)) {
                 self.notify_link_state(peer, server, false);
             }
         }
     }
 
-    fn cut_both(&mut self, a: usize, b: usize) {
-        self.net.cut(a, b, true);
-        self.net.cut(b, a, true);
+    fn cut_both_directions(&mut self, a: usize, b: usize) {
+        self.net.set_link_cut(a, b, true);
+        self.net.set_link_cut(b, a, true);
     }
 
-    fn keep_links(&mut self, keep: impl Fn(usize, usize) -> bool) {
+    fn cut_links_except(&mut self, keep: impl Fn(usize, usize) -> bool) {
         for from in 0..self.servers.len() {
             for to in 0..self.servers.len() {
                 if from != to && !keep(from, to) {
-                    self.net.cut(from, to, true);
+                    self.net.set_link_cut(from, to, true);
                 }
             }
         }
@@ -365,25 +367,25 @@ impl World {
     fn swizzle_links(&mut self, order: &[usize]) {
         let half = FailurePattern::Swizzle.recovery_bound() / 4;
         for (position, server) in order.iter().enumerate() {
-            let until = self.now + half + self.graphs.rand.below(half);
+            let until = self.now + half + self.patterns.rand.below(half);
             let until = until + position as u64 * MS;
             for peer in 0..self.servers.len() {
-                self.net.clog((peer, *server), self.now, until);
+                self.net.clog_link((peer, *server), self.now, until);
             }
         }
     }
 
     fn flap_link(&mut self) {
-        let Some((a, b, cut)) = self.graphs.flapping else {
+        let Some((a, b, cut)) = self.patterns.flapping else {
             return;
         };
-        self.graphs.flapping = Some((a, b, !cut));
-        self.net.cut(a, b, !cut);
-        self.net.cut(b, a, !cut);
+        self.patterns.flapping = Some((a, b, !cut));
+        self.net.set_link_cut(a, b, !cut);
+        self.net.set_link_cut(b, a, !cut);
         for (one, other) in [(a, b), (b, a)] {
             self.notify_link_state(one, other, cut);
         }
-        let after = self.graphs.rand.log_uniform(5 * MS, 400 * MS);
+        let after = self.patterns.rand.log_uniform(5 * MS, 400 * MS);
         self.schedule_pattern_step(after, PatternStep::Flap);
     }
 
@@ -394,14 +396,14 @@ impl World {
 
     /// Whether two servers are connected for as long as this pattern stays.
     fn are_connected(&self, a: usize, b: usize) -> bool {
-        let flapping = self.graphs.flapping;
+        let flapping = self.patterns.flapping;
         let flaps = flapping
             .is_some_and(|(one, other, _)| [one, other] == [a, b] || [one, other] == [b, a]);
-        !flaps && self.net.is_open(a, b) && self.net.is_open(b, a)
+        !flaps && self.net.is_link_open(a, b) && self.net.is_link_open(b, a)
     }
 
     /// Whether a server is connected to a majority, itself included.
-    fn is_hub(&self, index: usize) -> bool {
+    fn is_connected_to_majority(&self, index: usize) -> bool {
         let reaches = |peer: &usize| {
             *peer == index || self.are_connected(index, *peer) && self.is_responsive(*peer)
         };
@@ -409,12 +411,12 @@ impl World {
         self.is_responsive(index) && reached > self.servers.len() / 2
     }
 
-    fn hub_exists(&self) -> bool {
-        (0..self.servers.len()).any(|index| self.is_hub(index))
+    fn has_majority_connection(&self) -> bool {
+        (0..self.servers.len()).any(|index| self.is_connected_to_majority(index))
     }
 
     /// The leader with the highest ballot, and that ballot.
-    fn highest_leader(&self) -> Option<(usize, Ballot)> {
+    fn highest_ballot_leader(&self) -> Option<(usize, Ballot)> {
         let leads = |index: usize| {
             let view = self.servers[index].process_ref()?.node.view();
             (view.role == "leader").then_some((index, view.ballot))
@@ -429,24 +431,24 @@ impl World {
             .servers
             .iter()
             .filter_map(|server| server.process_ref());
-        processes.all(|process| process.node.view().waits_since.is_none())
+        processes.all(|process| process.node.view().oldest_arrival.is_none())
     }
 
     fn check_recovery_bound(&mut self) {
-        let graph = self.graphs.graph;
+        let graph = self.patterns.pattern;
         let elections = self.marks.count(Mark::Election);
         let chosen = self.checkers.votes.chosen_through();
         let under = self
             .checkers
             .votes
-            .chosen(chosen)
+            .chosen_value(chosen)
             .map(|chosen| chosen.ballot);
-        let serves = chosen > self.graphs.chosen || self.is_log_idle();
-        let ruler = self.highest_leader().filter(|(index, ballot)| {
-            let moved = !graph.needs_new_leader() || *index != self.graphs.leader;
-            moved && self.is_hub(*index) && Some(*ballot) == under && serves
+        let serves = chosen > self.patterns.chosen || self.is_log_idle();
+        let ruler = self.highest_ballot_leader().filter(|(index, ballot)| {
+            let moved = !graph.needs_new_leader() || *index != self.patterns.leader;
+            moved && self.is_connected_to_majority(*index) && Some(*ballot) == under && serves
         });
-        let taken = elections - self.graphs.elections;
+        let taken = elections - self.patterns.elections;
         let errors = &mut self.checkers.errors;
         errors.check(
             ruler.is_some(),
@@ -462,21 +464,21 @@ impl World {
             || format!("{graph:?}: {taken} elections"),
         );
         if let Some((leader, ballot)) = ruler {
-            self.graphs.reign = Some(StableLeader {
+            self.patterns.stable_leader = Some(StableLeader {
                 leader,
                 ballot,
                 elections,
             });
-            self.schedule_pattern_step(SECOND, PatternStep::Look);
+            self.schedule_pattern_step(SECOND, PatternStep::CheckStable);
         }
     }
 
     /// A server that is connected to a majority learns of the leader, directly or from a neighbour,
     /// because two majorities overlap. A flapping link may delay that for a moment.
-    fn check_hubs_know_leader(&mut self) {
-        let graph = self.graphs.graph;
+    fn check_leader_is_known(&mut self) {
+        let graph = self.patterns.pattern;
         for index in 0..self.servers.len() {
-            if !self.is_hub(index) {
+            if !self.is_connected_to_majority(index) {
                 continue;
             }
             let Some(process) = self.servers[index].process_ref() else {
@@ -501,18 +503,18 @@ impl World {
     /// Every request for the log is decided if its server is connected to the leader. A leader that
     /// only gets reads has nothing to decide.
     fn check_requests_decided(&mut self, leader: usize) {
-        let graph = self.graphs.graph;
+        let graph = self.patterns.pattern;
         // The old leader can't send large frames, or can't promise the new leader anything.
         let is_troubled = matches!(graph, FailurePattern::BlackHole | FailurePattern::HungDisk);
         for index in 0..self.servers.len() {
             let reaches = index == leader || self.are_connected(index, leader);
             let reaches = reaches
                 && self.is_responsive(index)
-                && !(is_troubled && index == self.graphs.leader);
+                && !(is_troubled && index == self.patterns.leader);
             let Some(process) = self.servers[index].process_ref().filter(|_| reaches) else {
                 continue;
             };
-            let taken = process.node.view().waits_since;
+            let taken = process.node.view().oldest_arrival;
             let now = self.servers[index].clock.clone().read(self.now);
             let waits = taken.map_or(Duration::ZERO, |taken| now.since(taken));
             let errors = &mut self.checkers.errors;
@@ -525,13 +527,13 @@ impl World {
     }
 
     fn check_leader_stays(&mut self) {
-        let graph = self.graphs.graph;
-        let Some(reign) = self.graphs.reign else {
+        let graph = self.patterns.pattern;
+        let Some(reign) = self.patterns.stable_leader else {
             return;
         };
         let elections = self.marks.count(Mark::Election) - reign.elections;
         let leads = self
-            .highest_leader()
+            .highest_ballot_leader()
             .is_some_and(|(_, ballot)| ballot == reign.ballot);
         let errors = &mut self.checkers.errors;
         errors.check(
@@ -539,8 +541,8 @@ impl World {
             "a stable graph keeps its leader",
             || format!("{graph:?}: {elections} more elections"),
         );
-        self.check_hubs_know_leader();
+        self.check_leader_is_known();
         self.check_requests_decided(reign.leader);
-        self.schedule_pattern_step(SECOND, PatternStep::Look);
+        self.schedule_pattern_step(SECOND, PatternStep::CheckStable);
     }
 }

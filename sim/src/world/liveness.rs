@@ -22,14 +22,14 @@ impl World {
             self.check_static_grants();
             self.check_removed_stopped();
             self.check_zone_reopened();
-            let (history, errors) = (&self.checkers.history, &mut self.checkers.errors);
-            history.check_final_work(errors, &mut self.marks);
+            let (history, errors) = (&self.checkers.replay, &mut self.checkers.errors);
+            history.check_final_permits_and_items(errors, &mut self.marks);
         }
     }
 
     fn check_requests_answered(&mut self) {
         for client in &self.clients {
-            if let Some((request, began)) = client.oldest_pending() {
+            if let Some((request, began)) = client.oldest_open_request() {
                 let age = self.now.saturating_sub(began);
                 self.checkers.errors.check(
                     age < REQUEST_TIMEOUT,
@@ -41,22 +41,23 @@ impl World {
     }
 
     fn check_static_grants(&mut self) {
-        let history = &self.checkers.history;
+        let history = &self.checkers.replay;
         let is_held = |fence| history.locks.live_grant(ZONE, fence).is_some();
         let is_healthy = |node, boot| {
             let index = index_of(node);
-            let serves = self.core.contains(&index) && history.shared_config().takes_clients(node);
-            serves && self.servers[index].boot() == boot
+            let serves =
+                self.healthy.contains(&index) && history.shared_config().takes_clients(node);
+            serves && self.servers[index].boot_number() == boot
         };
         let (grants, errors) = (&history.static_grants, &mut self.checkers.errors);
-        grants.check(history.stamp(), is_held, is_healthy, errors);
+        grants.check_no_ownerless_grant(history.stamp(), is_held, is_healthy, errors);
     }
 
     fn check_linearizability(&mut self) {
-        match linearizability::check(&self.checkers.calls.take_all()) {
+        match linearizability::check_calls(&self.checkers.calls.take_all()) {
             Verdict::Linearizable => self.marks.hit(Mark::Linearizable),
             Verdict::Unknown => {}
-            Verdict::Not(reason) => {
+            Verdict::NotLinearizable(reason) => {
                 let errors = &mut self.checkers.errors;
                 errors.record("what clients were told can be put in one order", reason);
             }
@@ -81,7 +82,7 @@ impl World {
             };
             is_wish(&past.change)
         });
-        self.marks.sometimes(wished, Mark::WishesCameTrue);
+        self.marks.hit_if(wished, Mark::WishesCameTrue);
         let errors = &mut self.checkers.errors;
         errors.check(
             shared.has_no_planned_change(),
@@ -92,7 +93,7 @@ impl World {
 
     /// Checks that removed servers have stopped, if enough members could tell them.
     fn check_removed_stopped(&mut self) {
-        let shared = self.checkers.history.shared_config();
+        let shared = self.checkers.replay.shared_config();
         let can_refuse = |node| {
             let index = index_of(node);
             let is_up = self.servers[index].process_ref().is_some();
@@ -101,12 +102,12 @@ impl World {
         let stays = |index: &usize| {
             let server = &self.servers[*index];
             let process = server.process_ref().filter(|_| server.is_intact());
-            process.is_some_and(|process| process.guests.would_be_locked_out(can_refuse))
+            process.is_some_and(|process| process.peers.would_be_locked_out(can_refuse))
         };
         let mut outsiders = self.outsiders.iter();
         let stays: Vec<usize> = outsiders.clone().copied().filter(stays).collect();
-        let halted = outsiders.any(|index| self.servers[*index].is_gone);
-        self.marks.sometimes(halted, Mark::RemovedHalted);
+        let halted = outsiders.any(|index| self.servers[*index].is_removed);
+        self.marks.hit_if(halted, Mark::RemovedHalted);
         for index in stays {
             let detail = format!("server {} runs", index + 1);
             self.checkers
@@ -117,11 +118,11 @@ impl World {
 
     /// What is chosen until now must reach all healthy members, and the servers that are no members
     /// must learn that. Ready channels must get workers.
-    pub(super) fn expect_convergence(&mut self) {
+    pub(super) fn record_convergence_target(&mut self) {
         self.settled = self.checkers.votes.chosen_through();
-        self.checkers.apply_chosen(&mut self.marks);
-        self.checkers.history.expect_workers();
-        let shared = self.checkers.history.shared_config();
+        self.checkers.replay_chosen_entries(&mut self.marks);
+        self.checkers.replay.expect_workers();
+        let shared = self.checkers.replay.shared_config();
         let known = shared.members().iter().chain(shared.leaving_members());
         let known: Vec<usize> = known.map(|member| index_of(member.node)).collect();
         self.outsiders = (0..self.servers.len())
@@ -132,12 +133,12 @@ impl World {
     fn check_servers_caught_up(&mut self) {
         let chosen = self.checkers.votes.chosen_through();
         let mut leaders = 0;
-        self.checkers.apply_chosen(&mut self.marks);
-        let membership = self.checkers.history.shared_config().membership();
+        self.checkers.replay_chosen_entries(&mut self.marks);
+        let membership = self.checkers.replay.shared_config().membership();
         let quorum = membership.quorum();
         let (mut current, mut could_lead) = (0, false);
-        let (mut drained, shared) = (None, self.checkers.history.shared_config().clone());
-        for index in self.core.clone() {
+        let (mut drained, shared) = (None, self.checkers.replay.shared_config().clone());
+        for index in self.healthy.clone() {
             let Some(process) = self.servers[index].process_ref() else {
                 let detail = format!("server {}", index + 1);
                 self.checkers.errors.record("a whole server serves", detail);
@@ -145,12 +146,12 @@ impl World {
             };
             let view = process.node.view();
             self.marks
-                .sometimes(view.agreeing > 0, Mark::DigestsCompared);
+                .hit_if(view.agreeing_peers > 0, Mark::DigestsCompared);
             leaders += usize::from(view.role == "leader");
             let votes = membership.role(node_id(index)).is_some();
             let is_current = votes && view.applied >= self.settled;
             current += usize::from(is_current);
-            let is_member = self.checkers.history.shared_config().member(node_id(index));
+            let is_member = self.checkers.replay.shared_config().member(node_id(index));
             let lags = is_member.is_some_and(Member::is_in) && view.applied < self.settled;
             let applied = view.applied;
             self.checkers
@@ -164,10 +165,7 @@ impl World {
             could_lead |= is_current && !drains && membership.role(node) == Some(Role::Voter);
             drained = drained.or((drains && view.role == "leader").then_some(node));
             if view.applied == chosen && view.machine.scope() == StateScope::Full {
-                let (mine, theirs) = (
-                    self.checkers.history.state_hash(),
-                    view.machine.state_hash(),
-                );
+                let (mine, theirs) = (self.checkers.replay.state_hash(), view.machine.state_hash());
                 self.checkers
                     .errors
                     .check(mine == theirs, "equal logs give equal digests", || {

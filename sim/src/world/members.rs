@@ -1,11 +1,11 @@
 //! Changes of members by operators.
 
-use super::event::Event;
+use super::event_queue::Event;
 use super::{Phase, World};
 use crate::Nanos;
 use crate::run::coverage::Mark;
 use crate::scenario::{Fault, MS};
-use crate::server::{index_of, member, node_id};
+use crate::server::{index_of, member_entry, node_id};
 use crate::workload::operator;
 use tenure_core::base::ids::NodeId;
 use tenure_core::config::{Change, Member, PlannedRole, Role, SharedConfig};
@@ -29,21 +29,21 @@ impl World {
 
     /// Asks a server for a change of members.
     pub(super) fn change_members(&mut self, trouble: Fault) {
-        let shared = self.checkers.history.shared_config().clone();
+        let shared = self.checkers.replay.shared_config().clone();
         if trouble == Fault::StuckLearner {
             return self.cut_off_learner(&shared);
         }
         let Some(change) = self.choose_member_change(&shared, trouble) else {
             return;
         };
-        if self.plan.bad_clock.is_some() && could_leave_one_clock(&shared, &change) {
+        if self.plan.bad_clock.is_some() && could_leave_one_voting_clock(&shared, &change) {
             return; // with fewer than two clocks no server could notice the wrong one
         }
         let server = self.server_for_operator(&shared);
         let mut servers = 0..self.servers.len();
-        let is_cut = servers.any(|to| !self.net.is_open(server, to));
-        self.marks.sometimes(is_cut, Mark::ChangesApart);
-        self.request_change(server, &shared, change);
+        let is_cut = servers.any(|to| !self.net.is_link_open(server, to));
+        self.marks.hit_if(is_cut, Mark::ChangesApart);
+        self.request_config_change(server, &shared, change);
         // Another operator, who saw the same configuration, asks another server at the same time.
         // One of the changes is late.
         if self.nemesis.chance(200_000)
@@ -52,14 +52,22 @@ impl World {
         {
             self.marks.hit(Mark::TwoOperators);
             let target = self.server_for_operator(&shared);
-            self.request_change(target, &shared, other);
+            self.request_config_change(target, &shared, other);
         }
     }
 
     /// An operator, who has seen `shared`, asks a server for a change of it.
-    pub(super) fn request_change(&mut self, index: usize, shared: &SharedConfig, change: Change) {
-        self.orders += 1;
-        self.push_input_if_running(index, operator::change_request(shared, change, self.orders));
+    pub(super) fn request_config_change(
+        &mut self,
+        index: usize,
+        shared: &SharedConfig,
+        change: Change,
+    ) {
+        self.admin_requests += 1;
+        self.push_input_if_running(
+            index,
+            operator::config_change_request(shared, change, self.admin_requests),
+        );
     }
 
     /// Disconnects an observer that is to become a voter. No other server may wait for it.
@@ -67,22 +75,22 @@ impl World {
         let mut members = shared.members().iter();
         let learns = |member: &&Member| matches!(member.next, Some(PlannedRole::Become(_)));
         if let Some(learner) = members.find(learns) {
-            self.isolate(index_of(learner.node));
+            self.isolate_server(index_of(learner.node));
         }
     }
 
     /// Marks a failure during a change of members: the leader, or an observer that is to become a
     /// voter, is down or disconnected.
-    pub(super) fn mark_absence(&mut self, index: usize) {
-        let shared = self.checkers.history.shared_config();
+    pub(super) fn mark_member_change_fault(&mut self, index: usize) {
+        let shared = self.checkers.replay.shared_config();
         let is_leader = !shared.has_no_planned_change() && self.servers[index].is_leader();
-        self.marks.sometimes(is_leader, Mark::LostInChange);
+        self.marks.hit_if(is_leader, Mark::LostInChange);
         let member = shared.member(node_id(index));
         let learns = member.is_some_and(|member| {
             let is_to_vote = matches!(member.next, Some(PlannedRole::Become(_)));
             is_to_vote && member.role == Role::Observer
         });
-        self.marks.sometimes(learns, Mark::StuckLearner);
+        self.marks.hit_if(learns, Mark::StuckLearner);
     }
 
     fn choose_member_change(&mut self, shared: &SharedConfig, trouble: Fault) -> Option<Change> {
@@ -97,12 +105,12 @@ impl World {
         let fresh = index_of(shared.highest_node_id()) + 1;
         let fresh = (fresh < self.servers.len()).then(|| Member {
             role,
-            ..member(fresh, self.plan.host.located)
+            ..member_entry(fresh, self.plan.host.located)
         });
         match trouble {
             Fault::AddMember => fresh.map(Change::Add),
             Fault::ReplaceMember => {
-                let old = self.lost_member(shared).unwrap_or(any);
+                let old = self.member_with_lost_disk(shared).unwrap_or(any);
                 fresh.map(|new| Change::Replace { old, new })
             }
             Fault::ChangeRole => Some(Change::Role { node: any, role }),
@@ -110,7 +118,7 @@ impl World {
             Fault::Drain => Some(self.choose_drain_change(shared, any)),
             // If no change is left to cancel, this makes one for the next time.
             Fault::TakeBack => {
-                let back = self.choose_cancellation(shared);
+                let back = self.choose_change_to_cancel(shared);
                 back.or(Some(Change::Role { node: any, role }))
             }
             _ => Some(Change::Remove { node: any }),
@@ -118,7 +126,7 @@ impl World {
     }
 
     /// A member that lost its disk. It is replaced first.
-    fn lost_member(&self, shared: &SharedConfig) -> Option<NodeId> {
+    fn member_with_lost_disk(&self, shared: &SharedConfig) -> Option<NodeId> {
         let mut nodes = shared.members().iter().map(|member| member.node);
         nodes.find(|node| self.servers[index_of(*node)].has_lost_data())
     }
@@ -148,7 +156,9 @@ impl World {
     ) -> Option<Change> {
         let is_requesting = |member: &&Member| matches!(member.next, Some(PlannedRole::Ask(_)));
         if let Some(applicant) = shared.members().iter().find(is_requesting) {
-            return Some(Change::Approve { node: applicant.node });
+            return Some(Change::Approve {
+                node: applicant.node,
+            });
         }
         let wrong = self.nemesis.chance(200_000).then_some([0; 32]);
         let invite_hash = shared.invites().first().map(|invite| invite.secret_hash);
@@ -171,7 +181,7 @@ impl World {
     }
 
     /// Cancels the planned change of a member, if there is one.
-    fn choose_cancellation(&mut self, shared: &SharedConfig) -> Option<Change> {
+    fn choose_change_to_cancel(&mut self, shared: &SharedConfig) -> Option<Change> {
         let mut waiting = shared
             .members()
             .iter()
@@ -189,9 +199,9 @@ impl World {
     pub(super) fn start_new_member(&mut self, index: usize) -> bool {
         let is_first = self.servers[index].joined.is_none();
         if is_first && self.is_member(index) {
-            self.servers[index].joined = Some(self.checkers.history.shared_config().clone());
+            self.servers[index].joined = Some(self.checkers.replay.shared_config().clone());
             if self.phase != Phase::Safety {
-                self.core.push(index); // it had no faults yet
+                self.healthy.push(index); // it had no faults yet
             }
         }
         let has_joined = self.servers[index].joined.is_some();
@@ -203,9 +213,9 @@ impl World {
     }
 
     /// A server reports that it was removed, and stops. Checks that it was.
-    pub(super) fn on_removed(&mut self, index: usize) {
-        self.checkers.apply_chosen(&mut self.marks);
-        let shared = self.checkers.history.shared_config();
+    pub(super) fn on_server_removed(&mut self, index: usize) {
+        self.checkers.replay_chosen_entries(&mut self.marks);
+        let shared = self.checkers.replay.shared_config();
         let mut known = shared.members().iter().chain(shared.leaving_members());
         let is_member = known.any(|member| index_of(member.node) == index);
         let errors = &mut self.checkers.errors;
@@ -213,20 +223,20 @@ impl World {
             format!("server {}", index + 1)
         });
         self.marks.hit(Mark::Removed);
-        self.servers[index].is_gone = true;
-        self.core.retain(|other| *other != index);
-        self.crash(index, Mark::Crash);
+        self.servers[index].is_removed = true;
+        self.healthy.retain(|other| *other != index);
+        self.crash_server(index, Mark::Crash);
     }
 
     /// Whether a server is a member and serves clients.
     pub(super) fn is_serving_clients(&self, index: usize) -> bool {
-        let member = self.checkers.history.shared_config().member(node_id(index));
+        let member = self.checkers.replay.shared_config().member(node_id(index));
         member.is_some_and(|member| member.is_in() && member.role != Role::QuorumOnly)
     }
 
     /// A server reports that its role changed. It restarts at once.
     pub(super) fn on_role_changed(&mut self, index: usize) {
-        self.checkers.apply_chosen(&mut self.marks);
+        self.checkers.replay_chosen_entries(&mut self.marks);
         let Some(process) = self.servers[index].process_ref() else {
             return;
         };
@@ -238,20 +248,20 @@ impl World {
         // The restart added two to the number of its start. If the number is higher, the server was
         // down in between, and its role may have changed then.
         let start = self.servers[index].start;
-        let before = self.servers[index].kept.replace((was, start));
+        let before = self.servers[index].former_scope.replace((was, start));
         let is_same = before.is_some_and(|(form, at)| form == was && at + 2 == start);
         let errors = &mut self.checkers.errors;
         errors.check(!is_same, "another role is another start", || {
             format!("server {} was {was:?} twice", index + 1)
         });
-        self.crash(index, Mark::RoleChanged);
+        self.crash_server(index, Mark::RoleChanged);
         self.queue
             .push(self.now + MS, Event::PowerOn { server: index });
     }
 
     /// Whether a server is an approved member, in any role.
     pub(super) fn is_member(&self, index: usize) -> bool {
-        let members = self.checkers.history.shared_config().members().iter();
+        let members = self.checkers.replay.shared_config().members().iter();
         let members = members.filter(|member| member.is_in());
         members
             .map(|member| index_of(member.node))
@@ -261,7 +271,7 @@ impl World {
 
 /// Whether this change could leave fewer than two voters whose clocks count, together with the
 /// changes in progress.
-fn could_leave_one_clock(shared: &SharedConfig, change: &Change) -> bool {
+fn could_leave_one_voting_clock(shared: &SharedConfig, change: &Change) -> bool {
     let is_less = match change {
         Change::Remove { .. } => true,
         Change::Role { role, .. } => *role == Role::Observer,

@@ -1,6 +1,6 @@
 //! The nemesis, which causes faults.
 
-use super::event::Event;
+use super::event_queue::Event;
 use super::{Phase, World};
 use crate::hardware::clock::DRIFT_PPM_MAX;
 use crate::run::coverage::Mark;
@@ -31,43 +31,45 @@ impl World {
         self.schedule_next_fault();
     }
 
-    fn any_server(&mut self) -> usize {
+    fn random_server(&mut self) -> usize {
         self.nemesis.index(self.servers.len())
     }
 
     /// A server that believes that it leads, or any if there is none.
-    fn leader_or_any(&mut self) -> usize {
+    fn leader_or_random_server(&mut self) -> usize {
         let leads = |index: &usize| {
             let process = self.servers[*index].process_ref();
             process.is_some_and(|process| process.node.view().role == "leader")
         };
         let leaders: Vec<usize> = (0..self.servers.len()).filter(leads).collect();
-        self.marks.sometimes(leaders.len() > 1, Mark::TwoLeaders);
+        self.marks.hit_if(leaders.len() > 1, Mark::TwoLeaders);
         if leaders.is_empty() {
-            return self.any_server();
+            return self.random_server();
         }
         leaders[self.nemesis.index(leaders.len())]
     }
 
     fn inject_fault(&mut self, trouble: Fault) {
         let stall = MS + self.nemesis.exponential(self.plan.nemesis.stall_mean);
-        let any = self.any_server();
+        let any = self.random_server();
         match trouble {
-            Fault::Crash => self.crash_soon(any, 0),
+            Fault::Crash => self.schedule_crash_loop(any, 0),
             Fault::RestartLoop => {
                 let loops = self.nemesis.range(2, 6);
-                self.crash_soon(any, loops);
+                self.schedule_crash_loop(any, loops);
             }
             Fault::CrashLeader => {
-                let leader = self.leader_or_any();
-                self.crash_soon(leader, 0);
+                let leader = self.leader_or_random_server();
+                self.schedule_crash_loop(leader, 0);
             }
             Fault::PowerCut => {
-                self.for_each_server(|world, index| world.crash(index, Mark::PowerCut))
+                self.for_each_server(|world, index| world.crash_server(index, Mark::PowerCut))
             }
-            Fault::Pause => self.pause(any, stall),
+            Fault::Pause => self.pause_server(any, stall),
             Fault::PauseLeader => self.pause_leader(),
-            Fault::PauseAll => self.for_each_server(|world, index| world.pause(index, stall)),
+            Fault::PauseAll => {
+                self.for_each_server(|world, index| world.pause_server(index, stall))
+            }
             Fault::PauseLong | Fault::HoldRequests | Fault::HoldRequestsLong => {
                 self.delay_requests(trouble, any);
             }
@@ -79,10 +81,10 @@ impl World {
                 self.marks.hit(Mark::SlowDisk);
                 self.servers[any].slow_disk_until = self.now + stall;
             }
-            Fault::Isolate => self.isolate(any),
+            Fault::Isolate => self.isolate_server(any),
             Fault::IsolateLeader => {
-                let leader = self.leader_or_any();
-                self.isolate(leader);
+                let leader = self.leader_or_random_server();
+                self.isolate_server(leader);
             }
             Fault::CutOneWay
             | Fault::CutSome
@@ -107,7 +109,7 @@ impl World {
             | Fault::Invite
             | Fault::StuckLearner => self.change_members(trouble),
             Fault::CloseZone => self.close_zone(),
-            Fault::ChangeRight => self.change_right(),
+            Fault::ChangeRight => self.change_intended_rights(),
             Fault::Wipe => self.wipe_disk(any),
             Fault::SetBack => self.roll_back_disk(any),
             Fault::Damage => self.corrupt_disk(any),
@@ -118,19 +120,19 @@ impl World {
                 self.inject_clock_fault(trouble)
             }
         }
-        self.trace(any, fault_name(trouble));
+        self.trace_event(any, fault_name(trouble));
     }
 
     fn pause_leader(&mut self) {
-        let leader = self.leader_or_any();
+        let leader = self.leader_or_random_server();
         let duration = self.nemesis.range(180, 440) * MS;
-        self.pause(leader, duration);
+        self.pause_server(leader, duration);
     }
 
     /// An operator asks a server for another leader.
     fn request_leader_transfer(&mut self, server: usize) {
         let is_named = self.nemesis.chance(500_000);
-        let to = is_named.then(|| node_id(self.any_server()));
+        let to = is_named.then(|| node_id(self.random_server()));
         self.push_input_if_running(server, Input::HandOver { to });
     }
 
@@ -141,24 +143,24 @@ impl World {
             Fault::CutSome => self.cut_random_links(),
             Fault::CutAll => {
                 self.marks.hit(Mark::CutAll);
-                self.for_each_server(Self::isolate);
+                self.for_each_server(Self::isolate_server);
             }
             Fault::Clog => {
-                let other = self.any_server();
-                self.net.clog((any, other), self.now, self.now + stall);
+                let other = self.random_server();
+                self.net.clog_link((any, other), self.now, self.now + stall);
             }
             Fault::Swizzle => self.swizzle_random_links(stall),
             Fault::Flap => self.flap_random_links(stall),
             Fault::SlowReader => {
                 let (gap, until) = (self.nemesis.log_uniform(100_000, 20 * MS), self.now + stall);
                 self.for_each_server(|world, other| {
-                    world.net.read_slowly((other, any), gap, until)
+                    world.net.throttle_receiver((other, any), gap, until)
                 });
             }
             Fault::BlackHole => {
                 let bytes_max = self.nemesis.log_uniform(20, 2_000) as usize;
                 self.for_each_server(|world, other| {
-                    world.net.black_hole(any, other, Some(bytes_max))
+                    world.net.drop_large_frames(any, other, Some(bytes_max))
                 });
             }
             _ => self.repair_links(),
@@ -173,17 +175,17 @@ impl World {
 
     /// Lets a server crash at one of its next effects, and soon after each of its next `loops`
     /// starts.
-    fn crash_soon(&mut self, index: usize, loops: u64) {
+    fn schedule_crash_loop(&mut self, index: usize, loops: u64) {
         let server = &mut self.servers[index];
         server.crash_in = Some(self.nemesis.below(24));
-        server.loops = loops;
+        server.crash_loops = loops;
     }
 
     fn cut_one_way(&mut self, from: usize) {
-        let to = self.any_server();
+        let to = self.random_server();
         if from != to {
             self.marks.hit(Mark::OneWay);
-            self.net.cut(from, to, true);
+            self.net.set_link_cut(from, to, true);
         }
     }
 
@@ -205,26 +207,26 @@ impl World {
     }
 
     /// Pauses a server's process. Its inputs wait.
-    pub(super) fn pause(&mut self, index: usize, stall: crate::Nanos) {
+    pub(super) fn pause_server(&mut self, index: usize, stall: crate::Nanos) {
         let until = self.now + stall;
         if let Some(process) = self.servers[index].process() {
             self.marks.hit(Mark::Pause);
             let leads = process.node.view().role == "leader";
-            self.marks.sometimes(leads, Mark::LeaderPause);
+            self.marks.hit_if(leads, Mark::LeaderPause);
             // The clock of a host counts the pause, so the process sees a jump.
             let is_long = stall > ELECTION_TIMEOUT.as_nanos() as crate::Nanos;
-            self.marks.sometimes(is_long, Mark::ClockSuspend);
+            self.marks.hit_if(is_long, Mark::ClockSuspend);
             process.busy_until = process.busy_until.max(until);
         }
     }
 
-    pub(super) fn isolate(&mut self, index: usize) {
-        self.mark_absence(index);
-        self.mark_isolation(index);
+    pub(super) fn isolate_server(&mut self, index: usize) {
+        self.mark_member_change_fault(index);
+        self.mark_repeated_isolation(index);
         for other in 0..self.servers.len() {
             if other != index {
-                self.net.cut(index, other, true);
-                self.net.cut(other, index, true);
+                self.net.set_link_cut(index, other, true);
+                self.net.set_link_cut(other, index, true);
                 if self.nemesis.chance(300_000) {
                     self.notify_link_state(other, index, false);
                     self.notify_link_state(index, other, false);
@@ -234,11 +236,11 @@ impl World {
     }
 
     /// Marks that one leader is isolated soon after another one was.
-    fn mark_isolation(&mut self, index: usize) {
+    fn mark_repeated_isolation(&mut self, index: usize) {
         if self.phase == Phase::Safety && self.servers[index].is_leader() {
             let last = self.leader_isolated.replace((index, self.now));
             let again = last.is_some_and(|(other, at)| other != index && self.now - at < SOON);
-            self.marks.sometimes(again, Mark::LeadersIsolated);
+            self.marks.hit_if(again, Mark::LeadersIsolated);
         }
     }
 
@@ -246,8 +248,8 @@ impl World {
         for from in 0..self.servers.len() {
             for to in 0..from {
                 if self.nemesis.chance(400_000) {
-                    self.net.cut(from, to, true);
-                    self.net.cut(to, from, true);
+                    self.net.set_link_cut(from, to, true);
+                    self.net.set_link_cut(to, from, true);
                 }
             }
         }
@@ -270,7 +272,7 @@ impl World {
         for ((link, begin), end) in links.into_iter().zip(0..).zip(ends) {
             let from = self.now + begin * step;
             let until = self.now + stall + end * step;
-            self.net.clog(link, from, until);
+            self.net.clog_link(link, from, until);
         }
     }
 
@@ -279,7 +281,7 @@ impl World {
         for from in 0..self.servers.len() {
             for to in 0..self.servers.len() {
                 if self.nemesis.chance(400_000) {
-                    self.net.flap((from, to), turn, self.now + stall);
+                    self.net.flap_link((from, to), turn, self.now + stall);
                 }
             }
         }
@@ -289,8 +291,8 @@ impl World {
     pub(super) fn continue_crash_loop(&mut self, index: usize) {
         let effects = self.nemesis.below(40);
         let server = &mut self.servers[index];
-        if server.loops > 0 && self.phase == Phase::Safety {
-            server.loops -= 1;
+        if server.crash_loops > 0 && self.phase == Phase::Safety {
+            server.crash_loops -= 1;
             server.crash_in = Some(effects);
             self.marks.hit(Mark::RestartLoop);
         }
@@ -299,9 +301,9 @@ impl World {
     pub(super) fn repair_links(&mut self) {
         for from in 0..self.servers.len() {
             for to in 0..self.servers.len() {
-                self.net.cut(from, to, false);
-                self.net.black_hole(from, to, None);
-                self.net.set_loss(from, to, None);
+                self.net.set_link_cut(from, to, false);
+                self.net.drop_large_frames(from, to, None);
+                self.net.drop_message_kind(from, to, None);
             }
         }
     }
@@ -317,24 +319,24 @@ impl World {
         let clock = &mut self.servers[bad].clock;
         if trouble == Fault::ClockJump {
             self.marks.hit(Mark::ClockJump);
-            clock.jump(self.now, by);
+            clock.jump_forward(self.now, by);
         } else if trouble == Fault::ClockBack {
             self.marks.hit(Mark::ClockBack);
-            clock.step_back(self.now, by.min(5 * SECOND));
+            clock.jump_back(self.now, by.min(5 * SECOND));
         } else {
             self.marks.hit(Mark::ClockRate);
             clock.set_rate(self.now, rate);
         }
-        self.reschedule(bad);
+        self.schedule_next_round(bad);
     }
 
     /// Stops the one bad clock for a while. It continues from the same time.
     fn freeze_clock(&mut self, stall: crate::Nanos) {
         if let Some(bad) = self.plan.bad_clock {
             let serves = self.servers[bad].process_ref().is_some();
-            self.marks.sometimes(serves, Mark::ClockFreeze);
+            self.marks.hit_if(serves, Mark::ClockFreeze);
             self.servers[bad].clock.freeze(self.now, self.now + stall);
-            self.reschedule(bad);
+            self.schedule_next_round(bad);
         }
     }
 
@@ -348,7 +350,7 @@ impl World {
             self.marks.hit(Mark::ClockRate);
             let rate = if leads { 0 } else { bent_ppm };
             self.servers[index].clock.set_rate(self.now, rate);
-            self.reschedule(index);
+            self.schedule_next_round(index);
         }
     }
 
@@ -356,19 +358,19 @@ impl World {
     /// are.
     pub(super) fn begin_liveness_phase(&mut self) {
         let servers = self.servers.len();
-        self.core = self.draw_healthy_servers();
+        self.healthy = self.draw_healthy_servers();
         self.phase = Phase::Liveness;
         self.net.heal();
         for index in 0..servers {
-            let is_core = self.core.contains(&index);
+            let is_core = self.healthy.contains(&index);
             if !is_core && self.servers[index].disk.files().next().is_some() {
-                self.exclude_server(index);
+                self.fail_server_permanently(index);
                 continue;
             }
             let drift = DRIFT_PPM_MAX / 2;
             self.servers[index].clock.repair(self.now, drift);
             self.servers[index].crash_in = None;
-            self.servers[index].repair_disk();
+            self.servers[index].repair_disk_and_cpu();
             self.servers[index].disk.limit_growth(None);
             if !is_core {
                 continue; // it never ran: it starts when it is needed, and is healthy
@@ -381,11 +383,11 @@ impl World {
                 .push(self.now + 10 * MS, Event::PowerOn { server: index });
             self.schedule_round(index, self.now);
         }
-        let drain = self.plan.drain_at();
+        let drain = self.plan.client_drain_time();
         self.queue.push(drain, Event::Drain);
         let settle = self.now + self.plan.liveness - 3 * SECOND;
         self.queue.push(settle, Event::Settle);
-        self.trace(0, "heal");
+        self.trace_event(0, "heal");
     }
 
     /// Draws the healthy servers: a majority of the voters or more, and all or none of the other
@@ -395,22 +397,22 @@ impl World {
         self.nemesis.shuffle(&mut all);
         let may_come = |server: &Server| {
             !server.has_lost_data()
-                && !server.is_gone
+                && !server.is_removed
                 && (server.is_founder() || server.joined.is_some())
         };
         all.retain(|index| may_come(&self.servers[*index]));
-        self.checkers.apply_chosen(&mut self.marks);
-        let membership = self.checkers.history.shared_config().membership();
+        self.checkers.replay_chosen_entries(&mut self.marks);
+        let membership = self.checkers.replay.shared_config().membership();
         let votes = |index: &usize| membership.role(node_id(*index)).is_some();
         let (mut voters, others): (Vec<usize>, Vec<usize>) = all.into_iter().partition(votes);
         let (quorum, most) = (membership.quorum(), membership.seats().len());
         let size = self.nemesis.range(quorum as u64, most as u64) as usize;
-        self.marks.sometimes(
+        self.marks.hit_if(
             size < most && self.plan.host.founders.is_some(),
             Mark::MinorityStaysAway,
         );
         let away = voters.split_off(size.min(voters.len()));
-        let is_begun = self.can_know_the_epoch(&voters);
+        let is_begun = self.has_voter_aware_of_epoch(&voters);
         let all_of_them = self.nemesis.chance(500_000);
         voters.extend(others.into_iter().filter(|_| all_of_them || !is_begun));
         voters.extend(away.into_iter().filter(|_| !is_begun));
@@ -418,12 +420,12 @@ impl World {
     }
 
     /// Leaves a server dead, or disconnected until the end.
-    fn exclude_server(&mut self, index: usize) {
-        self.servers[index].is_outside = true;
+    fn fail_server_permanently(&mut self, index: usize) {
+        self.servers[index].is_excluded = true;
         if self.nemesis.chance(500_000) {
-            self.crash(index, Mark::Crash);
+            self.crash_server(index, Mark::Crash);
         }
-        self.isolate(index);
+        self.isolate_server(index);
     }
 }
 

@@ -1,6 +1,6 @@
 //! Users, and the rights that an operator gives them.
 
-use super::event::Event;
+use super::event_queue::Event;
 use super::{Phase, World, lock_key};
 use crate::Nanos;
 use crate::scenario::MS;
@@ -16,8 +16,7 @@ const POLL_EVERY: Nanos = 100 * MS;
 const NEVER: (usize, usize) = (0, 0);
 
 impl World {
-    /// Changes the intended rights of a user.
-    pub(super) fn change_right(&mut self) {
+    pub(super) fn change_intended_rights(&mut self) {
         if self.plan.users == 0 {
             return;
         }
@@ -38,10 +37,10 @@ impl World {
         } else {
             self.denied.clear();
         }
-        let shared = self.checkers.history.shared_config().clone();
+        let shared = self.checkers.replay.shared_config().clone();
         if let Some(change) = self.next_rights_change(shared.rights()) {
             let server = self.server_for_operator(&shared);
-            self.request_change(server, &shared, change);
+            self.request_config_change(server, &shared, change);
         }
     }
 
@@ -54,7 +53,7 @@ impl World {
                 user: name,
                 ttl_ms: 24 * 3_600_000,
                 is_only: false,
-                right: Some(right(Verb::Read, Locks::All)),
+                right: Some(new_right(Verb::Read, Locks::All)),
             });
         }
         if rights.enforcement() != Enforcement::On {
@@ -77,7 +76,7 @@ impl World {
     }
 }
 
-fn right(verb: Verb, locks: Locks) -> Right {
+fn new_right(verb: Verb, locks: Locks) -> Right {
     Right {
         verb,
         locks,
@@ -90,6 +89,6 @@ fn right(verb: Verb, locks: Locks) -> Right {
 fn lock_rule(user: String, key: &Key) -> Rule {
     Rule {
         user,
-        right: right(Verb::Lock, Locks::One(key.as_bytes().to_vec())),
+        right: new_right(Verb::Lock, Locks::One(key.as_bytes().to_vec())),
     }
 }

@@ -27,35 +27,35 @@ impl World {
                 index: chunk,
                 bytes,
                 received,
-            } => server.add_chunk(now, (slot, chunk), &bytes, received, marks),
+            } => server.append_snapshot_chunk(now, (slot, chunk), &bytes, received, marks),
             Output::SnapshotDone { id, chunks, keep } => {
                 // No note follows for a snapshot that is kept only for others, so its fetch ends
                 // here.
                 let process = server.process_ref();
                 let fetched = process.and_then(|process| process.fetched);
                 let is_fetched = fetched.is_some_and(|fetched| fetched.id == id);
-                let begun = server.finish_snapshot(now, (id, chunks), keep, marks);
+                let begun = server.begin_snapshot_sync(now, (id, chunks), keep, marks);
                 if is_fetched {
                     self.on_fetch_ended(index, id, true);
                 }
                 begun
             }
-            Output::SnapshotAbandoned => return server.drop_snapshot(),
+            Output::SnapshotAbandoned => return server.abort_snapshot(),
             Output::Truncate { upto, snapshot } => {
                 server.begin_truncate(now, upto, snapshot, marks)
             }
             Output::LoadChunk { id, index: chunk } => {
-                let bytes = server.load_chunk(id, chunk);
+                let bytes = server.load_snapshot_chunk(id, chunk);
                 let view = server.process_ref().map(|process| process.node.view());
                 let is_witness =
                     view.is_some_and(|view| view.machine.scope() == StateScope::Witness);
-                marks.sometimes(is_witness && bytes.is_some(), Mark::OpaqueServed);
+                marks.hit_if(is_witness && bytes.is_some(), Mark::OpaqueServed);
                 let loaded = Input::ChunkLoaded {
                     id,
                     index: chunk,
                     bytes,
                 };
-                match server.delay_chunk(now, loaded) {
+                match server.delay_loaded_chunk(now, loaded) {
                     Ok(begun) => Some(begun),
                     Err(loaded) => return self.push_input(index, *loaded),
                 }
@@ -75,7 +75,12 @@ impl World {
     }
 
     /// Marks what arrives at a server.
-    pub(super) fn mark_arrival(&mut self, to: usize, source: (usize, Boot), message: &Message) {
+    pub(super) fn observe_snapshot_message(
+        &mut self,
+        to: usize,
+        source: (usize, Boot),
+        message: &Message,
+    ) {
         let at = self.now;
         if let Message::SnapshotOffer { id, .. } = message {
             self.check_snapshot_offer(to, source, *id);
@@ -85,11 +90,11 @@ impl World {
         };
         if let Message::SnapshotChunk { id, .. } = message
             && !process.snapshots.is_busy()
-            && process.done_with.is_none_or(|done| done.slot < id.slot)
+            && process.last_fetch.is_none_or(|done| done.slot < id.slot)
         {
             let resumed = |last: FetchedChunk| last.id == *id && last.source.0 != source.0;
             let resumed = process.fetched.is_some_and(resumed);
-            self.marks.sometimes(resumed, Mark::TransferResumed);
+            self.marks.hit_if(resumed, Mark::TransferResumed);
             let id = *id;
             process.fetched = Some(FetchedChunk { id, source, at });
         }
@@ -108,16 +113,16 @@ impl World {
         };
         let view = process.node.view();
         let leads = view.role == "leader" && id.slot > view.decided;
-        self.marks.sometimes(leads, Mark::OfferedWhileLeading);
+        self.marks.hit_if(leads, Mark::OfferedWhileLeading);
         let is_cut = |last: &mut FetchedChunk| {
             last.source == source && last.id.slot < id.slot && now - last.at < FRESH
         };
         let Some(last) = process.fetched.take_if(is_cut) else {
             return;
         };
-        process.taken_away += u32::from(has_space);
+        process.fetch_restarts += u32::from(has_space);
         let errors = &mut self.checkers.errors;
-        let stays = process.taken_away <= TAKEN_AWAY_MAX;
+        let stays = process.fetch_restarts <= TAKEN_AWAY_MAX;
         errors.check(
             stays,
             "a server that fetches a snapshot completes it",
@@ -134,7 +139,7 @@ impl World {
     /// A server begins to fetch a snapshot, perhaps again.
     pub(super) fn on_fetch_started(&mut self, index: usize, id: SnapshotId) {
         if let Some(process) = self.servers[index].process() {
-            process.done_with = process.done_with.filter(|done| done.slot < id.slot);
+            process.last_fetch = process.last_fetch.filter(|done| done.slot < id.slot);
         }
     }
 
@@ -142,9 +147,9 @@ impl World {
     pub(super) fn on_fetch_ended(&mut self, index: usize, id: SnapshotId, is_whole: bool) {
         if let Some(process) = self.servers[index].process() {
             process.fetched = None;
-            process.done_with = Some(id);
+            process.last_fetch = Some(id);
             if is_whole {
-                process.taken_away = 0;
+                process.fetch_restarts = 0;
             }
         }
     }

@@ -83,7 +83,7 @@ pub(crate) enum UserAction {
     Disconnect(LinkId),
     Send(LinkId, Bytes),
     /// The program believes in a new grant, or in an old one for longer.
-    Believes {
+    GrantValid {
         key: Key,
         replayed: bool,
         fresh: bool,
@@ -185,7 +185,10 @@ impl User {
     fn call(&mut self, client_call: ClientCall) -> Input {
         self.calls += 1;
         let call = CallId(self.calls);
-        Input::Call { call, want: client_call }
+        Input::Call {
+            call,
+            want: client_call,
+        }
     }
 
     fn claim(&mut self, rand: &mut Rand) -> Input {
@@ -259,7 +262,7 @@ impl User {
                 };
                 self.grants += 1;
                 self.held.insert(grant.fence, Proof::of(&grant, token));
-                Some(UserAction::Believes {
+                Some(UserAction::GrantValid {
                     key: grant.key().clone(),
                     replayed: grant.replayed,
                     fresh: true,
@@ -269,7 +272,7 @@ impl User {
                 GrantEvent::Until(_) | GrantEvent::Revoked { .. } => {
                     let key = self.held.get(&fence)?.key.clone();
                     let (replayed, fresh) = (false, false);
-                    Some(UserAction::Believes {
+                    Some(UserAction::GrantValid {
                         key,
                         replayed,
                         fresh,

@@ -333,7 +333,7 @@ impl World {
             }
             UserAction::Disconnect(link) => self.on_disconnect((at, link)),
             UserAction::Send(link, bytes) => self.transmit((at, link), 0, bytes),
-            UserAction::Believes {
+            UserAction::GrantValid {
                 key,
                 replayed,
                 fresh,

@@ -23,7 +23,7 @@ pub(crate) struct Shared {
     witness: Arc<Mutex<Recorder>>,
     stop: watch::Receiver<bool>,
     /// The number of acknowledged locks that are never released.
-    kept: Arc<watch::Sender<u64>>,
+    static_grants: Arc<watch::Sender<u64>>,
 }
 
 impl Shared {
@@ -31,13 +31,13 @@ impl Shared {
         Self {
             witness: Arc::default(),
             stop,
-            kept: Arc::new(watch::Sender::new(0)),
+            static_grants: Arc::new(watch::Sender::new(0)),
         }
     }
 
     /// Returns at the moment when the next such lock is acknowledged.
     pub(crate) async fn await_static_grant(&self) {
-        let mut grants = self.kept.subscribe();
+        let mut grants = self.static_grants.subscribe();
         grants.changed().await.expect("it is kept here");
     }
 
@@ -171,7 +171,7 @@ pub(crate) async fn take_static_locks(shared: Shared) {
                 shared
                     .recorder()
                     .on_static_granted(clock::now(), &name, proof.fence);
-                shared.kept.send_modify(|count| *count += 1);
+                shared.static_grants.send_modify(|count| *count += 1);
             }
             Err(error) => count_error(&shared, &error),
         }

@@ -20,7 +20,7 @@ use tenure_rt::net::{Dialer, Listener, OnLoopback, resolve};
 use tenure_rt::sync::watch;
 use tenure_rt::tls::{Authorities, Connector, LocalCertificate, OperatorCerts, Port, TlsAcceptor};
 use tenure_rt::{clock, spawn};
-use tenure_tcp::{Contacts, Mesh, native};
+use tenure_tcp::{Mesh, PeerAddresses, native_server};
 
 const CLUSTER: ClusterId = ClusterId([7; 16]);
 const TOKEN_KEY: [u8; 32] = [9; 32];
@@ -161,7 +161,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
     let handshake = PeerHandshake::new(config.clone(), incarnation, boot);
     let (publisher, published) = tenure_host::config_channel(config.clone());
     let mesh = Mesh::start(
-        (Contacts::default(), tls.dialer()),
+        (PeerAddresses::default(), tls.dialer()),
         published.clone(),
         handshake,
         Box::new(|_| Ok(())),
@@ -169,17 +169,17 @@ async fn serve(me: NodeId, statuses: Statuses) {
         sender.clone(),
     );
     let limit = ConnectionLimit::for_one_protocol(CLIENTS_MAX);
-    let clients = native::serve(for_clients, published.clone(), sender.clone(), limit);
+    let clients = native_server::serve(for_clients, published.clone(), sender.clone(), limit);
     drop(spawn(clients));
     let served = HttpServerConfig {
         config: published,
         genesis: config.shared().encode(),
         sender,
-        places: ConnectionLimit::for_one_protocol(CLIENTS_MAX),
+        connection_limit: ConnectionLimit::for_one_protocol(CLIENTS_MAX),
         peer: String::new(),
         keyring: Keyring::new(&Secrets::new(TOKEN_KEY), "20cd".repeat(8).into(), None).into(),
         dialer: Dialer::PLAIN,
-        given: Default::default(),
+        operator_certs: Default::default(),
         registry: Default::default(),
         snapshot_path: Box::new(|id| id.to_string().into()),
         on_readiness: None,

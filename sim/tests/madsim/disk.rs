@@ -296,15 +296,15 @@ impl Log for SimLog {
 
     fn append(&mut self, number: RecordNo, record: &Record) -> io::Result<Appended> {
         match self.writer.append(number, record) {
-            Ok(()) => Ok(Appended::Yes),
+            Ok(()) => Ok(Appended::Added),
             Err(AppendError::Full) => Ok(Appended::GroupFull),
             Err(error @ AppendError::TooLarge { .. }) => Err(io::Error::other(error)),
         }
     }
 
-    fn seal(&mut self) -> io::Result<UnsyncedGroup> {
+    fn seal_group(&mut self) -> io::Result<UnsyncedGroup> {
         let group = if self.writer.is_empty() {
-            self.writer.trailing_seal()
+            self.writer.make_trailing_seal()
         } else {
             self.writer.seal()
         };
@@ -328,13 +328,13 @@ impl Log for SimLog {
 
     fn store_promise(&mut self, ballot: Ballot, membership: Option<Membership>) -> DiskJob<()> {
         let durable = self.superblock.take().expect("no change is in flight");
-        let pending = durable.promise(ballot, membership);
+        let pending = durable.begin_promise(ballot, membership);
         self.superblock = Some(write_superblock(&mut lock(&self.image), pending));
         Box::new(|| Ok(()))
     }
 
-    fn load(&mut self, from: Slot, upto: Slot) -> DiskJob<Vec<Entry>> {
-        let mut plan = self.writer.index().plan_read(from, upto);
+    fn load_entries(&mut self, from: Slot, upto: Slot) -> DiskJob<Vec<Entry>> {
+        let mut plan = self.writer.slot_index().plan_read(from, upto);
         let image = lock(&self.image);
         while let Some(piece) = plan.next_piece() {
             let file = &image.segments[&piece.segment].cache;

@@ -30,7 +30,7 @@ struct Outcome {
     grants: u64,
     http_grants: u64,
     lost: u64,
-    kept: usize,
+    static_grants: usize,
     disks: DiskStats,
     faults: FaultCounts,
 }
@@ -85,7 +85,7 @@ async fn scenario(disk: DiskKind) -> Outcome {
         grants: witness.grants,
         http_grants: witness.http_grants,
         lost: witness.lost,
-        kept: witness.kept.len(),
+        static_grants: witness.static_grants.len(),
         disks: disk::disk_stats(),
         faults,
     }
@@ -103,7 +103,7 @@ fn client_machine(number: u8) -> NodeHandle {
 async fn check_final_state(shared: Shared) {
     let client =
         Client::connect(Options::new(endpoints()).dialer(dialer())).expect("its options are right");
-    let grants = shared.recorder().kept.clone();
+    let grants = shared.recorder().static_grants.clone();
     for (name, fence) in grants {
         let key = Key::from_path(&name).expect("it is a path");
         let seen = client.inspect(key).await.expect("it is answered");
@@ -158,7 +158,7 @@ fn locks_exclude_and_last_through_every_trouble() {
         println!("seed {seed}: {outcome:?}");
         assert!(outcome.grants > 20, "seed {seed} did something");
         assert!(outcome.http_grants > 5, "seed {seed} spoke HTTP");
-        assert!(outcome.kept > 5, "seed {seed} kept something");
+        assert!(outcome.static_grants > 5, "seed {seed} kept something");
         faults.add(&outcome.faults);
         disks.add(&outcome.disks);
         lost += outcome.lost;

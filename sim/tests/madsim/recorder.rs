@@ -19,7 +19,7 @@ pub(crate) struct Recorder {
     held: BTreeMap<(String, u64), GrantValidity>,
     highest: BTreeMap<String, Fence>,
     /// Static locks that were acknowledged, and not released.
-    pub(crate) kept: BTreeMap<String, Fence>,
+    pub(crate) static_grants: BTreeMap<String, Fence>,
     pub(crate) grants: u64,
     /// The part of the grants that came over HTTP.
     pub(crate) http_grants: u64,
@@ -81,14 +81,16 @@ impl Recorder {
     /// A static lock was acknowledged, and will not be released.
     pub(crate) fn on_static_granted(&mut self, now: HostTime, key: &str, fence: Fence) {
         self.update_trace(now, key, 0, fence.get());
-        let old = self.kept.insert(key.to_owned(), fence);
+        let old = self.static_grants.insert(key.to_owned(), fence);
         assert_eq!(old, None, "{key} was granted twice");
     }
 
     /// Checks that no two clients believe in grants that exclude each other.
     fn check(&self, now: HostTime, key: &str) {
         let of_key = self.held.iter().filter(|((held, _), _)| held == key);
-        let live: Vec<_> = of_key.filter(|(_, validity)| validity.until > now).collect();
+        let live: Vec<_> = of_key
+            .filter(|(_, validity)| validity.until > now)
+            .collect();
         let exclusive = live.iter().any(|(_, validity)| !validity.shared);
         assert!(
             !exclusive || live.len() == 1,

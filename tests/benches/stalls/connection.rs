@@ -41,7 +41,9 @@ impl Connection {
         let until = Instant::now() + TIMEOUT;
         loop {
             let id = self.next_id();
-            let answered = self.native.request(id, &RetryIdentity::None, request, TIMEOUT);
+            let answered = self
+                .native
+                .request(id, &RetryIdentity::None, request, TIMEOUT);
             let message = answered.expect("it answers").message;
             if is_served(&message) {
                 return message;

@@ -97,7 +97,8 @@ pub(super) fn run(options: &Options, print: Print<'_>) {
             rows,
         ),
     ] {
-        let page = |connection: &mut Connection| assert_eq!(rows_of(connection.call(&request)), rows);
+        let page =
+            |connection: &mut Connection| assert_eq!(rows_of(connection.call(&request)), rows);
         print(compare(name, &mut subjects, options, &page));
     }
     let _workers = subjects

@@ -28,7 +28,7 @@ pub(crate) struct HttpClient {
     conn: Option<Http>,
     ids: Rng,
     name: String,
-    told: Arc<HttpOracle>,
+    oracle: Arc<HttpOracle>,
 }
 
 #[derive(Clone, Debug)]
@@ -60,7 +60,7 @@ impl HttpClient {
             conn: None,
             ids,
             name,
-            told: oracle,
+            oracle,
         }
     }
 
@@ -76,10 +76,11 @@ impl HttpClient {
     fn attempt(&mut self, request: &RepeatableRequest) -> io::Result<Response> {
         let answer = self.request(request);
         if request.method == "POST" {
-            self.told.record_attempt(&request.key, answer.as_ref().ok());
+            self.oracle
+                .record_attempt(&request.key, answer.as_ref().ok());
         }
         if let Some(slot) = answer.as_ref().ok().and_then(slot) {
-            self.told.record_slot(slot);
+            self.oracle.record_slot(slot);
             self.servers
                 .pauses
                 .record_answer(self.server(), Instant::now());
@@ -145,7 +146,7 @@ impl HttpClient {
 
     fn should_give_up(&mut self, request: &RepeatableRequest) -> bool {
         let is_undone =
-            request.method == "POST" && self.told.outcome(&request.key) == KnownOutcome::NotDone;
+            request.method == "POST" && self.oracle.outcome(&request.key) == KnownOutcome::NotDone;
         is_undone && (self.servers.http.len() == 1 || self.ids.below(2) == 0)
     }
 
@@ -316,7 +317,7 @@ impl HttpClient {
 
     /// Reads the state of a lock, and records it.
     pub(crate) fn inspect(&mut self, key: &str) -> Result<Response, String> {
-        let newest = self.told.newest();
+        let newest = self.oracle.newest();
         let request = RepeatableRequest {
             method: "GET",
             target: format!("/v1/locks/{key}"),
@@ -324,7 +325,7 @@ impl HttpClient {
             token: String::new(),
         };
         let (response, _) = self.retry_until_answered(&request)?;
-        self.told.record_read(key, &response, newest)?;
+        self.oracle.record_read(key, &response, newest)?;
         Ok(response)
     }
 }

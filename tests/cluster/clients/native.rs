@@ -223,7 +223,7 @@ impl NativeClient {
         let again = RepeatableClaim {
             id,
             client,
-            ask: request.clone(),
+            request: request.clone(),
         };
         let ended = match self.retry_until_answered(id, &client, &request) {
             Ok((answered, is_first)) => {
@@ -249,7 +249,7 @@ impl NativeClient {
         self.at += 1;
         let sent = Instant::now();
         let conn = self.connected(sent + ATTEMPT_TIMEOUT).ok()?;
-        let answered = conn.request(again.id, &again.client, &again.ask, ATTEMPT_TIMEOUT);
+        let answered = conn.request(again.id, &again.client, &again.request, ATTEMPT_TIMEOUT);
         let Ok(answered) = answered else {
             self.conn = None;
             return None;
@@ -293,7 +293,16 @@ impl NativeClient {
                 Ok(ServerMessage::Decided {
                     answer: Answer::Queued { ticket, .. },
                     ..
-                }) => return Ok((ticket.get(), RepeatableClaim { id, client, ask: request })),
+                }) => {
+                    return Ok((
+                        ticket.get(),
+                        RepeatableClaim {
+                            id,
+                            client,
+                            request,
+                        },
+                    ));
+                }
                 Ok(message) if Instant::now() > until => {
                     return Err(format!("no ticket: {message:?}"));
                 }
@@ -310,7 +319,7 @@ impl NativeClient {
         again: &RepeatableClaim,
     ) -> AcquireOutcome {
         let sent = Instant::now();
-        match self.retry_until_answered(again.id, &again.client, &again.ask) {
+        match self.retry_until_answered(again.id, &again.client, &again.request) {
             Ok((answered, _)) => acquire_outcome(&claim.key, answered, false, sent),
             Err(reason) => AcquireOutcome::NoAnswer(reason),
         }
@@ -359,7 +368,7 @@ impl NativeClient {
 pub(crate) struct RepeatableClaim {
     id: RequestId,
     client: RetryIdentity,
-    ask: ClientRequest,
+    request: ClientRequest,
 }
 
 fn proof(grant: &Grant) -> Proof {

@@ -102,7 +102,11 @@ fn nginx(server: &Server, keeps_line: impl Fn(&str) -> bool) -> (Process, Socket
     let block = block.replace("127.0.0.1:7600", &server.http().to_string());
     let block = block.replace("443 ssl", &at.to_string());
     let is_included = |line: &&str| keeps_line(line) && !line.contains("ssl_certificate");
-    let block = block.lines().filter(is_included).collect::<Vec<_>>().join("\n");
+    let block = block
+        .lines()
+        .filter(is_included)
+        .collect::<Vec<_>>()
+        .join("\n");
     let kinds = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
     let paths = kinds.map(|kind| format!("{kind}_temp_path .;")).concat();
     let config = format!(

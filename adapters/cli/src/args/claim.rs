@@ -1,8 +1,8 @@
 //! The arguments that describe a claim, its mode, and the proof of a grant.
 
 use super::parsers::{
-    parse_duration, parse_lock_name, parse_lock_with_mode, parse_mode, parse_permits, parse_token,
-    parse_ttl, parse_value, read_private_key,
+    parse_duration, parse_lock_mode, parse_lock_name, parse_lock_value, parse_lock_with_mode,
+    parse_permits, parse_token, parse_ttl, read_private_key,
 };
 use super::{Ttl, pairs_parser, tags_parser};
 use crate::args::holder_name;
@@ -38,7 +38,7 @@ pub(crate) struct ClaimArgs {
     #[arg(long, value_name = "TEXT", value_parser = holder_name::parse)]
     pub(crate) holder: Option<String>,
     /// Text to write on the lock, for other clients to read. Of several locks, the one that sorts first gets it.
-    #[arg(long, value_name = "TEXT", value_parser = parse_value)]
+    #[arg(long, value_name = "TEXT", value_parser = parse_lock_value)]
     pub(crate) value: Option<String>,
     /// Alternative lock: take the first one that is free. May be repeated.
     #[arg(long, value_name = "NAME", value_parser = parse_lock_name, help_heading = ADVANCED)]
@@ -75,7 +75,7 @@ pub(crate) struct ModeArgs {
     #[arg(long)]
     shared: bool,
     /// Lock mode: exclusive, shared, nl, cr, cw, pr, pw or ex.
-    #[arg(long, value_name = "MODE", value_parser = parse_mode, help_heading = ADVANCED)]
+    #[arg(long, value_name = "MODE", value_parser = parse_lock_mode, help_heading = ADVANCED)]
     mode: Option<Mode>,
     /// Use the lock as a semaphore: take N of its CAPACITY permits, such as 2/5.
     #[arg(long, value_name = "N/CAPACITY", value_parser = parse_permits, help_heading = ADVANCED)]
@@ -97,7 +97,7 @@ pub(crate) struct GrantProofArgs {
     #[arg(value_name = "NAME", value_parser = parse_lock_name)]
     pub(crate) name: Key,
     /// Token that `tenure acquire` printed.
-    #[arg(long, env = super::env_unless_empty("TENURE_TOKEN"), hide_env_values = true, value_parser = parse_token)]
+    #[arg(long, env = super::env_var_unless_empty("TENURE_TOKEN"), hide_env_values = true, value_parser = parse_token)]
     pub(crate) token: TokenText,
     /// File with the private key that was given to `tenure acquire`.
     #[arg(long, value_name = "FILE", value_parser = read_private_key)]

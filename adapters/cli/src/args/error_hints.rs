@@ -1,10 +1,10 @@
 //! Hints for arguments that are refused.
 
-use crate::output::print::safe_text;
+use crate::output::print::terminal_safe_text;
 use clap::Error;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use std::ffi::OsString;
-use tenure_core::base::values::may_be_secret;
+use tenure_core::base::value_parsers::may_be_secret;
 
 /// Commands that users know from other programs: the command before them, if any, their names, and
 /// what to use instead.
@@ -86,16 +86,15 @@ const TIPS: [(&str, &str, &str); 20] = [
 const UNLOCK: &str = "`tenure release` releases your own lock; `tenure revoke` and `tenure force-unlock` take one from its holder";
 const RESTORE: &str = "a new server starts from a backup: see `--restore` in `tenure serve --help`";
 
-/// The texts of all tips.
 #[cfg(test)]
-pub(crate) fn tips() -> impl Iterator<Item = String> {
+pub(crate) fn all_hint_texts() -> impl Iterator<Item = String> {
     TIPS.into_iter().map(|(.., tip)| tip.to_owned())
 }
 
 /// Adds a hint to the error for the arguments `typed`, if there is one.
 pub(crate) fn add_hint(mut error: Error, typed: &[OsString]) -> Error {
     hide_secrets(&mut error);
-    if let Some(hint) = find_hint(&error, typed) {
+    if let Some(hint) = find_hint_for_error(&error, typed) {
         error.remove(ContextKind::SuggestedSubcommand);
         let hint = ContextValue::StyledStrs(vec![hint.into()]);
         error.insert(ContextKind::Suggested, hint);
@@ -131,12 +130,12 @@ fn hide_secrets(error: &mut Error) {
             continue;
         };
         let is_secret = may_be_secret(word) || (is_of_token && kind == ContextKind::InvalidValue);
-        let escaped = safe_text(if is_secret { "…" } else { word });
+        let escaped = terminal_safe_text(if is_secret { "…" } else { word });
         error.insert(kind, ContextValue::String(escaped));
     }
 }
 
-fn find_hint(error: &Error, typed: &[OsString]) -> Option<&'static str> {
+fn find_hint_for_error(error: &Error, typed: &[OsString]) -> Option<&'static str> {
     let first = typed.first()?.to_str()?;
     match (error.kind(), error.get(ContextKind::InvalidSubcommand)) {
         (ErrorKind::InvalidSubcommand, Some(ContextValue::String(verb))) => {

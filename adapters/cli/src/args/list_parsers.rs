@@ -7,27 +7,27 @@ use clap::builder::TypedValueParser;
 use std::fmt::Display;
 use std::sync::{Arc, Mutex, PoisonError};
 use tenure_client::{Group, Key, Order, Selector, Tags};
-use tenure_core::base::values::trim_pasted;
-use tenure_core::protocol::key::check_name;
+use tenure_core::base::value_parsers::trim_pasted_value;
+use tenure_core::protocol::key::check_limit_or_queue_name;
 
 /// Parses `repo=web,user=ann`.
 pub(crate) fn pairs_parser() -> impl TypedValueParser<Value = Key> {
-    repeatable_parser(Key::from_pair_list, join_with_comma, "repo=web,user=ann")
+    repeatable_flag_parser(Key::from_pair_list, join_with_comma, "repo=web,user=ann")
 }
 
 /// Parses labels and taints, which may be empty.
 pub(crate) fn tags_parser() -> impl TypedValueParser<Value = Tags> {
-    repeatable_parser(Tags::from_text, join_with_comma, "kind=gpu,rack=5")
+    repeatable_flag_parser(Tags::from_text, join_with_comma, "kind=gpu,rack=5")
 }
 
 /// Parses `user,kind=build`.
 pub(crate) fn group_parser() -> impl TypedValueParser<Value = Group> {
-    repeatable_parser(Group::from_text, join_with_comma, "user,kind=build")
+    repeatable_flag_parser(Group::from_text, join_with_comma, "user,kind=build")
 }
 
 /// Parses `kind=web,name!=cart`.
 pub(crate) fn selector_parser() -> impl TypedValueParser<Value = Selector> {
-    repeatable_parser(
+    repeatable_flag_parser(
         Selector::parse,
         Selector::both_as_text,
         "'kind=web,name!=cart'",
@@ -36,17 +36,17 @@ pub(crate) fn selector_parser() -> impl TypedValueParser<Value = Selector> {
 
 /// Parses `kind,-name`.
 pub(crate) fn sort_order_parser() -> impl TypedValueParser<Value = Order> {
-    repeatable_parser(Order::parse, join_with_comma, "kind,-name")
+    repeatable_flag_parser(Order::parse, join_with_comma, "kind,-name")
 }
 
 /// Parses the name of a limit, an override or a work queue.
 pub(crate) fn parse_short_name(text: &str) -> Result<String, String> {
-    let name = trim_pasted(text);
-    check_name(name)?;
+    let name = trim_pasted_value(text);
+    check_limit_or_queue_name(name)?;
     Ok(name.to_owned())
 }
 
-fn repeatable_parser<T: Clone + Send + Sync + 'static, E: Display + 'static>(
+fn repeatable_flag_parser<T: Clone + Send + Sync + 'static, E: Display + 'static>(
     parse: fn(&str) -> Result<T, E>,
     join: fn(&T, &T) -> String,
     example: &'static str,

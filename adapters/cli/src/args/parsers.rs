@@ -13,8 +13,8 @@ use tenure_core::base::limits::{
     GRACE_MS_MIN, PERMITS_MAX, TTL_MS_MAX, TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
 };
 use tenure_core::base::token::{PrivateKey, TokenText};
-use tenure_core::base::values::{
-    self, Address, ParsedDuration, is_longest_wait, is_unbounded, trim_pasted,
+use tenure_core::base::value_parsers::{
+    self, Address, ParsedDuration, is_max_wait_keyword, is_unbounded_keyword, trim_pasted_value,
 };
 use tenure_core::protocol::key::NameLint;
 use tenure_server::settings::resolve_path;
@@ -26,8 +26,8 @@ const HOUR_MS: u64 = 3_600_000;
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     let span = ParsedDuration::parse(text).map_err(|error| error.to_string())?;
     let ms = span.as_ms();
-    if span.may_be_seconds() {
-        let number = trim_pasted(text);
+    if span.is_likely_meant_as_seconds() {
+        let number = trim_pasted_value(text);
         return Err(format!(
             "the unit is missing: write {number}s, or {number}ms"
         ));
@@ -39,7 +39,7 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
 }
 
 pub(crate) fn parse_ttl(text: &str) -> Result<Ttl, String> {
-    if is_unbounded(text) {
+    if is_unbounded_keyword(text) {
         return Ok(Ttl::None);
     }
     let (ttl, hours) = (parse_duration(text)?, TTL_MS_MAX / HOUR_MS);
@@ -50,8 +50,8 @@ pub(crate) fn parse_ttl(text: &str) -> Result<Ttl, String> {
 }
 
 /// Parses the timeout of a wait. `forever` and `unlimited` are the longest one.
-pub(crate) fn parse_wait(text: &str) -> Result<Duration, String> {
-    if is_longest_wait(text) {
+pub(crate) fn parse_wait_timeout(text: &str) -> Result<Duration, String> {
+    if is_max_wait_keyword(text) {
         return Ok(Duration::from_millis(WAIT_MS_MAX));
     }
     match parse_duration(text)? {
@@ -60,19 +60,19 @@ pub(crate) fn parse_wait(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// Parses the path of a file to be written. Only a shell knows what `~` and `$HOME` mean.
+/// Parses the path of a file. Only a shell knows what `~` and `$HOME` mean.
 pub(crate) fn path_parser() -> impl TypedValueParser<Value = PathBuf> {
     PathBufValueParser::new().try_map(|path| resolve_path(Path::new(""), &path))
 }
 
 /// Parses a prefix of lock names. A star at its end, as in the rights of users, changes nothing.
-pub(crate) fn parse_prefix(text: &str) -> Result<String, Infallible> {
+pub(crate) fn parse_lock_prefix(text: &str) -> Result<String, Infallible> {
     Ok(text.strip_suffix('*').unwrap_or(text).to_owned())
 }
 
 /// Parses the address of a server, as one of a list that may contain spaces.
 pub(crate) fn parse_endpoint(text: &str) -> Result<String, String> {
-    let text = trim_pasted(text);
+    let text = trim_pasted_value(text);
     if text.contains([' ', ';']) {
         return Err("separate addresses by commas".to_owned());
     }
@@ -83,13 +83,13 @@ pub(crate) fn parse_endpoint(text: &str) -> Result<String, String> {
 
 /// Parses the address of a server for HTTP.
 pub(crate) fn parse_http_address(text: &str) -> Result<Address, String> {
-    let address = Address::parse(trim_pasted(text));
+    let address = Address::parse(trim_pasted_value(text));
     address.map_err(|error| format!("{error}; write HOST:PORT, the port for HTTP: 127.0.0.1:7600"))
 }
 
 /// Parses the name of a zone. An empty one means the default.
 pub(crate) fn parse_zone(text: &str) -> Result<String, String> {
-    let name = trim_pasted(text);
+    let name = trim_pasted_value(text);
     Ok(if name.is_empty() { "default" } else { name }.to_owned())
 }
 
@@ -113,18 +113,18 @@ pub(crate) fn parse_lock_name(text: &str) -> Result<Key, String> {
 
 /// Parses a whole number, as other programs print it.
 pub(crate) fn parse_number(text: &str) -> Result<u64, String> {
-    values::parse_integer(text).ok_or_else(|| "expected a whole number".to_owned())
+    value_parsers::parse_integer(text).ok_or_else(|| "expected a whole number".to_owned())
 }
 
 /// Parses how long a session outlives its connections.
-pub(crate) fn parse_grace(text: &str) -> Result<Duration, String> {
+pub(crate) fn parse_session_grace(text: &str) -> Result<Duration, String> {
     match parse_duration(text)? {
         grace if to_millis(grace) >= GRACE_MS_MIN => Ok(grace),
         _ => Err(format!("the minimum is {} s", GRACE_MS_MIN / 1000)),
     }
 }
 
-pub(crate) fn parse_mode(text: &str) -> Result<Mode, String> {
+pub(crate) fn parse_lock_mode(text: &str) -> Result<Mode, String> {
     let message = "expected exclusive, shared, nl, cr, cw, pr, pw or ex";
     Mode::named(text).ok_or_else(|| message.to_owned())
 }
@@ -132,8 +132,12 @@ pub(crate) fn parse_mode(text: &str) -> Result<Mode, String> {
 /// Parses `2/5`: two permits of a lock with a capacity of five.
 pub(crate) fn parse_permits(text: &str) -> Result<Mode, String> {
     let numbers = text.split_once('/');
-    let numbers =
-        numbers.and_then(|(n, of)| Some((values::parse_integer(n)?, values::parse_integer(of)?)));
+    let numbers = numbers.and_then(|(n, of)| {
+        Some((
+            value_parsers::parse_integer(n)?,
+            value_parsers::parse_integer(of)?,
+        ))
+    });
     let numbers = numbers.filter(|(n, of)| (1..=*of).contains(n) && *of <= PERMITS_MAX);
     let (n, capacity) = numbers.ok_or_else(|| {
         format!("expected N/CAPACITY, such as 2/5, and a capacity of at most {PERMITS_MAX}")
@@ -143,16 +147,17 @@ pub(crate) fn parse_permits(text: &str) -> Result<Mode, String> {
 
 /// Parses a lock with its mode, as `shared:queue/in` or `2/5:pool`.
 pub(crate) fn parse_lock_with_mode(text: &str) -> Result<Part, String> {
-    let message = "expected MODE:NAME, such as shared:queue/in, or 2/5:pool for two of five permits";
+    let message =
+        "expected MODE:NAME, such as shared:queue/in, or 2/5:pool for two of five permits";
     let (how, name) = text.split_once(':').ok_or(message)?;
-    let mode = parse_mode(how)
+    let mode = parse_lock_mode(how)
         .or_else(|_| parse_permits(how))
         .map_err(|_| message)?;
     let key = parse_lock_name(name)?;
     Ok(Part { key, mode })
 }
 
-pub(crate) fn parse_value(text: &str) -> Result<String, String> {
+pub(crate) fn parse_lock_value(text: &str) -> Result<String, String> {
     match text.len() {
         ..=VALUE_BYTES_MAX => Ok(text.to_owned()),
         bytes => Err(format!(
@@ -161,15 +166,15 @@ pub(crate) fn parse_value(text: &str) -> Result<String, String> {
     }
 }
 
-pub(crate) fn parse_session(text: &str) -> Result<SessionId, String> {
-    SessionId::from_hex(trim_pasted(text))
+pub(crate) fn parse_session_id(text: &str) -> Result<SessionId, String> {
+    SessionId::from_hex(trim_pasted_value(text))
         .ok_or_else(|| "expected 32 hex digits, as `tenure show` prints them".to_owned())
 }
 
 /// Parses a private key from a PEM file.
 pub(crate) fn read_private_key(file: &str) -> Result<PrivateKey, String> {
     let bytes = std::fs::read(file).map_err(|error| error.to_string())?;
-    let pem = values::decode_text(&bytes).map_err(|error| error.to_string())?;
+    let pem = value_parsers::decode_text(&bytes).map_err(|error| error.to_string())?;
     let lines = pem.lines().map(str::trim).filter(|line| !line.is_empty());
     let key = SigningKey::from_pkcs8_pem(&lines.collect::<Vec<_>>().join("\n"));
     let key = key.map_err(|error| format!("not an Ed25519 key in PEM: {error}"))?;
@@ -177,7 +182,7 @@ pub(crate) fn read_private_key(file: &str) -> Result<PrivateKey, String> {
 }
 
 pub(crate) fn parse_token(text: &str) -> Result<TokenText, String> {
-    let text = trim_pasted(text);
+    let text = trim_pasted_value(text);
     let message = match text.is_empty() {
         true => "it is empty",
         false => "not a token: `tenure acquire` prints one",
@@ -189,7 +194,7 @@ pub(crate) fn parse_token(text: &str) -> Result<TokenText, String> {
 mod tests {
     use super::{
         Ttl, parse_duration, parse_endpoint, parse_lock_name, parse_lock_with_mode, parse_permits,
-        parse_ttl, parse_wait, read_private_key,
+        parse_ttl, parse_wait_timeout, read_private_key,
     };
     use std::time::Duration;
     use tenure_client::Mode;
@@ -210,9 +215,12 @@ mod tests {
         }
         assert_eq!(parse_ttl("none"), Ok(Ttl::None));
         assert!(parse_ttl("499ms").is_err() && parse_ttl("25h").is_err());
-        assert_eq!(parse_wait("24h"), seconds(86_400));
-        assert_eq!(parse_wait("Unlimited"), seconds(86_400));
-        assert_eq!(parse_wait("100h"), Err("the maximum is 24h".to_owned()));
+        assert_eq!(parse_wait_timeout("24h"), seconds(86_400));
+        assert_eq!(parse_wait_timeout("Unlimited"), seconds(86_400));
+        assert_eq!(
+            parse_wait_timeout("100h"),
+            Err("the maximum is 24h".to_owned())
+        );
     }
 
     #[test]

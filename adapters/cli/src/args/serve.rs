@@ -6,7 +6,7 @@ use crate::output::log::LogFormat;
 use clap::{ArgGroup, Args};
 use std::path::PathBuf;
 use std::time::Duration;
-use tenure_core::base::values::Address;
+use tenure_core::base::value_parsers::Address;
 use tenure_server::settings::parse_host_name;
 
 // clap drops a `requires` if the required option conflicts with one that was given. So each option
@@ -101,7 +101,7 @@ pub(crate) struct ServeArgs {
     #[arg(
         long,
         value_name = "FORMAT",
-        env = super::env_unless_empty("TENURE_LOG_FORMAT"),
+        env = super::env_var_unless_empty("TENURE_LOG_FORMAT"),
         value_enum,
         ignore_case = true,
         default_value_t

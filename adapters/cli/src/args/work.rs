@@ -1,12 +1,12 @@
 //! The arguments of `work`.
 
 use super::list_parsers::{parse_short_name, selector_parser, tags_parser};
-use super::parsers::{parse_ttl, parse_wait};
+use super::parsers::{parse_ttl, parse_wait_timeout};
 use super::{RunArgs, Ttl};
 use clap::Args;
 use std::time::Duration;
 use tenure_client::{ChannelOrder, Selector, Tags};
-use tenure_core::base::values::{is_longest_wait, normalize_keyword};
+use tenure_core::base::value_parsers::{is_max_wait_keyword, normalize_keyword};
 
 /// The arguments of `work`.
 #[derive(Debug, Args)]
@@ -38,7 +38,7 @@ pub(crate) struct WorkArgs {
     #[arg(long, value_name = "PAIRS", value_parser = tags_parser(), overrides_with = "tolerates")]
     pub(crate) tolerates: Option<Tags>,
     /// If the worker dies, its attempt counts as failed after this time.
-    #[arg(long, short, value_name = "TIME", default_value = "30s", value_parser = parse_lease)]
+    #[arg(long, short, value_name = "TIME", default_value = "30s", value_parser = parse_item_ttl)]
     pub(crate) ttl: Duration,
     /// Name of the worker, for other users. Default: user, host, process and program.
     #[arg(long, value_name = "TEXT", value_parser = crate::args::holder_name::parse)]
@@ -54,13 +54,13 @@ fn parse_channel_order(text: &str) -> Result<ChannelOrder, String> {
 }
 
 fn parse_idle_timeout(text: &str) -> Result<Duration, String> {
-    match is_longest_wait(text) {
+    match is_max_wait_keyword(text) {
         true => Ok(Duration::MAX),
-        false => parse_wait(text),
+        false => parse_wait_timeout(text),
     }
 }
 
-fn parse_lease(text: &str) -> Result<Duration, String> {
+fn parse_item_ttl(text: &str) -> Result<Duration, String> {
     match parse_ttl(text)? {
         Ttl::Lease(ttl) => Ok(ttl),
         Ttl::None => Err("a worker needs a time, so that its item returns if it dies".to_owned()),

@@ -1,13 +1,15 @@
 //! The commands `acquire`, `release`, `explain`, `show` and `ls`.
 
 use crate::args::{
-    AcquireArgs, ClaimArgs, ExplainArgs, GrantProofArgs, LsArgs, ReleaseArgs, ReservedArgs,
-    ServiceArgs, ShowArgs, Ttl, holder_name,
+    AcquireArgs, ClaimArgs, ExplainArgs, GrantProofArgs, LsArgs, ReleaseArgs, ServiceArgs,
+    ShowArgs, ShowReservedArgs, Ttl, holder_name,
 };
 use crate::commands::admin::user;
-use crate::commands::limit::{ApplyingLimits, warn_if_unlimited};
-use crate::connect::client::{NOTICE_DELAY, await_with_notice, client_options, connect_client};
-use crate::connect::grant_end;
+use crate::commands::limit::{ApplicableLimits, warn_if_no_limit_applies};
+use crate::connect::client::{
+    NOTICE_DELAY, await_with_slow_notice, client_options, connect_client,
+};
+use crate::connect::lock_loss_reason;
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{self, OutputFormat};
 use crate::output::table::TablePrinter;
@@ -19,8 +21,8 @@ use tenure_client::{
     Selector, TicketId, codes,
 };
 use tenure_core::base::limits::{PAGE_MAX, WAIT_MS_MAX};
-use tenure_core::protocol::key::path_prefix;
-use tenure_core::query::including_reserved;
+use tenure_core::protocol::key::encode_path_prefix;
+use tenure_core::query::selector_including_reserved;
 use tenure_rt::clock;
 
 /// The request of `lock` and `acquire`. `holder` is the default name.
@@ -80,13 +82,13 @@ pub(crate) async fn report_acquire_result(
                     "tenure: warning: --value was written on {name}, because it sorts first among the locks"
                 );
             }
-            warn_if_unlimited(client, claim).await;
+            warn_if_no_limit_applies(client, claim).await;
             Ok(guard)
         }
         Err(error) => {
             let mut exit = not_acquired_error(&error);
             let ahead =
-                clock::timeout(NOTICE_DELAY, find_blocking_writer(client, claim, &error)).await;
+                clock::timeout(NOTICE_DELAY, find_waiting_writer(client, claim, &error)).await;
             if let Some(writer) = ahead.flatten() {
                 exit.message +=
                     &format!("; {writer} waits to write, and later readers wait behind it");
@@ -97,18 +99,18 @@ pub(crate) async fn report_acquire_result(
 }
 
 /// The waiting client that kept a reader from a lock which only readers hold.
-async fn find_blocking_writer(client: &Client, claim: &ClaimArgs, error: &Error) -> Option<String> {
+async fn find_waiting_writer(client: &Client, claim: &ClaimArgs, error: &Error) -> Option<String> {
     let by = &error.rejection()?.by;
     let only_readers = !by.is_empty() && by.iter().all(|by| by.mode == Mode::Shared);
     let is_reader = claim.share.mode() == Some(Mode::Shared);
     let name = claim.names.first().filter(|_| is_reader && only_readers)?;
     let waiters = client.inspect(name.clone()).await.ok()?.value.waiters;
     let writer = waiters.iter().find(|waiter| waiter.mode != Mode::Shared)?;
-    Some(print::safe_text(&writer.holder))
+    Some(print::terminal_safe_text(&writer.holder))
 }
 
 /// The name of the user, for the history of the configuration.
-pub(crate) fn user_name() -> String {
+pub(crate) fn operator_name() -> String {
     holder_name::for_process(rustix::process::getpid(), "".as_ref())
 }
 
@@ -125,28 +127,28 @@ pub(crate) async fn acquire(acquire: &AcquireArgs) -> Result<(), Exit> {
     print::print_grant(&grant, &guard.leave().text(), acquire.view.output)
 }
 
-pub(crate) async fn explain(words: &ExplainArgs) -> Result<(), Exit> {
+pub(crate) async fn explain_acquire(words: &ExplainArgs) -> Result<(), Exit> {
     let args = &words.acquire;
     if let Some(name) = &words.user {
         return user::explain(name, args).await;
     }
     let client = connect_client(&args.view.service)?;
-    let request = build_lock_request(&client, &args.claim, holder_name::for_parent_process())
-        .wait(args.wait);
+    let request =
+        build_lock_request(&client, &args.claim, holder_name::for_parent_process()).wait(args.wait);
     let explained = request.clone().explain().await?.value;
     let lacks_wait = args.wait.is_zero() && matches!(explained, Explained::Fail(_)) && {
         let waiting = request.wait(Duration::from_millis(WAIT_MS_MAX));
         matches!(waiting.explain().await?.value, Explained::Wait { .. })
     };
     let limits = match &args.claim.limits {
-        Some(pairs) => Some(ApplyingLimits::fetch(&client, pairs).await?),
+        Some(pairs) => Some(ApplicableLimits::fetch(&client, pairs).await?),
         None => None,
     };
     if let (Some(limits), OutputFormat::Table) = (&limits, args.view.output) {
         limits.print()?;
     }
-    let limits = limits.as_ref().map(ApplyingLimits::to_json);
-    print::print_explanation(&explained, limits, args.view.output).map_err(|mut exit| {
+    let limits = limits.as_ref().map(ApplicableLimits::to_json);
+    print::print_dry_run_result(&explained, limits, args.view.output).map_err(|mut exit| {
         if lacks_wait && exit.code == Code::Refused {
             exit.message += "; with --wait, or in `tenure lock`, it would wait";
         }
@@ -160,7 +162,7 @@ pub(crate) async fn print_dry_run(
     request: ClientRequest,
     output: OutputFormat,
 ) -> Result<(), Exit> {
-    print::print_explanation(&client.explain(request).await?.value, None, output)
+    print::print_dry_run_result(&client.explain(request).await?.value, None, output)
 }
 
 /// A client, and the proof of a grant for it.
@@ -189,14 +191,14 @@ pub(crate) async fn release(release: &ReleaseArgs) -> Result<(), Exit> {
     }
     if let Some(to) = to {
         let handed = client.transfer(proof, to).await;
-        handed.map_err(|error| lost_or_other_error(&error, error_with_holders))?;
+        handed.map_err(|error| token_request_error(&error, error_with_holders))?;
         return print::print_line("Transferred.");
     }
     let (key, fence) = (proof.key.clone(), proof.fence);
     if !client.release(proof).await? {
         return print::print_line("Released.");
     }
-    match grant_end::find_loss_reason(&client, key, fence).await {
+    match lock_loss_reason::find_loss_reason(&client, key, fence).await {
         None => print::print_line("The lock had already ended."),
         Some(how) => {
             let message = format!("the lock was lost before it was released: {how}");
@@ -209,8 +211,8 @@ pub(crate) async fn show_lock(show: &ShowArgs) -> Result<(), Exit> {
     let client = connect_client(&show.view.service)?;
     let key = show.name.clone();
     let seen = match show.freshness.stale {
-        true => await_with_notice(client.inspect_stale(key)).await?,
-        false => await_with_notice(client.inspect(key)).await?,
+        true => await_with_slow_notice(client.inspect_stale(key)).await?,
+        false => await_with_slow_notice(client.inspect(key)).await?,
     };
     print::warn_if_stale(&seen);
     match show.view.output {
@@ -223,7 +225,10 @@ pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
     let client = connect_client(&ls.view.service)?;
     let mut table = TablePrinter::new(["LOCK", "MODE", "LEFT", "WAITING", "HOLDER"]);
     let mut listing = Listing {
-        prefix: ls.prefix.as_deref().map_or_else(Bytes::new, path_prefix),
+        prefix: ls
+            .prefix
+            .as_deref()
+            .map_or_else(Bytes::new, encode_path_prefix),
         labels: ls.labels.clone(),
         tolerates: ls.tolerates.clone(),
         selector: ls.selector.clone(),
@@ -242,7 +247,7 @@ pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
                 false => client.list(listing).await,
             }
         };
-        let seen = await_with_notice(read_with_reserved(
+        let seen = await_with_slow_notice(read_with_reserved_locks(
             ls.selector.as_ref(),
             ls.kinds,
             ls.view.output,
@@ -266,16 +271,16 @@ pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
 
 /// Reads with a selector that also selects the locks of limits and work queues. JSON has them only
 /// with `--reserved`, because released scripts do not expect them.
-pub(crate) async fn read_with_reserved<T>(
+pub(crate) async fn read_with_reserved_locks<T>(
     selector: Option<&Selector>,
-    kinds: ReservedArgs,
+    kinds: ShowReservedArgs,
     output: OutputFormat,
     read: impl AsyncFn(Option<Selector>) -> Result<T, Error>,
 ) -> Result<T, Error> {
     if output == OutputFormat::Json && !kinds.reserved {
         return read(selector.cloned()).await;
     }
-    match read(including_reserved(selector)).await {
+    match read(selector_including_reserved(selector)).await {
         // Servers of the first release have no such locks, and do not know their names.
         Err(error) if error.is(codes::BAD_VALUE) => read(selector.cloned()).await,
         result => result,
@@ -295,7 +300,7 @@ pub(crate) fn not_acquired_error(error: &Error) -> Exit {
 
 /// The error for a request with a token. `other` describes all refusals but that of a grant which has
 /// ended.
-pub(crate) fn lost_or_other_error(error: &Error, other: fn(&Error) -> Exit) -> Exit {
+pub(crate) fn token_request_error(error: &Error, other: fn(&Error) -> Exit) -> Exit {
     match error.is(codes::NOT_HELD) {
         true => Exit::new(Code::Lost, error_with_holders(error)),
         false => other(error),

@@ -17,7 +17,7 @@ mod paired_runs;
 mod redis;
 mod report;
 mod resource_usage;
-mod tls;
+mod tls_overhead;
 mod warm_up;
 
 use crate::args::parse_endpoint;
@@ -45,7 +45,7 @@ use tenure_server::console::progress::show_elapsed;
 
 /// How the clients of a run reach the servers.
 struct Target {
-    speaks: ClientProtocol,
+    protocol: ClientProtocol,
     endpoints: Vec<SocketAddr>,
     dialer: Dialer,
     api_key: ApiKey,
@@ -61,7 +61,7 @@ trait BenchServers {
         false
     }
     /// What all servers together have used so far.
-    fn usage(&self) -> Result<ResourceUsage, Exit>;
+    fn resource_usage(&self) -> Result<ResourceUsage, Exit>;
 }
 
 /// The phases of a run: before counting, while counting, and at the end, when the clients stop.
@@ -205,7 +205,7 @@ async fn run_chosen_bench(bench: &BenchArgs) -> Result<Box<dyn BenchResult>, Exi
     } else if compare::is_requested(bench) {
         Box::new(compare::measure(bench).await?)
     } else if bench.tls {
-        Box::new(tls::measure(bench).await?)
+        Box::new(tls_overhead::measure(bench).await?)
     } else {
         Box::new(measure_throughput(bench).await?)
     })
@@ -215,11 +215,11 @@ async fn measure_throughput(bench: &BenchArgs) -> Result<RunReport, Exit> {
     let speaks = ClientProtocol::from_args(bench);
     let (servers, counted, cold_start) = if bench.endpoints.is_empty() {
         let own = LocalCluster::start(bench).await?;
-        let counted = measure_servers(bench, speaks, &own, "").await?;
+        let counted = measure_own_servers(bench, speaks, &own, "").await?;
         (own.server_count(), counted, Some(own.cold_start))
     } else {
         let target = Target {
-            speaks,
+            protocol: speaks,
             endpoints: resolve_endpoints(&bench.endpoints).await?,
             dialer: credentials::dialer().clone(),
             api_key: ApiKey(credentials::api_key().unwrap_or_default()),
@@ -232,20 +232,20 @@ async fn measure_throughput(bench: &BenchArgs) -> Result<RunReport, Exit> {
         clients: bench.clients,
         protocol: if bench.http { "http" } else { "native" },
         mode: if bench.contend { "contend" } else { "cycle" },
-        counted,
+        measurement: counted,
         cold_start,
     })
 }
 
 /// The result of a measurement, with at least one cycle.
 struct Measurement {
-    took: Duration,
+    elapsed: Duration,
     samples: Samples,
     usage: ResourceUsage,
 }
 
 /// Runs the clients against servers of this bench.
-async fn measure_servers(
+async fn measure_own_servers(
     bench: &BenchArgs,
     speaks: ClientProtocol,
     own: &dyn BenchServers,
@@ -255,7 +255,7 @@ async fn measure_servers(
 }
 
 /// The name of a side's turn in a comparison, for the progress line. `round` counts from 1.
-fn turn_label(bench: &BenchArgs, round: u16, side: &str) -> String {
+fn progress_label(bench: &BenchArgs, round: u16, side: &str) -> String {
     format!(" (round {round} of {}, {side})", bench.rounds)
 }
 
@@ -266,7 +266,7 @@ async fn measure_target(
     own: Option<&dyn BenchServers>,
     turn: &str,
 ) -> Result<Measurement, Exit> {
-    let usage = || own.map_or(Ok(ResourceUsage::default()), BenchServers::usage);
+    let usage = || own.map_or(Ok(ResourceUsage::default()), BenchServers::resource_usage);
     let target = Arc::new(target);
     let state = Arc::new(RunState {
         phase: AtomicU8::new(WARM),
@@ -313,7 +313,7 @@ async fn measure_target(
 
     let samples = Samples::merge_sorted(join_clients(clients).await?);
     Ok(Measurement {
-        took,
+        elapsed: took,
         samples,
         usage,
     })
@@ -354,7 +354,7 @@ impl BenchClient {
     async fn connect(target: &Target, key: &str, number: u32) -> io::Result<Self> {
         let at = target.endpoints[number as usize % target.endpoints.len()];
         let by = (&target.dialer, &target.api_key);
-        Ok(match target.speaks {
+        Ok(match target.protocol {
             ClientProtocol::Native => Self::Native(
                 native_client::NativeClient::connect_with(by, at, key)
                     .await?

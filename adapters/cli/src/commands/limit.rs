@@ -1,18 +1,20 @@
 //! `limit`: adds, overrides, lists and removes limits. Also the limits in the output of `explain`.
 
-use crate::args::{ClaimArgs, ServiceArgs, ViewArgs, group_parser, parse_short_name};
+use crate::args::{ClaimArgs, ServiceArgs, ServiceOutputArgs, group_parser, parse_short_name};
 use crate::commands::paged_list::{ListArgs, ListRow};
 use crate::connect::client::{NOTICE_DELAY, connect_client};
 use crate::output::exit::Exit;
-use crate::output::print::{OutputFormat, holder_json, join_with, print_line, safe_text};
+use crate::output::print::{
+    OutputFormat, blocker_to_json, join_with, print_line, terminal_safe_text,
+};
 use crate::output::table::TablePrinter;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use tenure_client::{Client, Error, Group, Key, LimitQuery, LimitView, Paging, codes};
 use tenure_core::base::hash::hash64;
 use tenure_core::base::limits::PERMITS_MAX;
-use tenure_core::base::values::{self, trim_pasted};
-use tenure_core::protocol::key::check_name;
+use tenure_core::base::value_parsers::{self, trim_pasted_value};
+use tenure_core::protocol::key::check_limit_or_queue_name;
 use tenure_rt::clock;
 
 /// A word alone is the name of a pair, but a user probably means a value.
@@ -61,7 +63,7 @@ Example:
         #[command(flatten)]
         list: ListArgs,
         #[command(flatten)]
-        view: ViewArgs,
+        view: ServiceOutputArgs,
     },
     /// Remove an override, or a limit with its overrides.
     Rm {
@@ -80,7 +82,7 @@ pub(crate) struct LimitSettingArgs {
     #[arg(long, value_name = "N|none", value_parser = parse_maximum)]
     max: LimitMaximum,
     #[command(flatten)]
-    view: ViewArgs,
+    view: ServiceOutputArgs,
 }
 
 /// The maximum of a limit. `None` counts without a bound.
@@ -88,16 +90,16 @@ pub(crate) struct LimitSettingArgs {
 struct LimitMaximum(Option<u32>);
 
 fn parse_maximum(text: &str) -> Result<LimitMaximum, String> {
-    match values::parse_integer(text) {
+    match value_parsers::parse_integer(text) {
         Some(max @ ..=PERMITS_MAX) => Ok(LimitMaximum(Some(max))),
-        None if values::is_unbounded(text) => Ok(LimitMaximum(None)),
+        None if value_parsers::is_unbounded_keyword(text) => Ok(LimitMaximum(None)),
         _ => Err(format!("expected 0 to {PERMITS_MAX}, or none")),
     }
 }
 
 /// Parses `LIMIT` or `LIMIT/OVERRIDE`.
 fn parse_limit_name(text: &str) -> Result<String, String> {
-    let names = trim_pasted(text).splitn(2, '/').map(parse_short_name);
+    let names = trim_pasted_value(text).splitn(2, '/').map(parse_short_name);
     Ok(names.collect::<Result<Vec<_>, _>>()?.join("/"))
 }
 
@@ -153,7 +155,7 @@ fn derive_override_name(group: &Group) -> String {
     });
     let plain = texts.collect::<Option<Vec<_>>>().map(|all| all.join("-"));
     plain
-        .filter(|it| check_name(it).is_ok())
+        .filter(|it| check_limit_or_queue_name(it).is_ok())
         .unwrap_or_else(|| {
             let pairs = group.to_string();
             let words = pairs.split(|letter: char| !letter.is_ascii_alphanumeric());
@@ -167,7 +169,7 @@ async fn set_limit(name: &str, group: &Group, setting: &LimitSettingArgs) -> Res
     let client = connect_client(&setting.view.service)?;
     let is_new = match client.set_limit(name, group.clone(), setting.max.0).await {
         Err(error) if error.is(codes::LIMIT_CONFLICT) && name.contains('/') => {
-            return Err(override_conflict(&client, name, error).await);
+            return Err(override_conflict_error(&client, name, error).await);
         }
         is_new => is_new?,
     };
@@ -178,7 +180,7 @@ async fn set_limit(name: &str, group: &Group, setting: &LimitSettingArgs) -> Res
         && let Some(lint) = row.group.doubt_as_override_of(&limit.group)
     {
         let undo = format!("to remove it, run `tenure limit rm {name}`");
-        eprintln!("tenure: warning: {}; {undo}", safe_text(lint));
+        eprintln!("tenure: warning: {}; {undo}", terminal_safe_text(lint));
     }
     if setting.view.output == OutputFormat::Json {
         let mut json = row.to_json();
@@ -188,7 +190,10 @@ async fn set_limit(name: &str, group: &Group, setting: &LimitSettingArgs) -> Res
     let verb = if is_new { "Added" } else { "Changed" };
     let bound = row.max.map(|max| format!("at most {max} at once"));
     let bound = bound.as_deref().unwrap_or("no maximum");
-    let (group, uncounted) = (safe_text(row.group.to_string()), row.uncounted.unwrap_or(0));
+    let (group, uncounted) = (
+        terminal_safe_text(row.group.to_string()),
+        row.uncounted.unwrap_or(0),
+    );
     print_line(format!("{verb} {name}: {bound} for each {{{group}}}."))?;
     match uncounted {
         0 => Ok(()),
@@ -200,7 +205,7 @@ async fn set_limit(name: &str, group: &Group, setting: &LimitSettingArgs) -> Res
 }
 
 /// Warns if no limit applies to the pairs of a granted claim. A slow answer is not waited for.
-pub(crate) async fn warn_if_unlimited(client: &Client, claim: &ClaimArgs) {
+pub(crate) async fn warn_if_no_limit_applies(client: &Client, claim: &ClaimArgs) {
     let Some(pairs) = &claim.limits else { return };
     let query = LimitQuery {
         pairs: Some(pairs.clone()),
@@ -209,7 +214,7 @@ pub(crate) async fn warn_if_unlimited(client: &Client, claim: &ClaimArgs) {
     if let Some(Ok(limits)) = clock::timeout(NOTICE_DELAY, client.list_limits(query)).await
         && limits.value.rows.is_empty()
     {
-        let pairs = safe_text(pairs.to_string());
+        let pairs = terminal_safe_text(pairs.to_string());
         eprintln!(
             "tenure: warning: no limit applies to {pairs}: compare the pairs with `tenure limit ls`"
         );
@@ -224,12 +229,12 @@ async fn fetch_limit(client: &Client, name: &str) -> Result<Option<LimitView>, E
 }
 
 /// The error for an override that conflicts with its limit or with another override.
-async fn override_conflict(client: &Client, name: &str, error: Error) -> Exit {
+async fn override_conflict_error(client: &Client, name: &str, error: Error) -> Exit {
     let mut exit = Exit::from(error);
     exit.message = match fetch_limit(client, name).await {
         Ok(Some(other)) => format!(
             "the override {name} exists for other pairs, {{{}}}: choose another name with --name",
-            safe_text(other.group.to_string())
+            terminal_safe_text(other.group.to_string())
         ),
         Ok(None) | Err(_) => format!(
             "{}; this override is named {name}, and --name changes that",
@@ -248,9 +253,9 @@ impl ListRow<5> for LimitView {
 
     fn cells(&self) -> [String; 5] {
         let (used, waiting) = (self.used.to_string(), self.waiting.to_string());
-        let group = safe_text(self.group.to_string());
+        let group = terminal_safe_text(self.group.to_string());
         [
-            safe_text(&self.name),
+            terminal_safe_text(&self.name),
             format_or_none(self.max),
             used,
             waiting,
@@ -269,15 +274,15 @@ impl ListRow<5> for LimitView {
         })
     }
 
-    fn page_key(&self) -> Key {
+    fn page_cursor(&self) -> Key {
         self.cursor()
     }
 }
 
 /// The limits that apply to a claim, each before its overrides.
-pub(crate) struct ApplyingLimits(Vec<LimitView>);
+pub(crate) struct ApplicableLimits(Vec<LimitView>);
 
-impl ApplyingLimits {
+impl ApplicableLimits {
     pub(crate) async fn fetch(client: &Client, pairs: &Key) -> Result<Self, Exit> {
         Ok(Self(client.explain_limits(pairs.clone()).await?))
     }
@@ -287,7 +292,7 @@ impl ApplyingLimits {
             let mut json = limit.to_json();
             json["replaced_by"] = self.override_names(limit).collect();
             json["room"] = free_permits(limit).filter(|_| !limit.is_replaced).into();
-            json["holders"] = limit.holders.iter().map(holder_json).collect();
+            json["holders"] = limit.holders.iter().map(blocker_to_json).collect();
             json
         });
         each.collect()
@@ -299,10 +304,13 @@ impl ApplyingLimits {
         }
         let rows = self.0.iter().map(|limit| {
             let [name, max, used, waiting, group] = limit.cells();
-            let names = limit.holders.iter().map(|by| safe_text(&by.holder));
+            let names = limit
+                .holders
+                .iter()
+                .map(|by| terminal_safe_text(&by.holder));
             let (free, last) = match limit.is_replaced {
                 true => {
-                    let by = join_with(self.override_names(limit).map(safe_text), ", ");
+                    let by = join_with(self.override_names(limit).map(terminal_safe_text), ", ");
                     (None, format!("(replaced by {by})"))
                 }
                 false => (free_permits(limit), join_with(names, ", ")),
@@ -331,7 +339,7 @@ fn free_permits(limit: &LimitView) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Group, check_name, derive_override_name};
+    use super::{Group, check_limit_or_queue_name, derive_override_name};
     use std::collections::BTreeSet;
 
     #[test]
@@ -353,6 +361,9 @@ mod tests {
             .chain(["a", "b"].map(long));
         let names: BTreeSet<String> = odd.map(|text| name(&text)).collect();
         assert_eq!(names.len(), 7, "{names:?}");
-        assert!(names.iter().all(|it| check_name(it).is_ok()), "{names:?}");
+        assert!(
+            names.iter().all(|it| check_limit_or_queue_name(it).is_ok()),
+            "{names:?}"
+        );
     }
 }

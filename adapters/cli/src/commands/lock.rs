@@ -24,24 +24,24 @@ use clap::{Args as _, FromArgMatches as _};
 use std::ffi::OsString;
 use wrapper::Wrapper;
 
-mod at_least;
-mod channel;
 mod children;
-mod command;
+mod command_process;
+mod ipc_channel;
+mod ipc_messages;
 mod job_control;
 mod keeper;
-mod messages;
+mod min_hold_time;
 mod process_tree;
+mod queue_worker;
 mod signals;
 mod supervisor;
 mod supervisor_handle;
-mod work;
 mod wrapper;
 
 /// Parses `lock …` alone. To build the parser for all other commands takes a millisecond, each time
 /// that a script runs a command. Returns `None` for other commands, for `--help` and for invalid
 /// arguments: the common parser handles those.
-pub(crate) fn parse_args(mut args: impl Iterator<Item = OsString>) -> Option<LockArgs> {
+pub(crate) fn parse_lock_args_only(mut args: impl Iterator<Item = OsString>) -> Option<LockArgs> {
     args.next().filter(|verb| verb == "lock")?;
     let command = LockArgs::augment_args(clap::Command::new("lock").no_binary_name(true));
     let matches = command.try_get_matches_from(args).ok()?;
@@ -60,18 +60,23 @@ pub(crate) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
 /// Runs the command for the items of a work queue. Returns the exit status.
 pub(crate) async fn run_worker(work: &WorkArgs) -> Result<u8, Exit> {
     match work.run.attached {
-        true => work::run_keeper(work).await,
-        false => work::run_wrapper(work).await,
+        true => queue_worker::run_keeper(work).await,
+        false => queue_worker::run_wrapper(work).await,
     }
 }
 
 /// Runs one of the helper processes, if this process was started as one. Returns the exit status.
-pub(crate) fn run_helper(mut args: impl Iterator<Item = OsString>) -> Option<Result<u8, Exit>> {
+pub(crate) fn run_if_helper_process(
+    mut args: impl Iterator<Item = OsString>,
+) -> Option<Result<u8, Exit>> {
     match args.next()?.to_str()? {
         supervisor::SUPERVISE_ARG => Some(supervisor::run(&Vec::from_iter(args)).map(|()| 0)),
-        command::EXEC_ARG => {
+        command_process::EXEC_ARG => {
             let parent = args.next()?;
-            Some(command::exec_when_started(&parent, &Vec::from_iter(args)))
+            Some(command_process::exec_when_started(
+                &parent,
+                &Vec::from_iter(args),
+            ))
         }
         wrapper::INTERRUPT_ARG => Some(Ok(wrapper::raise_sigint())),
         _ => None,

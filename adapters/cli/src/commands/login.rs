@@ -3,7 +3,7 @@
 use crate::args::{parse_endpoint, parse_http_address};
 use crate::connect::probe::is_native_port;
 use crate::connect::saved_login::{
-    LoginFile, NO_API_KEY, SavedLogin, authority_id_in_key, config_folder,
+    LoginFile, NO_API_KEY, SavedLogin, authority_id_in_api_key, config_folder,
 };
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{self, array_or_empty};
@@ -15,10 +15,10 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use tenure_client::Options;
-use tenure_core::base::values::{Address, trim_pasted};
+use tenure_core::base::value_parsers::{Address, trim_pasted_value};
 use tenure_rt::net::Dialer;
 use tenure_rt::spawn;
-use tenure_rt::tls::is_other_cluster;
+use tenure_rt::tls::is_other_cluster_error;
 use tenure_server::client::{HttpRequest, fetch_text, send_to_host};
 
 /// The arguments of `login`.
@@ -36,10 +36,10 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
         let message = "neither HOME nor XDG_CONFIG_HOME is set: use TENURE_API_KEY";
         Exit::config(message)
     })?;
-    let api_key = prompt_for_key()?;
-    let dialer = authority_id_in_key(&api_key).and_then(Dialer::trusting);
+    let api_key = prompt_for_api_key()?;
+    let dialer = authority_id_in_api_key(&api_key).and_then(Dialer::trusting);
     let dialer = dialer.ok_or_else(|| Exit::usage(NO_API_KEY))?;
-    let (at, native) = classify_addresses(&dialer, &login.at).await?;
+    let (at, native) = split_http_and_native(&dialer, &login.at).await?;
     let request = |path| HttpRequest {
         api_key: Some(&api_key),
         ..HttpRequest::get(path)
@@ -88,7 +88,7 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
 }
 
 /// Returns the HTTP address, and the native ones among those that the user gave.
-async fn classify_addresses(
+async fn split_http_and_native(
     dialer: &Dialer,
     addresses: &[String],
 ) -> Result<(String, Vec<String>), Exit> {
@@ -108,7 +108,7 @@ async fn classify_addresses(
         match send_to_host(dialer, &at, &HttpRequest::get("/healthz")).await {
             Ok(_) => return Ok((at, native)),
             Err(error) => {
-                if is_other_cluster(&error) {
+                if is_other_cluster_error(&error) {
                     code = Code::NotPermitted;
                 }
                 failures.push(format!("{at}: {error}"));
@@ -185,12 +185,12 @@ pub(crate) fn logout() -> Result<(), Exit> {
 }
 
 /// Reads the API key from standard input, without echo on a terminal.
-fn prompt_for_key() -> io::Result<String> {
+fn prompt_for_api_key() -> io::Result<String> {
     let input = io::stdin();
     let mut line = String::new();
     if !input.is_terminal() {
         input.read_line(&mut line)?;
-        return Ok(trim_pasted(&line).to_owned());
+        return Ok(trim_pasted_value(&line).to_owned());
     }
     eprintln!("API key (it is not shown): ");
     let before = tcgetattr(&input)?;
@@ -202,7 +202,7 @@ fn prompt_for_key() -> io::Result<String> {
     let read = input.read_line(&mut line);
     tcsetattr(&input, OptionalActions::Flush, &before)?;
     read?;
-    Ok(trim_pasted(&line).to_owned())
+    Ok(trim_pasted_value(&line).to_owned())
 }
 
 /// Writes the files for later commands and for curl, readable by this account only. Returns the

@@ -1,7 +1,7 @@
 //! Prints the lists of limits, work queues and items, page by page.
 
 use crate::args::{selector_parser, sort_order_parser};
-use crate::connect::client::await_with_notice;
+use crate::connect::client::await_with_slow_notice;
 use crate::output::exit::Exit;
 use crate::output::print::{OutputFormat, print_lines};
 use crate::output::table::TablePrinter;
@@ -18,7 +18,7 @@ pub(crate) trait ListRow<const N: usize> {
     fn to_json(&self) -> Value;
 
     /// The key after which the next page begins.
-    fn page_key(&self) -> Key;
+    fn page_cursor(&self) -> Key;
 }
 
 /// The options that select and sort the rows of a list.
@@ -46,13 +46,13 @@ impl ListArgs {
             ..Paging::default()
         };
         loop {
-            let page = await_with_notice(read(paging.clone())).await?.value;
+            let page = await_with_slow_notice(read(paging.clone())).await?.value;
             match output {
                 OutputFormat::Table => table.print_page(page.rows.iter().map(T::cells))?,
                 OutputFormat::Json => print_lines(page.rows.iter().map(T::to_json))?,
             }
             match page.rows.last() {
-                Some(last) if page.more => paging.after = Some(last.page_key()),
+                Some(last) if page.more => paging.after = Some(last.page_cursor()),
                 Some(_) | None => return Ok(()),
             }
         }

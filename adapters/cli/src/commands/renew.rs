@@ -2,11 +2,11 @@
 //! ends the wait of a claim.
 
 use crate::args::{
-    ADVANCED, DryRunArgs, GrantProofArgs, ModeArgs, ServiceArgs, Ttl, ViewArgs, parse_duration,
-    parse_lock_name, parse_lock_with_mode, parse_ttl,
+    ADVANCED, DryRunArgs, GrantProofArgs, ModeArgs, ServiceArgs, ServiceOutputArgs, Ttl,
+    parse_duration, parse_lock_name, parse_lock_with_mode, parse_ttl,
 };
 use crate::commands::acquire::{
-    connect_with_proof, error_with_holders, lost_or_other_error, not_acquired_error, print_dry_run,
+    connect_with_proof, error_with_holders, not_acquired_error, print_dry_run, token_request_error,
 };
 use crate::connect::client::connect_client;
 use crate::output::exit::Exit;
@@ -44,7 +44,7 @@ pub(crate) struct RenewArgs {
     #[command(flatten)]
     trial: DryRunArgs,
     #[command(flatten)]
-    view: ViewArgs,
+    view: ServiceOutputArgs,
 }
 
 /// The arguments of `resize`.
@@ -80,13 +80,14 @@ pub(crate) async fn renew(renew: &RenewArgs) -> Result<(), Exit> {
         let key = renew.grant.name.clone();
         let parts = [&[Part { key, mode }], &*renew.and].concat();
         let parts = LockSet::new(parts).map_err(Exit::usage)?;
-        return convert(renew, &client, proof, parts).await;
+        return convert_lock_mode(renew, &client, proof, parts).await;
     }
     let ttl = match renew.ttl {
         None => None,
         Some(Ttl::Lease(ttl)) => Some(ttl),
         Some(Ttl::None) => {
-            let message = "a renewal needs a ttl: release the lock, and take it again with --ttl none";
+            let message =
+                "a renewal needs a ttl: release the lock, and take it again with --ttl none";
             return Err(Exit::usage(message));
         }
     };
@@ -100,13 +101,13 @@ pub(crate) async fn renew(renew: &RenewArgs) -> Result<(), Exit> {
         .await;
     }
     let renewal = client.renew_following(proof, ttl, renew.follows).await;
-    let renewal = renewal.map_err(|error| lost_or_other_error(&error, error_with_holders))?;
+    let renewal = renewal.map_err(|error| token_request_error(&error, error_with_holders))?;
     print::print_renewal(&renew.grant.name, &renewal, renew.view.output)
 }
 
 /// Converts the lock. If the claim wants more than it has, it gets a new grant, whose token is
 /// printed.
-async fn convert(
+async fn convert_lock_mode(
     renew: &RenewArgs,
     client: &Client,
     proof: Proof,
@@ -119,13 +120,13 @@ async fn convert(
         return print_dry_run(client, request, output).await;
     }
     let converted = client.convert(proof, parts.clone(), wait).await;
-    match converted.map_err(|error| lost_or_other_error(&error, not_acquired_error))? {
+    match converted.map_err(|error| token_request_error(&error, not_acquired_error))? {
         Some((grant, proof)) => print::print_grant(&grant, &proof.text(), output),
         None => print::print_conversion(&parts, fence, output),
     }
 }
 
-pub(crate) async fn resize(resize: &ResizeArgs) -> Result<(), Exit> {
+pub(crate) async fn resize_capacity(resize: &ResizeArgs) -> Result<(), Exit> {
     let client = connect_client(&resize.service)?;
     let (key, capacity) = (resize.name.clone(), resize.capacity);
     if resize.trial.explain {
@@ -140,7 +141,7 @@ pub(crate) async fn resize(resize: &ResizeArgs) -> Result<(), Exit> {
     print_line(format!("Capacity: {capacity} permits."))
 }
 
-pub(crate) async fn cancel(cancel: &CancelArgs) -> Result<(), Exit> {
+pub(crate) async fn cancel_waiting_claim(cancel: &CancelArgs) -> Result<(), Exit> {
     let client = connect_client(&cancel.service)?;
     let ticket = TicketId::new(cancel.ticket);
     if cancel.trial.explain {

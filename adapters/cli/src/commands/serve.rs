@@ -12,7 +12,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tenure_core::base::values::{Address, Invitation};
+use tenure_core::base::value_parsers::{Address, Invitation};
 use tenure_core::node::output::HaltReason;
 use tenure_core::wire::peer::HelloRefusal;
 use tenure_rt::signal::StopSignals;
@@ -23,7 +23,7 @@ use tenure_server::notify::{Notifier, Reporter};
 use tenure_server::settings::resolve_path;
 use tenure_server::{
     BootstrapError, ClusterSource, CounterReader, HostError, Join, JoinCredential, JoinError,
-    Server, Settings, StartError, Status, TokenKey,
+    Server, Settings, StartError, Status, TokenKeyLocation,
 };
 
 pub(crate) mod dev_cluster;
@@ -34,18 +34,18 @@ pub(crate) fn run(serve: &ServeArgs) -> Result<(), Exit> {
     if serve.attached && std::fs::write("/proc/self/comm", "tenure").is_err() {
         tracing::debug!("this process can't change its name");
     }
-    let ended = run_logged(serve);
+    let ended = run_with_restarts(serve);
     stderr_writer::flush();
     ended
 }
 
-fn run_logged(serve: &ServeArgs) -> Result<(), Exit> {
+fn run_with_restarts(serve: &ServeArgs) -> Result<(), Exit> {
     let webhook = serve.notify.webhook()?;
     if serve.dev && serve.member.is_none() && serve.servers > 1 {
         return dev_cluster::run(serve);
     }
     let (mut settings, mut banner) = build_settings(serve)?;
-    settings.look_every = serve.look_every.unwrap_or(settings.look_every);
+    settings.poll_interval = serve.look_every.unwrap_or(settings.poll_interval);
     let parent = serve.attached.then(ParentProcess::spawn_reader);
     settings.webhook = webhook.or(settings.webhook);
     let notifier = Notifier::start()?;
@@ -91,21 +91,21 @@ fn build_settings(serve: &ServeArgs) -> Result<(Settings, Option<String>), Exit>
         settings.require_keys = serve.require_keys;
         settings.member.location = serve.location.clone().unwrap_or_default();
         let founds = serve.bootstrap || serve.restore.is_some();
-        let founded = founds.then(|| founded_message(&settings));
+        let founded = founds.then(|| cluster_founded_message(&settings));
         return Ok((settings, founded));
     }
     if let Some(path) = &serve.config {
         let mut settings = Settings::load(path).map_err(Exit::config)?;
         if serve.bootstrap {
-            let founds = settings.bootstrap();
+            let founds = settings.set_bootstrap();
             founds.map_err(Exit::with_subject(Code::Config, path.display()))?;
         }
         if let Some(backup) = &serve.restore {
-            let restores = settings.restore(backup.clone());
+            let restores = settings.set_restore_file(backup.clone());
             restores.map_err(Exit::with_subject(Code::Config, path.display()))?;
         }
         if let ClusterSource::Join(join) = cluster_source(serve)? {
-            let joins = settings.join(join);
+            let joins = settings.set_join(join);
             joins.map_err(Exit::with_subject(Code::Config, path.display()))?;
         }
         return Ok((settings, None));
@@ -120,7 +120,7 @@ fn build_settings(serve: &ServeArgs) -> Result<(Settings, Option<String>), Exit>
     }
     let dev = DevCluster::from_args(serve);
     let Some(member) = serve.member else {
-        let mut settings = Settings::dev(&dev.data, serve.port);
+        let mut settings = Settings::for_dev_server(&dev.data, serve.port);
         settings.tls = serve.tls;
         let banner = format_banner("one development server", &settings);
         return Ok((settings, Some(banner)));
@@ -142,12 +142,14 @@ fn choose_token_key(
     serve: &ServeArgs,
     data: &Path,
     origin: &ClusterSource,
-) -> Result<TokenKey, Exit> {
+) -> Result<TokenKeyLocation, Exit> {
     match (&serve.token_key, origin) {
-        (Some(file), _) => Ok(TokenKey::Shared(file.clone())),
-        (None, ClusterSource::Join(join)) if join.needs_key(data, serve.require_keys) => {
+        (Some(file), _) => Ok(TokenKeyLocation::Shared(file.clone())),
+        (None, ClusterSource::Join(join))
+            if join.needs_external_token_key(data, serve.require_keys) =>
+        {
             if data.join("superblock").exists() {
-                let own = TokenKey::in_data_dir(data);
+                let own = TokenKeyLocation::in_data_dir(data);
                 let key = own.path().display();
                 return Err(Exit::config(format!(
                     "token key {key} does not exist: put it back, or copy it from another server. If it is \
@@ -157,7 +159,7 @@ fn choose_token_key(
             let message = "--join needs --token-key FILE: copy this file from another member";
             Err(Exit::usage(message))
         }
-        (None, _) => Ok(TokenKey::in_data_dir(data)),
+        (None, _) => Ok(TokenKeyLocation::in_data_dir(data)),
     }
 }
 
@@ -169,7 +171,7 @@ fn cluster_source(serve: &ServeArgs) -> Result<ClusterSource, Exit> {
         return Ok(ClusterSource::Restore(backup.clone()));
     }
     if serve.join.is_empty() {
-        return Ok(ClusterSource::Remembered);
+        return Ok(ClusterSource::FromDataDir);
     }
     let file = serve.token_file.clone().map(JoinCredential::TokenFile);
     Ok(ClusterSource::Join(Join {
@@ -193,7 +195,7 @@ fn read_invitation(argument: &str) -> Result<JoinCredential, Exit> {
 }
 
 /// The next step for an operator who has founded a cluster.
-fn founded_message(settings: &Settings) -> String {
+fn cluster_founded_message(settings: &Settings) -> String {
     let (version, data) = (
         env!("CARGO_PKG_VERSION"),
         shell_quote::quote(settings.data.display()),
@@ -241,10 +243,10 @@ async fn run_server_once(
         Some(_) => print_unbuffered(&no_tls_warning()),
         None => {}
     }
-    let sender = server.sender();
+    let sender = server.node_sender();
     if let Some(parent) = parent {
-        drop(spawn(report_leader(server.status())));
-        *lock(&parent.counting) = Some(server.disk_counters());
+        drop(spawn(report_leader_to_parent(server.leader_status())));
+        *lock(&parent.counters) = Some(server.disk_counters());
     }
     let mut run = std::pin::pin!(server.run());
     let (ended, was_stopped) = select! { biased;
@@ -273,7 +275,7 @@ async fn start_server(
 ) -> Result<Server, StartError> {
     let until = clock::now().plus(bind_timeout);
     loop {
-        match Server::start_reporting(settings, reporter).await {
+        match Server::start_with_reporter(settings, reporter).await {
             Err(StartError::Listen { .. }) if clock::now() < until => {
                 clock::sleep(REOPEN_PAUSE).await;
             }
@@ -286,7 +288,7 @@ async fn start_server(
 #[derive(Default)]
 struct ParentProcess {
     /// The disk counters, once the disk is open.
-    counting: Mutex<Option<CounterReader>>,
+    counters: Mutex<Option<CounterReader>>,
     gone: Notify,
 }
 
@@ -298,7 +300,7 @@ impl ParentProcess {
         std::thread::spawn(move || {
             // The thread ends with the parent process, in whatever way that ends.
             for line in std::io::stdin().lines().map_while(Result::ok) {
-                let counting = lock(&shared.counting).clone();
+                let counting = lock(&shared.counters).clone();
                 if let Some(counting) = counting.filter(|_| line == "counters") {
                     print_unbuffered(&format_counters(&counting));
                 }
@@ -334,27 +336,27 @@ fn start_error_to_exit(serve: &ServeArgs, error: StartError) -> Exit {
     let code = match &error {
         StartError::Listen { .. }
         | StartError::DataInUse { .. }
-        | StartError::Descriptors { .. }
+        | StartError::FileLimitTooLow { .. }
         | StartError::Certificate(_)
-        | StartError::Given(_)
+        | StartError::OperatorCerts(_)
         | StartError::System(_) => Code::System,
         StartError::Key(_)
         | StartError::OldKey { .. }
         | StartError::WrongData(_)
         | StartError::Config { .. }
         | StartError::NotEmpty { .. }
-        | StartError::RestoreOver(_)
-        | StartError::RestoreKey(_)
+        | StartError::RestoreNotEmpty(_)
+        | StartError::RestoreWithoutKey(_)
         | StartError::Backup(_)
-        | StartError::Alone { .. }
+        | StartError::SoleMemberEmpty { .. }
         | StartError::Empty { .. }
         | StartError::Founder(_)
-        | StartError::Mixed
-        | StartError::OtherList(_)
+        | StartError::MixedAddresses
+        | StartError::MemberListMismatch(_)
         | StartError::OtherCluster(_)
         | StartError::Join(
             JoinError::Token { .. }
-            | JoinError::Unproved
+            | JoinError::NoCredential
             | JoinError::NoKey
             | JoinError::Certificate(_)
             | JoinError::OtherKey { .. },
@@ -362,9 +364,9 @@ fn start_error_to_exit(serve: &ServeArgs, error: StartError) -> Exit {
         StartError::Join(JoinError::Refused { .. }) => Code::NotPermitted,
         StartError::Join(JoinError::NoAnswer { .. }) => Code::NoService,
         StartError::Bootstrap(BootstrapError::Refused { refusal, .. }) => {
-            refusal_exit_code(*refusal)
+            hello_refusal_exit_code(*refusal)
         }
-        StartError::Bootstrap(BootstrapError::Memory(_)) => Code::System,
+        StartError::Bootstrap(BootstrapError::Store(_)) => Code::System,
         StartError::Disk(_) => Code::Stopped,
     };
     match error {
@@ -376,7 +378,7 @@ fn start_error_to_exit(serve: &ServeArgs, error: StartError) -> Exit {
 }
 
 /// The exit code if an existing cluster refuses a server that was to found it.
-const fn refusal_exit_code(refusal: HelloRefusal) -> Code {
+const fn hello_refusal_exit_code(refusal: HelloRefusal) -> Code {
     match refusal {
         HelloRefusal::Removed { .. } | HelloRefusal::NotApproved { .. } => Code::NotPermitted,
         HelloRefusal::Incarnation { .. }
@@ -390,8 +392,7 @@ const fn refusal_exit_code(refusal: HelloRefusal) -> Code {
     }
 }
 
-/// Prints which server leads, for the parent process.
-async fn report_leader(mut status: watch::Receiver<Status>) {
+async fn report_leader_to_parent(mut status: watch::Receiver<Status>) {
     loop {
         let now = *status.borrow_and_update();
         let line = match (now.leading, now.leader) {
@@ -423,7 +424,7 @@ fn format_banner(name: &str, settings: &Settings) -> String {
         return format!(
             "Tenure {version}, {name}. Loopback only, with TLS. Data: {data}\n  \
              https  {http}     native {native}\n{}{}",
-            root_example_line(&settings.data),
+            tls_lock_example_line(&settings.data),
             endpoints_line(&[native])
         );
     }
@@ -435,8 +436,7 @@ fn format_banner(name: &str, settings: &Settings) -> String {
     )
 }
 
-/// The line with a command that takes a lock over TLS.
-pub(crate) fn root_example_line(data: &Path) -> String {
+pub(crate) fn tls_lock_example_line(data: &Path) -> String {
     let data = shell_quote::quote(data.display());
     format!("Take a lock:  tenure acquire deploy/prod --root {data}\n")
 }

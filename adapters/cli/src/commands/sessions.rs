@@ -1,6 +1,6 @@
 //! `sessions`: the connected clients and their locks. `queue`: the waiting clients.
 
-use crate::args::{ViewArgs, parse_prefix, selector_parser};
+use crate::args::{ServiceOutputArgs, parse_lock_prefix, selector_parser};
 use crate::connect::client::{NOTICE_DELAY, connect_client};
 use crate::connect::http::{self, percent_encode};
 use crate::output::exit::Exit;
@@ -14,7 +14,7 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use tenure_client::{Key, Paging, Selector};
 use tenure_core::base::limits::{BLOCKERS_SHOWN_MAX, PAGE_MAX, SESSION_SHOWN_MAX};
-use tenure_core::protocol::key::{KeyKind, check_name};
+use tenure_core::protocol::key::{KeyKind, check_limit_or_queue_name};
 use tenure_rt::clock;
 
 /// Marks a list that a server cut at its limit.
@@ -24,10 +24,10 @@ const CUT: &str = "…";
 #[derive(Debug, Args)]
 pub(crate) struct QueueArgs {
     /// Only locks whose name begins with PREFIX. For the items of a work queue, see `tenure items`.
-    #[arg(value_name = "PREFIX", default_value = "", hide_default_value = true, value_parser = parse_prefix)]
+    #[arg(value_name = "PREFIX", default_value = "", hide_default_value = true, value_parser = parse_lock_prefix)]
     prefix: String,
     #[command(flatten)]
-    view: ViewArgs,
+    view: ServiceOutputArgs,
 }
 
 /// The arguments of `sessions`.
@@ -40,7 +40,7 @@ pub(crate) struct SessionsArgs {
     #[arg(long, value_name = "CONDITION", value_parser = selector_parser(), overrides_with = "selector")]
     selector: Option<Selector>,
     #[command(flatten)]
-    pub(crate) view: ViewArgs,
+    pub(crate) view: ServiceOutputArgs,
 }
 
 pub(crate) async fn list_sessions(sessions: &SessionsArgs) -> Result<(), Exit> {
@@ -96,7 +96,7 @@ pub(crate) async fn list_waiting_claims(queue: &QueueArgs) -> Result<(), Exit> {
         prefix => format!("prefix={}", percent_encode(prefix)),
     };
     print_all_pages("tickets", &filter, &queue.view, head, row).await?;
-    print_items_hint(queue).await
+    print_work_queue_hint(queue).await
 }
 
 /// What a claim waits for, if that is not a lock.
@@ -115,9 +115,9 @@ fn format_wait_target(ticket: &Value) -> Option<String> {
 }
 
 /// Tells a user who named a work queue where its items are.
-async fn print_items_hint(queue: &QueueArgs) -> Result<(), Exit> {
+async fn print_work_queue_hint(queue: &QueueArgs) -> Result<(), Exit> {
     let name = &queue.prefix;
-    if check_name(name).is_err() {
+    if check_limit_or_queue_name(name).is_err() {
         return Ok(());
     }
     let first = Paging {
@@ -136,7 +136,7 @@ async fn print_items_hint(queue: &QueueArgs) -> Result<(), Exit> {
 async fn print_all_pages<const N: usize>(
     resource: &str,
     filter: &str,
-    view: &ViewArgs,
+    view: &ServiceOutputArgs,
     head: [&'static str; N],
     row: impl Fn(&Value) -> [String; N],
 ) -> Result<(), Exit> {

@@ -1,6 +1,6 @@
 //! Makes the native client of a command from its options.
 
-use crate::args::{ServiceArgs, resolve_root};
+use crate::args::{ServiceArgs, resolve_root_path};
 use crate::connect::credentials;
 use crate::output::exit::Exit;
 use std::io::IsTerminal as _;
@@ -21,7 +21,10 @@ pub(crate) const TRACEPARENT: &str = "TRACEPARENT";
 impl ServiceArgs {
     /// Chooses the identity of this process, as which it connects to the servers.
     pub(crate) fn init_credentials(&self) -> Result<(), Exit> {
-        credentials::init(resolve_root(self.root.clone()).as_deref(), &self.endpoints)
+        credentials::init(
+            resolve_root_path(self.root.clone()).as_deref(),
+            &self.endpoints,
+        )
     }
 
     /// The native endpoints of the servers: those that the user gave, or else known ones.
@@ -52,7 +55,7 @@ pub(crate) fn client_options(service: &ServiceArgs, key: Option<&PrivateKey>) ->
 }
 
 /// Waits for an answer. Prints a notice on a terminal if it does not come soon.
-pub(crate) async fn await_with_notice<T>(answer: impl Future<Output = T>) -> T {
+pub(crate) async fn await_with_slow_notice<T>(answer: impl Future<Output = T>) -> T {
     let mut answer = std::pin::pin!(answer);
     if let Some(answer) = clock::timeout(NOTICE_DELAY, &mut answer).await {
         return answer;

@@ -195,7 +195,7 @@ impl ClusterState {
 async fn fetch_from_server(cluster: Option<ClusterId>, http: String) -> Result<ClusterState, Exit> {
     // A slow name look-up must not count as a server that does not answer.
     drop(tenure_rt::net::resolve_all(&http).await);
-    let view = http::get_at(std::slice::from_ref(&http), TIMEOUT, "/v1/servers").await?;
+    let view = http::get_from_any(std::slice::from_ref(&http), TIMEOUT, "/v1/servers").await?;
     let view: ClusterState =
         serde_json::from_value(view).map_err(Exit::with_subject(Code::Refused, "/v1/servers"))?;
     let is_other = |id: &String| cluster.is_some_and(|own| own.to_string() != *id);

@@ -2,13 +2,13 @@
 //! way.
 
 use crate::args::DEFAULT_ENDPOINTS;
-use crate::connect::saved_login::{NO_API_KEY, SavedLogin, authority_id_in_key};
+use crate::connect::saved_login::{NO_API_KEY, SavedLogin, authority_id_in_api_key};
 use crate::output::exit::{Code, Exit};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use tenure_client::{Options, api_key_in};
 use tenure_core::base::ids::ClusterId;
-use tenure_core::base::values::{Address, trim_pasted};
+use tenure_core::base::value_parsers::{Address, trim_pasted_value};
 use tenure_rt::net::Dialer;
 use tenure_server::{RootAccess, RootError};
 
@@ -85,7 +85,7 @@ fn user_credentials(explicit: &[String]) -> Result<Credentials, Exit> {
     let env_key = std::env::var_os(API_KEY).map(|key| key.to_string_lossy().into_owned());
     let env_key = env_key
         .as_deref()
-        .map(trim_pasted)
+        .map(trim_pasted_value)
         .filter(|key| !key.is_empty());
     let file = env_key.and_then(|key| key.strip_prefix('@')).map(Path::new);
     let saved = SavedLogin::load().map_err(Exit::config)?;
@@ -94,7 +94,7 @@ fn user_credentials(explicit: &[String]) -> Result<Credentials, Exit> {
             let api_key = file.map_or_else(|| Ok(key.to_owned()), api_key_in);
             let api_key = api_key.map_err(Exit::with_subject(Code::Config, API_KEY))?;
             let same = saved.filter(|login| {
-                authority_id_in_key(&login.api_key) == authority_id_in_key(&api_key)
+                authority_id_in_api_key(&login.api_key) == authority_id_in_api_key(&api_key)
             });
             let endpoints = same.map_or_else(Vec::new, |login| login.endpoints);
             SavedLogin { api_key, endpoints }
@@ -110,7 +110,7 @@ fn user_credentials(explicit: &[String]) -> Result<Credentials, Exit> {
             }
         }
     };
-    let authority = authority_id_in_key(&login.api_key).unwrap_or_default();
+    let authority = authority_id_in_api_key(&login.api_key).unwrap_or_default();
     let dialer = Dialer::trusting(authority);
     let dialer = dialer.ok_or_else(|| Exit::config(format!("{API_KEY}: {NO_API_KEY}")))?;
     Ok(Credentials {
@@ -125,17 +125,17 @@ fn user_credentials(explicit: &[String]) -> Result<Credentials, Exit> {
 }
 
 /// Whether this process is an operator with the token key.
-pub(crate) fn is_root() -> bool {
+pub(crate) fn is_root_operator() -> bool {
     CREDENTIALS.get().is_some_and(|access| access.is_root)
 }
 
 /// The cluster of the data directory that `--root` names.
-pub(crate) fn root_cluster() -> Option<ClusterId> {
+pub(crate) fn root_dir_cluster_id() -> Option<ClusterId> {
     CREDENTIALS.get()?.cluster
 }
 
 /// Whether this is the identifier of a certificate authority of the cluster.
-pub(crate) fn is_authority(id: &str) -> bool {
+pub(crate) fn is_cluster_authority_id(id: &str) -> bool {
     CREDENTIALS
         .get()
         .is_some_and(|access| access.authorities.iter().any(|known| known == id))

@@ -4,7 +4,7 @@ use crate::args::ServiceArgs;
 use crate::connect::probe::{self, EndpointAnswer};
 use crate::connect::{client, credentials, saved_login};
 use crate::output::exit::{Code, Exit};
-use crate::output::json::str_or_empty;
+use crate::output::json_fields::str_or_empty;
 use crate::output::{print, suggested_commands};
 use serde_json::Value;
 use std::fmt;
@@ -13,7 +13,7 @@ use std::io::{self, Seek as _, Write as _};
 use std::time::Duration;
 use tenure_client::{Servers, codes};
 use tenure_core::base::time::HostTime;
-use tenure_core::base::values::Address;
+use tenure_core::base::value_parsers::Address;
 use tenure_rt::net::Dialer;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{clock, spawn};
@@ -67,7 +67,7 @@ pub(crate) async fn post(
 }
 
 /// Reads a resource from the first of these servers that serves it, within `timeout`.
-pub(crate) async fn get_at(
+pub(crate) async fn get_from_any(
     addresses: &[String],
     timeout: Duration,
     path: &str,
@@ -148,7 +148,7 @@ async fn download_from(
         && let Some(piece) = with_download_timeout(answer.next_chunk()).await?
     {
         written = to.write_all(&piece);
-        progress.add(piece.len());
+        progress.add_bytes(piece.len());
     }
     Ok(DownloadOutcome::File(written))
 }
@@ -160,7 +160,7 @@ async fn with_download_timeout<T>(step: impl Future<Output = io::Result<T>>) -> 
 
 /// Reads a part of the shared configuration, to print it. An operator with the token key needs it
 /// most when there is no majority, and then gets what one server knows, with a warning.
-pub(crate) async fn read_config(service: &ServiceArgs, path: &str) -> Result<Value, Exit> {
+pub(crate) async fn fetch_shared_config(service: &ServiceArgs, path: &str) -> Result<Value, Exit> {
     let until = clock::now().plus(service.timeout());
     let addresses = discover_addresses(service).await?;
     let addresses = sort_responsive_first(credentials::dialer(), &addresses, until).await;
@@ -172,14 +172,16 @@ pub(crate) async fn read_config(service: &ServiceArgs, path: &str) -> Result<Val
     )
     .await
     {
-        Err(exit) if exit.code == Code::NoService && credentials::is_root() => {
-            let known = get_at(
+        Err(exit) if exit.code == Code::NoService && credentials::is_root_operator() => {
+            let known = get_from_any(
                 &addresses,
                 STALE_READ_TIMEOUT,
                 &format!("{path}?stale=true"),
             )
             .await;
-            known.inspect(|_| print::warn_of_stale()).map_err(|_| exit)
+            known
+                .inspect(|_| print::print_stale_warning())
+                .map_err(|_| exit)
         }
         read => read,
     }
@@ -204,7 +206,7 @@ pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<Stri
         // A server may be starting, or slow.
         None => {
             let servers =
-                client::await_with_notice(client::connect_client(service)?.servers()).await?;
+                client::await_with_slow_notice(client::connect_client(service)?.servers()).await?;
             (
                 configured_addresses(&servers),
                 saved_login::saved_urls(&endpoints),
@@ -325,10 +327,10 @@ async fn send_with_failover(
                 }
                 reason.get_or_insert(refused.message);
             }
-            Some(Err(error)) if is_answer_lost(&error) && !can_repeat(request) => {
+            Some(Err(error)) if is_answer_lost(&error) && !is_safe_to_retry(request) => {
                 return Err(in_doubt_error(http, error));
             }
-            None if !left.is_zero() && !can_repeat(request) => {
+            None if !left.is_zero() && !is_safe_to_retry(request) => {
                 return Err(in_doubt_error(http, "no answer in time"));
             }
             Some(Err(error)) => silent.push(format!("{http}: {error}")),
@@ -351,8 +353,9 @@ async fn send_with_failover(
 }
 
 /// Whether a request may be sent again although a server may have executed it.
-fn can_repeat(request: &HttpRequest<'_>) -> bool {
-    let is_harmless = request.path.ends_with(":verify") || request.path.ends_with(":transfer-leader");
+fn is_safe_to_retry(request: &HttpRequest<'_>) -> bool {
+    let is_harmless =
+        request.path.ends_with(":verify") || request.path.ends_with(":transfer-leader");
     request.method == "GET" || is_harmless || request.expect.is_some()
 }
 
@@ -365,7 +368,7 @@ fn in_doubt_error(http: &str, reason: impl fmt::Display) -> Exit {
 fn problem_to_exit(status: u16, problem: &Value) -> Exit {
     let [field, detail, code] =
         ["field", "detail", "code"].map(|name| str_or_empty(&problem[name]));
-    let field = &print::safe_text(field);
+    let field = &print::terminal_safe_text(field);
     let mut message = match detail.contains(field) {
         true => format!("{detail} ({code})"), // also without a field
         false => format!("{field}: {detail} ({code})"),

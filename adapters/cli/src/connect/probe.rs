@@ -10,11 +10,11 @@ use std::io::ErrorKind;
 use std::time::Duration;
 use tenure_client::{Client, Options, Servers};
 use tenure_core::base::ids::ClusterId;
-use tenure_core::base::values::{Address, trim_pasted};
+use tenure_core::base::value_parsers::{Address, trim_pasted_value};
 use tenure_core::wire::client::{ClientConnection, ServerMessage};
 use tenure_rt::net::{Dialer, Stream};
 use tenure_rt::sync::mpsc;
-use tenure_rt::tls::{AuthenticatedUser, is_other_cluster};
+use tenure_rt::tls::{AuthenticatedUser, is_other_cluster_error};
 use tenure_rt::{clock, spawn};
 use tenure_server::console::shell_quote;
 
@@ -53,7 +53,7 @@ pub(crate) async fn probe_all(endpoints: &[String]) -> Vec<EndpointAnswer> {
 /// one stays as it is, and fails when it is dialed.
 pub(crate) fn urls_from_env() -> Vec<String> {
     let urls = std::env::var("TENURE_URLS").unwrap_or_default();
-    let urls = trim_pasted(&urls)
+    let urls = trim_pasted_value(&urls)
         .split([',', ' '])
         .filter(|url| !url.is_empty());
     let parsed =
@@ -110,11 +110,11 @@ async fn probe_port(endpoint: String) -> EndpointAnswer {
     let answer = match credentials::dialer().dial(&endpoint, TIMEOUT).await {
         Err(error) => {
             is_refused = error.kind() == ErrorKind::ConnectionRefused;
-            lacks_credentials = is_other_cluster(&error);
+            lacks_credentials = is_other_cluster_error(&error);
             Err(error.to_string())
         }
         Ok(stream) => match read_greeting(stream).await {
-            Greeting::WantsTls => {
+            Greeting::RequiresTls => {
                 lacks_credentials = true;
                 Err(format!(
                     "uses TLS, and needs an API key: run `tenure login {}`, set TENURE_API_KEY, or add --root PATH with the server's data directory or configuration file",
@@ -155,7 +155,7 @@ enum Greeting {
     /// With a hello that names its cluster.
     Hello(ClusterId),
     /// It expects TLS, and this client has none.
-    WantsTls,
+    RequiresTls,
     /// It speaks HTTP.
     Http,
     /// Too late, or with something else.
@@ -173,12 +173,12 @@ async fn read_greeting(mut stream: Stream) -> Greeting {
         let mut input = BytesMut::new();
         stream.read(&mut input).await.ok()?;
         if is_plain && input.first() == Some(&ALERT) {
-            return Some(Greeting::WantsTls);
+            return Some(Greeting::RequiresTls);
         }
         if input.starts_with(b"HTTP/") {
             let requires_tls = String::from_utf8_lossy(&input).contains("this port uses TLS");
             return Some(if requires_tls {
-                Greeting::WantsTls
+                Greeting::RequiresTls
             } else {
                 Greeting::Http
             });
@@ -227,16 +227,16 @@ pub(crate) async fn diagnose_no_service(error: &str, endpoints: &[String]) -> Ex
     };
     Exit::new(
         code,
-        format!("{error}: {}", format_failures(endpoints, &answers)),
+        format!("{error}: {}", format_endpoint_failures(endpoints, &answers)),
     )
     .mark_has_reason()
 }
 
-fn format_failures(endpoints: &[String], answers: &[EndpointAnswer]) -> String {
+fn format_endpoint_failures(endpoints: &[String], answers: &[EndpointAnswer]) -> String {
     if answers.iter().all(|one| one.is_refused) {
         let endpoints = endpoints.join(", ");
         let has_cluster = endpoints.replace(' ', "") != DEFAULT_ENDPOINTS
-            || credentials::is_root()
+            || credentials::is_root_operator()
             || SavedLogin::load().is_ok_and(|login| login.is_some());
         let advice = match has_cluster {
             true => {

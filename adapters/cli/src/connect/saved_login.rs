@@ -63,7 +63,7 @@ pub(crate) fn config_folder() -> Option<PathBuf> {
 }
 
 /// The identifier of the certificate authority of the cluster that issued this API key.
-pub(crate) fn authority_id_in_key(api_key: &str) -> Option<&str> {
+pub(crate) fn authority_id_in_api_key(api_key: &str) -> Option<&str> {
     let (_, authority) = api_key.strip_prefix("tnr_")?.split_once('_')?;
     Some(authority)
 }

@@ -2,12 +2,12 @@
 //! They are those of JSON, so a line of JSON keeps its exact meaning.
 
 use std::fmt::Write as _;
-use tenure_core::base::values::mark_invisible_chars;
+use tenure_core::base::value_parsers::chars_with_invisibility;
 
 /// The text with escapes for all such characters, except those in `allowed`.
 pub(crate) fn escape(text: &str, allowed: &[char]) -> String {
     let mut escaped = String::with_capacity(text.len());
-    for (letter, is_invisible) in mark_invisible_chars(text) {
+    for (letter, is_invisible) in chars_with_invisibility(text) {
         match letter {
             _ if !is_invisible || allowed.contains(&letter) => escaped.push(letter),
             '\n' => escaped.push_str("\\n"),

@@ -2,7 +2,7 @@
 
 use crate::output::print::{
     add_mode_to_json, format_duration, format_lock_name, format_mode, format_optional_duration,
-    format_ordinal, join_with, safe_text, to_hex,
+    format_ordinal, join_with, terminal_safe_text, to_hex,
 };
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -30,14 +30,14 @@ pub(crate) fn format_lines(view: &LockView) -> Vec<String> {
     let mut lines = vec![format!("{name}   {state}")];
     for holder in &view.holders {
         lines.push(holder_line(holder, view.holders.len() > 1));
-        lines.extend(other_locks_line(&holder.others));
+        lines.extend(sibling_locks_line(&holder.others));
     }
     if view.holders.len() >= HOLDERS_SHOWN_MAX {
         lines.push(truncated_list_line(HOLDERS_SHOWN_MAX));
     }
     lines.extend(view.delays.iter().map(|lost| {
         let (holder_name, left) = (
-            safe_text(&lost.holder),
+            terminal_safe_text(&lost.holder),
             format_duration(lost.delay_ms.unwrap_or_default()),
         );
         format!(
@@ -59,7 +59,7 @@ fn has_idle_workers(view: &LockView) -> bool {
 }
 
 /// The other locks of the same claim, which end with this one.
-pub(crate) fn other_locks_line(others: &[Key]) -> Option<String> {
+pub(crate) fn sibling_locks_line(others: &[Key]) -> Option<String> {
     let names = join_with(others.iter().map(format_lock_name), ", ");
     (!others.is_empty())
         .then(|| format!("  with      {names}: one claim, whose locks end together"))
@@ -93,7 +93,7 @@ fn format_mode_or_permits(view: &LockView) -> String {
 
 /// One of several holders is shown with its fence.
 fn holder_line(holder: &HolderView, is_one_of_many: bool) -> String {
-    let mut line = format!("  held by   {}", safe_text(&holder.holder));
+    let mut line = format!("  held by   {}", terminal_safe_text(&holder.holder));
     let mut append = |words: String| line += &format!("   {words}");
     if is_one_of_many {
         append(format!(
@@ -117,7 +117,7 @@ fn holder_line(holder: &HolderView, is_one_of_many: bool) -> String {
 
 fn waiter_line((position, waiter): (u64, &WaiterView)) -> String {
     let (holder_name, since) = (
-        safe_text(&waiter.holder),
+        terminal_safe_text(&waiter.holder),
         format_duration(waiter.waiting_ms),
     );
     let priority = match waiter.priority {
@@ -130,15 +130,16 @@ fn waiter_line((position, waiter): (u64, &WaiterView)) -> String {
 
 /// The value, labels and taints of a lock, and its gate.
 fn metadata_lines(metadata: &MetadataView) -> impl Iterator<Item = String> {
-    let written = format!("  written   {}", safe_text(&metadata.value));
+    let written = format!("  written   {}", terminal_safe_text(&metadata.value));
     let mut written = written.trim_end().to_owned();
     for (name, tags) in [("labels", &metadata.labels), ("taints", &metadata.taints)] {
         if !tags.is_empty() {
-            written += &format!("   {name} {}", safe_text(tags.to_string()));
+            written += &format!("   {name} {}", terminal_safe_text(tags.to_string()));
         }
     }
     let written = (metadata.version > Version::default()).then_some(written);
-    let gate = (metadata.gate > Fence::default()).then(|| format!("  gate      fence {}", metadata.gate));
+    let gate =
+        (metadata.gate > Fence::default()).then(|| format!("  gate      fence {}", metadata.gate));
     written.into_iter().chain(gate)
 }
 
@@ -148,13 +149,21 @@ pub(crate) fn to_row(view: &LockView) -> [String; 5] {
         ([one], _) => (
             format_mode_or_permits(view),
             one.remaining_ms,
-            safe_text(&one.holder),
+            terminal_safe_text(&one.holder),
         ),
         ([first, others @ ..], _) => {
-            let others = format!("{} and {} more", safe_text(&first.holder), others.len());
+            let others = format!(
+                "{} and {} more",
+                terminal_safe_text(&first.holder),
+                others.len()
+            );
             (format_mode_or_permits(view), first.remaining_ms, others)
         }
-        ([], Some(lost)) => ("delayed".to_owned(), lost.delay_ms, safe_text(&lost.holder)),
+        ([], Some(lost)) => (
+            "delayed".to_owned(),
+            lost.delay_ms,
+            terminal_safe_text(&lost.holder),
+        ),
         ([], None) if has_idle_workers(view) => ("no item".to_owned(), None, String::new()),
         ([], None) if view.waiting > 0 => ("reserved".to_owned(), None, String::new()),
         ([], None) => ("free".to_owned(), None, String::new()),
@@ -173,7 +182,7 @@ pub(crate) fn to_row(view: &LockView) -> [String; 5] {
 pub(crate) fn to_json(view: &LockView) -> Value {
     let holder = |holder: &HolderView| {
         let value = json!({
-            "holder": crate::output::print::json_text(&holder.holder),
+            "holder": crate::output::print::utf8_lossy(&holder.holder),
             "fence": holder.fence.get(),
             "session": holder.session.map(SessionId::to_hex),
             "held_ms": holder.held_ms,
@@ -185,7 +194,7 @@ pub(crate) fn to_json(view: &LockView) -> Value {
     };
     let waiter = |waiter: &WaiterView| {
         let value = json!({
-            "holder": crate::output::print::json_text(&waiter.holder),
+            "holder": crate::output::print::utf8_lossy(&waiter.holder),
             "ticket": waiter.ticket.to_string(),
             "waiting_ms": waiter.waiting_ms,
             "priority": waiter.priority,
@@ -194,7 +203,7 @@ pub(crate) fn to_json(view: &LockView) -> Value {
     };
     let lost = |lost: &Blocker| {
         let value = json!({
-            "holder": crate::output::print::json_text(&lost.holder),
+            "holder": crate::output::print::utf8_lossy(&lost.holder),
             "fence": lost.fence.get(),
             "lock_delay_remaining_ms": lost.delay_ms,
         });

@@ -120,7 +120,10 @@ pub(crate) fn print_notice(text: fmt::Arguments<'_>) {
 fn write_stderr(lines: &str) {
     // Other lines are results, which may begin with a user's text.
     let lines = match lines.starts_with("tenure: ") {
-        true => escape(&suggested_commands::complete_commands(lines), &['\n']),
+        true => escape(
+            &suggested_commands::complete_commands_in_message(lines),
+            &['\n'],
+        ),
         false => escape(lines, &['\n']),
     };
     // If standard error is closed, the message is lost.

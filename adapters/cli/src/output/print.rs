@@ -15,7 +15,7 @@ use tenure_client::{
 };
 use tenure_core::base::limits::BLOCKERS_SHOWN_MAX;
 use tenure_core::base::token::TokenText;
-use tenure_core::base::values::has_invisible;
+use tenure_core::base::value_parsers::has_invisible_char;
 
 /// The exit status with which shells report a process that SIGPIPE ended.
 const BROKEN_PIPE: i32 = 141;
@@ -34,8 +34,8 @@ pub(crate) fn print_grant(
             "token": token.to_string(),
             "fence": fence.get(),
             "ttl_ms": ttl,
-            "holder": json_text(&grant.holder),
-            "all": parts_json(&grant.parts),
+            "holder": utf8_lossy(&grant.holder),
+            "all": lock_set_to_json(&grant.parts),
         }));
     }
     let mode = format_mode(grant.parts.first().mode);
@@ -64,7 +64,7 @@ fn other_lock_names(parts: &LockSet) -> impl Iterator<Item = String> {
     })
 }
 
-fn parts_json(parts: &LockSet) -> Vec<Value> {
+fn lock_set_to_json(parts: &LockSet) -> Vec<Value> {
     let part = |part: &Part| add_mode_to_json(json!({ "lock": part.key.to_string() }), part.mode);
     parts.iter().map(part).collect()
 }
@@ -108,7 +108,7 @@ pub(crate) fn print_renewal(
         ))?;
     }
     let revoked = |left| format!("  revoked: it ends in {left}, and renewals do not extend it");
-    print_lines(revoked_ms.map(format_rounded_up).map(revoked))
+    print_lines(revoked_ms.map(format_duration_rounded_up).map(revoked))
 }
 
 /// Prints a grant after its modes were changed.
@@ -122,7 +122,7 @@ pub(crate) fn print_conversion(
         return print_line(json!({
             "lock": first.key.to_string(),
             "fence": fence.get(),
-            "all": parts_json(parts),
+            "all": lock_set_to_json(parts),
         }));
     }
     let mode = format_mode(first.mode);
@@ -136,18 +136,18 @@ pub(crate) fn print_conversion(
 /// Warns people that an answer may be outdated. Programs do not read standard error.
 pub(crate) fn warn_if_stale<T>(seen: &Seen<T>) {
     if seen.is_stale {
-        warn_of_stale();
+        print_stale_warning();
     }
 }
 
 /// Says that one server answered alone.
-pub(crate) fn warn_of_stale() {
+pub(crate) fn print_stale_warning() {
     eprintln!("tenure: this is the last state that one server knows; it may be outdated");
 }
 
 /// Prints the dry run of a request. If it would be refused, the command fails as if it had been.
 /// `limits` is a further field of the JSON.
-pub(crate) fn print_explanation(
+pub(crate) fn print_dry_run_result(
     explained: &Explained,
     limits: Option<Value>,
     output: OutputFormat,
@@ -164,7 +164,7 @@ pub(crate) fn print_explanation(
             "position": position,
             "code": no.and_then(|no| codes::by_number(no.code)).map(|code| code.name),
             "detail": no.map(|no| &no.text),
-            "holders": by.iter().map(holder_json).collect::<Vec<_>>(),
+            "holders": by.iter().map(blocker_to_json).collect::<Vec<_>>(),
         });
         if let Some(limits) = limits {
             json["limits"] = limits;
@@ -197,33 +197,33 @@ pub(crate) fn print_explanation(
         Explained::Fail(no) => no.text.clone(),
     })?;
     for holder in by {
-        let (holder_name, fence) = (safe_text(&holder.holder), holder.fence);
+        let (holder_name, fence) = (terminal_safe_text(&holder.holder), holder.fence);
         print_line(format!("  held by   {holder_name}   fence {fence}"))?;
     }
     print_lines((by.len() >= BLOCKERS_SHOWN_MAX).then(|| lock_view::truncated_list_line(by.len())))
 }
 
-pub(crate) fn holder_json(by: &Blocker) -> Value {
-    json!({ "holder": json_text(&by.holder), "fence": by.fence.get() })
+pub(crate) fn blocker_to_json(by: &Blocker) -> Value {
+    json!({ "holder": utf8_lossy(&by.holder), "fence": by.fence.get() })
 }
 
 /// Prints a grant that was taken from its holder, or that was revoked and ends after `after_ms`.
 /// `others` are the other locks of its claim.
-pub(crate) fn print_forced_grant(
+pub(crate) fn print_force_unlock_result(
     name: &Key,
     others: &[Key],
     forced: &Forced,
     after_ms: Option<u64>,
     output: OutputFormat,
 ) -> Result<(), Exit> {
-    let (holder, fence) = (safe_text(&forced.holder), forced.fence);
+    let (holder, fence) = (terminal_safe_text(&forced.holder), forced.fence);
     let remaining_ms = forced.remaining.map(to_millis);
     if output == OutputFormat::Json {
         return print_line(json!({
             "lock": name.to_string(),
             "fence": fence.get(),
             "hard": forced.hard,
-            "holder": json_text(&forced.holder),
+            "holder": utf8_lossy(&forced.holder),
             "remaining_ms": remaining_ms,
             "others": others.iter().map(ToString::to_string).collect::<Vec<_>>(),
         }));
@@ -231,19 +231,19 @@ pub(crate) fn print_forced_grant(
     let how = if forced.hard { "taken" } else { "revoked" };
     let name = format_lock_name(name);
     print_line(format!("{name}   {how} from {holder}   fence {fence}"))?;
-    print_lines(lock_view::other_locks_line(others))?;
+    print_lines(lock_view::sibling_locks_line(others))?;
     if !forced.hard {
         let left = remaining_ms.unwrap_or_default();
         let note = match left > after_ms.unwrap_or_default() {
             true => " (its current lease lasts that long)",
             false => "",
         };
-        let left = format_rounded_up(left);
+        let left = format_duration_rounded_up(left);
         return print_line(format!(
             "  it ends in {left}, or when its holder releases it{note}"
         ));
     }
-    let until = remaining_ms.map(|left| format!("for up to {}", format_rounded_up(left)));
+    let until = remaining_ms.map(|left| format!("for up to {}", format_duration_rounded_up(left)));
     let until = until.as_deref().unwrap_or("forever");
     print_line(format!(
         "  this client may still rely on the lock {until}: only a system that checks fencing tokens refuses its writes"
@@ -252,20 +252,23 @@ pub(crate) fn print_forced_grant(
 
 /// Prints a session that was ended.
 pub(crate) fn print_killed_session(killed: &Killed, output: OutputFormat) -> Result<(), Exit> {
-    let (session, client) = (killed.session.to_hex(), safe_text(&killed.identifier));
+    let (session, client) = (
+        killed.session.to_hex(),
+        terminal_safe_text(&killed.identifier),
+    );
     let remaining_ms = to_millis(killed.remaining);
     if output == OutputFormat::Json {
         return print_line(json!({
             "session": session,
             "hard": true,
-            "identifier": json_text(&killed.identifier),
+            "identifier": utf8_lossy(&killed.identifier),
             "remaining_ms": remaining_ms,
         }));
     }
     print_line(format!("session {session}   ended   {client}").trim_end())?;
     print_line(format!(
         "  its client may still rely on its locks for up to {}: only a system that checks fencing tokens refuses its writes",
-        format_rounded_up(remaining_ms)
+        format_duration_rounded_up(remaining_ms)
     ))
 }
 
@@ -285,12 +288,12 @@ pub(crate) fn format_mode(mode: Mode) -> String {
 }
 
 /// A user's text for people to read: it cannot move the cursor, forge a line or hide a character.
-pub(crate) fn safe_text(bytes: impl AsRef<[u8]>) -> String {
-    escape(&json_text(&bytes), &[])
+pub(crate) fn terminal_safe_text(bytes: impl AsRef<[u8]>) -> String {
+    escape(&utf8_lossy(&bytes), &[])
 }
 
 /// A user's text for JSON.
-pub(crate) fn json_text(bytes: &impl AsRef<[u8]>) -> Cow<'_, str> {
+pub(crate) fn utf8_lossy(bytes: &impl AsRef<[u8]>) -> Cow<'_, str> {
     String::from_utf8_lossy(bytes.as_ref())
 }
 
@@ -300,9 +303,9 @@ pub(crate) fn escape_invisible(text: &str) -> String {
     escape(text, &['\n', '\t', '\u{1b}'])
 }
 
-/// A text of an answer, made safe by [`safe_text`].
+/// A text of an answer, made safe by [`terminal_safe_text`].
 pub(crate) fn safe_json_text(value: &Value) -> String {
-    safe_text(value.as_str().unwrap_or_default())
+    terminal_safe_text(value.as_str().unwrap_or_default())
 }
 
 /// The elements of a list in an answer. Empty if the value is no list.
@@ -311,16 +314,21 @@ pub(crate) fn array_or_empty(value: &Value) -> &[Value] {
 }
 
 /// The reason for an event, after the operator who caused it, if there is one.
-pub(crate) fn format_cause(cause: &Cause) -> String {
+pub(crate) fn format_event_cause(cause: &Cause) -> String {
     let parts = [&cause.by, &cause.reason].into_iter();
-    join_with(parts.filter(|part| !part.is_empty()).map(safe_text), ": ")
+    join_with(
+        parts
+            .filter(|part| !part.is_empty())
+            .map(terminal_safe_text),
+        ": ",
+    )
 }
 
 /// The name of a lock for people to read and to paste into a command. With an invisible character
 /// it is in quotes, since only there an escape is read.
 pub(crate) fn format_lock_name(key: &Key) -> String {
     let name = key.to_string();
-    match has_invisible(&name) {
+    match has_invisible_char(&name) {
         true => key.in_quotes(),
         false => name,
     }
@@ -349,7 +357,7 @@ pub(crate) fn format_duration(millis: u64) -> String {
 }
 
 /// An upper limit for a duration. It is rounded up, so that an operator waits long enough.
-pub(crate) fn format_rounded_up(millis: u64) -> String {
+pub(crate) fn format_duration_rounded_up(millis: u64) -> String {
     let unit = match millis {
         0..1_000 => 1,
         1_000..120_000 => 1_000,
@@ -396,9 +404,13 @@ pub(crate) fn join_with(all: impl IntoIterator<Item: Display>, separator: &str) 
 /// The end of a message that lists the holders.
 pub(crate) fn format_holders(by: &[Blocker]) -> String {
     let each = by.iter().map(|by| {
-        let held = format!("{} under fence {}", safe_text(&by.holder), by.fence);
+        let held = format!(
+            "{} under fence {}",
+            terminal_safe_text(&by.holder),
+            by.fence
+        );
         match by.delay_ms {
-            Some(left) => format!("{held}, lost, free in {}", format_rounded_up(left)),
+            Some(left) => format!("{held}, lost, free in {}", format_duration_rounded_up(left)),
             None => held,
         }
     });
@@ -418,11 +430,14 @@ pub(crate) enum OutputFormat {
 
 #[cfg(test)]
 mod tests {
-    use super::{format_duration, format_ordinal, format_rounded_up, safe_text};
+    use super::{format_duration, format_duration_rounded_up, format_ordinal, terminal_safe_text};
 
     #[test]
     fn untrusted_text_is_printed_without_control_characters() {
-        assert_eq!(safe_text(b"bob\x1b[2J\nroot"), r"bob\u001b[2J\nroot");
+        assert_eq!(
+            terminal_safe_text(b"bob\x1b[2J\nroot"),
+            r"bob\u001b[2J\nroot"
+        );
     }
 
     #[test]
@@ -432,12 +447,12 @@ mod tests {
             .into();
         assert_eq!(times, ["7 ms", "1 s", "119 s", "2 min", "2 h"]);
         let bounds: Vec<String> = [7, 1_001, 119_999, 120_001, 299_999, 7_200_001]
-            .map(format_rounded_up)
+            .map(format_duration_rounded_up)
             .into();
         assert_eq!(bounds, ["7 ms", "2 s", "2 min", "3 min", "5 min", "3 h"]);
         let almost_a_year = 365 * 86_400_000 - 1;
         assert_eq!(
-            [format_duration, format_rounded_up].map(|it| it(almost_a_year)),
+            [format_duration, format_duration_rounded_up].map(|it| it(almost_a_year)),
             ["364 d", "365 d"]
         );
         let ordinals: Vec<String> = [1, 2, 3, 4, 11, 12, 13, 21, 112].map(format_ordinal).into();

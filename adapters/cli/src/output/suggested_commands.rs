@@ -37,7 +37,7 @@ pub(crate) fn remember_flags(arguments: &[OsString], parser: fn() -> Command) {
 }
 
 /// Adds the user's flags to the commands in a message, and lets no error code follow a command.
-pub(crate) fn complete_commands(message: &str) -> String {
+pub(crate) fn complete_commands_in_message(message: &str) -> String {
     let lines = message.split('\n');
     let lines = lines.map(|line| move_code_before_command(line).unwrap_or_else(|| line.to_owned()));
     let message = join_with(lines, "\n");
@@ -53,7 +53,7 @@ fn move_code_before_command(line: &str) -> Option<String> {
     let (text, code) = line.strip_suffix(')')?.rsplit_once(" (")?;
     codes::ALL.iter().find(|known| known.name == code)?;
     let is_last_command =
-        |rest: &str| rest.starts_with(PROGRAM) && first_command(rest).0 == rest.len();
+        |rest: &str| rest.starts_with(PROGRAM) && split_leading_command(rest).0 == rest.len();
     let mut colons = text.match_indices(": ").map(|(at, _)| at);
     let colon = colons.find(|at| &text[..*at] != "tenure" && is_last_command(&text[at + 2..]))?;
     let (problem, advice) = text.split_at(text[..colon].rfind("; ").unwrap_or(colon));
@@ -67,7 +67,8 @@ pub(crate) fn unknown_zone_advice() -> String {
         .find(|(name, _)| *name == "--zone");
     let zone = flag.map(|(_, zone)| zone.clone());
     let zone = zone.or_else(|| std::env::var("TENURE_ZONE").ok());
-    let zone = crate::output::print::safe_text(&*shell_quote::quote(zone.unwrap_or_default()));
+    let zone =
+        crate::output::print::terminal_safe_text(&*shell_quote::quote(zone.unwrap_or_default()));
     format!(
         "`tenure zone ls` lists the zones, and `tenure zone {zone} locks=none` creates this one"
     )
@@ -102,7 +103,7 @@ fn add_flags(message: &str, invocation: &Invocation) -> String {
         let follows_colon = done.ends_with(": ") && done != "tenure: ";
         let (length, missing) = match done.is_empty() || done.ends_with('`') || follows_colon {
             true => {
-                let (length, outline) = first_command(rest);
+                let (length, outline) = split_leading_command(rest);
                 (length, missing_flags(&outline, invocation))
             }
             false => (PROGRAM.len(), String::new()),
@@ -115,7 +116,7 @@ fn add_flags(message: &str, invocation: &Invocation) -> String {
 }
 
 /// The length of the command at the start of `text`, and the command without what it quotes.
-fn first_command(text: &str) -> (usize, String) {
+fn split_leading_command(text: &str) -> (usize, String) {
     let (mut outline, mut is_quoted) = (String::new(), false);
     let mut letters = text.char_indices();
     while let Some((at, letter)) = letters.next() {
@@ -157,7 +158,7 @@ fn missing_flags(outline: &str, Invocation { flags, parser }: &Invocation) -> St
 
 #[cfg(test)]
 mod tests {
-    use super::{Invocation, add_flags, complete_commands, inherited_flags};
+    use super::{Invocation, add_flags, complete_commands_in_message, inherited_flags};
     use crate::commands::Cli;
     use clap::CommandFactory as _;
 
@@ -172,12 +173,12 @@ mod tests {
         ] {
             let message = marked.replace('C', "") + " (forbidden)\n";
             assert_eq!(
-                complete_commands(&message),
+                complete_commands_in_message(&message),
                 marked.replace('C', " (forbidden)") + "\n"
             );
         }
         let remark = "tenure: run: tenure doctor (as root)";
-        assert_eq!(complete_commands(remark), remark);
+        assert_eq!(complete_commands_in_message(remark), remark);
     }
 
     #[test]

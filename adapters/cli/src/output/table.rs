@@ -15,10 +15,10 @@ const COLUMN_MAX: usize = HOLDER_BYTES_MAX;
 
 /// A table with `N` columns that is printed page by page.
 pub(crate) struct TablePrinter<const N: usize> {
-    head: Option<[&'static str; N]>,
+    header: Option<[&'static str; N]>,
     widths: [usize; N],
     /// The width of the terminal. Output for programs is never cut.
-    ends_at: Option<usize>,
+    max_width: Option<usize>,
 }
 
 impl<const N: usize> TablePrinter<N> {
@@ -30,8 +30,8 @@ impl<const N: usize> TablePrinter<N> {
     pub(crate) fn with_max_width(head: [&'static str; N], ends_at: Option<usize>) -> Self {
         Self {
             widths: head.map(str::width),
-            head: Some(head),
-            ends_at,
+            header: Some(head),
+            max_width: ends_at,
         }
     }
 
@@ -44,7 +44,7 @@ impl<const N: usize> TablePrinter<N> {
     }
 
     pub(crate) fn format_rows(&mut self, rows: &[[String; N]]) -> Vec<String> {
-        let widest = self.ends_at.map_or(COLUMN_MAX, |width| width / 2);
+        let widest = self.max_width.map_or(COLUMN_MAX, |width| width / 2);
         // Escapes are wider than the characters that they stand for.
         let visible = |row: &[String; N]| row.each_ref().map(|cell| escape_invisible(cell));
         let rows = Vec::from_iter(rows.iter().map(visible));
@@ -53,20 +53,20 @@ impl<const N: usize> TablePrinter<N> {
                 *width = cell.width().min(widest).max(*width);
             }
         }
-        let head = self.head.take().map(|head| head.map(str::to_owned));
+        let head = self.header.take().map(|head| head.map(str::to_owned));
         let all = head.iter().chain(&rows);
         all.map(|row| self.format_row(row)).collect()
     }
 
     fn format_row(&self, row: &[String; N]) -> String {
         let cells = self.widths.iter().zip(row);
-        let cells = cells.map(|(width, cell)| match self.ends_at {
+        let cells = cells.map(|(width, cell)| match self.max_width {
             Some(_) => pad_to_width(&truncate_to_width(cell, *width), *width),
             None => pad_to_width(cell, *width),
         });
         let text = join_with(cells, "  ");
         let text = text.trim_end();
-        self.ends_at
+        self.max_width
             .map_or_else(|| text.to_owned(), |width| truncate_to_width(text, width))
     }
 }
@@ -105,7 +105,7 @@ pub(crate) enum TextColor {
     Good,
     Warning,
     Bad,
-    Head,
+    Header,
 }
 
 /// Colours a text if standard output is a terminal and `NO_COLOR` is not set.
@@ -120,7 +120,7 @@ pub(crate) fn colorize(text: &str, tone: TextColor) -> String {
         TextColor::Good => text.dark_green(),
         TextColor::Warning => text.dark_yellow(),
         TextColor::Bad => text.dark_red().bold(),
-        TextColor::Head => text.bold(),
+        TextColor::Header => text.bold(),
     };
     painted.to_string()
 }

@@ -42,10 +42,7 @@ fn a_set_of_pairs_is_a_lock_like_any() {
     let (fence, _) = token.split_once('.').expect("the fence is first");
     let view = service.run_ok(&["show", typed]);
     let first = format!("{name}   exclusive   fence {fence}\n");
-    assert!(
-        view.starts_with(&first) && view.contains("ann"),
-        "{view}"
-    );
+    assert!(view.starts_with(&first) && view.contains("ann"), "{view}");
     let listed = service.run_ok(&["ls"]);
     let row = listed.lines().nth(1).expect("the lock is there");
     assert!(row.starts_with(name), "{row}");

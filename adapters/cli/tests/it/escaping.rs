@@ -47,7 +47,8 @@ fn invisible_characters_are_escaped_for_people_and_exact_in_json() {
             ESCAPED.iter().any(|it| printed.contains(it)),
             "{line}: {printed}"
         );
-        let is_raw = printed.contains(['\u{202e}', '\u{200b}', '\u{1b}']) || printed.contains("d\ne");
+        let is_raw =
+            printed.contains(['\u{202e}', '\u{200b}', '\u{1b}']) || printed.contains("d\ne");
         assert!(!is_raw, "{line}: {printed}");
     }
     let forced = json(&format!(

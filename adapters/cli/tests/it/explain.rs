@@ -35,8 +35,5 @@ fn an_operator_asks_first() {
     assert_fails(&wrong, 1, &["proof"]);
 
     let view = service.run_ok(&["show", "backup/db"]);
-    assert!(
-        view.contains("cron") && !view.contains("written"),
-        "{view}"
-    );
+    assert!(view.contains("cron") && !view.contains("written"), "{view}");
 }

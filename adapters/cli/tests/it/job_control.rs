@@ -175,7 +175,8 @@ fn the_terminal_is_the_commands_and_then_the_scripts() {
     let mut shell = shell(&service);
     let script = service.file("script");
     let prompt = "read a </dev/tty; echo got $a";
-    let commands = format!("$LOCK job -- sh -c '{prompt}' | cat\n$LOCK job -- true\nread a; echo then $a");
+    let commands =
+        format!("$LOCK job -- sh -c '{prompt}' | cat\n$LOCK job -- true\nread a; echo then $a");
     fs::write(&script, commands).expect("there is room");
     shell.press(&format!("bash {script}\n"));
     shell.press("blue\n");

@@ -121,7 +121,10 @@ fn a_user_sees_which_limit_a_claim_waits_for() {
     let mut stderr = String::new();
     errors.read_line(&mut stderr).expect("it is text");
     let full = r#"waiting for a permit: limit per-repo allows 1 at once for {repo="web"}"#;
-    assert!(stderr.contains(full) && stderr.contains("ann under"), "{stderr}");
+    assert!(
+        stderr.contains(full) && stderr.contains("ann under"),
+        "{stderr}"
+    );
     let counters = service.run_ok(&["ls", "--selector", "_limit = any"]);
     let row = counters.lines().nth(1).unwrap_or_default();
     let last: Vec<&str> = row.split_whitespace().rev().take(2).collect();

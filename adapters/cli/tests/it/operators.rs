@@ -49,9 +49,8 @@ fn an_operator_takes_the_grant_that_was_inspected() {
 fn a_command_whose_lock_is_wanted_back_is_told_and_ended_in_time() {
     let service = Service::start();
     let log = service.file("said");
-    let script = format!(
-        "trap 'echo bye >>{log}; exit' TERM; echo hi >{log}; while :; do sleep 0.01; done"
-    );
+    let script =
+        format!("trap 'echo bye >>{log}; exit' TERM; echo hi >{log}; while :; do sleep 0.01; done");
     // If the lock were lost instead of released, no client would get it for a minute.
     let words = [
         "lock",

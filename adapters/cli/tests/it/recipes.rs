@@ -209,7 +209,12 @@ fn a_claim_that_a_proxy_ends_keeps_its_position() {
     let proxy = TcpListener::bind("127.0.0.1:0").expect("a port is free");
     let url = format!("http://{}", proxy.local_addr().expect("it listens"));
     let (sender, clients) = channel();
-    std::thread::spawn(move || proxy.incoming().flatten().try_for_each(|it| sender.send(it)));
+    std::thread::spawn(move || {
+        proxy
+            .incoming()
+            .flatten()
+            .try_for_each(|it| sender.send(it))
+    });
     let forward = || {
         let client = clients.recv_timeout(PATIENCE).expect("curl connects");
         let head = head(&mut BufReader::new(&client)).expect("it asks");

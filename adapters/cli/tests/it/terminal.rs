@@ -22,7 +22,7 @@ pub(crate) struct Terminal {
     /// The end that the process reads and writes.
     inside: File,
     before: Termios,
-    drawn: Receiver<String>,
+    output: Receiver<String>,
     /// Output that no test has checked yet.
     unseen: String,
 }
@@ -59,7 +59,7 @@ impl Terminal {
             keys,
             inside,
             before,
-            drawn: output,
+            output,
             unseen: String::new(),
         }
     }
@@ -71,7 +71,7 @@ impl Terminal {
                 let rest = self.unseen.split_off(at + text.len());
                 return std::mem::replace(&mut self.unseen, rest);
             }
-            let more = self.drawn.recv_timeout(TIMEOUT);
+            let more = self.output.recv_timeout(TIMEOUT);
             let more = more.unwrap_or_else(|_| panic!("no {text:?} in {:?}", self.unseen));
             self.unseen += &more;
         }
@@ -86,7 +86,7 @@ impl Terminal {
     pub(crate) fn close(&mut self) {
         self.keys = File::open("/dev/null").expect("it is there");
         // The thread that reads the screen closes its end at the next output that has no receiver.
-        self.drawn = channel().1;
+        self.output = channel().1;
         drop(self.inside.write_all(b"\n")); // unless other output has ended that thread
     }
 

@@ -60,7 +60,10 @@ fn without_a_terminal_it_prints_one_picture() {
     let service = contended();
     let screen = service.run_ok(&["top"]);
     let lines: Vec<&str> = screen.lines().collect();
-    assert!(lines[0].starts_with("server 1 leads, 1 of 1 up"), "{screen}");
+    assert!(
+        lines[0].starts_with("server 1 leads, 1 of 1 up"),
+        "{screen}"
+    );
     assert!(lines[4].starts_with("WAIT  LONGEST  HELD"), "{screen}");
     assert!(
         lines[5].contains("busy") && lines[6].contains("quiet"),

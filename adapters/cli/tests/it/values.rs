@@ -82,7 +82,10 @@ fn a_refusal_says_what_to_write_and_no_secret() {
         let stderr = String::from_utf8_lossy(&refused.stderr);
         assert_eq!(refused.status.code(), Some(2), "{stderr}");
         assert!(stderr.contains(hint), "no {hint:?} in {stderr}");
-        assert!(!stderr.contains(&secret) && !stderr.contains(cut), "{stderr}");
+        assert!(
+            !stderr.contains(&secret) && !stderr.contains(cut),
+            "{stderr}"
+        );
     }
     let mut loud = tenure(&["serve", "--dev"]);
     let refused = loud.env("TENURE_LOG", "verbose").output();

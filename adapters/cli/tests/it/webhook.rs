@@ -106,7 +106,11 @@ fn a_server_posts_what_the_manual_shows_and_never_logs_its_token() {
     assert_eq!(header(head, "Authorization"), Some("Bearer first-secret"));
     let mut documented: Value = serde_json::from_str(example("json")).expect("it is JSON");
     for field in ["incarnation", "boot", "sequence"] {
-        assert_eq!(documented[field].is_string(), body[field].is_string(), "{field}");
+        assert_eq!(
+            documented[field].is_string(),
+            body[field].is_string(),
+            "{field}"
+        );
         documented[field] = body[field].clone();
     }
     let config: Value = serde_json::from_str(&get(&members, "/v1/config").1).expect("it is JSON");

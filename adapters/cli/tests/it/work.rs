@@ -217,7 +217,9 @@ fn a_worker_outlasts_a_restart_of_the_server() {
 
     service.kill_server();
     fs::write(&go, "").expect("there is room");
-    wait_until("its report waits", || has_logged("no server has the result"));
+    wait_until("its report waits", || {
+        has_logged("no server has the result")
+    });
     service.start_server();
     wait_until("it is done", || states(&service) == json!([]));
 

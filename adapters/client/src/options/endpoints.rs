@@ -5,7 +5,7 @@ use std::future::Future;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use tenure_core::base::values::{Address, AddressError, trim_pasted};
+use tenure_core::base::value_parsers::{Address, AddressError, trim_pasted_value};
 use tenure_core::client::CONNECT_TIMEOUT;
 use tenure_rt::net::{Dialer, Stream};
 
@@ -27,7 +27,7 @@ impl Options {
     ///
     /// The text is none of these.
     pub fn parse_endpoint(text: &str) -> Result<Address, AddressError> {
-        let text = trim_pasted(text);
+        let text = trim_pasted_value(text);
         let (port, rest) = match text.split_once("://") {
             Some((scheme, rest)) if scheme.eq_ignore_ascii_case("https") => (443, rest),
             Some((scheme, rest)) if scheme.eq_ignore_ascii_case("http") => (80, rest),
@@ -89,7 +89,7 @@ impl Endpoints {
     }
 
     /// The first bytes to send after the last dial has succeeded.
-    pub(crate) fn probe_bytes(&self) -> &'static [u8] {
+    pub(crate) fn port_probe_bytes(&self) -> &'static [u8] {
         match self.is_final.get(self.dialed) {
             Some(false) => Options::PORT_PROBE,
             Some(true) | None => &[],
@@ -98,7 +98,7 @@ impl Endpoints {
 
     /// Handles bytes that arrived on the connection. If they show that the port is that of HTTP,
     /// returns the index of its address, which was replaced and must be dialed again.
-    pub(crate) fn on_bytes_received(&mut self, bytes: &[u8]) -> Option<usize> {
+    pub(crate) fn redirect_if_http_port(&mut self, bytes: &[u8]) -> Option<usize> {
         let server = self.dialed;
         let was_final = std::mem::replace(self.is_final.get_mut(server)?, true);
         if was_final || !bytes.starts_with(HTTP) {

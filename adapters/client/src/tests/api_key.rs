@@ -59,7 +59,7 @@ fn a_running_client_uses_the_new_api_key_in_its_file_and_the_authority_that_it_n
             OnLoopback::Tls,
         );
         let mut options = Options::new([address]).api_key_file(&file).dialer(dialer);
-        options.look_every = Duration::from_millis(5);
+        options.key_poll_interval = Duration::from_millis(5);
         let client = Client::connect(options).expect("the options are good");
         drop(spawn(async move { client.servers().await }));
         let (open, proof) = accept_principal(&listener).await;

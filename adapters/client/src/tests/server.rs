@@ -17,7 +17,7 @@ use tenure_rt::{clock, spawn};
 
 const LIMITS: OutputLimits = OutputLimits {
     output_bytes_max: 32 << 20,
-    deaf_above_bytes: None,
+    pause_read_bytes: None,
 };
 
 struct Conn {
@@ -161,7 +161,7 @@ impl Server {
         }
         let mut world = self.world();
         if let Some(gone) = world.conns.remove(&conn) {
-            for request in gone.server.open_requests() {
+            for request in gone.server.open_request_numbers() {
                 let tag = Tag { conn, request };
                 world.step(Input::Gone {
                     tag,

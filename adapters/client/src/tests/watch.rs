@@ -40,7 +40,7 @@ fn a_watcher_gets_each_event_once_and_another_resumes_from_there() {
         held.release().await.expect("the server answers");
         let all = EventQuery {
             of: Scope::Locks {
-                prefix: path_prefix("y"),
+                prefix: encode_path_prefix("y"),
                 selector: None,
             },
             after: Some(EventId::default()),

@@ -78,7 +78,7 @@ fn run_printing_acks(mut disk: Disk, mut next: Slot) -> Result<(), DiskError> {
     loop {
         number = number.next();
         disk.append(number, &sample_record(next))?;
-        disk.seal()?.sync()?;
+        disk.seal_group()?.sync()?;
         if writeln!(out, "{next}").and_then(|()| out.flush()).is_err() {
             return Ok(());
         }
@@ -95,7 +95,7 @@ fn bench(mut disk: Disk, mut next: Slot) -> Result<(), DiskError> {
         let start = Instant::now();
         number = number.next();
         disk.append(number, &record)?;
-        disk.seal()?.sync()?;
+        disk.seal_group()?.sync()?;
         times.push(start.elapsed());
         next = next.next();
     }

@@ -47,7 +47,7 @@ fn assert_refuses_all(disk: &mut Disk) {
     let hint = Record::DecidedHint { upto: Slot::new(0) };
     let appended = disk.append(RecordNo::new(9), &hint);
     assert!(matches!(appended, Err(DiskError::Failed)));
-    assert!(matches!(disk.seal(), Err(DiskError::Failed)));
+    assert!(matches!(disk.seal_group(), Err(DiskError::Failed)));
     assert!(matches!(
         disk.store_promise(ballot(9), None),
         Err(DiskError::Failed)
@@ -63,9 +63,9 @@ fn after_a_failed_sync_everything_is_refused() {
     disk.active.redirect_file(unsyncable_file());
     let hint = Record::DecidedHint { upto: Slot::new(0) };
     disk.append(RecordNo::new(1), &hint).unwrap();
-    let failed = disk.seal().unwrap().sync().unwrap_err();
+    let failed = disk.seal_group().unwrap().sync().unwrap_err();
     assert!(
-        matches!(&failed, DiskError::Io { doing: "synced", path, .. } if path.ends_with("wal/00000001.seg")),
+        matches!(&failed, DiskError::Io { action: "synced", path, .. } if path.ends_with("wal/00000001.seg")),
         "{failed}"
     );
     assert_refuses_all(&mut disk);
@@ -81,7 +81,7 @@ fn after_a_failed_promise_everything_is_refused() {
         .redirect_file(unsyncable_file());
     let failed = first.store_promise(ballot(4), None).unwrap_err();
     assert!(
-        matches!(&failed, DiskError::Io { doing: "synced", path, .. } if path.ends_with("superblock")),
+        matches!(&failed, DiskError::Io { action: "synced", path, .. } if path.ends_with("superblock")),
         "{failed}"
     );
     assert_refuses_all(&mut first);

@@ -5,12 +5,12 @@ use super::{DiskOpener, DiskOptions, SUPERBLOCK, check_formatted};
 use crate::directory_lock::DirectoryLock;
 use crate::disk::DiskState;
 use crate::error::DiskError;
-use crate::files::TracedFs;
-use crate::log_end_file::{EndFile, check_end};
+use crate::log_end_file::{LogEndFile, check_log_end_not_lost};
 use crate::log_read::LogRead;
 use crate::segments::Segments;
 use crate::snapshots::SnapshotFiles;
 use crate::superblock::SuperblockFile;
+use crate::traced_fs::TracedFs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,7 +37,7 @@ impl DiskOpener {
     /// The directory is in use or has no valid superblock; or a system call failed.
     pub fn begin_reading(dir: &Path) -> Result<Self, DiskError> {
         check_formatted(dir)?;
-        Self::open_read_only(dir, DirectoryLock::take_for_reading(dir)?)
+        Self::open_read_only(dir, DirectoryLock::acquire_for_reading(dir)?)
     }
 
     /// Like [`DiskOpener::begin_reading`], but a server may start meanwhile. Its changes can look like
@@ -46,9 +46,9 @@ impl DiskOpener {
     /// # Errors
     ///
     /// As for [`DiskOpener::begin_reading`].
-    pub fn begin_checking(dir: &Path) -> Result<Self, DiskError> {
+    pub fn begin_reading_unlocked(dir: &Path) -> Result<Self, DiskError> {
         check_formatted(dir)?;
-        drop(DirectoryLock::take_for_reading(dir)?);
+        drop(DirectoryLock::acquire_for_reading(dir)?);
         Self::open_read_only(dir, DirectoryLock::unlocked())
     }
 
@@ -69,24 +69,25 @@ impl DiskOpener {
             file,
             superblock,
             // `finish_reading` reports an error of this file.
-            reached: EndFile::read(dir, identity.incarnation).unwrap_or_default(),
+            end_marker: LogEndFile::read(dir, identity.incarnation).unwrap_or_default(),
             shared,
             newest: keeper.list()?.first().copied(),
-            keeper,
+            snapshots: keeper,
             log: None,
         })
     }
 
     /// Recovers the log above the snapshot that was read. A log without its end is no error, since
-    /// it may be the best that is left: see [`StoredLog::check_end`].
+    /// it may be the best that is left: see [`StoredLog::check_log_end_not_lost`].
     ///
     /// # Errors
     ///
     /// The log begins above the snapshot, or is damaged; or a system call failed.
     pub fn finish_reading(mut self) -> Result<(StoredLog, RecoveredState), DiskError> {
         let tail = self.read_log()?.tail;
-        let reached = EndFile::read(&self.dir, self.superblock().identity.incarnation);
-        let end_check = reached.and_then(|reached| check_end(&self.dir, reached, tail.end()));
+        let reached = LogEndFile::read(&self.dir, self.superblock().identity.incarnation);
+        let end_check =
+            reached.and_then(|reached| check_log_end_not_lost(&self.dir, reached, tail.end()));
         let (recovered, writer) = tail.confirm_durable();
         let log = StoredLog {
             dir: self.dir,
@@ -105,14 +106,14 @@ impl StoredLog {
     /// # Errors
     ///
     /// A segment can't be read, or is damaged.
-    pub fn load(&mut self, from: Slot, upto: Slot) -> Result<Vec<Entry>, DiskError> {
+    pub fn load_entries(&mut self, from: Slot, upto: Slot) -> Result<Vec<Entry>, DiskError> {
         let read = LogRead {
             dir: self.dir.clone(),
             segments: self.segments.clone(),
-            plan: self.writer.index().plan_read(from, upto),
+            plan: self.writer.slot_index().plan_read(from, upto),
             unsynced: None,
         };
-        read.run()
+        read.read_entries()
     }
 
     /// Checks that the log has all that was ever synced to it.
@@ -120,7 +121,7 @@ impl StoredLog {
     /// # Errors
     ///
     /// The log has lost its end, or the file that would tell is damaged. A server would not start.
-    pub fn check_end(self) -> Result<(), DiskError> {
+    pub fn check_log_end_not_lost(self) -> Result<(), DiskError> {
         self.end_check
     }
 }

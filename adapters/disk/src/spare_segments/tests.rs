@@ -1,7 +1,7 @@
-use super::Spares;
-use crate::files::TracedFs;
+use super::SpareSegments;
+use crate::file_events::FileEvent;
 use crate::segments::Segments;
-use crate::trace::FileEvent;
+use crate::traced_fs::TracedFs;
 use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
 use tempfile::TempDir;
@@ -16,7 +16,7 @@ fn asking_whether_a_segment_is_finished_does_not_wait_for_it() {
     let segments = Segments::new(dir.path(), TracedFs::new(Some(trace)));
     std::fs::create_dir(segments.folder()).unwrap();
     let (sizes, first) = (SegmentSizes::new(32 << 10, 64 << 10), SegmentNo::new(2));
-    let mut spares = Spares::new(segments, sizes, first, Vec::new(), Arc::default());
+    let mut spares = SpareSegments::new(segments, sizes, first, Vec::new(), Arc::default());
     events.recv().unwrap();
     assert!(spares.is_next_unfinished());
     drop(events);
@@ -26,14 +26,14 @@ fn asking_whether_a_segment_is_finished_does_not_wait_for_it() {
 
 /// In how many steps a segment of 1 MiB is filled while so many others are ready. `meanwhile` runs when
 /// its file was created.
-fn count_fill_steps(ready: u64, meanwhile: fn(&mut Spares)) -> usize {
+fn count_fill_steps(ready: u64, meanwhile: fn(&mut SpareSegments)) -> usize {
     let dir = TempDir::new().unwrap();
     let (trace, events) = sync_channel(0);
     let segments = Segments::new(dir.path(), TracedFs::new(Some(trace)));
     std::fs::create_dir(segments.folder()).unwrap();
     let found = (0..ready).map(|nth| (SegmentNo::new(2 + nth), tempfile::tempfile().unwrap()));
     let (sizes, first) = (SegmentSizes::new(1 << 20, 1 << 20), SegmentNo::new(2));
-    let mut spares = Spares::new(segments, sizes, first, found.collect(), Arc::default());
+    let mut spares = SpareSegments::new(segments, sizes, first, found.collect(), Arc::default());
     events.recv().unwrap();
     meanwhile(&mut spares);
     let filling = events

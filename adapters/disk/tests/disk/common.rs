@@ -83,14 +83,14 @@ pub(crate) fn fresh(dir: &Path) -> Disk {
 /// Appends a record and syncs it.
 pub(crate) fn put(disk: &mut Disk, number: u64, record: &Record) -> Result<(), DiskError> {
     disk.append(RecordNo::new(number), record)?;
-    let through = disk.seal()?.sync()?;
+    let through = disk.seal_group()?.sync()?;
     assert_eq!(through, Some(RecordNo::new(number)));
     Ok(())
 }
 
 pub(crate) fn load(disk: &Disk, from: u64, upto: u64) -> Vec<Entry> {
     let read = disk.plan_read(Slot::new(from), Slot::new(upto));
-    read.unwrap().run().unwrap()
+    read.unwrap().read_entries().unwrap()
 }
 
 pub(crate) fn slots(recovered: &RecoveredState) -> Vec<u64> {

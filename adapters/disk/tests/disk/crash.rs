@@ -58,10 +58,10 @@ fn record_trace(dir: &Path) -> Vec<FileEvent> {
         disk.append(RecordNo::new(number), &accepted(slot, len))
             .unwrap();
         if slot % 3 != 0 {
-            disk.seal().unwrap().sync().unwrap();
+            disk.seal_group().unwrap().sync().unwrap();
         }
         if slot % 5 == 0 {
-            disk.seal().unwrap().sync().unwrap();
+            disk.seal_group().unwrap().sync().unwrap();
         }
     }
     drop(disk);
@@ -116,7 +116,8 @@ fn every_crash_image_gives_the_synced_groups_and_at_most_the_next() {
                         2 => atom < cut,
                         _ => mask >> (atom % 64) & 1 == 1,
                     };
-                    let found = recover_torn_write(&files, dir.path(), path, *offset, bytes, survives);
+                    let found =
+                        recover_torn_write(&files, dir.path(), path, *offset, bytes, survives);
                     assert!(
                         found == durable || found == whole,
                         "{found:?} after {durable:?}"

@@ -27,7 +27,7 @@ fn what_was_synced_is_there_after_a_restart() {
         upto: Slot::new(45),
     };
     disk.append(RecordNo::new(51), &hint).unwrap();
-    disk.seal().unwrap().sync().unwrap();
+    disk.seal_group().unwrap().sync().unwrap();
     drop(disk);
     let (mut disk, recovered) = open(dir.path()).unwrap();
     assert_eq!(recovered.boot, Boot::new(2));
@@ -73,9 +73,9 @@ fn readers_share_a_directory_with_each_other_and_not_with_a_server() {
 fn a_check_of_a_directory_keeps_no_server_from_starting() {
     let dir = TempDir::new().unwrap();
     drop(fresh(dir.path()));
-    let _check = DiskOpener::begin_checking(dir.path()).unwrap();
+    let _check = DiskOpener::begin_reading_unlocked(dir.path()).unwrap();
     let _server = open(dir.path()).unwrap();
-    let late = DiskOpener::begin_checking(dir.path());
+    let late = DiskOpener::begin_reading_unlocked(dir.path());
     assert!(matches!(late, Err(DiskError::InUse(_))));
 }
 
@@ -178,7 +178,7 @@ fn damage_is_named_and_nothing_is_repaired() {
     let dir = TempDir::new().unwrap();
     let mut disk = fresh(dir.path());
     put(&mut disk, 1, &accepted(1, 100)).unwrap();
-    disk.seal().unwrap().sync().unwrap();
+    disk.seal_group().unwrap().sync().unwrap();
     drop(disk);
     let path = dir.path().join("wal/00000001.seg");
     let mut bytes = fs::read(&path).unwrap();
@@ -208,23 +208,26 @@ fn one_group_at_a_time_is_synced() {
     let dir = TempDir::new().unwrap();
     let mut disk = fresh(dir.path());
     disk.append(RecordNo::new(1), &accepted(1, 10)).unwrap();
-    let sealed = disk.seal().unwrap();
+    let sealed = disk.seal_group().unwrap();
     assert!(!sealed.is_empty());
     // Appending and reading go on, but sealing must wait.
     disk.append(RecordNo::new(2), &accepted(2, 10)).unwrap();
     assert_eq!(load(&disk, 1, 1), [entry(1, 10)]);
-    assert!(matches!(disk.seal(), Err(DiskError::NotSynced)));
+    assert!(matches!(disk.seal_group(), Err(DiskError::NotSynced)));
     let synced = std::thread::spawn(move || sealed.sync()).join().unwrap();
     assert_eq!(synced.unwrap(), Some(RecordNo::new(1)));
-    assert_eq!(disk.seal().unwrap().sync().unwrap(), Some(RecordNo::new(2)));
+    assert_eq!(
+        disk.seal_group().unwrap().sync().unwrap(),
+        Some(RecordNo::new(2))
+    );
     // Then one trailing seal follows, and no second one.
     assert!(!{
-        let trailing = disk.seal().unwrap();
+        let trailing = disk.seal_group().unwrap();
         let empty = trailing.is_empty();
         trailing.sync().unwrap();
         empty
     });
-    assert!(disk.seal().unwrap().is_empty());
+    assert!(disk.seal_group().unwrap().is_empty());
 }
 
 /// The thread that appends is the node's. Each operation on a file waits here until the test has
@@ -257,12 +260,12 @@ fn appending_sealing_and_planning_wait_for_no_file() {
     beside(&events, || writer.store_promise(ballot(1), None).unwrap());
     for slot in 1..=12 {
         let record = accepted(slot, 20_000);
-        while disk.is_segment_pending(Some(&record)) {
+        while disk.is_awaiting_segment(Some(&record)) {
             drop(events.recv_timeout(Duration::from_millis(1)));
         }
         disk.append(RecordNo::new(slot), &record).unwrap();
-        let sealed = disk.seal().unwrap();
-        disk.space().unwrap();
+        let sealed = disk.seal_group().unwrap();
+        disk.space_status().unwrap();
         assert_eq!(load(&disk, slot, slot), [entry(slot, 20_000)]);
         assert_eq!(load(&disk, 1, slot)[0], entry(1, 20_000));
         beside(&events, || sealed.sync().unwrap());
@@ -281,7 +284,7 @@ fn counters_count_and_space_is_enough() {
         (1, 4096)
     );
     assert!(after.sync_time >= before.sync_time);
-    assert_eq!(disk.space().unwrap(), DiskSpace::Enough);
+    assert_eq!(disk.space_status().unwrap(), DiskSpace::Enough);
 }
 
 #[test]
@@ -322,7 +325,7 @@ fn a_flipped_bit_in_a_spare_segment_is_erased() {
     let mut disk = fresh(dir.path());
     let spare = dir.path().join("wal/00000003.seg");
     while !spare.exists() {
-        disk.space().unwrap();
+        disk.space_status().unwrap();
         std::thread::yield_now();
     }
     drop(disk);
@@ -356,7 +359,7 @@ fn no_server_opens_a_directory_whose_last_group_is_being_synced() {
     let dir = TempDir::new().unwrap();
     let mut disk = fresh(dir.path());
     disk.append(RecordNo::new(1), &accepted(1, 10)).unwrap();
-    let sealed = disk.seal().unwrap();
+    let sealed = disk.seal_group().unwrap();
     drop(disk);
     assert!(matches!(open(dir.path()), Err(DiskError::InUse { .. })));
     sealed.sync().unwrap();
@@ -376,7 +379,7 @@ fn a_directory_with_a_state_is_no_server_until_the_state_is_durable() {
         ..tiny_options()
     };
     let identity = OWNER.identity(INCARNATION);
-    Disk::format_with(
+    Disk::format_with_snapshot(
         dir.path(),
         identity,
         Bytes::new(),

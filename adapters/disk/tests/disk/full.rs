@@ -149,10 +149,10 @@ fn a_full_disk_is_said_before_anything_is_appended() {
     let name = "full::a_full_disk_is_said_before_anything_is_appended";
     on_small_disk(name, 1 << 20, |small| {
         let (mut disk, _) = fresh(small);
-        assert_eq!(disk.space().unwrap(), DiskSpace::Enough);
+        assert_eq!(disk.space_status().unwrap(), DiskSpace::Enough);
         let acked = fill(&mut disk);
         assert!(acked > 50, "{acked} records fit in a megabyte");
-        assert_eq!(disk.space().unwrap(), DiskSpace::Low);
+        assert_eq!(disk.space_status().unwrap(), DiskSpace::Low);
         // The promise and the earlier records are unaffected.
         disk.store_promise(ballot(2), None).unwrap();
         let again = put(&mut disk, acked + 1, &accepted(acked + 1, 3000));
@@ -165,7 +165,7 @@ fn a_full_disk_is_said_before_anything_is_appended() {
         let record = accepted(acked + 1, 3000);
         poll_until(&mut disk, "room", |disk| put(disk, 1, &record).is_ok());
         poll_until(&mut disk, "room", |disk| {
-            disk.space().unwrap() == DiskSpace::Enough
+            disk.space_status().unwrap() == DiskSpace::Enough
         });
     });
 }
@@ -179,7 +179,7 @@ fn a_whole_segment_is_left_when_the_disk_is_low() {
     on_small_disk(name, 2 << 20, |small| {
         let (mut disk, _) = fresh(small);
         let mut slot = 0;
-        while disk.space().unwrap() == DiskSpace::Enough {
+        while disk.space_status().unwrap() == DiskSpace::Enough {
             slot += 1;
             put(&mut disk, slot, &accepted(slot, 3000)).unwrap();
             // The syncs of a real disk leave time to fill the next segment. Here they take none.
@@ -190,7 +190,7 @@ fn a_whole_segment_is_left_when_the_disk_is_low() {
             slot += 1;
             match put(&mut disk, slot, &accepted(slot, 3000)) {
                 Ok(()) => assert_eq!(
-                    disk.space().unwrap(),
+                    disk.space_status().unwrap(),
                     DiskSpace::Low,
                     "it stays low at {slot}"
                 ),
@@ -205,12 +205,12 @@ fn a_whole_segment_is_left_when_the_disk_is_low() {
         let record = accepted(slot, 3000);
         poll_until(&mut disk, "room", |disk| put(disk, slot, &record).is_ok());
         poll_until(&mut disk, "room", |disk| {
-            disk.space().unwrap() == DiskSpace::Enough
+            disk.space_status().unwrap() == DiskSpace::Enough
         });
         for slot in slot + 1..slot + 100 {
             put(&mut disk, slot, &accepted(slot, 3000)).unwrap();
         }
-        assert_eq!(disk.space().unwrap(), DiskSpace::Enough);
+        assert_eq!(disk.space_status().unwrap(), DiskSpace::Enough);
     });
 }
 
@@ -226,7 +226,7 @@ fn a_low_disk_is_not_filled_with_zeros_in_vain() {
         let started = Instant::now();
         // The disk looks for room once a second.
         while started.elapsed() < Duration::from_millis(2500) {
-            assert_eq!(disk.space().unwrap(), DiskSpace::Low);
+            assert_eq!(disk.space_status().unwrap(), DiskSpace::Low);
             assert_eq!(small.free(), free, "after {acked} records");
             std::thread::park_timeout(Duration::from_micros(200));
         }
@@ -241,7 +241,7 @@ fn a_snapshot_without_room_is_given_up_and_nothing_else() {
         let (mut disk, mut keeper) = fresh(small);
         let outcome = snapshot(&mut keeper, 5, 20);
         assert!(
-            matches!(&outcome, SnapshotOutcome::GivenUp(why) if why.contains("tmp/5.snap")),
+            matches!(&outcome, SnapshotOutcome::Aborted(why) if why.contains("tmp/5.snap")),
             "{outcome:?}"
         );
         assert_eq!(fs::read_dir(small.data().join("tmp")).unwrap().count(), 0);
@@ -274,7 +274,7 @@ fn a_snapshot_without_room_takes_that_of_the_oldest_one() {
         };
         assert!(matches!(
             snapshot(&mut keeper, 7, 5),
-            SnapshotOutcome::GivenUp(_)
+            SnapshotOutcome::Aborted(_)
         ));
         let left: Vec<String> = names().collect();
         assert_eq!(left, ["6-0000000000000009.snap"], "the newest stays");

@@ -119,7 +119,10 @@ fn with_failing_sync(name: &str, syncs: &[&str], test: impl Fn()) {
             .output()
             .unwrap();
         let stdout = String::from_utf8_lossy(&ran.stdout);
-        assert!(ran.status.success() && stdout.contains("1 passed"), "{stdout}");
+        assert!(
+            ran.status.success() && stdout.contains("1 passed"),
+            "{stdout}"
+        );
     }
 }
 
@@ -140,7 +143,7 @@ fn spare_is_not_synced() {
     let mut disk = format_and_open(&data);
     let started = Instant::now();
     let failed = loop {
-        if let Err(error) = disk.space() {
+        if let Err(error) = disk.space_status() {
             break error;
         }
         assert!(started.elapsed() < Duration::from_secs(20), "it goes on");

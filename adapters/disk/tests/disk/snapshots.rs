@@ -45,7 +45,7 @@ pub(crate) fn truncate(
 ) -> bool {
     let truncation = disk.begin_truncate(Slot::new(upto), id(snapshot)).unwrap();
     truncation.is_some_and(|mut truncation| {
-        keeper.truncate(&mut truncation).unwrap();
+        keeper.commit_truncation(&mut truncation).unwrap();
         disk.end_truncate(truncation);
         keeper.remove_truncated().unwrap();
         true
@@ -87,7 +87,7 @@ fn filled_log(dir: &Path, slots: u64) -> (Disk, SnapshotFiles) {
     for slot in 1..=slots {
         put(&mut disk, slot, &accepted(slot, 3000)).unwrap();
     }
-    disk.seal().unwrap().sync().unwrap();
+    disk.seal_group().unwrap().sync().unwrap();
     (disk, keeper)
 }
 
@@ -173,7 +173,7 @@ fn a_snapshot_of_which_chunks_are_missing_is_given_up() {
     };
     for indices in [&[][..], &[0, 1], &[1, 2], &[0, 2], &[0, 2, 1]] {
         assert!(
-            matches!(begun(&mut keeper, indices), SnapshotOutcome::GivenUp(_)),
+            matches!(begun(&mut keeper, indices), SnapshotOutcome::Aborted(_)),
             "{indices:?}"
         );
         assert!(names(dir.path(), "tmp").is_empty(), "{indices:?}");
@@ -298,7 +298,7 @@ fn the_superblock_changes_once_at_a_time() {
     let mut truncation = begun.unwrap();
     assert!(matches!(
         disk.store_promise(ballot(9), None),
-        Err(DiskError::SuperblockAway)
+        Err(DiskError::SuperblockBusy)
     ));
     let again = disk.begin_truncate(Slot::new(30), id(30)).unwrap();
     assert!(again.is_none());
@@ -306,7 +306,7 @@ fn the_superblock_changes_once_at_a_time() {
     put(&mut disk, 61, &accepted(61, 3000)).unwrap();
     // Spare segments are made meanwhile, so only the first one shows the truncation.
     let first = || names(dir.path(), "wal")[0].clone();
-    keeper.truncate(&mut truncation).unwrap();
+    keeper.commit_truncation(&mut truncation).unwrap();
     disk.end_truncate(truncation);
     disk.store_promise(ballot(9), None).unwrap();
     assert_eq!(first(), "00000001.seg", "a promise waits for no file");

@@ -1,11 +1,11 @@
 //! Announces API keys that expire soon, by a metric and in the log. Once a key has expired, its clients are refused.
 
-use crate::metrics::as_gauge;
+use crate::metrics::to_gauge_value;
 use prometheus::IntGauge;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
-use tenure_core::base::values::shell_quote;
+use tenure_core::base::value_parsers::shell_quote;
 use tenure_core::config::{ConfigVersion, KeyHash};
 use tenure_core::node::NodeView;
 use tenure_rt::clock;
@@ -17,24 +17,29 @@ const DAY: Duration = Duration::from_hours(24);
 /// Which API keys were announced, and when.
 #[derive(Debug, Default)]
 pub(super) struct KeyExpiryWarnings {
-    look_at: HostTime,
-    seen: Option<ConfigVersion>,
-    told: BTreeMap<KeyHash, HostTime>,
+    check_at: HostTime,
+    config_version: Option<ConfigVersion>,
+    warned_at: BTreeMap<KeyHash, HostTime>,
 }
 
 impl KeyExpiryWarnings {
     /// Sets the metric `ends` to the end of the first key. The leader also logs each key that expires soon, once a day.
-    pub(super) fn check_expiry(&mut self, view: &NodeView<'_>, now: HostTime, ends: &IntGauge) {
+    pub(super) fn report_expiring_keys(
+        &mut self,
+        view: &NodeView<'_>,
+        now: HostTime,
+        ends: &IntGauge,
+    ) {
         let shared = view.machine.shared_config();
         let mark = Some(shared.version());
-        if now < self.look_at && mark == self.seen {
+        if now < self.check_at && mark == self.config_version {
             return;
         }
-        (self.look_at, self.seen) = (now.plus(CHECK_EVERY), mark);
+        (self.check_at, self.config_version) = (now.plus(CHECK_EVERY), mark);
         let keys = shared.rights().keys_in_use(view.time);
         let first = keys.iter().map(|key| key.until).min();
         let first = first.map(|until| clock::since_1970() + until.since(view.time));
-        ends.set(as_gauge(first.unwrap_or_default().as_secs()));
+        ends.set(to_gauge_value(first.unwrap_or_default().as_secs()));
         if view.role != "leader" {
             return;
         }
@@ -43,7 +48,7 @@ impl KeyExpiryWarnings {
             .into_iter()
             .filter(|key| key.is_expiring_soon(view.time))
         {
-            let last = self.told.get(&key.hash).copied();
+            let last = self.warned_at.get(&key.hash).copied();
             let last = last.filter(|last| now.since(*last) < DAY);
             warned_at.insert(key.hash, last.unwrap_or(now));
             if last.is_none() {
@@ -56,6 +61,6 @@ impl KeyExpiryWarnings {
                 );
             }
         }
-        self.told = warned_at;
+        self.warned_at = warned_at;
     }
 }

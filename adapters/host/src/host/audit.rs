@@ -18,7 +18,7 @@ pub(super) struct AuditLog {
     /// For requests that were allowed, so that refusals push none of them out.
     others: LogRateLimiter,
     /// The last change of the shared configuration that was told of.
-    configured: Option<ChangeId>,
+    last_logged: Option<ChangeId>,
 }
 
 impl AuditLog {
@@ -31,27 +31,27 @@ impl AuditLog {
             AuditReason::Allowed { .. } if !enabled!(target: "audit", Level::INFO) => return,
             AuditReason::Allowed { .. } => &self.others,
         };
-        if let Some(untold) = lines.try_log(now) {
-            log_suppressed(untold);
+        if let Some(untold) = lines.try_admit_line(now) {
+            log_suppressed_count(untold);
             log_audit_line(audited);
         }
     }
 
     /// Tells of the changes of users since the last time.
     pub(super) fn log_user_changes(&mut self, shared: &SharedConfig) {
-        for past in self.unlogged_changes(shared) {
+        for past in self.take_unlogged_changes(shared) {
             log_user_change(shared, past);
         }
     }
 
     /// The changes since the last time: one step of the node may apply several. At first only the newest, since those before it
     /// were told when they were made.
-    fn unlogged_changes<'a>(
+    fn take_unlogged_changes<'a>(
         &mut self,
         shared: &'a SharedConfig,
     ) -> impl Iterator<Item = &'a AppliedChange> + use<'a> {
         let newest = shared.version().change;
-        let last_logged = self.configured.replace(newest);
+        let last_logged = self.last_logged.replace(newest);
         shared.history().filter(move |past| match last_logged {
             Some(last_logged) => past.mark.change > last_logged,
             None => past.mark.change == newest,
@@ -59,12 +59,14 @@ impl AuditLog {
     }
 
     /// Tells how many lines were left out, as soon as their second is over.
-    pub(super) fn flush_suppressed(&self, now: HostTime) {
-        log_suppressed(self.refusals.take_suppressed(now) + self.others.take_suppressed(now));
+    pub(super) fn flush_suppressed_count(&self, now: HostTime) {
+        log_suppressed_count(
+            self.refusals.take_suppressed_count(now) + self.others.take_suppressed_count(now),
+        );
     }
 }
 
-fn log_suppressed(untold: u64) {
+fn log_suppressed_count(untold: u64) {
     if untold > 0 {
         tracing::warn!(target: "audit", untold, "more lines like these were omitted");
     }
@@ -74,9 +76,12 @@ fn log_audit_line(audited: &AuditRecord) {
     let from = audited.from.map(display);
     let request = (audited.trace != TraceId::default()).then(|| display(audited.trace));
     let (user, verb, lock, zone) = match &audited.finding {
-        AuditReason::Refused(it) | AuditReason::Waived(it) => {
-            (Some(&it.user), Some(&it.verb), lock_of(it), Some(&it.zone))
-        }
+        AuditReason::Refused(it) | AuditReason::Waived(it) => (
+            Some(&it.user),
+            Some(&it.verb),
+            refused_lock_key(it),
+            Some(&it.zone),
+        ),
         AuditReason::Unknown(_) => (None, None, None, None),
         AuditReason::Allowed {
             user,
@@ -100,8 +105,7 @@ fn log_audit_line(audited: &AuditRecord) {
     tracing::warn!(target: "audit", user, from, verb, lock, zone, request, "{message}");
 }
 
-/// The lock that a refused request names.
-const fn lock_of(forbidden: &Forbidden) -> Option<&Key> {
+const fn refused_lock_key(forbidden: &Forbidden) -> Option<&Key> {
     match &forbidden.target {
         DeniedTarget::Lock(key) => Some(key),
         DeniedTarget::AnyLock
@@ -174,7 +178,7 @@ mod tests {
             audit.log(&allowed, HostTime::ZERO);
         }
         let later = HostTime::from_nanos(2_000_000_000);
-        assert_eq!(audit.others.take_suppressed(later), 0);
+        assert_eq!(audit.others.take_suppressed_count(later), 0);
     }
 
     #[test]
@@ -194,7 +198,7 @@ mod tests {
                 let next = shared.apply(Slot::new(slot), ClusterTime::ZERO, "ann", last, &change);
                 shared = next.expect("it follows the last");
             }
-            audit.unlogged_changes(&shared).count()
+            audit.take_unlogged_changes(&shared).count()
         };
         assert_eq!([logged(1), logged(2), logged(0), logged(1)], [1, 2, 0, 1]);
     }

@@ -1,9 +1,9 @@
 //! Snapshots, truncation and disk space, in the host's loop.
 
 use super::{Host, HostError, NodeInterface, disk_error};
-use crate::log::{Log, SnapshotOutcome};
-use crate::peers::Peers;
+use crate::peer_transport::Peers;
 use crate::snapshot_thread::{JobResult, SnapshotJob};
+use crate::storage_traits::{Log, SnapshotOutcome};
 use bytes::Bytes;
 use tenure_core::base::ids::{Slot, SnapshotId};
 use tenure_core::node::input::{DiskSpace, Input};
@@ -12,26 +12,34 @@ use tenure_core::node::output::SnapshotRestorePlan;
 impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     /// Passes a chunk to the snapshot thread. If the thread can't take it, the chunk is dropped,
     /// and the end of the snapshot reports the failure.
-    pub(super) fn store_chunk(
+    pub(super) fn queue_chunk_write(
         &mut self,
         (slot, index): (Slot, u32),
         bytes: Bytes,
         received: Option<SnapshotRestorePlan>,
     ) {
         let chunk = SnapshotJob::Chunk(slot, index, bytes, received.map(Box::new));
-        if !self.snapshots.begin(chunk) {
+        if !self.snapshots.try_queue_job(chunk) {
             self.inputs.push(Input::ChunkStored { slot, index });
         }
     }
 
-    pub(super) fn end_snapshot(&mut self, id: SnapshotId, chunks: u32, keep: Vec<SnapshotId>) {
-        if !self.snapshots.begin(SnapshotJob::Done(id, chunks, keep)) {
+    pub(super) fn queue_snapshot_finish(
+        &mut self,
+        id: SnapshotId,
+        chunks: u32,
+        keep: Vec<SnapshotId>,
+    ) {
+        if !self
+            .snapshots
+            .try_queue_job(SnapshotJob::Finish(id, chunks, keep))
+        {
             self.inputs.push(Input::SnapshotFailed { id });
         }
     }
 
-    pub(super) fn load_chunk(&mut self, id: SnapshotId, index: u32) {
-        if !self.snapshots.begin(SnapshotJob::Load(id, index)) {
+    pub(super) fn queue_chunk_load(&mut self, id: SnapshotId, index: u32) {
+        if !self.snapshots.try_queue_job(SnapshotJob::Load(id, index)) {
             let bytes = None;
             self.inputs.push(Input::ChunkLoaded { id, index, bytes });
         }
@@ -39,24 +47,28 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
 
     /// Takes the finished jobs of the snapshot thread.
     pub(super) fn take_snapshot_results(&mut self) -> Result<(), HostError> {
-        while let Some(event) = self.event.take().or_else(|| self.snapshots.take_result()) {
+        while let Some(event) = self
+            .snapshot_result
+            .take()
+            .or_else(|| self.snapshots.take_result())
+        {
             match event {
                 JobResult::Stored(slot, index) => {
                     self.inputs.push(Input::ChunkStored { slot, index });
                 }
-                JobResult::Kept(id, SnapshotOutcome::Durable) => {
+                JobResult::Finished(id, SnapshotOutcome::Durable) => {
                     tracing::info!(%id, "a snapshot was stored");
                     self.inputs.push(Input::SnapshotDurable { id });
                 }
-                JobResult::Kept(id, SnapshotOutcome::Restored(machine)) => {
+                JobResult::Finished(id, SnapshotOutcome::Restored(machine)) => {
                     tracing::info!(%id, "a snapshot from another server was stored");
                     self.inputs.push(Input::SnapshotRestored { id, machine });
                 }
-                JobResult::Kept(id, SnapshotOutcome::Bad(reason)) => {
+                JobResult::Finished(id, SnapshotOutcome::Bad(reason)) => {
                     tracing::warn!(%id, why = %reason, "another server sent a snapshot that does not match its id");
                     self.inputs.push(Input::SnapshotBad { id });
                 }
-                JobResult::Kept(id, SnapshotOutcome::GivenUp(reason)) => {
+                JobResult::Finished(id, SnapshotOutcome::Aborted(reason)) => {
                     tracing::warn!(%id, why = %reason, "a snapshot could not be stored: trying again");
                     self.inputs.push(Input::SnapshotFailed { id });
                 }
@@ -71,12 +83,12 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                 JobResult::Truncated(truncation) => {
                     self.log.end_truncate(truncation);
                     self.truncating = false;
-                    self.snapshots.begin(SnapshotJob::Tidy);
+                    self.snapshots.try_queue_job(SnapshotJob::RemoveTruncated);
                 }
                 JobResult::Done => {}
                 JobResult::Failed(doing, error) => return Err(disk_error(doing)(error)),
             }
-            self.change_superblock()?;
+            self.begin_superblock_change()?;
         }
         Ok(())
     }
@@ -84,11 +96,11 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     /// Checks the space on the disk, and reports changes to the node. Records that waited for room
     /// are tried first.
     pub(super) fn check_disk_space(&mut self) -> Result<(), HostError> {
-        let mut space = self.log.space().map_err(disk_error("extended"))?;
-        if self.waits_for_room {
+        let mut space = self.log.disk_space().map_err(disk_error("extended"))?;
+        if self.is_disk_full {
             self.sync_appended()?;
         }
-        if self.waits_for_room {
+        if self.is_disk_full {
             space = DiskSpace::Full;
         }
         if space == self.space {

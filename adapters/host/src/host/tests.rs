@@ -1,7 +1,7 @@
 //! Single steps of the loop, where their order matters.
 
 use super::Host;
-use super::intake::{CALLER_EVENTS_MAX, ROUND_COST_MAX};
+use super::round_inputs::{CALLER_EVENTS_MAX, ROUND_COST_MAX};
 use crate::SyncMode;
 use crate::tests::{Disk, RecordingPeers, Rig, Script, caller, request, start_with, test};
 use std::time::Duration;
@@ -41,7 +41,10 @@ fn a_query_about_age_is_answered_by_an_idle_server() {
     test(async {
         let rig = start_with(SyncMode::Inline, false, None, |host| spawn(host.run()));
         for _ in 0..3 {
-            let query = clock::timeout(Duration::from_secs(5), rig.sender.count_older_than(None));
+            let query = clock::timeout(
+                Duration::from_secs(5),
+                rig.sender.count_older_grants_sessions(None),
+            );
             let answer = query.await.expect("it does not wait for another event");
             assert!(answer.is_err(), "the node of this test shows no state");
         }
@@ -68,8 +71,8 @@ fn rounds(host: &mut Host<Script, Disk, RecordingPeers>) -> Vec<Vec<String>> {
         _ => "other".into(),
     };
     let round = || {
-        host.take_from_peers();
-        host.take_from_callers();
+        host.take_peer_events();
+        host.take_caller_events();
         let inputs: Vec<String> = host.inputs.drain(..).map(name).collect();
         (!inputs.is_empty()).then_some(inputs)
     };
@@ -83,7 +86,13 @@ fn a_renewal_and_another_zone_overtake_a_flood_that_keeps_its_order() {
         let conn = caller(&rig).await;
         let (zone, session) = (ZoneId::new(1), SessionId::new(1));
         let renewal = ClientRequest::KeepAlive { session };
-        let quiet = [Request { zone, ..request() }, Request { ask: renewal, ..request() }];
+        let quiet = [
+            Request { zone, ..request() },
+            Request {
+                ask: renewal,
+                ..request()
+            },
+        ];
         let all = (0..4000).map(|_| request()).chain(quiet);
         for (number, request) in (0..).zip(all) {
             conn.try_submit(number, request).expect("there is room");
@@ -116,7 +125,10 @@ fn a_flood_that_is_refused_leaves_room_for_a_renewal_and_another_zone() {
         let (zone, session) = (ZoneId::new(1), SessionId::new(1));
         let renewal = ClientRequest::KeepAlive { session };
         assert!(is_taken(Request { zone, ..request() }));
-        assert!(is_taken(Request { ask: renewal, ..request() }));
+        assert!(is_taken(Request {
+            ask: renewal,
+            ..request()
+        }));
         rounds(&mut host);
         assert!(is_taken(request()));
     });

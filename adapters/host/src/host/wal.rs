@@ -1,12 +1,12 @@
 //! The log and the superblock, in the host's loop: append, seal, sync, promise, load.
 
 use super::{Host, HostError, NodeInterface, disk_error};
-use crate::log::{Appended, DiskJob, Log};
-use crate::peers::Peers;
+use crate::peer_transport::Peers;
 use crate::snapshot_thread::SnapshotJob;
+use crate::storage_traits::{Appended, DiskJob, Log};
 use std::time::Duration;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Ballot, RecordNo, Slot};
-use tenure_core::base::level::Level;
 use tenure_core::base::limits::TRAILING_SEAL_AFTER;
 use tenure_core::base::time::HostTime;
 use tenure_core::node::input::Input;
@@ -26,7 +26,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     /// Begins to write a promise, a level or a truncation, one at a time (rule 4). A truncation begins
     /// only when its thread is idle, so that the next promise waits for its four syncs at most, and
     /// not during a load, which may need its segments.
-    pub(super) fn change_superblock(&mut self) -> Result<(), HostError> {
+    pub(super) fn begin_superblock_change(&mut self) -> Result<(), HostError> {
         if self.truncating || !self.superblock.is_idle() {
             return Ok(());
         }
@@ -39,11 +39,12 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             return self.begin_superblock_job(SuperblockChange::Level(level), job);
         }
         let may_truncate = self.snapshots.is_idle() && self.loader.is_idle();
-        if let Some((upto, snapshot)) = self.truncate.take_if(|_| may_truncate) {
+        if let Some((upto, snapshot)) = self.next_truncation.take_if(|_| may_truncate) {
             let begun = self.log.begin_truncate(upto, snapshot);
             if let Some(truncation) = begun.map_err(disk_error("truncated"))? {
                 // If the thread is gone, its last event stops the server.
-                self.snapshots.begin(SnapshotJob::Truncate(truncation));
+                self.snapshots
+                    .try_queue_job(SnapshotJob::Truncate(truncation));
                 self.truncating = true;
             }
         }
@@ -56,7 +57,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         job: DiskJob<()>,
     ) -> Result<(), HostError> {
         let job = move || job().map(|()| change);
-        let begun = self.superblock.begin(self.place_of_jobs, job);
+        let begun = self.superblock.begin_job(self.job_thread, job);
         begun.map_err(disk_error("written"))
     }
 
@@ -78,14 +79,14 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                 self.inputs.push(Input::LevelStored { level });
             }
         }
-        self.change_superblock()
+        self.begin_superblock_change()
     }
 
     /// Begins to read entries. The node asks for one piece at a time.
-    pub(super) fn begin_load(&mut self, first: Slot, upto: Slot) -> Result<(), HostError> {
-        let job = self.log.load(first, upto);
+    pub(super) fn begin_entry_load(&mut self, first: Slot, upto: Slot) -> Result<(), HostError> {
+        let job = self.log.load_entries(first, upto);
         let job = move || job().map(|entries| (first, entries));
-        let begun = self.loader.begin(self.place_of_jobs, job);
+        let begun = self.loader.begin_job(self.job_thread, job);
         begun.map_err(disk_error("read"))
     }
 
@@ -96,16 +97,16 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         };
         let (first, entries) = done.map_err(disk_error("read"))?;
         self.inputs.push(Input::Loaded { first, entries });
-        self.change_superblock()
+        self.begin_superblock_change()
     }
 
     /// Tries again to append records that waited for a segment, and writes a trailing seal that is due.
-    pub(super) fn run_due_writes(&mut self, now: HostTime) -> Result<(), HostError> {
+    pub(super) fn retry_appends_and_seal(&mut self, now: HostTime) -> Result<(), HostError> {
         if self.append_again_at.is_some_and(|when| when <= now) {
             self.sync_appended()?;
         }
         if self.trailing_seal_at.is_some_and(|when| when <= now) && self.syncer.is_idle() {
-            let waits = self.log.is_segment_pending(None);
+            let waits = self.log.is_awaiting_segment(None);
             self.trailing_seal_at = waits.then(|| now.plus(SEGMENT_RETRY));
             if !waits {
                 self.sync_group(None)?;
@@ -131,15 +132,15 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     /// Adds records to the open group while they fit. Records for which the disk has no room, or no
     /// segment yet, wait and are not acknowledged.
     fn append_records(&mut self) -> Result<(), HostError> {
-        (self.waits_for_room, self.append_again_at) = (false, None);
+        (self.is_disk_full, self.append_again_at) = (false, None);
         while let Some((number, record)) = self.to_append.front() {
-            if self.log.is_segment_pending(Some(record)) {
+            if self.log.is_awaiting_segment(Some(record)) {
                 self.append_again_at = Some(clock::now().plus(SEGMENT_RETRY));
                 break;
             }
             let appended = self.log.append(*number, record);
             match appended.map_err(disk_error("written"))? {
-                Appended::Yes => {
+                Appended::Added => {
                     self.appended = Some(*number);
                     self.metrics.records.inc();
                     self.to_append.pop_front();
@@ -151,8 +152,8 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                     );
                     break;
                 }
-                Appended::NoRoom => {
-                    self.waits_for_room = true;
+                Appended::DiskFull => {
+                    self.is_disk_full = true;
                     break;
                 }
             }
@@ -161,10 +162,10 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     }
 
     pub(super) fn sync_group(&mut self, through: Option<RecordNo>) -> Result<(), HostError> {
-        let group = self.log.seal().map_err(disk_error("written"))?;
+        let group = self.log.seal_group().map_err(disk_error("written"))?;
         if let Some(through) = self
             .syncer
-            .begin(group, through)
+            .begin_sync(group, through)
             .map_err(disk_error("synced"))?
         {
             self.inputs.push(Input::Durable { through });

@@ -1,7 +1,7 @@
 //! The locks for which most claims wait, with their holders, so that an operator sees which holder
 //! to ask first.
 
-use super::{VALID, as_gauge};
+use super::{VALID, to_gauge_value};
 use prometheus::core::Collector;
 use prometheus::{IntGaugeVec, Opts};
 use tenure_core::machine::ContendedLock;
@@ -36,12 +36,11 @@ impl ContentionGauge {
             ];
             self.0
                 .with_label_values(&labels)
-                .set(as_gauge(lock.waiting));
+                .set(to_gauge_value(lock.waiting));
         }
     }
 }
 
-/// The beginning of a name.
 fn truncate_name(name: &str) -> String {
     name.chars().take(NAME_MAX).collect()
 }

@@ -9,40 +9,40 @@ pub enum ConnectionRefusal {
     /// Too many connections of servers have not identified themselves yet.
     PeersFull,
     /// The connection did not speak the protocol of servers.
-    PeerGarbage,
+    PeerBadProtocol,
     /// The server is not allowed to connect.
-    PeerUnwelcome,
+    PeerRefused,
     /// The limit of native clients is reached.
     ClientsFull,
     /// The connection did not speak the native protocol.
-    ClientGarbage,
+    ClientBadProtocol,
     /// The limit of HTTP connections is reached.
     HttpFull,
     /// The connection did not speak HTTP.
-    HttpGarbage,
+    HttpBadProtocol,
 }
 
 impl ConnectionRefusal {
     const ALL: [Self; 7] = [
         Self::PeersFull,
-        Self::PeerGarbage,
-        Self::PeerUnwelcome,
+        Self::PeerBadProtocol,
+        Self::PeerRefused,
         Self::ClientsFull,
-        Self::ClientGarbage,
+        Self::ClientBadProtocol,
         Self::HttpFull,
-        Self::HttpGarbage,
+        Self::HttpBadProtocol,
     ];
 
     /// The labels of the metric: the listener, and the reason.
     const fn labels(self) -> [&'static str; 2] {
         match self {
             Self::PeersFull => ["peer", "full"],
-            Self::PeerGarbage => ["peer", "garbage"],
-            Self::PeerUnwelcome => ["peer", "unwelcome"],
+            Self::PeerBadProtocol => ["peer", "garbage"],
+            Self::PeerRefused => ["peer", "unwelcome"],
             Self::ClientsFull => ["client", "full"],
-            Self::ClientGarbage => ["client", "garbage"],
+            Self::ClientBadProtocol => ["client", "garbage"],
             Self::HttpFull => ["http", "full"],
-            Self::HttpGarbage => ["http", "garbage"],
+            Self::HttpBadProtocol => ["http", "garbage"],
         }
     }
 }

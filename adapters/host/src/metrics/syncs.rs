@@ -35,9 +35,8 @@ impl SyncMetrics {
         Self { times, recent }
     }
 
-    /// Records that a sync has begun.
-    pub(crate) fn on_begun(&self) {
-        self.recent.on_begun(clock::now());
+    pub(crate) fn on_sync_begun(&self) {
+        self.recent.on_sync_begun(clock::now());
     }
 
     /// The value that a scrape at `now` would show.
@@ -64,7 +63,7 @@ struct RecentSyncs {
 }
 
 impl RecentSyncs {
-    fn on_begun(&self, now: HostTime) {
+    fn on_sync_begun(&self, now: HostTime) {
         self.begun_at.store(now.as_nanos(), Ordering::Relaxed);
     }
 
@@ -108,7 +107,7 @@ mod tests {
             recent.record(fast);
         }
         let begun = HostTime::from_nanos(7);
-        recent.on_begun(begun);
+        recent.on_sync_begun(begun);
         assert_eq!(recent.gauge_value(begun.plus(HUNG / 2)), fast);
         assert_eq!(recent.gauge_value(begun.plus(HUNG * 5)), HUNG * 5);
         recent.record(HUNG * 5);

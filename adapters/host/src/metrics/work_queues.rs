@@ -1,6 +1,6 @@
 //! The work queues with the most items.
 
-use super::{VALID, as_gauge};
+use super::{VALID, to_gauge_value};
 use prometheus::core::Collector;
 use prometheus::{IntGaugeVec, Opts};
 use tenure_core::query::QueueView;
@@ -55,7 +55,7 @@ impl QueueGauges {
             gauge.reset();
             for (zone, queue) in queues {
                 let series = gauge.with_label_values(&[zone, &queue.name]);
-                series.set(as_gauge(value(queue)));
+                series.set(to_gauge_value(value(queue)));
             }
         }
     }

@@ -67,8 +67,7 @@ impl PerZoneMetrics {
         }
     }
 
-    /// Makes the series of the zones in the configuration.
-    pub(crate) fn add_zones(&mut self, shared: &SharedConfig) {
+    pub(crate) fn create_zone_series(&mut self, shared: &SharedConfig) {
         for (id, zone) in shared.zones() {
             self.known.entry(*id).or_insert_with(|| ZoneMetrics {
                 waits: self.waits.with_label_values(&[&zone.name]),

@@ -11,8 +11,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Ballot, Epoch, NodeId, RecordNo, Slot, SnapshotId};
-use tenure_core::base::level::Level;
 use tenure_core::base::time::HostTime;
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
@@ -85,10 +85,10 @@ impl Log for Disk {
 
     fn append(&mut self, _: RecordNo, _: &Record) -> io::Result<Appended> {
         self.events.add("append");
-        Ok(Appended::Yes)
+        Ok(Appended::Added)
     }
 
-    fn is_segment_pending(&mut self, _: Option<&Record>) -> bool {
+    fn is_awaiting_segment(&mut self, _: Option<&Record>) -> bool {
         self.lacks_segment.load(Ordering::Relaxed)
     }
 
@@ -97,7 +97,7 @@ impl Log for Disk {
         Ok(None)
     }
 
-    fn seal(&mut self) -> io::Result<DiskJob<()>> {
+    fn seal_group(&mut self) -> io::Result<DiskJob<()>> {
         Ok(self.job("sync"))
     }
 
@@ -109,7 +109,7 @@ impl Log for Disk {
         self.job("level")
     }
 
-    fn load(&mut self, _: Slot, _: Slot) -> DiskJob<Vec<Entry>> {
+    fn load_entries(&mut self, _: Slot, _: Slot) -> DiskJob<Vec<Entry>> {
         self.job("load")
     }
 }
@@ -117,7 +117,7 @@ impl Log for Disk {
 struct Rig {
     events: Events,
     sender: NodeSender,
-    want: Sender<Output>,
+    output_tx: Sender<Output>,
     results: Sender<io::Result<()>>,
     lacks_segment: Arc<AtomicBool>,
 }
@@ -127,7 +127,7 @@ impl Rig {
     async fn round(&self, outputs: impl IntoIterator<Item = Output>) {
         let links = self.events.count("link");
         for output in outputs {
-            self.want.send(output).expect("the node lives");
+            self.output_tx.send(output).expect("the node lives");
         }
         let linked = self.sender.report_link_state(NodeId::new(2), true).await;
         linked.expect("the host runs");
@@ -165,7 +165,7 @@ fn run<F: Future<Output = ()> + Send>(
     let body = body(Rig {
         events: events.clone(),
         sender,
-        want: output_tx,
+        output_tx,
         results,
         lacks_segment: Arc::clone(&disk.lacks_segment),
     });
@@ -218,7 +218,7 @@ fn tasks_and_inputs_get_their_turn_in_a_chain_of_fast_syncs() {
     const SYNCS: usize = 100;
     let ended = run(async |rig| {
         for _ in 0..SYNCS {
-            rig.want.send(output("sync")).expect("the node lives");
+            rig.output_tx.send(output("sync")).expect("the node lives");
             rig.results.send(Ok(())).expect("the disk lives");
         }
         let (events, sender) = (rig.events.clone(), rig.sender.clone());

@@ -21,13 +21,13 @@ use tenure_rt::spawn;
 /// A node that requests what the test asks for, and records its inputs.
 struct Script {
     events: Events,
-    wants: Receiver<Output>,
+    output_rx: Receiver<Output>,
 }
 
 impl NodeInterface for Script {
     fn step(&mut self, _: HostTime, input: Input, out: &mut Vec<Output>) {
         match input {
-            Input::Flush => out.extend(self.wants.try_iter()),
+            Input::Flush => out.extend(self.output_rx.try_iter()),
             Input::ChunkStored { index, .. } => self.events.add(format!("stored {index}")),
             Input::SnapshotDurable { .. } => self.events.add("durable"),
             Input::SnapshotFailed { .. } => self.events.add("failed"),
@@ -77,7 +77,7 @@ impl SnapshotStore<Slot> for GatedSnapshots {
         self.wait(&format!("chunk {index}")).map(drop)
     }
 
-    fn begin_receive(&mut self, received: SnapshotRestorePlan) {
+    fn begin_peer_snapshot(&mut self, received: SnapshotRestorePlan) {
         self.events.add(format!("receives {}", received.id.slot));
     }
 
@@ -98,7 +98,7 @@ impl SnapshotStore<Slot> for GatedSnapshots {
         self.wait("load").map(|_| Some(Bytes::from_static(b"it")))
     }
 
-    fn truncate(&mut self, upto: &mut Slot) -> io::Result<()> {
+    fn commit_truncation(&mut self, upto: &mut Slot) -> io::Result<()> {
         self.wait(&format!("truncate {upto}")).map(drop)
     }
 
@@ -112,7 +112,7 @@ impl Log for Disk {
     type Truncation = Slot;
 
     fn append(&mut self, _: RecordNo, _: &Record) -> io::Result<Appended> {
-        Ok(Appended::Yes)
+        Ok(Appended::Added)
     }
 
     fn take_snapshot_store(&mut self) -> Option<Box<dyn SnapshotStore<Slot>>> {
@@ -127,7 +127,7 @@ impl Log for Disk {
         self.events.add(format!("truncated {upto}"));
     }
 
-    fn seal(&mut self) -> io::Result<FakeGroup> {
+    fn seal_group(&mut self) -> io::Result<FakeGroup> {
         Ok(FakeGroup {
             events: self.events.clone(),
             gate: None,
@@ -144,7 +144,7 @@ impl Log for Disk {
         Ok(())
     }
 
-    fn load(&mut self, _: Slot, _: Slot) -> DiskJob<Vec<Entry>> {
+    fn load_entries(&mut self, _: Slot, _: Slot) -> DiskJob<Vec<Entry>> {
         Box::new(|| Ok(Vec::new()))
     }
 }
@@ -152,7 +152,7 @@ impl Log for Disk {
 struct Rig {
     events: Events,
     sender: NodeSender,
-    want: Sender<Output>,
+    output_tx: Sender<Output>,
     may: Sender<io::Result<SnapshotOutcome>>,
     end: tenure_rt::JoinHandle<Result<(), HostError>>,
 }
@@ -164,7 +164,7 @@ impl Rig {
         let (let_end, may) = channel();
         let node = Script {
             events: events.clone(),
-            wants: output_rx,
+            output_rx,
         };
         let keeper = GatedSnapshots {
             events: events.clone(),
@@ -184,7 +184,7 @@ impl Rig {
         Self {
             events,
             sender,
-            want: output_tx,
+            output_tx,
             may: let_end,
             end: spawn(host.run()),
         }
@@ -193,7 +193,7 @@ impl Rig {
     /// Lets the node request these outputs in the next round.
     async fn emit(&self, outputs: Vec<Output>) {
         for output in outputs {
-            self.want.send(output).expect("the node lives");
+            self.output_tx.send(output).expect("the node lives");
         }
         let linked = self.sender.report_link_state(NodeId::new(2), true).await;
         linked.expect("the host runs");
@@ -260,7 +260,10 @@ fn a_snapshot_is_written_beside_the_loop() {
         rig.events.wait_for("durable", 1).await;
         let events = rig.events.all();
         let position = |name: &str| events.iter().position(|event| event == name);
-        assert!(position("stored 0") < position("stored 1") && position("stored 1") < position("durable"));
+        assert!(
+            position("stored 0") < position("stored 1")
+                && position("stored 1") < position("durable")
+        );
         assert!(
             position("ends done") < position("durable"),
             "it is said only then"
@@ -274,7 +277,7 @@ fn a_snapshot_that_was_given_up_stops_nothing() {
         let rig = Rig::start();
         rig.emit(vec![chunk(0), done()]).await;
         rig.finish_job(Ok(SnapshotOutcome::Durable));
-        rig.finish_job(Ok(SnapshotOutcome::GivenUp("no room".to_owned())));
+        rig.finish_job(Ok(SnapshotOutcome::Aborted("no room".to_owned())));
         rig.events.wait_for("failed", 1).await;
         // The same holds for a chunk for a peer that can't be read.
         let load = || Output::LoadChunk { id: id(), index: 0 };

@@ -6,13 +6,13 @@
 
 use crate::context::AppState;
 use crate::request::head::RequestHead;
-use crate::response::problem::{Problem, refuse_if};
+use crate::response::problem::{Problem, reject_field_if};
 use http::header::{ACCEPT_LANGUAGE, HOST, ORIGIN};
 use http::request::Parts;
 use http::uri::Authority;
 use http::{HeaderMap, HeaderName, Method};
 use std::net::IpAddr;
-use tenure_core::base::values::Address;
+use tenure_core::base::value_parsers::Address;
 use tenure_rt::tls::AuthenticatedUser;
 
 /// The header in which browsers say where the page of a request comes from (Fetch Metadata, W3C).
@@ -24,7 +24,7 @@ const SEC_FETCH_MODE: HeaderName = HeaderName::from_static("sec-fetch-mode");
 /// Refuses changes for a page of another site. Its script could not read the answer, but does not
 /// need to. At a port without TLS this also refuses every request of a page whose host name was
 /// pointed to this server.
-pub(crate) fn check(state: &AppState, head: &RequestHead) -> Result<(), Problem> {
+pub(crate) fn reject_cross_site(state: &AppState, head: &RequestHead) -> Result<(), Problem> {
     let is_query = matches!(head.parts.method, Method::GET | Method::HEAD);
     match head.parts.headers.get(SEC_FETCH_SITE) {
         Some(site) if is_query || site == "same-origin" || site == "none" => Ok(()),
@@ -33,7 +33,7 @@ pub(crate) fn check(state: &AppState, head: &RequestHead) -> Result<(), Problem>
             Err(Problem::bad_value("Sec-Fetch-Site", detail))
         }
         // With TLS the certificate proves that the host name belongs to this server.
-        None if head.source.user() != AuthenticatedUser::Local => Ok(()),
+        None if head.source.connection_user() != AuthenticatedUser::Local => Ok(()),
         None => check_host_names(state, &head.parts),
     }
 }
@@ -42,12 +42,12 @@ pub(crate) fn check(state: &AppState, head: &RequestHead) -> Result<(), Problem>
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum HostKind {
     /// This server.
-    Here,
+    ThisServer,
     /// An upstream of a proxy, such as `tenure`. A name without a dot is not that of a website, and
     /// a browser would add the port of this server.
     Upstream,
     /// Possibly another machine: the owner of the name decides.
-    Anywhere,
+    External,
 }
 
 impl HostKind {
@@ -58,16 +58,16 @@ impl HostKind {
         let is_host_of = |address: &String| {
             Address::meant(address).is_ok_and(|known| known.host().eq_ignore_ascii_case(host))
         };
-        let (config, names) = (state.config.current(), state.given.host_names());
+        let (config, names) = (state.config.current(), state.operator_certs.host_names());
         let mut members = config.shared().members().iter();
         if is_address
             || host.eq_ignore_ascii_case("localhost")
             || members.any(|member| is_host_of(&member.http))
             || names.iter().any(|name| name.eq_ignore_ascii_case(host))
         {
-            Self::Here
+            Self::ThisServer
         } else if host.contains('.') || name.port().is_some() {
-            Self::Anywhere
+            Self::External
         } else {
             Self::Upstream
         }
@@ -85,23 +85,23 @@ fn check_host_names(state: &AppState, head: &Parts) -> Result<(), Problem> {
     // Browsers accept host names that the standard does not allow.
     let by = |host: &str| {
         host.parse()
-            .map_or(HostKind::Anywhere, |name| HostKind::classify(&name, state))
+            .map_or(HostKind::External, |name| HostKind::classify(&name, state))
     };
-    let named = host.map_or(HostKind::Here, by);
-    if named == HostKind::Anywhere {
+    let named = host.map_or(HostKind::ThisServer, by);
+    if named == HostKind::External {
         let detail = "open this server by an IP address, `localhost`, a name in the list of members or in its \
                       setting `names`, or through a proxy with TLS";
         return Err(Problem::bad_value("Host", detail));
     }
     // Behind an upstream, only the proxy knows the origin that it serves.
-    let origin = origin.filter(|_| named == HostKind::Here);
+    let origin = origin.filter(|_| named == HostKind::ThisServer);
     let is_same = |origin: &str| {
         let (_, authority) = origin.split_once("://").unwrap_or_default();
         host.is_some_and(|host| host.eq_ignore_ascii_case(authority))
     };
     let is_foreign = origin.is_some_and(|origin| !origin.to_str().is_ok_and(is_same));
     let detail = "pages of other websites can't use this server";
-    refuse_if(is_foreign, "Origin", detail)
+    reject_field_if(is_foreign, "Origin", detail)
 }
 
 /// Whether a browser sent the request. No script can remove `Accept-Language`, and few other

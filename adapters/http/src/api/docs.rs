@@ -3,8 +3,8 @@
 //! The viewer is `RapiDoc`, unchanged, and is part of this program. The browser loads nothing from
 //! other hosts, and a policy enforces that.
 
-use crate::request::head::check_head;
-use crate::response::document::response_with_headers;
+use crate::request::head::check_size_and_path;
+use crate::response::json_document::response_with_headers;
 use crate::response::problem::{HandlerResult, Problem};
 use http::header::{CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE};
 use http::request::Parts;
@@ -22,7 +22,7 @@ const POLICY: &str = "frame-ancestors 'none'";
 
 /// `GET /docs`, and the files that this page loads.
 pub(crate) fn serve_viewer(head: &Parts) -> HandlerResult {
-    check_head(head)?;
+    check_size_and_path(head)?;
     let text = (CONTENT_TYPE, "text/plain; charset=utf-8");
     Ok(match head.uri.path() {
         "/docs" => {

@@ -1,7 +1,7 @@
 //! Warnings about fields that a client may have meant differently. Every JSON answer can have them,
 //! also an error: a `wait` of 30 ms instead of 30 s ends with one.
 
-use crate::request::fields::JsonMembers;
+use crate::request::field_reader::JsonMembers;
 use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::{Body, Response};
 use http_body_util::BodyExt as _;
@@ -13,9 +13,9 @@ const MEMBER: &str = "warnings";
 pub(crate) async fn add_warnings(answered: HandlerResult, warnings: Vec<String>) -> HandlerResult {
     match answered {
         _ if warnings.is_empty() => answered,
-        Ok(response) => Ok(add_to_document(response, warnings).await),
+        Ok(response) => Ok(add_to_response_body(response, warnings).await),
         Err(Problem::Explained(dry_run)) => {
-            let dry_run = add_to_document(*dry_run, warnings).await;
+            let dry_run = add_to_response_body(*dry_run, warnings).await;
             Err(Problem::Explained(Box::new(dry_run)))
         }
         Err(problem) => Err(problem.with_warnings(warnings)),
@@ -23,9 +23,9 @@ pub(crate) async fn add_warnings(answered: HandlerResult, warnings: Vec<String>)
 }
 
 /// A body that comes in parts, or is no JSON object, stays as it is.
-async fn add_to_document(response: Response, warnings: Vec<String>) -> Response {
+async fn add_to_response_body(response: Response, warnings: Vec<String>) -> Response {
     let (head, body) = response.into_parts();
-    let Body::Whole(whole) = body else {
+    let Body::Complete(whole) = body else {
         return Response::from_parts(head, body);
     };
     let Ok(collected) = whole.collect().await;

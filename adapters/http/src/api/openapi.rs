@@ -9,8 +9,8 @@
 //! compare all responses in any test with the document.
 
 use crate::api::routes::OPERATIONS;
-use crate::request::head::check_head;
-use crate::response::document::ok_without_slot;
+use crate::request::head::check_size_and_path;
+use crate::response::json_document::json_ok_without_slot;
 use crate::response::problem::HandlerResult;
 use http::request::Parts;
 use schemars::generate::SchemaSettings;
@@ -61,6 +61,6 @@ pub(crate) static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
 });
 
 pub(crate) fn serve_document(head: &Parts) -> HandlerResult {
-    check_head(head)?;
-    Ok(ok_without_slot(&*DOCUMENT))
+    check_size_and_path(head)?;
+    Ok(json_ok_without_slot(&*DOCUMENT))
 }

@@ -4,10 +4,10 @@
 use crate::api::field_warnings;
 use crate::context::Context;
 use crate::handlers::lock_bodies::TicketBody;
-use crate::request::fields::{BODY_TIMEOUT, read_body};
+use crate::request::field_reader::{BODY_TIMEOUT, read_body};
 use crate::request::params::{FieldSpec, IN_HEADER, Params, find_spec};
 use crate::request::path::is_zone_scoped;
-use crate::response::problem::{HandlerResult, ProblemBody, http_status, refuse_if};
+use crate::response::problem::{HandlerResult, ProblemBody, http_status, reject_field_if};
 use crate::transport::body::Body;
 use bytes::Bytes;
 use http::StatusCode;
@@ -30,9 +30,8 @@ const COMMON_ERRORS: &[Code] = &[BUSY, NO_QUORUM, NOT_READY, UNAUTHENTICATED, FO
 
 type HandlerFuture = Pin<Box<dyn Future<Output = HandlerResult> + Send>>;
 
-/// The form of an answer.
 #[derive(Clone, Copy)]
-pub(crate) enum ResponseForm {
+pub(crate) enum ResponseFormat {
     /// JSON with this schema.
     Json(fn(&mut SchemaGenerator) -> Schema),
     /// JSON with this schema, or status 202 with a ticket for a claim that waits.
@@ -57,7 +56,7 @@ pub(crate) struct ApiOperation {
     /// Whether this is one of the few operations that most clients need.
     pub(crate) is_basic: bool,
     pub(crate) summary: &'static str,
-    pub(crate) about: &'static str,
+    pub(crate) description: &'static str,
     /// The headers that it reads, without those that stand for a field.
     pub(crate) headers: &'static [&'static str],
     /// The fields that its handler takes.
@@ -67,12 +66,12 @@ pub(crate) struct ApiOperation {
     pub(crate) body_bytes_max: usize,
     pub(crate) handler: fn(Context, Bytes) -> HandlerFuture,
     /// The fields and headers that are required.
-    pub(crate) needs: &'static [&'static str],
+    pub(crate) required: &'static [&'static str],
     /// The optional fields that its example includes.
-    pub(crate) shows: &'static [&'static str],
-    pub(crate) answer: ResponseForm,
+    pub(crate) in_example: &'static [&'static str],
+    pub(crate) response: ResponseFormat,
     /// The error codes that only this operation has.
-    pub(crate) refuses: &'static [Code],
+    pub(crate) error_codes: &'static [Code],
 }
 
 /// Makes the table of operations. Each row has the method, the path and the ID; the handler, whose
@@ -92,16 +91,16 @@ macro_rules! operations {
                 id: stringify!($id),
                 is_basic: false,
                 summary: $summary,
-                about: $about,
+                description: $about,
                 headers: &[],
-                fields: $crate::api::operation::handler_fields($handler).0,
-                specs: $crate::api::operation::handler_fields($handler).1,
-                body_bytes_max: $crate::request::fields::BODY_BYTES_MAX,
+                fields: $crate::api::operation::handler_field_specs($handler).0,
+                specs: $crate::api::operation::handler_field_specs($handler).1,
+                body_bytes_max: $crate::request::field_reader::BODY_BYTES_MAX,
                 handler: |context, body| Box::pin($crate::api::operation::run_handler(context, body, $handler)),
-                needs: &[],
-                shows: &[],
-                answer: $answer,
-                refuses: &[],
+                required: &[],
+                in_example: &[],
+                response: $answer,
+                error_codes: &[],
             }
         }),*];
     };
@@ -109,7 +108,7 @@ macro_rules! operations {
 pub(crate) use operations;
 
 /// The names and the descriptions of the fields that a handler takes.
-pub(crate) const fn handler_fields<P: Params, F>(
+pub(crate) const fn handler_field_specs<P: Params, F>(
     _: fn(Context, Box<P>) -> F,
 ) -> (&'static [&'static str], &'static [FieldSpec]) {
     (P::NAMES, P::SPECS)
@@ -123,19 +122,18 @@ pub(crate) async fn run_handler<P: Params, F: Future<Output = HandlerResult>>(
 ) -> HandlerResult {
     let fields = context.read_fields(&body)?;
     drop(body);
-    let warnings = context.warnings();
+    let warnings = context.field_warnings();
     field_warnings::add_warnings(handler(context, fields).await, warnings).await
 }
 
 impl ApiOperation {
-    /// Answers a request.
     pub(crate) async fn handle_request(&self, context: Context, body: Body) -> HandlerResult {
         let mut bytes = Bytes::new();
-        if self.has_fields() {
+        if self.is_reading_fields() {
             // The client relies on its condition, so one without effect is refused.
             let has_condition = context.headers().contains_key(IF_MATCH);
             let is_ignored = has_condition && !self.headers.contains(&"If-Match");
-            refuse_if(is_ignored, "If-Match", "this request supports no condition")?;
+            reject_field_if(is_ignored, "If-Match", "this request supports no condition")?;
             bytes = read_body(body, self.body_bytes_max, BODY_TIMEOUT).await?;
         }
         // The answers to changes are small, and health checks and operators must not wait for room.
@@ -158,7 +156,7 @@ impl ApiOperation {
     }
 
     /// Whether it reads its fields. Health checks and metrics ignore them.
-    fn has_fields(&self) -> bool {
+    fn is_reading_fields(&self) -> bool {
         self.path.starts_with("/v1/")
     }
 
@@ -173,8 +171,7 @@ impl ApiOperation {
         self.fields.iter().copied().filter(is_listed)
     }
 
-    /// The headers that it reads.
-    pub(crate) fn all_headers(&self) -> impl Iterator<Item = &'static str> {
+    pub(crate) fn accepted_headers(&self) -> impl Iterator<Item = &'static str> {
         let of_fields = IN_HEADER.iter();
         let of_fields = of_fields.filter(|(field, _)| self.fields.contains(field));
         let of_fields = of_fields.map(|(_, header)| *header);
@@ -192,15 +189,15 @@ impl ApiOperation {
 
     /// The status codes of its errors, each with the error codes.
     pub(crate) fn error_codes_by_status(&self) -> BTreeMap<u16, Vec<&'static str>> {
-        let has = |name| self.all_headers().any(|header| header == name);
-        let (is_change, has_fields) = (self.method != "GET", self.has_fields());
+        let has = |name| self.accepted_headers().any(|header| header == name);
+        let (is_change, has_fields) = (self.method != "GET", self.is_reading_fields());
         let is_of_zone = is_zone_scoped(self.path);
         let changes_config = has("If-Match") && !is_of_zone;
         let sets: [(bool, &[Code]); 14] = [
             (is_of_zone, &[UNKNOWN_ZONE]),
             (has_fields, &[BAD_VALUE, UNKNOWN_FIELD]),
             (has_fields && is_change, &[INVALID, INVALID_COMMAND_BODY]),
-            (!self.needs.is_empty(), &[MISSING]),
+            (!self.required.is_empty(), &[MISSING]),
             (has("Lock-Token"), &[BAD_PROOF]),
             (has("Lock-Session"), &[BAD_PROOF, SESSION_GONE, MISSING]),
             (has("Idempotency-Key"), &[REQUEST_ID_REUSED, QUOTA]),
@@ -208,7 +205,7 @@ impl ApiOperation {
             (is_change, CHANGE_ERRORS),
             (has("Sent-After"), &[BAD_VALUE, LATE]),
             (changes_config, &[CONFIG_MOVED, CONFIG_UNFIT]),
-            (true, self.refuses),
+            (true, self.error_codes),
             (is_of_zone, &[NOT_FOUND]),
             (true, COMMON_ERRORS),
         ];
@@ -229,13 +226,12 @@ impl ApiOperation {
         problems
     }
 
-    /// The description of this operation in the document.
     pub(crate) fn openapi_entry(&self, schemas: &mut SchemaGenerator) -> Value {
         let mut document = json!({
             "operationId": self.id,
             "tags": [if self.is_basic { "basics" } else { "advanced" }],
             "summary": self.summary,
-            "description": self.about,
+            "description": self.description,
             "parameters": self.openapi_parameters(),
             "responses": self.openapi_responses(schemas),
         });
@@ -247,7 +243,7 @@ impl ApiOperation {
 
     fn openapi_parameters(&self) -> Vec<Value> {
         let in_path = self.path_parameters().map(|name| ("path", name));
-        let headers = self.all_headers().map(|name| ("header", name));
+        let headers = self.accepted_headers().map(|name| ("header", name));
         let has_query = !self.has_body();
         let query = self
             .documented_fields()
@@ -255,8 +251,8 @@ impl ApiOperation {
             .map(|name| ("query", name));
         let all = in_path.chain(headers).chain(query);
         let parameter = |(location, name)| {
-            let is_needed = location == "path" || self.needs.contains(&name);
-            let in_example = is_needed || self.shows.contains(&name);
+            let is_needed = location == "path" || self.required.contains(&name);
+            let in_example = is_needed || self.in_example.contains(&name);
             self.field_spec(name)
                 .openapi_parameter(location, is_needed, in_example)
         };
@@ -268,7 +264,7 @@ impl ApiOperation {
         let fields: Map<String, Value> = self.documented_fields().map(field).collect();
         let needed: Vec<&str> = self
             .documented_fields()
-            .filter(|it| self.needs.contains(it))
+            .filter(|it| self.required.contains(it))
             .collect();
         let mut schema =
             json!({"type": "object", "properties": fields, "additionalProperties": false});
@@ -283,7 +279,8 @@ impl ApiOperation {
 
     /// The fields of its example, without those in the address and the headers.
     pub(crate) fn example_body(&self) -> Map<String, Value> {
-        let in_example = |name: &&str| self.needs.contains(name) || self.shows.contains(name);
+        let in_example =
+            |name: &&str| self.required.contains(name) || self.in_example.contains(name);
         let example = |name: &str| (name.to_owned(), self.field_spec(name).example());
         self.documented_fields()
             .filter(in_example)
@@ -294,17 +291,17 @@ impl ApiOperation {
     fn openapi_responses(&self, schemas: &mut SchemaGenerator) -> Map<String, Value> {
         let document = |schema: Schema| json!({"application/json": {"schema": schema}});
         let text = json!({"schema": {"type": "string"}});
-        let done = match self.answer {
-            ResponseForm::Json(of)
-            | ResponseForm::JsonOrTicket(of)
-            | ResponseForm::JsonOrCreated(of) => document(of(schemas)),
-            ResponseForm::JsonOrEvents(of) => {
+        let done = match self.response {
+            ResponseFormat::Json(of)
+            | ResponseFormat::JsonOrTicket(of)
+            | ResponseFormat::JsonOrCreated(of) => document(of(schemas)),
+            ResponseFormat::JsonOrEvents(of) => {
                 let mut either = document(of(schemas));
                 either["text/event-stream"] = text;
                 either
             }
-            ResponseForm::Text => json!({"text/plain": text}),
-            ResponseForm::File(kind) => json!({kind: {}}),
+            ResponseFormat::Text => json!({"text/plain": text}),
+            ResponseFormat::File(kind) => json!({kind: {}}),
         };
         let mut responses = Map::new();
         let mut add = |status: &str, about: &str, content: Value| {
@@ -312,10 +309,10 @@ impl ApiOperation {
             responses.insert(status.to_owned(), response);
         };
         add("200", "It is so.", done.clone());
-        if let ResponseForm::JsonOrCreated(_) = self.answer {
+        if let ResponseFormat::JsonOrCreated(_) = self.response {
             add("201", "It is new.", done);
         }
-        if let ResponseForm::JsonOrTicket(_) = self.answer {
+        if let ResponseFormat::JsonOrTicket(_) = self.response {
             let about = "The claim is waiting.";
             add("202", about, document(schema_for::<TicketBody>(schemas)));
         }

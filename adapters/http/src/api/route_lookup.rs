@@ -20,7 +20,7 @@ static TABLE: LazyLock<BTreeMap<&[u8], Vec<Route>>> = LazyLock::new(|| {
         }
     }
     for routes in table.values_mut() {
-        routes.sort_by_key(|route| route.verb().is_none());
+        routes.sort_by_key(|route| route.verb_suffix().is_none());
     }
     table
 });
@@ -29,9 +29,9 @@ static TABLE: LazyLock<BTreeMap<&[u8], Vec<Route>>> = LazyLock::new(|| {
 struct Route {
     /// The path in the notation of `OpenAPI`.
     path: &'static str,
-    before: &'static str,
+    prefix: &'static str,
     names: PathPlaceholders,
-    after: &'static str,
+    suffix: &'static str,
     operations: Vec<&'static ApiOperation>,
 }
 
@@ -66,13 +66,13 @@ pub(crate) fn find_operation(
         .map_or(&[][..], Vec::as_slice);
     let found = routes
         .iter()
-        .find_map(|it| Some((it, it.match_name(path)?)));
+        .find_map(|it| Some((it, it.extract_path_name(path)?)));
     let Some((route, name)) = found else {
         return Ok(None);
     };
     match route.operations.iter().find(|it| it.method == method) {
         Some(operation) => {
-            let start = route.before.len();
+            let start = route.prefix.len();
             Ok(Some((operation, start..start + name.len())))
         }
         None => {
@@ -95,21 +95,21 @@ impl Route {
         };
         Self {
             path,
-            before,
+            prefix: before,
             names,
-            after,
+            suffix: after,
             operations: vec![operation],
         }
     }
 
     /// The verb after the name, with its colon.
-    fn verb(&self) -> Option<&'static str> {
-        Some(self.after).filter(|after| after.starts_with(':'))
+    fn verb_suffix(&self) -> Option<&'static str> {
+        Some(self.suffix).filter(|after| after.starts_with(':'))
     }
 
     /// The name in an address of this route, still escaped. None if the address is another one.
-    fn match_name<'a>(&self, path: &'a str) -> Option<&'a str> {
-        let name = path.strip_suffix(self.after)?.strip_prefix(self.before)?;
+    fn extract_path_name<'a>(&self, path: &'a str) -> Option<&'a str> {
+        let name = path.strip_suffix(self.suffix)?.strip_prefix(self.prefix)?;
         let is_part = |part: &str| !part.is_empty() && !part.contains('/');
         let is_name = match self.names {
             PathPlaceholders::None => name.is_empty(),

@@ -7,10 +7,10 @@ use crate::api::{csrf, docs, openapi};
 use crate::context::{AppState, Context};
 use crate::handlers::health::healthy_response;
 use crate::request::authentication::require_authentication;
-use crate::request::head::{RequestHead, check_head};
+use crate::request::head::{RequestHead, check_size_and_path};
 use crate::request::path::{is_zone_scoped, resolve_zone_prefix};
-use crate::request::trace::TracedRequest;
-use crate::response::document::response_with_headers;
+use crate::request::trace_id::TracedRequest;
+use crate::response::json_document::response_with_headers;
 use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::{Body, Request, Response};
 use crate::transport::request_source::Source;
@@ -60,7 +60,7 @@ impl Router {
         let trace = traced.as_ref().map(TracedRequest::id).unwrap_or_default();
         let answered = match self.route(request, source, trace) {
             Ok(RouteOutcome::Operation(operation, context, body)) => {
-                let certificate = context.certificate();
+                let certificate = context.client_certificate();
                 select! { biased;
                     answered = operation.handle_request(context, body) => answered,
                     problem = certificate.wait_until_invalid() => Err(problem),
@@ -70,10 +70,10 @@ impl Router {
             Err(problem) => Err(problem),
         };
         let response = match traced {
-            Some(traced) => traced.finish(answered),
+            Some(traced) => traced.record_and_respond(answered),
             None => answered.unwrap_or_else(Problem::into_response),
         };
-        finish_body_framing(response, is_head)
+        strip_head_response_body(response, is_head)
     }
 
     fn route(
@@ -86,16 +86,16 @@ impl Router {
         let mut head = RequestHead::new(parts, source, trace);
         match self {
             Self::Ready(state) => {
-                csrf::check(state, &head)?;
+                csrf::reject_cross_site(state, &head)?;
                 resolve_zone_prefix(&state.config, &mut head)?;
                 require_authentication(&head)?;
-                match find_page(head.parts.uri.path()) {
-                    Some(page) => serve_page(&head.parts, || page(state, &head.parts)),
+                match find_web_page(head.parts.uri.path()) {
+                    Some(page) => serve_web_page(&head.parts, || page(state, &head.parts)),
                     None => route_to_operation(state, head, body),
                 }
             }
             Self::Full(state) => {
-                csrf::check(state, &head)?;
+                csrf::reject_cross_site(state, &head)?;
                 require_authentication(&head)?;
                 let path = head.parts.uri.path();
                 if HEALTH.contains(&path) {
@@ -105,12 +105,12 @@ impl Router {
                 let detail = format!(
                     "this server has reached its limit of {} connections: use another server, and close unused \
                      connections",
-                    state.places_max
+                    state.connections_max
                 );
                 Err(Problem::new(codes::BUSY, detail))
             }
             Self::Waiting(reason) => match head.parts.uri.path() {
-                "/healthz" => serve_page(&head.parts, || Ok(healthy_response())),
+                "/healthz" => serve_web_page(&head.parts, || Ok(healthy_response())),
                 _ => Err(Problem::new(codes::NOT_READY, reason.borrow().clone())),
             },
         }
@@ -118,7 +118,7 @@ impl Router {
 }
 
 /// The page for people at this address. These are no operations of the API.
-fn find_page(path: &str) -> Option<fn(&AppState, &Parts) -> HandlerResult> {
+fn find_web_page(path: &str) -> Option<fn(&AppState, &Parts) -> HandlerResult> {
     let is_file = |name: &str| !name.is_empty() && !name.contains('/');
     Some(match path {
         "/" | "/ui/" => |_, _| Ok(ui::redirect_to_dashboard()),
@@ -133,7 +133,10 @@ fn find_page(path: &str) -> Option<fn(&AppState, &Parts) -> HandlerResult> {
 }
 
 /// Answers with a page, which can only be read.
-fn serve_page(head: &Parts, page: impl FnOnce() -> HandlerResult) -> Result<RouteOutcome, Problem> {
+fn serve_web_page(
+    head: &Parts,
+    page: impl FnOnce() -> HandlerResult,
+) -> Result<RouteOutcome, Problem> {
     match head.method {
         Method::GET | Method::HEAD => page().map(RouteOutcome::Page),
         _ => Err(Problem::method_not_allowed("GET")),
@@ -158,14 +161,14 @@ fn route_to_operation(
             _ => Problem::not_found("there is nothing at this address"),
         });
     };
-    check_head(&head.parts)?;
+    check_size_and_path(&head.parts)?;
     let context = Context::new(Arc::clone(state), head, name)?;
     Ok(RouteOutcome::Operation(operation, context, body))
 }
 
 /// Removes the body from the answer to `HEAD`. Hyper states only the length of a body that it sends,
 /// so this states that of the others.
-fn finish_body_framing(mut response: Response, is_head: bool) -> Response {
+fn strip_head_response_body(mut response: Response, is_head: bool) -> Response {
     if is_head || response.body().is_end_stream() {
         let body = std::mem::replace(response.body_mut(), Body::empty());
         if let Some(length) = body.size_hint().exact() {

@@ -1,7 +1,7 @@
 //! The table of all operations: their addresses, handlers and answers, and how `/openapi.json`
 //! describes them.
 
-use crate::api::operation::ResponseForm::{
+use crate::api::operation::ResponseFormat::{
     File, Json, JsonOrCreated, JsonOrEvents, JsonOrTicket, Text,
 };
 use crate::api::operation::{ApiOperation, operations, schema_for};
@@ -9,7 +9,7 @@ use crate::handlers::cluster::{self, ClusterBody};
 use crate::handlers::config::change::MarkBody;
 use crate::handlers::config::{self, ConfigBody, HistoryBody, MembersBody};
 use crate::handlers::events::EventsBody;
-use crate::handlers::force::{self, ForcedBody, KilledBody};
+use crate::handlers::force_unlock::{self, ForcedBody, KilledBody};
 use crate::handlers::health::{self, HealthBody};
 use crate::handlers::limits::{self, LimitsBody, OneLimitBody, RemovedLimitBody};
 use crate::handlers::lock_actions::{self, PassedBody, ResizedBody, TransferredBody, VerifiedBody};
@@ -17,17 +17,17 @@ use crate::handlers::lock_bodies::{
     ConvertedBody, GrantBody, LockBody, LocksBody, ReleasedBody, RenewedBody, WrittenBody,
 };
 use crate::handlers::members::{self, InvitedBody, JoinedBody, NewBody};
+use crate::handlers::server_status::{self, ServersBody, StatusBody};
 use crate::handlers::sessions::{
     self, BelongingsBody, ClosedBody, KeptBody, OpenedBody, SessionsBody,
 };
-use crate::handlers::status::{self, ServersBody, StatusBody};
 use crate::handlers::tickets::{self, CancelledBody, PlaceBody, TicketsBody};
 use crate::handlers::users::{self, MeBody, NewKeyBody, UsersBody};
 use crate::handlers::work_queues::{
     self, ChangedItemBody, ChangedItemsBody, FailedAttemptBody, ItemsBody, PushedBody, QueuesBody,
 };
-use crate::handlers::{event_stream, locks, snapshot, zones};
-use crate::request::fields::ITEM_BODY_BYTES_MAX;
+use crate::handlers::{backup, event_stream, locks, zones};
+use crate::request::field_reader::ITEM_BODY_BYTES_MAX;
 use crate::response::receipt::KeySet;
 use schemars::{Schema, SchemaGenerator, json_schema};
 use tenure_core::wire::codes::{self, Code};
@@ -76,161 +76,161 @@ operations! {
     POST "/v1/locks/{lock}" acquireLock, locks::acquire => JsonOrTicket(schema_for::<GrantBody>),
         "Take a lock",
         "Takes the lock, or waits in its queue. `token` in the answer is the secret that renews and releases it; `fence` is a number for your storage, which refuses smaller ones than it has seen.",
-        is_basic: true, headers: KEYED, shows: &["holder", "ttl"], refuses: CLAIM;
+        is_basic: true, headers: KEYED, in_example: &["holder", "ttl"], error_codes: CLAIM;
     GET "/v1/locks/{lock}" showLock, locks::show => Json(schema_for::<LockBody>),
         "See a lock",
         "Its holders, and the first 100 claims in its queue. A lock without a holder is free; every name is a lock. The `ETag` is the fence of its holder, if it has only one.",
         is_basic: true;
-    PATCH "/v1/locks/{lock}" renewLock, locks::renew => JsonOrTicket(renewal_schema),
+    PATCH "/v1/locks/{lock}" renewLock, locks::renew_or_convert => JsonOrTicket(patch_response_schema),
         "Renew or convert a lock",
         "Restarts the ttl of a grant. With `mode`, or `permits` and `capacity`, it converts the grant instead.",
-        is_basic: true, headers: CHANGES, needs: &["Lock-Token"], shows: &["ttl"],
-        refuses: &[codes::NOT_HELD, codes::NOT_LEASED, codes::FENCE_MISMATCH, codes::HELD, codes::WAIT_TIMEOUT,
+        is_basic: true, headers: CHANGES, required: &["Lock-Token"], in_example: &["ttl"],
+        error_codes: &[codes::NOT_HELD, codes::NOT_LEASED, codes::FENCE_MISMATCH, codes::HELD, codes::WAIT_TIMEOUT,
             codes::CANCELLED, codes::ENTERED, codes::CONVERTING, codes::REVOKED, codes::UPGRADE_DEADLOCK,
             codes::DEADLOCK, codes::SEARCH_LIMIT, codes::HAS_CAPACITY, codes::NO_PERMITS, codes::ZONE_CLOSED,
             codes::QUOTA];
     DELETE "/v1/locks/{lock}" releaseLock, locks::release => Json(schema_for::<ReleasedBody>),
         "Release a lock", "Releases the lock. `already` means that the grant had ended before.",
-        is_basic: true, headers: CHANGES, needs: &["Lock-Token"],
-        refuses: &[codes::NOT_HELD, codes::FENCE_MISMATCH, codes::ENTERED, codes::CONVERTING];
+        is_basic: true, headers: CHANGES, required: &["Lock-Token"],
+        error_codes: &[codes::NOT_HELD, codes::FENCE_MISMATCH, codes::ENTERED, codes::CONVERTING];
     GET "/v1/locks" listLocks, locks::list => Json(schema_for::<LocksBody>),
         "Find locks",
         "Locks that have holders, waiting claims or data, sorted by name.",
-        is_basic: true, shows: &["prefix", "limit"];
+        is_basic: true, in_example: &["prefix", "limit"];
     POST "/v1/locks" acquireLocks, locks::acquire_many => JsonOrTicket(schema_for::<GrantBody>),
         "Take a lock on pairs, several locks, or permits of limits",
         "Takes the lock on `key_values`; or `all` of several locks, or none; or, with `any`, one of those that are named or found. `limits`, alone or with locks, takes permits of the limits that apply.",
-        headers: KEYED, shows: &["key_values", "holder", "ttl"], refuses: CLAIM;
-    POST "/v1/locks/{lock}:verify" verifyLock, lock_actions::verify => Json(schema_for::<VerifiedBody>),
+        headers: KEYED, in_example: &["key_values", "holder", "ttl"], error_codes: CLAIM;
+    POST "/v1/locks/{lock}:verify" verifyLock, lock_actions::verify_grant => Json(schema_for::<VerifiedBody>),
         "Check a grant",
         "Tells a server that relies on another client's grant whether it still holds, by its `fence` or its token. An ended grant is an answer, not an error.",
-        is_basic: true, headers: &["If-Match"], shows: &["fence"], refuses: &[codes::FENCE_MISMATCH];
+        is_basic: true, headers: &["If-Match"], in_example: &["fence"], error_codes: &[codes::FENCE_MISMATCH];
     POST "/v1/locks/{lock}:transfer" transferLock, lock_actions::transfer => Json(schema_for::<TransferredBody>),
         "Transfer a lock",
         "The holder gives the lock to one waiting client, before all others.",
-        headers: CHANGES, needs: &["Lock-Token", "to"],
-        refuses: &[codes::HELD, codes::NOT_HELD, codes::FENCE_MISMATCH, codes::NO_SUCH_TICKET, codes::ENTERED,
+        headers: CHANGES, required: &["Lock-Token", "to"],
+        error_codes: &[codes::HELD, codes::NOT_HELD, codes::FENCE_MISMATCH, codes::NO_SUCH_TICKET, codes::ENTERED,
             codes::CONVERTING, codes::REVOKED, codes::ZONE_CLOSED];
-    POST "/v1/locks/{lock}:revoke" revokeLock, force::revoke => Json(schema_for::<ForcedBody>),
+    POST "/v1/locks/{lock}:revoke" revokeLock, force_unlock::revoke => Json(schema_for::<ForcedBody>),
         "Revoke a lock",
         "An operator takes a lock after a time in which its holder can finish. `fence` (or `If-Match`) names the grant.",
-        headers: CHANGES, needs: &["reason"], shows: &["fence", "after", "by"],
-        refuses: &[codes::FENCE_CHANGED, codes::NOT_LEASED];
-    POST "/v1/locks/{lock}:force-unlock" forceUnlock, force::force_unlock => Json(schema_for::<ForcedBody>),
+        headers: CHANGES, required: &["reason"], in_example: &["fence", "after", "by"],
+        error_codes: &[codes::FENCE_CHANGED, codes::NOT_LEASED];
+    POST "/v1/locks/{lock}:force-unlock" forceUnlock, force_unlock::force_unlock => Json(schema_for::<ForcedBody>),
         "Take a lock from its holder",
         "An operator takes a lock at once from a holder that is dead or stuck. `fence` (or `If-Match`) names the grant: if another client holds the lock meanwhile, nothing changes.",
-        headers: CHANGES, needs: &["reason", "hard"], shows: &["fence", "by"], refuses: &[codes::FENCE_CHANGED];
+        headers: CHANGES, required: &["reason", "hard"], in_example: &["fence", "by"], error_codes: &[codes::FENCE_CHANGED];
     POST "/v1/locks/{lock}:write" writeOnLock, lock_actions::write_metadata => Json(schema_for::<WrittenBody>),
         "Write on a lock",
         "Writes a value, labels and taints on a lock, held or free. With a `Lock-Token` it works only while that grant holds the lock.",
-        headers: CHANGES, shows: &["value"], refuses: &[codes::VERSION_MOVED, codes::NOT_HELD, codes::FENCE_MISMATCH];
+        headers: CHANGES, in_example: &["value"], error_codes: &[codes::VERSION_MOVED, codes::NOT_HELD, codes::FENCE_MISMATCH];
     POST "/v1/locks/{lock}:gate" passGate, lock_actions::pass_or_remove_gate => Json(schema_for::<PassedBody>),
         "Check a fence before a write",
         "For a storage that cannot keep fences: the `fence` passes, unless a higher one has passed before.",
-        headers: KEYED, shows: &["fence"], refuses: &[codes::FENCE_BEHIND, codes::NOT_HELD];
-    POST "/v1/locks/{lock}:resize" resizeLock, lock_actions::resize => Json(schema_for::<ResizedBody>),
+        headers: KEYED, in_example: &["fence"], error_codes: &[codes::FENCE_BEHIND, codes::NOT_HELD];
+    POST "/v1/locks/{lock}:resize" resizeLock, lock_actions::resize_capacity => Json(schema_for::<ResizedBody>),
         "Change the number of permits of a lock",
         "Holders keep their permits. After a reduction, new claims wait until they fit.",
-        headers: KEYED, needs: &["capacity"], refuses: &[codes::NO_PERMITS];
+        headers: KEYED, required: &["capacity"], error_codes: &[codes::NO_PERMITS];
 
     // Limits.
     GET "/v1/limits" listLimits, limits::list => Json(schema_for::<LimitsBody>),
         "List limits",
         "Limits sorted by name, each before its overrides. With `pairs`: the limits that apply to such a claim, which override replaces which limit, the room that is left, and the holders.",
-        shows: &["limit"], refuses: &[codes::QUOTA, codes::INVALID];
+        in_example: &["limit"], error_codes: &[codes::QUOTA, codes::INVALID];
     PUT "/v1/limits/{name}" putLimit, limits::put => JsonOrCreated(schema_for::<OneLimitBody>),
         "Add a limit, or change its maximum",
         "The limit counts later grants only: `uncounted` says how many earlier ones run. No holder loses permits. The group of a limit cannot be changed.",
-        headers: KEYED, needs: &["group", "max"], refuses: &[codes::LIMIT_CONFLICT];
+        headers: KEYED, required: &["group", "max"], error_codes: &[codes::LIMIT_CONFLICT];
     GET "/v1/limits/{name}" showLimit, limits::show => Json(schema_for::<OneLimitBody>),
         "Show a limit", "The limit with its use and its first 100 overrides.",
-        refuses: &[codes::NO_SUCH_LIMIT];
+        error_codes: &[codes::NO_SUCH_LIMIT];
     DELETE "/v1/limits/{name}" removeLimit, limits::remove => Json(schema_for::<RemovedLimitBody>),
         "Remove a limit", "Removes the limit with its overrides. Holders keep their grants.",
-        headers: KEYED, refuses: &[codes::NO_SUCH_LIMIT];
+        headers: KEYED, error_codes: &[codes::NO_SUCH_LIMIT];
     PUT "/v1/limits/{name}/overrides/{override}" putOverride, limits::put => JsonOrCreated(schema_for::<OneLimitBody>),
         "Add an override, or change its maximum",
         "For claims with the pairs of `group`, such as `repo=\"web\"`, the override counts instead of its limit.",
-        headers: KEYED, needs: &["group", "max"], refuses: &[codes::NO_SUCH_LIMIT, codes::LIMIT_CONFLICT];
+        headers: KEYED, required: &["group", "max"], error_codes: &[codes::NO_SUCH_LIMIT, codes::LIMIT_CONFLICT];
     GET "/v1/limits/{name}/overrides/{override}" showOverride, limits::show => Json(schema_for::<OneLimitBody>),
         "Show an override", "The override with its use.",
-        refuses: &[codes::NO_SUCH_LIMIT];
+        error_codes: &[codes::NO_SUCH_LIMIT];
     DELETE "/v1/limits/{name}/overrides/{override}" removeOverride, limits::remove => Json(schema_for::<RemovedLimitBody>),
         "Remove an override", "Its limit counts later grants.",
-        headers: KEYED, refuses: &[codes::NO_SUCH_LIMIT];
+        headers: KEYED, error_codes: &[codes::NO_SUCH_LIMIT];
 
     // Work queues.
-    POST "/v1/queues/{queue}/items" pushItem, work_queues::push => Json(schema_for::<PushedBody>),
+    POST "/v1/queues/{queue}/items" pushItem, work_queues::push_item => Json(schema_for::<PushedBody>),
         "Push an item", "Adds an item to the end of a channel. Queues and channels exist while they have items.",
-        headers: KEYED, shows: &["channel", "data"], body_bytes_max: ITEM_BODY_BYTES_MAX,
-        refuses: &[codes::ZONE_CLOSED, codes::TOO_FAST];
-    POST "/v1/queues/{queue}:take" takeItem, work_queues::take => JsonOrTicket(schema_for::<GrantBody>),
+        headers: KEYED, in_example: &["channel", "data"], body_bytes_max: ITEM_BODY_BYTES_MAX,
+        error_codes: &[codes::ZONE_CLOSED, codes::TOO_FAST];
+    POST "/v1/queues/{queue}:take" takeItem, work_queues::take_item => JsonOrTicket(schema_for::<GrantBody>),
         "Take an item",
         "Locks a ready channel, and returns its first `item`. At `location`, the worker renews the lock with its `token`, and reports `:done` or `:fail`. A lost lease counts as a failed attempt, and a release as none.",
-        headers: KEYED, shows: &["holder", "ttl"], refuses: TAKE;
+        headers: KEYED, in_example: &["holder", "ttl"], error_codes: TAKE;
     POST "/v1/locks/{lock}:done" completeItem, work_queues::complete_item => Json(schema_for::<ChangedItemBody>),
         "Report an item as done", "Removes the item of the grant from its queue, and releases its channel.",
-        headers: CHANGES, needs: &["Lock-Token"], refuses: REPORT;
+        headers: CHANGES, required: &["Lock-Token"], error_codes: REPORT;
     POST "/v1/locks/{lock}:fail" failAttempt, work_queues::report_failed_attempt => Json(schema_for::<FailedAttemptBody>),
         "Report a failed attempt",
         "Releases the channel. The item is retried after 1 s, doubling to 5 min. If its attempts are used up, it is kept as failed for 7 days.",
-        headers: CHANGES, needs: &["Lock-Token"], refuses: REPORT;
+        headers: CHANGES, required: &["Lock-Token"], error_codes: REPORT;
     GET "/v1/queues" listQueues, work_queues::list => Json(schema_for::<QueuesBody>),
         "List work queues", "The queues that have items, sorted by name.",
-        shows: &["limit"];
+        in_example: &["limit"];
     GET "/v1/queues/{queue}/items" listItems, work_queues::list_items => Json(schema_for::<ItemsBody>),
         "List items", "The items of a queue with their data, the oldest first.",
-        shows: &["limit"];
-    POST "/v1/queues/{queue}/items/{item}:retry" retryItem, work_queues::retry => Json(schema_for::<ChangedItemBody>),
+        in_example: &["limit"];
+    POST "/v1/queues/{queue}/items/{item}:retry" retryItem, work_queues::retry_item => Json(schema_for::<ChangedItemBody>),
         "Retry an item", "An item that no worker has waits for one at once, with all of its attempts.",
-        headers: KEYED, refuses: ITEM;
-    DELETE "/v1/queues/{queue}/items/{item}" dropItem, work_queues::remove => Json(schema_for::<ChangedItemBody>),
+        headers: KEYED, error_codes: ITEM;
+    DELETE "/v1/queues/{queue}/items/{item}" dropItem, work_queues::remove_item => Json(schema_for::<ChangedItemBody>),
         "Drop an item", "Removes an item that no worker has.",
-        headers: KEYED, refuses: ITEM;
+        headers: KEYED, error_codes: ITEM;
     POST "/v1/queues/{queue}:retry" retryItems, work_queues::retry_matching => Json(schema_for::<ChangedItemsBody>),
         "Retry failed items", "Retries the failed items that match `selector`, up to `limit`. After an error, some may have been retried.",
-        shows: &["selector"];
+        in_example: &["selector"];
     POST "/v1/queues/{queue}:drop" dropItems, work_queues::remove_matching => Json(schema_for::<ChangedItemsBody>),
         "Drop items", "Removes the items that match `selector` and `state`, up to `limit`, except those that workers have. After an error, some may have been removed.",
-        shows: &["selector", "state"], refuses: &[codes::MISSING];
+        in_example: &["selector", "state"], error_codes: &[codes::MISSING];
 
     // Waiting claims, events and sessions.
     GET "/v1/tickets" listTickets, tickets::list => Json(schema_for::<TicketsBody>),
         "List waiting claims", "All waiting claims, the oldest first.",
-        shows: &["prefix", "limit"];
-    GET "/v1/tickets/{ticket}" showTicket, tickets::show => Json(schema_for::<PlaceBody>),
+        in_example: &["prefix", "limit"];
+    GET "/v1/tickets/{ticket}" showTicket, tickets::show_position => Json(schema_for::<PlaceBody>),
         "Show a waiting claim",
         "The position of a waiting claim, the claims before it, and an estimate of the remaining wait.",
-        is_basic: true, refuses: &[codes::NO_SUCH_TICKET, codes::MISSING];
+        is_basic: true, error_codes: &[codes::NO_SUCH_TICKET, codes::MISSING];
     DELETE "/v1/tickets/{ticket}" cancelTicket, tickets::cancel => Json(schema_for::<CancelledBody>),
         "Cancel a waiting claim", "Removes a waiting claim from the queue.",
-        is_basic: true, headers: KEYED, refuses: &[codes::NO_SUCH_TICKET];
-    GET "/v1/events" listEvents, event_stream::list => JsonOrEvents(schema_for::<EventsBody>),
+        is_basic: true, headers: KEYED, error_codes: &[codes::NO_SUCH_TICKET];
+    GET "/v1/events" listEvents, event_stream::list_or_stream => JsonOrEvents(schema_for::<EventsBody>),
         "List events of locks",
         "Grants, waits, releases and operators' interventions, the oldest first. With `wait` the answer comes with the next event. With `Accept: text/event-stream` the answer is a stream of all further events; `heartbeat=true` adds the event `heartbeat` every 15 s.",
-        is_basic: true, headers: &["Last-Event-ID"], shows: &["prefix", "limit"];
+        is_basic: true, headers: &["Last-Event-ID"], in_example: &["prefix", "limit"];
     POST "/v1/sessions" openSession, sessions::open => Json(schema_for::<OpenedBody>),
         "Open a session",
         "A session renews many locks with one request, and can take its own locks again. Its `secret` proves it at every server.",
-        headers: KEYED, shows: &["identifier", "ttl"],
-        refuses: &[codes::IDENTIFIER_IN_USE, codes::ZONE_CLOSED, codes::TOO_FAST];
+        headers: KEYED, in_example: &["identifier", "ttl"],
+        error_codes: &[codes::IDENTIFIER_IN_USE, codes::ZONE_CLOSED, codes::TOO_FAST];
     GET "/v1/sessions" listSessions, sessions::list => Json(schema_for::<SessionsBody>),
         "List sessions", "The sessions of all clients, with their locks and waiting claims.",
-        shows: &["limit"];
+        in_example: &["limit"];
     GET "/v1/sessions/{session}" showSession, sessions::show => Json(schema_for::<BelongingsBody>),
         "Show a session",
         "All locks and waiting claims of a session, for its own client, which needs only the secret after a crash.",
-        needs: &["Lock-Session"];
+        required: &["Lock-Session"];
     DELETE "/v1/sessions/{session}" closeSession, sessions::close => Json(schema_for::<ClosedBody>),
         "Close a session", "Releases all locks that belong to the session, and cancels its waiting claims.",
-        headers: KEYED, needs: &["Lock-Session"];
+        headers: KEYED, required: &["Lock-Session"];
     POST "/v1/sessions/{session}:keepalive" keepSessionAlive, sessions::keep_alive => Json(schema_for::<KeptBody>),
         "Keep a session alive", "Extends the session and its locks by its `ttl` from now. Send this after each third of the `ttl`.",
-        headers: KEYED, needs: &["Lock-Session"];
-    POST "/v1/sessions/{session}:kill" killSession, force::kill_session => Json(schema_for::<KilledBody>),
+        headers: KEYED, required: &["Lock-Session"];
+    POST "/v1/sessions/{session}:kill" killSession, force_unlock::kill_session => Json(schema_for::<KilledBody>),
         "End the session of another client",
         "An operator ends the session of a client that is dead or stuck, with all its locks and waiting claims.",
-        headers: KEYED, needs: &["reason", "hard"], shows: &["by"], refuses: &[codes::NO_SUCH_SESSION];
+        headers: KEYED, required: &["reason", "hard"], in_example: &["by"], error_codes: &[codes::NO_SUCH_SESSION];
 
     // Users.
     GET "/v1/me" showMe, users::show_current_user => Json(schema_for::<MeBody>),
@@ -239,89 +239,89 @@ operations! {
         "List the users", "The users with their rights, and when their API keys expire.";
     POST "/v1/users" addUser, users::add => Json(schema_for::<NewKeyBody>),
         "Add a user", "The answer has an API key, which is never shown again. It is valid for a year, or for `ttl`.",
-        headers: CHANGES, needs: &["user"], shows: &["right"], refuses: &[codes::UNKNOWN_ZONE];
+        headers: CHANGES, required: &["user"], in_example: &["right"], error_codes: &[codes::UNKNOWN_ZONE];
     DELETE "/v1/users/{user}" removeUser, users::remove => Json(schema_for::<MarkBody>),
         "Remove a user", "The user's API keys become invalid at once.",
-        headers: CHANGES, refuses: &[codes::NOT_FOUND];
+        headers: CHANGES, error_codes: &[codes::NOT_FOUND];
     POST "/v1/users/{user}:key" giveKey, users::add_api_key => Json(schema_for::<NewKeyBody>),
         "Create another API key for a user", "The user's other API keys stay valid, except with `only`.",
-        headers: CHANGES, shows: &["only"], refuses: &[codes::NOT_FOUND];
-    POST "/v1/users/{user}:allow" allowUser, users::allow => Json(schema_for::<MarkBody>),
+        headers: CHANGES, in_example: &["only"], error_codes: &[codes::NOT_FOUND];
+    POST "/v1/users/{user}:allow" allowUser, users::add_right => Json(schema_for::<MarkBody>),
         "Give a user a right",
         "The right counts in the zone `default`, or in `zone`; `*` means all zones. If the user already has it, `max_locks` and `rate` change its limits.",
-        headers: CHANGES, needs: &["right"], refuses: &[codes::UNKNOWN_ZONE, codes::NOT_FOUND];
-    POST "/v1/users/{user}:disallow" disallowUser, users::disallow => Json(schema_for::<MarkBody>),
+        headers: CHANGES, required: &["right"], error_codes: &[codes::UNKNOWN_ZONE, codes::NOT_FOUND];
+    POST "/v1/users/{user}:disallow" disallowUser, users::remove_right => Json(schema_for::<MarkBody>),
         "Remove a right from a user", "Name the right as it was given, with or without its limits.",
-        headers: CHANGES, needs: &["right"], refuses: &[codes::UNKNOWN_ZONE, codes::NOT_FOUND];
+        headers: CHANGES, required: &["right"], error_codes: &[codes::UNKNOWN_ZONE, codes::NOT_FOUND];
 
     // Servers, members and the shared configuration.
     GET "/v1/cluster" showCluster, cluster::show => Json(schema_for::<ClusterBody>),
         "Show the cluster", "The servers, the leader, and the progress of the answering server.",
         is_basic: true;
-    GET "/v1/servers" listServers, status::show_all => Json(schema_for::<ServersBody>),
+    GET "/v1/servers" listServers, server_status::show_all => Json(schema_for::<ServersBody>),
         "Show the state of all servers",
         "Each server's own report, also without a majority, or why it did not answer within a second.";
-    GET "/v1/server" showServer, status::show_local => Json(schema_for::<StatusBody>),
+    GET "/v1/server" showServer, server_status::show_local => Json(schema_for::<StatusBody>),
         "Show the state of this server", "This server's own report, also without a majority.";
     POST "/v1/cluster:transfer-leader" transferLeader, cluster::transfer_leader => Json(schema_for::<ClusterBody>),
         "Transfer the lead",
         "Transfers the lead to the member `to`, or to the fittest one. The answer names the leader at that moment.";
-    GET "/v1/snapshot" saveSnapshot, snapshot::download_backup => File(snapshot::BINARY),
+    GET "/v1/snapshot" saveSnapshot, backup::download_backup => File(backup::BINARY),
         "Save a backup", "The whole state, with everything that was answered before the request. The token key is not in it.",
-        refuses: &[codes::DISK_FULL];
+        error_codes: &[codes::DISK_FULL];
     GET "/v1/config" showConfig, config::show => Json(schema_for::<ConfigBody>),
         "Show the shared configuration",
         "Members, zones with their quotas, and settings of the cluster: the same at every server. The `ETag` is the last change.";
     PATCH "/v1/config" changePolicy, config::change_policy => Json(schema_for::<MarkBody>),
         "Change settings of the cluster", "Settings that are not given stay.",
-        headers: CHANGES, shows: &["members_min", "by"];
-    GET "/v1/config/history" listChanges, config::show_history => Json(schema_for::<HistoryBody>),
+        headers: CHANGES, in_example: &["members_min", "by"];
+    GET "/v1/config/history" listChanges, config::show_change_history => Json(schema_for::<HistoryBody>),
         "List changes of the configuration", "The last 64 changes with their authors, the newest first.";
     PUT "/v1/zones/{zone}" putZone, zones::put => Json(schema_for::<MarkBody>),
         "Create or change a zone",
         "Quotas that are not given stay. `state` and `rate`, each in a request of its own, need an existing zone.",
-        headers: CHANGES, shows: &["locks", "by"];
+        headers: CHANGES, in_example: &["locks", "by"];
     GET "/v1/members" listMembers, config::show_members => Json(schema_for::<MembersBody>),
         "List the members",
         "The servers of the cluster with their roles and planned changes, and the invitations.";
     POST "/v1/members" addMember, members::add => Json(schema_for::<NewBody>),
         "Add a member", "Start the server afterwards, with the number in the answer.",
-        headers: CHANGES, needs: &["peer"], shows: &["client", "http", "role"];
+        headers: CHANGES, required: &["peer"], in_example: &["client", "http", "role"];
     PATCH "/v1/members/{member}" moveMember, members::change_addresses => Json(schema_for::<MarkBody>),
         "Change a member's addresses",
         "Changes the addresses and the location that clients and other servers get.",
-        headers: CHANGES, shows: &["location", "by"], refuses: &[codes::NOT_FOUND];
+        headers: CHANGES, in_example: &["location", "by"], error_codes: &[codes::NOT_FOUND];
     DELETE "/v1/members/{member}" removeMember, members::remove => Json(schema_for::<MarkBody>),
         "Remove a member", "An observer is removed at once, a voter with the next epoch.",
-        headers: CHANGES, refuses: &[codes::NOT_FOUND];
+        headers: CHANGES, error_codes: &[codes::NOT_FOUND];
     POST "/v1/members/{member}:role" changeRole, members::change_role => Json(schema_for::<MarkBody>),
         "Change a member's role", "The change takes effect when the cluster is ready for it.",
-        headers: CHANGES, needs: &["role"], refuses: &[codes::NOT_FOUND];
+        headers: CHANGES, required: &["role"], error_codes: &[codes::NOT_FOUND];
     POST "/v1/members/{member}:replace" replaceMember, members::replace => Json(schema_for::<NewBody>),
         "Replace a member",
         "A new member takes its role, under a new number. Use this for a server that lost its data.",
-        headers: CHANGES, needs: &["peer"], shows: &["client", "http"], refuses: &[codes::NOT_FOUND];
+        headers: CHANGES, required: &["peer"], in_example: &["client", "http"], error_codes: &[codes::NOT_FOUND];
     POST "/v1/members/{member}:approve" approveMember, members::approve => Json(schema_for::<MarkBody>),
         "Approve a server", "Admits a server that waits for approval after joining.",
-        headers: CHANGES, shows: &["by"], refuses: &[codes::NOT_FOUND];
+        headers: CHANGES, in_example: &["by"], error_codes: &[codes::NOT_FOUND];
     POST "/v1/members/{member}:drain" drainMember, members::drain => Json(schema_for::<MarkBody>),
         "Drain a server",
         "The server stops serving clients, and transfers its lead. It still votes.",
-        headers: CHANGES, shows: &["by"], refuses: &[codes::NOT_FOUND];
+        headers: CHANGES, in_example: &["by"], error_codes: &[codes::NOT_FOUND];
     POST "/v1/members/{member}:undrain" undrainMember, members::undrain => Json(schema_for::<MarkBody>),
         "End the drain of a server", "The server serves clients again, and can lead.",
-        headers: CHANGES, shows: &["by"], refuses: &[codes::NOT_FOUND];
+        headers: CHANGES, in_example: &["by"], error_codes: &[codes::NOT_FOUND];
     POST "/v1/members:invite" inviteMember, members::invite => Json(schema_for::<InvitedBody>),
         "Invite a server", "A server with the `secret` can join, once.",
-        headers: CHANGES, shows: &["role", "ttl"];
+        headers: CHANGES, in_example: &["role", "ttl"];
     POST "/v1/members:uninvite" uninviteMember, members::withdraw_invitation => Json(schema_for::<MarkBody>),
         "Withdraw an invitation", "Names the invitation by its `secret`, or by the first digits of its `secret_hash`.",
-        headers: CHANGES, shows: &["secret"], refuses: &[codes::MISSING, codes::NOT_FOUND];
+        headers: CHANGES, in_example: &["secret"], error_codes: &[codes::MISSING, codes::NOT_FOUND];
     POST "/v1/members:join" joinCluster, members::join => Json(schema_for::<JoinedBody>),
         "Join the cluster",
         "The request of a server at its first start: with the `secret` of an invitation, or with the `id` of a member that was added.",
-        needs: &["peer"], shows: &["secret", "client", "http"],
-        refuses: &[codes::CONFIG_MOVED, codes::CONFIG_UNFIT, codes::MISSING, codes::NOT_INVITED,
+        required: &["peer"], in_example: &["secret", "client", "http"],
+        error_codes: &[codes::CONFIG_MOVED, codes::CONFIG_UNFIT, codes::MISSING, codes::NOT_INVITED,
             codes::INVITATION_USED, codes::INVITATION_OVER, codes::NOT_FOUND];
     GET "/.well-known/jwks.json" listKeys, health::show_receipt_keys => Json(schema_for::<KeySet>),
         "Show the key that signs receipts", "A JSON Web Key Set.";
@@ -334,11 +334,11 @@ operations! {
         is_basic: true;
     GET "/metrics" showMetrics, health::metrics => Text,
         "Show metrics", "Metrics in the text format of Prometheus.",
-        refuses: &[codes::OUTCOME_UNKNOWN];
+        error_codes: &[codes::OUTCOME_UNKNOWN];
 }
 
 /// The result of a `PATCH`: a renewed grant, one with other modes, or a new one.
-fn renewal_schema(schemas: &mut SchemaGenerator) -> Schema {
+fn patch_response_schema(schemas: &mut SchemaGenerator) -> Schema {
     json_schema!({"anyOf": [
         schema_for::<RenewedBody>(schemas),
         schema_for::<ConvertedBody>(schemas),

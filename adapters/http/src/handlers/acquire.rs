@@ -2,6 +2,6 @@
 //! connection.
 
 pub(crate) mod any_of;
-pub(crate) mod claim;
+pub(crate) mod claim_params;
 pub(crate) mod connection_lock;
 pub(crate) mod wait;

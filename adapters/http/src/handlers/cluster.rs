@@ -3,7 +3,7 @@
 use crate::context::{Context, reply_to_problem};
 use crate::handlers::config::role_name;
 use crate::request::params::requests;
-use crate::response::document::{documents, ok_at_slot};
+use crate::response::json_document::{documents, json_ok_at_slot};
 use crate::response::problem::{HandlerResult, Problem};
 use tenure_core::base::ids::NodeId;
 use tenure_core::config::{Config, Member, Role};
@@ -63,7 +63,7 @@ pub(crate) fn servers_response(config: &Config, reply: Reply) -> HandlerResult {
         digest: config.takes_clients().then(|| format!("{digest:016x}")),
         servers: servers.collect(),
     };
-    Ok(ok_at_slot(applied, &body))
+    Ok(json_ok_at_slot(applied, &body))
 }
 
 pub(crate) async fn show(context: Context, _: Box<()>) -> HandlerResult {

@@ -1,11 +1,13 @@
 //! Requests about the shared configuration: read it, read its history, and change it.
 
 use crate::context::{Context, reply_to_problem};
-use crate::handlers::config::change::{format_config_hash, require_only_field, versioned_response};
+use crate::handlers::config::change::{
+    format_config_hash, reject_other_fields, response_with_version_etag,
+};
 use crate::handlers::users::{RightBody, RuleBody};
-use crate::request::keys::to_hex;
+use crate::request::lock_keys::to_hex;
 use crate::request::params::{Inspect, requests};
-use crate::response::document::{documents, mark_if_stale};
+use crate::response::json_document::{add_header_if_stale, documents};
 use crate::response::problem::{HandlerResult, Problem};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -13,7 +15,7 @@ use std::iter::zip;
 use std::num::NonZeroU32;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::base::values::Address;
+use tenure_core::base::value_parsers::Address;
 use tenure_core::config::{
     Access, AppliedChange, Change, Enforcement, Invite, Member, PlannedRole, Quota, Role,
     SharedConfig, Zone,
@@ -239,7 +241,7 @@ impl<'a> ChangeBody<'a> {
                 leader_location: &policy.leader_location,
             },
             Change::Add(member) => Self::Add(MemberBody::of(member)),
-            Change::Role { node, role: role } => Self::Role {
+            Change::Role { node, role } => Self::Role {
                 id: node.get(),
                 role: role_name(*role),
             },
@@ -250,7 +252,7 @@ impl<'a> ChangeBody<'a> {
             },
             Change::Invite {
                 secret_hash: _,
-                role: role,
+                role,
                 approve,
                 ttl_ms,
             } => Self::Invite {
@@ -298,13 +300,16 @@ impl<'a> ChangeBody<'a> {
 
 pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
-    match context.query_node(Query::Config.ask(is_stale)).await? {
+    match context
+        .query_node(Query::Config.into_request(is_stale))
+        .await?
+    {
         Reply::Config {
             shared, slot, used, ..
         } => {
             let body = ConfigBody::of(&shared, &used);
-            Ok(mark_if_stale(
-                versioned_response(shared.version(), slot, &body),
+            Ok(add_header_if_stale(
+                response_with_version_etag(shared.version(), slot, &body),
                 is_stale,
             ))
         }
@@ -316,18 +321,18 @@ pub(crate) async fn show_members(context: Context, fields: Box<Inspect>) -> Hand
     let is_stale = fields.stale.unwrap_or_default();
     let (shared, slot, now) = context.read_config(is_stale).await?;
     let body = MembersBody::of(&shared, now);
-    Ok(mark_if_stale(
-        versioned_response(shared.version(), slot, &body),
+    Ok(add_header_if_stale(
+        response_with_version_etag(shared.version(), slot, &body),
         is_stale,
     ))
 }
 
-pub(crate) async fn show_history(context: Context, fields: Box<Inspect>) -> HandlerResult {
+pub(crate) async fn show_change_history(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let (shared, slot, now) = context.read_config(is_stale).await?;
     let body = HistoryBody::of(&shared, now);
-    Ok(mark_if_stale(
-        versioned_response(shared.version(), slot, &body),
+    Ok(add_header_if_stale(
+        response_with_version_etag(shared.version(), slot, &body),
         is_stale,
     ))
 }
@@ -345,8 +350,8 @@ fn find_member_without_tls(shared: &SharedConfig) -> Option<&Member> {
 pub(crate) async fn change_policy(context: Context, fields: Box<PolicyParams>) -> HandlerResult {
     let (members_min, location) = (fields.members_min, fields.leader_location);
     if let Some(enforcement) = fields.rights {
-        require_only_field("rights", &[members_min.is_some(), location.is_some()])?;
-        let change = |shared: &SharedConfig| enforcement_change(shared, enforcement);
+        reject_other_fields("rights", &[members_min.is_some(), location.is_some()])?;
+        let change = |shared: &SharedConfig| build_enforcement_change(shared, enforcement);
         return context.change_and_respond(fields.by, change).await;
     }
     let change = |shared: &SharedConfig| {
@@ -358,7 +363,10 @@ pub(crate) async fn change_policy(context: Context, fields: Box<PolicyParams>) -
     context.change_and_respond(fields.by, change).await
 }
 
-fn enforcement_change(shared: &SharedConfig, enforcement: Enforcement) -> Result<Change, Problem> {
+fn build_enforcement_change(
+    shared: &SharedConfig,
+    enforcement: Enforcement,
+) -> Result<Change, Problem> {
     let Some(open) = find_member_without_tls(shared).filter(|_| enforcement == Enforcement::On)
     else {
         return Ok(Change::Enforce(enforcement));

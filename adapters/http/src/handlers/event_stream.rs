@@ -5,12 +5,12 @@
 //! tells it if there were more events than it remembers. Listeners at the same position share the
 //! watch and its page.
 
-use super::events::{EventBody, list_page, parse_scope};
+use super::events::{EventBody, list_page, parse_lock_scope};
 use crate::context::{Context, reply_to_problem};
 use crate::request::cursor::PAGE_DEFAULT;
 use crate::request::head::single_header_text;
 use crate::request::params::{EventParams, EventStream, parse_since_header};
-use crate::response::document::{NO_STORE, mark_if_stale};
+use crate::response::json_document::{NO_STORE, add_header_if_stale};
 use crate::response::problem::{HandlerResult, Problem};
 use crate::response::streamed_body::with_streamed_body;
 use crate::state::event_cache::{EventText, ViewerKey};
@@ -21,7 +21,7 @@ use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use std::fmt::Write;
 use std::time::Duration;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::node::input::{ClientRequest, Watch, Watched};
+use tenure_core::node::input::{ClientRequest, Watch, WatchTarget};
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::query::{EventId, EventPage, EventQuery};
 use tenure_rt::clock::millis;
@@ -37,8 +37,7 @@ const RETRY: &str = "retry: 2000\n\n";
 /// Tells the listener that it has missed events, and must read the current state of the locks.
 const CUT: &str = "event: cut\ndata: {\"event\":\"cut\"}\n\n";
 
-/// Answers with events, as one page or as a stream.
-pub(crate) async fn list(context: Context, query: Box<EventParams>) -> HandlerResult {
+pub(crate) async fn list_or_stream(context: Context, query: Box<EventParams>) -> HandlerResult {
     match *query {
         EventParams::Page(fields) => list_page(context, fields).await,
         EventParams::Stream(fields) => start_stream(context, fields).await,
@@ -56,7 +55,7 @@ async fn start_stream(context: Context, fields: Box<EventStream>) -> HandlerResu
         .map(|id| parse_since_header(LAST_EVENT_ID, id))
         .transpose()?;
     let mut query = EventQuery {
-        of: parse_scope(
+        of: parse_lock_scope(
             fields.lock,
             fields.prefix.as_deref(),
             fields.selector.as_ref(),
@@ -67,7 +66,7 @@ async fn start_stream(context: Context, fields: Box<EventStream>) -> HandlerResu
     };
     // If this server cannot serve the listener, it says why now. It could not do so once the stream
     // has begun.
-    let build = |_| first_page(&context, &query, sign);
+    let build = |_| fetch_initial_events(&context, &query, sign);
     let limit = &context.state().answer_limit;
     let first = limit.build_within_limit(context.zone(), build).await?;
     query.after = Some(first.upto);
@@ -77,7 +76,7 @@ async fn start_stream(context: Context, fields: Box<EventStream>) -> HandlerResu
     let headers = answer.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/event-stream"));
     headers.insert(CACHE_CONTROL, NO_STORE);
-    Ok(mark_if_stale(with_streamed_body(answer, more), true))
+    Ok(add_header_if_stale(with_streamed_body(answer, more), true))
 }
 
 /// Sends events until the listener disconnects, or this server can no longer serve it. Then the
@@ -88,10 +87,10 @@ async fn stream_events(
     sign: HeartbeatStyle,
     pages: mpsc::Sender<Bytes>,
 ) {
-    let certificate = context.certificate();
-    let client = (context.identity(), context.zone());
+    let certificate = context.client_certificate();
+    let client = (context.effective_identity(), context.zone());
     while let Ok(permit) = pages.reserve().await {
-        let build = |_| next_page(&context, &client, &query);
+        let build = |_| await_next_events(&context, &client, &query);
         let page = select! { biased;
             () = pages.closed() => return,
             _ = certificate.wait_until_invalid() => return,
@@ -106,7 +105,7 @@ async fn stream_events(
 }
 
 /// The beginning of the stream, with the events that have happened already.
-async fn first_page(
+async fn fetch_initial_events(
     context: &Context,
     query: &EventQuery,
     sign: HeartbeatStyle,
@@ -118,7 +117,7 @@ async fn first_page(
 }
 
 /// Waits for the next page, together with the listeners at the same position.
-async fn next_page(
+async fn await_next_events(
     context: &Context,
     client: &ViewerKey,
     query: &EventQuery,
@@ -131,7 +130,7 @@ async fn next_page(
     };
     let page = context
         .state()
-        .pages
+        .event_cache
         .get_or_fetch(client, query, fetch)
         .await;
     page.ok_or_else(|| Problem::from_failure(&Failure::Busy))
@@ -171,15 +170,18 @@ async fn poll_events(
     query: &EventQuery,
     wait: Duration,
 ) -> Result<EventText, Problem> {
-    let (target, wait_ms) = (Watched::Locks(query.clone()), millis(wait));
+    let (target, wait_ms) = (WatchTarget::Locks(query.clone()), millis(wait));
     match context
-        .query_node(ClientRequest::Watch(Watch { what: target, wait_ms }))
+        .query_node(ClientRequest::Watch(Watch {
+            what: target,
+            wait_ms,
+        }))
         .await?
     {
         Reply::Events { page, stamp, .. } => Ok(EventText {
             text: format_events(&page, stamp).into(),
             upto: page.upto,
-            told: clock::now(),
+            fetched_at: clock::now(),
         }),
         reply => Err(reply_to_problem(reply)),
     }

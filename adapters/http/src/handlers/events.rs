@@ -2,19 +2,20 @@
 
 use crate::context::{Context, reply_to_problem};
 use crate::request::cursor::PAGE_DEFAULT;
-use crate::request::params::{Events, effective_selector};
-use crate::response::document::{
-    ModeBody, claim_fence, claim_ticket, documents, mark_if_stale, ok_at_slot, utf8_lossy,
+use crate::request::params::{Events, apply_reserved_filter};
+use crate::response::json_document::{
+    ModeBody, add_header_if_stale, documents, fence_if_granted, json_ok_at_slot, ticket_if_waiting,
+    utf8_lossy,
 };
 use crate::response::memory_limit::memory_full_error;
 use crate::response::problem::{HandlerResult, Problem};
 use bytes::Bytes;
 use std::borrow::Cow;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::base::values::ParsedDuration;
-use tenure_core::node::input::{ClientRequest, Query, Watch, Watched};
+use tenure_core::base::value_parsers::ParsedDuration;
+use tenure_core::node::input::{ClientRequest, Query, Watch, WatchTarget};
 use tenure_core::node::output::Reply;
-use tenure_core::protocol::key::{Key, path_prefix};
+use tenure_core::protocol::key::{Key, encode_path_prefix};
 use tenure_core::query::{EventPage, EventQuery, LockEvent, Scope, Selector};
 use tenure_rt::clock::millis;
 
@@ -37,8 +38,8 @@ documents! {
         #[serde(flatten)]
         mode: ModeBody = ModeBody::from_mode(event.mode),
         holder: Cow<'a, str> = utf8_lossy(&event.holder),
-        fence?: Option<u64> = claim_fence(event.claim),
-        ticket?: Option<String> = claim_ticket(event.claim),
+        fence?: Option<u64> = fence_if_granted(event.claim),
+        ticket?: Option<String> = ticket_if_waiting(event.claim),
         lock_delay_ms?: Option<u64> = (event.delay_ms > 0).then_some(event.delay_ms),
         by?: Option<&'a str> = event.cause.as_ref().map(|it| &*it.by).filter(|by| !by.is_empty()),
         reason?: Option<&'a str> = event.cause.as_ref().map(|cause| &*cause.reason),
@@ -51,7 +52,7 @@ documents! {
 /// Answers with a page of events, at once or when something happens.
 pub(super) async fn list_page(context: Context, fields: Box<Events>) -> HandlerResult {
     let query = EventQuery {
-        of: parse_scope(
+        of: parse_lock_scope(
             fields.lock,
             fields.prefix.as_deref(),
             fields.selector.as_ref(),
@@ -61,19 +62,21 @@ pub(super) async fn list_page(context: Context, fields: Box<Events>) -> HandlerR
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     };
     let request = match fields.wait.map_or(0, ParsedDuration::as_ms) {
-        0 => Query::Events(query).ask(fields.stale.unwrap_or_default()),
+        0 => Query::Events(query).into_request(fields.stale.unwrap_or_default()),
         // A second wait would begin after the events that have ended the first.
-        _ if query.after.is_none() && context.is_repeated() => return Err(memory_full_error()),
+        _ if query.after.is_none() && context.is_repeated_attempt() => {
+            return Err(memory_full_error());
+        }
         wait_ms => ClientRequest::Watch(Watch {
-            what: Watched::Locks(query),
+            what: WatchTarget::Locks(query),
             wait_ms,
         }),
     };
     // Only this server answers a request that waits.
     let is_stale = matches!(request, ClientRequest::Stale(_) | ClientRequest::Watch(_));
     match context.query_node(request).await? {
-        Reply::Events { page, slot, stamp } => Ok(mark_if_stale(
-            ok_at_slot(slot, &EventsBody::of(&page, stamp)),
+        Reply::Events { page, slot, stamp } => Ok(add_header_if_stale(
+            json_ok_at_slot(slot, &EventsBody::of(&page, stamp)),
             is_stale,
         )),
         reply => Err(reply_to_problem(reply)),
@@ -81,7 +84,7 @@ pub(super) async fn list_page(context: Context, fields: Box<Events>) -> HandlerR
 }
 
 /// The locks whose events are wanted.
-pub(super) fn parse_scope(
+pub(super) fn parse_lock_scope(
     lock: Option<Key>,
     prefix: Option<&str>,
     selector: Option<&Selector>,
@@ -94,8 +97,8 @@ pub(super) fn parse_scope(
         }
         Some(key) => Ok(Scope::Lock(key)),
         None => Ok(Scope::Locks {
-            prefix: prefix.map_or_else(Bytes::new, path_prefix),
-            selector: effective_selector(selector, reserved),
+            prefix: prefix.map_or_else(Bytes::new, encode_path_prefix),
+            selector: apply_reserved_filter(selector, reserved),
         }),
     }
 }

@@ -2,7 +2,9 @@
 
 use crate::context::{Context, reply_to_problem};
 use crate::request::params::IgnoredParams;
-use crate::response::document::{documents, ok_at_slot, ok_without_slot, typed_response};
+use crate::response::json_document::{
+    documents, json_ok_at_slot, json_ok_without_slot, response_with_content_type,
+};
 use crate::response::problem::{HandlerResult, Problem};
 use crate::response::receipt::KeySet;
 use crate::transport::body::Response;
@@ -18,7 +20,7 @@ use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::wire::codes;
 use tenure_rt::clock;
 
-pub(crate) mod readiness;
+pub(crate) mod readiness_monitor;
 
 /// How long a readiness check may take.
 const READY_TIMEOUT: Duration = Duration::from_secs(1);
@@ -31,12 +33,12 @@ documents! {
 
 /// The process is alive.
 pub(crate) fn healthy_response() -> Response {
-    ok_without_slot(&HealthBody { status: "ok" })
+    json_ok_without_slot(&HealthBody { status: "ok" })
 }
 
 /// This server is ready for requests.
 pub(crate) fn ready_response(slot: Slot) -> Response {
-    ok_at_slot(slot, &HealthBody { status: "ready" })
+    json_ok_at_slot(slot, &HealthBody { status: "ready" })
 }
 
 /// `GET /healthz`: whether the process and its node run. If they do, a restart would not help.
@@ -45,7 +47,7 @@ pub(crate) async fn healthz(context: Context, _: Box<IgnoredParams>) -> HandlerR
     if state.gateway.is_closed() {
         return Err(Problem::from_failure(&Failure::NoQuorum));
     }
-    if state.pulse.is_node_unresponsive(&state.gateway) {
+    if state.liveness.is_node_unresponsive(&state.gateway) {
         let detail = "this server hangs: its main thread has not answered for 10 s";
         return Err(Problem::new(codes::NOT_READY, detail));
     }
@@ -63,14 +65,14 @@ pub(crate) async fn readyz(context: Context, _: Box<IgnoredParams>) -> HandlerRe
 /// The check of [`readyz`]: the slot that this server has applied, or why it is not ready.
 pub(crate) async fn check_readiness(context: &Context) -> Result<Slot, Problem> {
     let context = context.for_internal_query();
-    let slot = clock::timeout(READY_TIMEOUT, check_serving(&context)).await;
+    let slot = clock::timeout(READY_TIMEOUT, probe_linearizable_read(&context)).await;
     slot.unwrap_or_else(|| Err(Problem::from_failure(&Failure::NoQuorum)))
 }
 
-async fn check_serving(context: &Context) -> Result<Slot, Problem> {
+async fn probe_linearizable_read(context: &Context) -> Result<Slot, Problem> {
     let request = if context.config().takes_clients() {
         ClientRequest::Read(Query::Inspect {
-            key: probe_lock_key(),
+            key: lock_key_for_probes(),
         })
     } else {
         ClientRequest::Read(Query::Config)
@@ -84,8 +86,8 @@ async fn check_serving(context: &Context) -> Result<Slot, Problem> {
 impl Context {
     /// Why this server grants no new locks, if that is so. It forecasts the result of a claim to
     /// find out.
-    pub(crate) async fn probe_lock_refusal(&self) -> Option<Problem> {
-        let parts = LockSet::one(probe_lock_key(), Mode::Exclusive);
+    pub(crate) async fn probe_acquire_refusal(&self) -> Option<Problem> {
+        let parts = LockSet::one(lock_key_for_probes(), Mode::Exclusive);
         let claim = ClientRequest::Acquire(Acquire::of(parts, Lifetime::Static));
         let refused = self.query_node(ClientRequest::Explain {
             ask: Box::new(claim),
@@ -98,24 +100,29 @@ impl Context {
 }
 
 /// A lock for the dry run, which is never taken.
-fn probe_lock_key() -> Key {
+fn lock_key_for_probes() -> Key {
     Key::from_path("readyz").expect("a short path is a key")
 }
 
 /// Metrics for Prometheus.
 pub(crate) async fn metrics(context: Context, _: Box<IgnoredParams>) -> HandlerResult {
-    context.require_global_view().await?;
+    context.require_global_read_right().await?;
     let text = TextEncoder::new().encode_to_string(&context.state().metrics.registry.gather());
     let text = text.map_err(|error| {
         tracing::error!(%error, "the metrics can't be encoded");
         Problem::from_failure(&Failure::Unknown)
     })?;
     let kind = HeaderValue::from_static(TEXT_FORMAT);
-    Ok(typed_response(StatusCode::OK, kind, None, text.into()))
+    Ok(response_with_content_type(
+        StatusCode::OK,
+        kind,
+        None,
+        text.into(),
+    ))
 }
 
 /// The keys with which receipts are signed.
 pub(crate) async fn show_receipt_keys(context: Context, _: Box<IgnoredParams>) -> HandlerResult {
     let keyring = context.state().keyring.current();
-    Ok(ok_without_slot(&KeySet::of(&keyring.notaries)))
+    Ok(json_ok_without_slot(&KeySet::of(&keyring.receipt_signers)))
 }

@@ -1,22 +1,24 @@
 //! Limits and their overrides: set, show, list and remove them, and explain a claim for them.
 
 use crate::context::{Context, answer_to_problem, reply_to_problem, respond};
-use crate::request::fields::RawField;
+use crate::request::field_reader::RawField;
 use crate::request::params::{
     FieldLabel, FieldSpec, Inspect, RequestFields, SetFieldResult, requests,
 };
 use crate::request::willow_json;
-use crate::response::document::{JSON, documents, json_response, mark_if_stale, ok_at_slot};
-use crate::response::explain::dry_run_response;
+use crate::response::dry_run::dry_run_response;
+use crate::response::json_document::{
+    JSON, add_header_if_stale, documents, json_ok_at_slot, json_response,
+};
 use crate::response::limit_bodies::LimitBody;
-use crate::response::problem::{HandlerResult, Problem, refuse_if};
+use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use http::StatusCode;
 use tenure_core::base::ids::Slot;
 use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::{Acquire, RetryIdentity};
-use tenure_core::protocol::key::{Key, check_name};
+use tenure_core::protocol::key::{Key, check_limit_or_queue_name};
 use tenure_core::query::{LimitQuery, LimitView, Paging, RowPage};
 
 /// The overrides that are shown with their limit.
@@ -29,23 +31,22 @@ requests! {
 
 /// The fields of a limit, which may be spelled like those of a rule of Willow.
 #[derive(Default)]
-pub(crate) struct LimitOrRule {
+pub(crate) struct LimitOrWillowRule {
     fields: LimitParams,
     /// The name in the body, which a rule has.
     name: Option<String>,
 }
 
-impl RequestFields for LimitOrRule {
+impl RequestFields for LimitOrWillowRule {
     const LIST: &'static [&'static str] = LimitParams::LIST;
     const DESCRIBED: &'static [FieldSpec] = LimitParams::DESCRIBED;
 
     fn set(&mut self, name: &str, label: FieldLabel, value: RawField<'_>) -> SetFieldResult {
         match name {
             "GroupBy" => self.fields.set("group", Some("GroupBy"), value),
-            "Limit" => {
-                self.fields
-                    .set("max", Some("Limit"), willow_json::convert_rule_limit(value))
-            }
+            "Limit" => self
+                .fields
+                .set("max", Some("Limit"), willow_json::rule_limit_to_max(value)),
             "Name" => Some(
                 value
                     .require_text("Name")
@@ -54,7 +55,7 @@ impl RequestFields for LimitOrRule {
             // Willow's own description has the second spelling.
             "Selection" | "Seletion" => {
                 let detail = "it must be {}: a pair with a value in the group selects claims";
-                Some(refuse_if(
+                Some(reject_field_if(
                     !willow_json::is_select_all(&value),
                     "Selection",
                     detail,
@@ -99,7 +100,7 @@ pub(crate) async fn list(context: Context, fields: Box<LimitsParams>) -> Handler
     let is_paged = fields.cursor.is_some() || fields.limit.is_some();
     let detail =
         "all limits of these pairs are on one page: send no selector, sort, limit or cursor";
-    refuse_if(is_of_claim && (is_chosen || is_paged), "pairs", detail)?;
+    reject_field_if(is_of_claim && (is_chosen || is_paged), "pairs", detail)?;
     let page = (fields.cursor.as_deref(), fields.limit);
     let query = LimitQuery {
         name: None,
@@ -112,30 +113,30 @@ pub(crate) async fn list(context: Context, fields: Box<LimitsParams>) -> Handler
             true => LimitBody::for_claim(&page.rows),
             false => page.rows.iter().map(LimitBody::of).collect(),
         },
-        cursor: cursors.next_row_cursor(&page, LimitView::cursor),
+        cursor: cursors.encode_next_row_cursor(&page, LimitView::cursor),
     };
-    Ok(mark_if_stale(ok_at_slot(slot, &body), is_stale))
+    Ok(add_header_if_stale(json_ok_at_slot(slot, &body), is_stale))
 }
 
 pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
-    let (page, slot) = read_named_limit(&context, is_stale).await?;
+    let (page, slot) = query_limit_in_path(&context, is_stale).await?;
     let response = limit_response(StatusCode::OK, &page, slot, Vec::new())?;
-    Ok(mark_if_stale(response, is_stale))
+    Ok(add_header_if_stale(response, is_stale))
 }
 
 /// Adds a limit or an override, or changes its maximum.
-pub(crate) async fn put(context: Context, params: Box<LimitOrRule>) -> HandlerResult {
+pub(crate) async fn put(context: Context, params: Box<LimitOrWillowRule>) -> HandlerResult {
     let name = limit_name_in_path(&context)?;
     let is_other = |named: &String| name.rsplit('/').next() != Some(named);
     let is_other = params.name.as_ref().is_some_and(is_other);
-    refuse_if(is_other, "Name", "it differs from the name in the address")?;
+    reject_field_if(is_other, "Name", "it differs from the name in the address")?;
     let detail = "the pairs that a claim must have are required, such as user,kind=build";
     let group = params.fields.group;
-    let group = group.ok_or_else(|| Problem::missing("group", detail))?;
+    let group = group.ok_or_else(|| Problem::missing_field("group", detail))?;
     let detail = "the most permits at once are required: a number, or none";
     let max = params.fields.max;
-    let max = max.ok_or_else(|| Problem::missing("max", detail))?;
+    let max = max.ok_or_else(|| Problem::missing_field("max", detail))?;
     let set = ClientRequest::SetLimit { name, group, max };
     let status = match context
         .submit_change(context.idempotency_identity()?, set)
@@ -147,16 +148,18 @@ pub(crate) async fn put(context: Context, params: Box<LimitOrRule>) -> HandlerRe
     };
     // The errors of a query say that nothing was changed.
     let unknown = |_| Problem::from_failure(&Failure::Unknown);
-    let (page, slot) = read_named_limit(&context, false).await.map_err(unknown)?;
+    let (page, slot) = query_limit_in_path(&context, false)
+        .await
+        .map_err(unknown)?;
     let warnings = match page.rows.first() {
-        Some(row) => override_warning(&context, row).await,
+        Some(row) => override_typo_warning(&context, row).await,
         None => None,
     };
     limit_response(status, &page, slot, warnings.into_iter().collect()).map_err(unknown)
 }
 
 /// The warning for an override that may have a mistyped name in its group.
-async fn override_warning(context: &Context, row: &LimitView) -> Option<String> {
+async fn override_typo_warning(context: &Context, row: &LimitView) -> Option<String> {
     let (limit, _) = row.name.split_once('/')?;
     let query = LimitQuery {
         name: Some(limit.to_owned()),
@@ -198,7 +201,10 @@ pub(crate) async fn explain_claim(
         pairs: Some(pairs),
         ..LimitQuery::default()
     };
-    match context.query_node(Query::Limits(query).ask(false)).await? {
+    match context
+        .query_node(Query::Limits(query).into_request(false))
+        .await?
+    {
         // If too many limits apply, the dry run says so.
         Reply::Limits { page, .. } => {
             let limits = page.map(|page| page.rows).unwrap_or_default();
@@ -210,7 +216,7 @@ pub(crate) async fn explain_claim(
 
 /// The warning for a claim to whose pairs no limit applies. This server answers alone, so the claim
 /// needs no further round trip.
-pub(crate) async fn no_limit_warnings(context: &Context, pairs: Key) -> Vec<String> {
+pub(crate) async fn unmatched_limit_warnings(context: &Context, pairs: Key) -> Vec<String> {
     let query = LimitQuery {
         pairs: Some(pairs.clone()),
         ..LimitQuery::default()
@@ -224,7 +230,7 @@ pub(crate) async fn no_limit_warnings(context: &Context, pairs: Key) -> Vec<Stri
 }
 
 /// Reads the override in the address, or the limit and its overrides.
-async fn read_named_limit(
+async fn query_limit_in_path(
     context: &Context,
     is_stale: bool,
 ) -> Result<(RowPage<LimitView>, Slot), Problem> {
@@ -258,7 +264,7 @@ async fn query_limits(
     is_stale: bool,
 ) -> Result<(RowPage<LimitView>, Slot), Problem> {
     match context
-        .query_node(Query::Limits(query).ask(is_stale))
+        .query_node(Query::Limits(query).into_request(is_stale))
         .await?
     {
         Reply::Limits { page, slot, .. } => Ok((
@@ -272,10 +278,10 @@ async fn query_limits(
 /// The name of the limit in the address, or of the override as `LIMIT/OVERRIDE`.
 fn limit_name_in_path(context: &Context) -> Result<String, Problem> {
     let (limit, of_override) = context.path_names()?;
-    check_name(&limit).map_err(|reason| Problem::bad_value("name", reason))?;
+    check_limit_or_queue_name(&limit).map_err(|reason| Problem::bad_value("name", reason))?;
     let Some(name) = of_override else {
         return Ok(limit);
     };
-    check_name(&name).map_err(|reason| Problem::bad_value("override", reason))?;
+    check_limit_or_queue_name(&name).map_err(|reason| Problem::bad_value("override", reason))?;
     Ok(format!("{limit}/{name}"))
 }

@@ -4,8 +4,10 @@
 use crate::context::{Context, reply_to_problem, respond};
 use crate::handlers::lock_bodies::WrittenBody;
 use crate::request::params::requests;
-use crate::response::document::{ModeBody, documents, nonzero_fence, ok_at_slot, utf8_lossy};
-use crate::response::problem::{HandlerResult, Problem, refuse_if};
+use crate::response::json_document::{
+    ModeBody, documents, json_ok_at_slot, nonzero_fence, utf8_lossy,
+};
+use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use crate::response::receipt::ReceiptSigner;
 use http::header::IF_MATCH;
 use std::borrow::Cow;
@@ -69,9 +71,9 @@ documents! {
     }
 }
 
-pub(crate) async fn resize(context: Context, fields: Box<ResizeParams>) -> HandlerResult {
+pub(crate) async fn resize_capacity(context: Context, fields: Box<ResizeParams>) -> HandlerResult {
     let capacity = fields.capacity;
-    let capacity = capacity.ok_or_else(|| Problem::missing("capacity", "how many?"))?;
+    let capacity = capacity.ok_or_else(|| Problem::missing_field("capacity", "how many?"))?;
     let key = context.lock_key();
     let request = ClientRequest::Resize { key, capacity };
     let decided = context
@@ -81,26 +83,27 @@ pub(crate) async fn resize(context: Context, fields: Box<ResizeParams>) -> Handl
 }
 
 /// Checks whether a grant holds, for a program that is about to rely on it.
-pub(crate) async fn verify(context: Context, fields: Box<VerifyParams>) -> HandlerResult {
+pub(crate) async fn verify_grant(context: Context, fields: Box<VerifyParams>) -> HandlerResult {
     let token = fields.token;
     let named = [
         ("Lock-Token", token.map(|token| token.fence)),
         ("fence", fields.fence),
-        ("If-Match", context.expected_fence()?),
+        ("If-Match", context.if_match_fence()?),
     ];
     let mut named = named
         .into_iter()
         .filter_map(|(field, fence)| Some((field, fence?)));
     let fence = named.next().map(|(_, fence)| fence);
-    let fence = fence
-        .ok_or_else(|| Problem::missing("fence", "name the grant by its `fence` or `token`"))?;
+    let fence = fence.ok_or_else(|| {
+        Problem::missing_field("fence", "name the grant by its `fence` or `token`")
+    })?;
     if let Some((field, _)) = named.find(|(_, other)| *other != fence) {
         return Err(Problem::fence_mismatch(field));
     }
     let signs = fields.receipt.unwrap_or_default();
     if signs && token.is_none() {
         let detail = "only the holder gets a receipt: send the token";
-        return Err(Problem::missing("token", detail));
+        return Err(Problem::missing_field("token", detail));
     }
     context.retry_identity((fields.session, None, None)).await?;
     let bound = token.and_then(|token| token.key);
@@ -119,8 +122,8 @@ pub(crate) async fn verify(context: Context, fields: Box<VerifyParams>) -> Handl
                 let zone = (config.shared(), context.zone());
                 signer.issue_receipt(zone, (&verdict, held), bound.as_ref())
             };
-            let receipt = held.zip(keyring.signer()).map(sign);
-            Ok(ok_at_slot(slot, &VerifiedBody::of(&verdict, receipt)))
+            let receipt = held.zip(keyring.receipt_signer()).map(sign);
+            Ok(json_ok_at_slot(slot, &VerifiedBody::of(&verdict, receipt)))
         }
         reply => Err(reply_to_problem(reply)),
     }
@@ -131,7 +134,7 @@ pub(crate) async fn write_metadata(context: Context, fields: Box<WriteParams>) -
     let has_proof = fields.token.is_some();
     let has_condition = context.headers().contains_key(IF_MATCH);
     let detail = "it needs a `Lock-Token`, and names its grant; `version` names the written data";
-    refuse_if(has_condition && !has_proof, "If-Match", detail)?;
+    reject_field_if(has_condition && !has_proof, "If-Match", detail)?;
     let proof = || context.grant_proof(fields.token, fields.signature, fields.session);
     let proof = has_proof.then(proof).transpose()?;
     let numbered = (fields.session, fields.seq, fields.done_through);
@@ -159,10 +162,10 @@ pub(crate) async fn pass_or_remove_gate(
     let (fence, removes) = (fields.fence, fields.remove.unwrap_or_default());
     if fence.is_none() && !removes {
         let detail = "the fence of the client that wants to write is required; `remove=true` removes the gate";
-        return Err(Problem::missing("fence", detail));
+        return Err(Problem::missing_field("fence", detail));
     }
     let detail = "give `fence` or `remove`, not both";
-    refuse_if(fence.is_some() && removes, "remove", detail)?;
+    reject_field_if(fence.is_some() && removes, "remove", detail)?;
     let key = context.lock_key();
     let pass = ClientRequest::Pass { key, fence };
     let decided = context
@@ -174,7 +177,9 @@ pub(crate) async fn pass_or_remove_gate(
 /// Transfers a lock from its holder to a waiting client. No other client gets it in between.
 pub(crate) async fn transfer(context: Context, fields: Box<Transfer>) -> HandlerResult {
     let detail = "the `ticket` of the next holder is required: `GET` on the lock shows the queue";
-    let to = fields.to.ok_or_else(|| Problem::missing("to", detail))?;
+    let to = fields
+        .to
+        .ok_or_else(|| Problem::missing_field("to", detail))?;
     let proof = context.grant_proof(fields.token, fields.signature, fields.session)?;
     let numbered = (fields.session, fields.seq, fields.done_through);
     let client = context.retry_identity(numbered).await?;

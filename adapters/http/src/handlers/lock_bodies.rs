@@ -1,9 +1,9 @@
 //! Turns the node's replies about locks into documents.
 
-use crate::request::cursor::{Cursors, LockCursor};
-use crate::request::keys::to_hex;
-use crate::response::document::{
-    AsText, BlockerBody, JSON, ModeBody, documents, json_response, nonzero_fence, ok_at_slot,
+use crate::request::cursor::{CursorCodec, LockCursor};
+use crate::request::lock_keys::to_hex;
+use crate::response::json_document::{
+    AsText, BlockerBody, JSON, ModeBody, documents, json_ok_at_slot, json_response, nonzero_fence,
     to_strings, utf8_lossy, with_etag,
 };
 use crate::transport::body::Response;
@@ -39,7 +39,7 @@ documents! {
         /// The session to which the grant belongs.
         session?: Option<String> = grant.session.map(SessionId::to_hex),
         /// How often the session has entered the lock, if the grant is re-entrant.
-        entered?: Option<u32> = reentry_count(grant.entered),
+        entered?: Option<u32> = reentry_count_field(grant.entered),
         /// All locks of a claim on more than one lock.
         all?: Vec<PartBody> = PartBody::from_lock_set(&grant.parts),
         /// For a claim for limits or for an item: the address at which the holder renews and releases the
@@ -152,7 +152,7 @@ documents! {
         /// The grant had ended before.
         already: bool,
         /// How many entries of the session remain.
-        entered?: Option<u32> = reentry_count(entered),
+        entered?: Option<u32> = reentry_count_field(entered),
     }
 
     /// The state of a lock.
@@ -204,7 +204,7 @@ documents! {
         /// An operator has revoked the grant, and it ends after this time.
         revoked_ms?: Option<u64> = view.revoked_ms,
         /// How often the session has entered a re-entrant grant.
-        entered?: Option<u32> = reentry_count(view.entered),
+        entered?: Option<u32> = reentry_count_field(view.entered),
         /// The other locks of the same claim, which end with this one.
         others?: Vec<String> = to_strings(&view.others),
     }
@@ -227,11 +227,11 @@ documents! {
     }
 
     /// A page of locks.
-    struct LocksBody<'a> of(page: &'a Page, order: &Order, cursors: &Cursors) {
+    struct LocksBody<'a> of(page: &'a Page, order: &Order, cursors: &CursorCodec) {
         locks: Vec<LockBody<'a>> = page.locks.iter().map(LockBody::of).collect(),
         /// The cursor of the next page, if there is one.
         cursor?: Option<String> =
-            cursors.next_cursor(&page.locks, page.more, |last| LockCursor::from_view(last, order)),
+            cursors.encode_next_cursor(&page.locks, page.more, |last| LockCursor::from_view(last, order)),
     }
 }
 
@@ -261,7 +261,7 @@ fn grant_remaining_ms(grant: &Grant) -> Option<u64> {
 }
 
 /// The number of entries. Zero means that the grant is not re-entrant, or has ended.
-fn reentry_count(entered: u32) -> Option<u32> {
+fn reentry_count_field(entered: u32) -> Option<u32> {
     (entered > 0).then_some(entered)
 }
 
@@ -282,7 +282,7 @@ pub(crate) fn grant_response(
     let mut body = GrantBody::of(grant, token).with_location(location);
     body.item = item.map(ItemBody::of);
     body.warnings.extend(warnings.into_iter().map(Cow::Owned));
-    let mut response = ok_at_slot(slot, &body);
+    let mut response = json_ok_at_slot(slot, &body);
     if grant.replayed {
         let headers = response.headers_mut();
         headers.insert(IDEMPOTENT_REPLAYED, HeaderValue::from_static("true"));
@@ -305,7 +305,7 @@ pub(crate) fn ticket_response(
 /// The state of a lock, with the fence of its holder as the `ETag`. A lock with several holders has
 /// none, since it could name only one of them.
 pub(crate) fn lock_state_response(view: &LockView, slot: Slot) -> Response {
-    let response = ok_at_slot(slot, &LockBody::of(view));
+    let response = json_ok_at_slot(slot, &LockBody::of(view));
     match &*view.holders {
         [holder] => with_etag(response, holder.fence.get()),
         _ => response,

@@ -1,24 +1,24 @@
 //! Locks: take, renew, convert, release, show and list them.
 
 use crate::context::{Context, reply_to_problem, respond};
-use crate::handlers::acquire::claim::build_lock_set;
+use crate::handlers::acquire::claim_params::build_lock_set;
 use crate::handlers::acquire::{any_of, connection_lock};
 use crate::handlers::limits;
 use crate::handlers::lock_bodies::{self, ConvertedBody, LocksBody, ReleasedBody, RenewedBody};
 use crate::handlers::retry_identity::require_sequence_number;
 use crate::request::cursor::{LockCursor, PAGE_DEFAULT};
 use crate::request::params::{
-    ClaimParams, Inspect, SingleLockClaim, TtlParam, effective_selector, requests,
+    ClaimParams, Inspect, SingleLockClaim, TtlParam, apply_reserved_filter, requests,
 };
-use crate::response::document::{mark_if_stale, ok_at_slot};
-use crate::response::problem::{HandlerResult, Problem, refuse_if};
+use crate::response::json_document::{add_header_if_stale, json_ok_at_slot};
+use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use bytes::Bytes;
-use tenure_core::base::values::ParsedDuration;
+use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::RetryIdentity;
-use tenure_core::protocol::key::{Key, path_prefix};
+use tenure_core::protocol::key::{Key, encode_path_prefix};
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::Listing;
 
@@ -38,7 +38,7 @@ pub(crate) async fn acquire(context: Context, on_one: Box<SingleLockClaim>) -> H
 pub(crate) async fn acquire_many(context: Context, mut claim: Box<ClaimParams>) -> HandlerResult {
     any_of::check_search_fields(&claim)?;
     let locks = if claim.any.is_some() && claim.all.is_none() {
-        any_of::find_candidates(&context, &mut claim).await?
+        any_of::find_candidate_locks(&context, &mut claim).await?
     } else {
         let key = claim.key_values.take();
         claim.locks_with_limits(key)?
@@ -52,7 +52,7 @@ pub(crate) async fn acquire_lock_set(
     locks: LockSet,
     claim: Box<ClaimParams>,
 ) -> HandlerResult {
-    let context = context.with_claimant(claim.signature_binding()?);
+    let context = context.with_claim_signature(claim.signature_binding()?);
     let key = claim.public_key;
     let numbered = (claim.session, claim.seq, claim.done_through);
     let client = match (context.retry_identity(numbered).await?, &key) {
@@ -61,7 +61,7 @@ pub(crate) async fn acquire_lock_set(
     };
     if claim.session.is_some() {
         let detail = "a lock of a session needs no key: the secret of the session proves it";
-        refuse_if(key.is_some(), "public_key", detail)?;
+        reject_field_if(key.is_some(), "public_key", detail)?;
         require_sequence_number(client)?;
     }
     let (is_retryable, is_async) = (
@@ -70,26 +70,29 @@ pub(crate) async fn acquire_lock_set(
     );
     if is_async && !is_retryable {
         let detail = "`async` needs a key: the same request with it gets the final answer";
-        return Err(Problem::missing("Idempotency-Key", detail));
+        return Err(Problem::missing_field("Idempotency-Key", detail));
     }
     let is_connected = matches!(claim.ttl, Some(TtlParam::Connected));
     let limited = claim.limits.clone();
     let acquire = claim.into_acquire(locks, &context)?;
     let detail = "a lock with ttl=connection can't have a key, a session or `async`";
     let is_bound = is_async || key.is_some() || is_retryable;
-    refuse_if(is_connected && is_bound, "ttl", detail)?;
+    reject_field_if(is_connected && is_bound, "ttl", detail)?;
     let warnings = match limited {
         Some(pairs) if context.is_dry_run() => {
             return Box::pin(limits::explain_claim(&context, (client, acquire), pairs)).await;
         }
-        Some(pairs) => Box::pin(limits::no_limit_warnings(&context, pairs)).await,
+        Some(pairs) => Box::pin(limits::unmatched_limit_warnings(&context, pairs)).await,
         None => Vec::new(),
     };
     if is_connected {
-        return Box::pin(connection_lock::acquire(&context, acquire, warnings)).await;
+        return Box::pin(connection_lock::acquire_while_connected(
+            &context, acquire, warnings,
+        ))
+        .await;
     }
     let wait_ms = acquire.wait_ms;
-    let mut call = context.start_call(client, ClientRequest::Acquire(acquire))?;
+    let mut call = context.start_node_call(client, ClientRequest::Acquire(acquire))?;
     call.key = key;
     let first = context.await_first_answer(&mut call).await?;
     let waits = (is_retryable, is_async);
@@ -98,20 +101,22 @@ pub(crate) async fn acquire_lock_set(
         .await
 }
 
-/// Renews a grant, or converts it if the request names a mode.
-pub(crate) async fn renew(context: Context, mut fields: Box<RenewParams>) -> HandlerResult {
+pub(crate) async fn renew_or_convert(
+    context: Context,
+    mut fields: Box<RenewParams>,
+) -> HandlerResult {
     let sharing = (fields.mode, fields.permits, fields.capacity);
     if fields.all.is_some() || sharing != (None, None, None) {
         let locks = parse_new_modes(&context.lock_key(), &mut fields)?;
         return convert(context, locks, fields).await;
     }
-    refuse_if(fields.wait.is_some(), "wait", "a renewal never waits")?;
+    reject_field_if(fields.wait.is_some(), "wait", "a renewal never waits")?;
     // A renewal is never answered from a stored result (rule 15), so the client's key is not passed
     // on. An invalid key is an error here as well.
     let numbered = (fields.session, fields.seq, fields.done_through);
     context.retry_identity(numbered).await?;
     let detail = "`follows` needs the `ttl` to which the lease is shortened";
-    refuse_if(
+    reject_field_if(
         fields.follows.is_some() && fields.ttl.is_none(),
         "follows",
         detail,
@@ -120,7 +125,7 @@ pub(crate) async fn renew(context: Context, mut fields: Box<RenewParams>) -> Han
     let context = context.with_previous_renewal(fields.follows);
     let request = ClientRequest::Renew {
         proof: context.grant_proof(fields.token, fields.signature, fields.session)?,
-        ttl_ms: fields.ttl.map(lease_ms).transpose()?,
+        ttl_ms: fields.ttl.map(renewal_ttl_ms).transpose()?,
     };
     let decided = context.submit_change(RetryIdentity::None, request).await?;
     respond!(decided, Answer::Renewed { fence, ttl_ms, revoked_ms, renewal, remaining_ms } => {
@@ -134,8 +139,7 @@ pub(crate) async fn renew(context: Context, mut fields: Box<RenewParams>) -> Han
     })
 }
 
-/// The new time to live of a renewed grant.
-fn lease_ms(lives: TtlParam) -> Result<u64, Problem> {
+fn renewal_ttl_ms(lives: TtlParam) -> Result<u64, Problem> {
     let detail = match lives {
         TtlParam::For(ttl) => return Ok(ttl.as_ms()),
         TtlParam::Connected => "only a new claim can bind a lock to its connection",
@@ -147,14 +151,14 @@ fn lease_ms(lives: TtlParam) -> Result<u64, Problem> {
 /// The locks of the grant of `key`, or some of them, with their new modes.
 fn parse_new_modes(key: &Key, fields: &mut RenewParams) -> Result<LockSet, Problem> {
     let detail = "a request renews or converts: what is converted keeps what is left of its life";
-    refuse_if(fields.ttl.is_some(), "ttl", detail)?;
-    refuse_if(fields.follows.is_some(), "follows", detail)?;
+    reject_field_if(fields.ttl.is_some(), "ttl", detail)?;
+    reject_field_if(fields.follows.is_some(), "follows", detail)?;
     let all = fields.all.take();
     let sharing = (fields.mode, fields.permits, fields.capacity);
     let one = all.is_none().then(|| key.clone());
     let locks = build_lock_set(one, all, sharing)?;
     let detail = "the address must name the first of these locks, in the order of names";
-    refuse_if(locks.first().key != *key, "all", detail)?;
+    reject_field_if(locks.first().key != *key, "all", detail)?;
     Ok(locks)
 }
 
@@ -165,11 +169,11 @@ async fn convert(context: Context, locks: LockSet, fields: Box<RenewParams>) -> 
     let proof = context.grant_proof(fields.token, fields.signature, fields.session)?;
     let wait_ms = fields.wait.map_or(0, ParsedDuration::as_ms);
     let request = ClientRequest::Convert(proof.convert(locks.clone(), wait_ms));
-    let mut call = context.start_call(client, request)?;
+    let mut call = context.start_node_call(client, request)?;
     call.key = fields.token.and_then(|token| token.key);
     match context.await_first_answer(&mut call).await? {
         (Answer::Converted { fence }, _, slot) => {
-            Ok(ok_at_slot(slot, &ConvertedBody::of(&locks, fence)))
+            Ok(json_ok_at_slot(slot, &ConvertedBody::of(&locks, fence)))
         }
         first => {
             let waits = (client != RetryIdentity::None, false);
@@ -196,10 +200,10 @@ pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> HandlerResul
     let is_stale = fields.stale.unwrap_or_default();
     let key = context.lock_key();
     match context
-        .query_node(Query::Inspect { key }.ask(is_stale))
+        .query_node(Query::Inspect { key }.into_request(is_stale))
         .await?
     {
-        Reply::Lock { view, slot, .. } => Ok(mark_if_stale(
+        Reply::Lock { view, slot, .. } => Ok(add_header_if_stale(
             lock_bodies::lock_state_response(&view, slot),
             is_stale,
         )),
@@ -211,9 +215,9 @@ pub(crate) async fn list(context: Context, fields: Box<LocksParams>) -> HandlerR
     let is_stale = fields.stale.unwrap_or_default();
     let prefix = fields.prefix.as_deref();
     let mut listing = Listing {
-        prefix: prefix.map_or_else(Bytes::new, path_prefix),
+        prefix: prefix.map_or_else(Bytes::new, encode_path_prefix),
         labels: fields.condition,
-        selector: effective_selector(fields.selector.as_ref(), fields.reserved),
+        selector: apply_reserved_filter(fields.selector.as_ref(), fields.reserved),
         tolerates: fields.tolerates,
         order: fields.sort.unwrap_or_default(),
         after: None,
@@ -225,12 +229,12 @@ pub(crate) async fn list(context: Context, fields: Box<LocksParams>) -> HandlerR
     }
     let order = listing.order.clone();
     match context
-        .query_node(Query::List(listing).ask(is_stale))
+        .query_node(Query::List(listing).into_request(is_stale))
         .await?
     {
         Reply::Locks { page, slot, .. } => {
             let body = LocksBody::of(&page, &order, cursors);
-            Ok(mark_if_stale(ok_at_slot(slot, &body), is_stale))
+            Ok(add_header_if_stale(json_ok_at_slot(slot, &body), is_stale))
         }
         reply => Err(reply_to_problem(reply)),
     }

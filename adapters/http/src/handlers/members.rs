@@ -4,18 +4,18 @@
 //! votes from a later epoch on (`docs/CONSENSUS.md`).
 
 use crate::context::{Context, answer_to_problem};
-use crate::handlers::config::change::{format_config_hash, versioned_response};
+use crate::handlers::config::change::{format_config_hash, response_with_version_etag};
 use crate::request::authentication::ClusterTlsInfo;
-use crate::request::keys::to_hex;
+use crate::request::lock_keys::to_hex;
 use crate::request::params::{ChangeParams, ROLES, requests};
-use crate::response::document::{documents, ok_at_slot};
+use crate::response::json_document::{documents, json_ok_at_slot};
 use crate::response::problem::{HandlerResult, Problem};
 use sha2::{Digest as _, Sha256};
 use std::mem::take;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{NodeId, Slot};
-use tenure_core::base::level::Level;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::base::values::{self, Invitation, ParsedDuration};
+use tenure_core::base::value_parsers::{self, Invitation, ParsedDuration};
 use tenure_core::config::{
     Change, ConfigVersion, Member, PlannedRole, Principal, Role, SharedConfig, UsedInvite,
 };
@@ -93,7 +93,7 @@ pub(crate) async fn remove(context: Context, fields: Box<ChangeParams>) -> Handl
 
 pub(crate) async fn change_role(context: Context, fields: Box<ChangeRole>) -> HandlerResult {
     let role = fields.role;
-    let role = role.ok_or_else(|| Problem::missing("role", ROLES))?;
+    let role = role.ok_or_else(|| Problem::missing_field("role", ROLES))?;
     change_member(context, fields.by, |node| Change::Role { node, role }).await
 }
 
@@ -136,15 +136,15 @@ pub(crate) async fn change_addresses(context: Context, fields: Box<Places>) -> H
 
 /// Creates a secret with which one server may join.
 pub(crate) async fn invite(context: Context, fields: Box<InviteParams>) -> HandlerResult {
-    let secret = generate_secret(context.state().keyring.current().cluster)?;
+    let secret = generate_invite_secret(context.state().keyring.current().cluster)?;
     let change = Change::Invite {
-        secret_hash: hash_secret(&secret),
+        secret_hash: hash_invite_secret(&secret),
         role: fields.role.unwrap_or_default(),
         approve: fields.approve.unwrap_or_default(),
         ttl_ms: fields.invite_ttl.map_or(INVITE_MS, ParsedDuration::as_ms),
     };
     let (mark, slot) = context.change_config(fields.by, |_| Ok(change)).await?;
-    Ok(versioned_response(
+    Ok(response_with_version_etag(
         mark,
         slot,
         &InvitedBody::of(mark, secret),
@@ -152,11 +152,11 @@ pub(crate) async fn invite(context: Context, fields: Box<InviteParams>) -> Handl
 }
 
 pub(crate) async fn withdraw_invitation(context: Context, fields: Box<Uninvite>) -> HandlerResult {
-    let digest = |secret: String| hash_secret(&Invitation::extract_digits(&secret));
+    let digest = |secret: String| hash_invite_secret(&Invitation::extract_digits(&secret));
     let hash = fields.secret.map(digest);
     let begins = hash.map(|hash| to_hex(&hash)).or(fields.secret_hash);
     let detail = "name the invitation by its `secret` or `secret_hash`";
-    let begins = begins.ok_or_else(|| Problem::missing("secret", detail))?;
+    let begins = begins.ok_or_else(|| Problem::missing_field("secret", detail))?;
     let change = |shared: &SharedConfig| {
         let invites = shared.invites().iter().map(|invite| invite.secret_hash);
         let mut found = invites.filter(|hash| to_hex(hash).starts_with(&begins));
@@ -211,7 +211,7 @@ async fn answer_join(context: Context, fields: Box<JoinParams>) -> HandlerResult
         // The secret proves that the server may join.
         (Some(secret), None) => {
             let digits = Invitation::extract_digits(&secret);
-            let hash = hash_secret(&digits);
+            let hash = hash_invite_secret(&digits);
             let cluster = state.keyring.current().cluster;
             let is_current = |secure: &ClusterTlsInfo| digits.ends_with(&*secure.authority);
             // An invitation ends with the token key of the authority that it names. An owner of a
@@ -221,7 +221,7 @@ async fn answer_join(context: Context, fields: Box<JoinParams>) -> HandlerResult
             }
             let (shared, used, slot, now) =
                 admit_by_invitation(&context.for_internal_query(), hash, member, level).await?;
-            let admitted = check_admitted(&shared, used, now);
+            let admitted = check_invitee_may_join(&shared, used, now);
             let tls_info = cluster.filter(|_| admitted.is_ok());
             // A server with the token key may read the configuration without its invitation.
             if !matches!(
@@ -235,29 +235,29 @@ async fn answer_join(context: Context, fields: Box<JoinParams>) -> HandlerResult
             (shared, used.node, slot, token_key)
         }
         // At a port that is open to other machines, the number of a member proves nothing.
-        (None, Some(_)) if context.user() == AuthenticatedUser::Anonymous => {
+        (None, Some(_)) if context.connection_user() == AuthenticatedUser::Anonymous => {
             return Err(Problem::unauthenticated());
         }
         (None, Some(id)) => {
-            let (shared, slot) = admit_added_member(&context, id, &member).await?;
-            check_level(&context, level)?;
+            let (shared, slot) = check_joiner_is_observer(&context, id, &member).await?;
+            check_joiner_level(&context, level)?;
             (shared, id, slot, None)
         }
         (None, None) | (Some(_), Some(_)) => {
             let detail =
                 "send either the secret of an invitation, or the `id` of a member that was added";
-            return Err(Problem::missing("secret", detail));
+            return Err(Problem::missing_field("secret", detail));
         }
     };
     let body = JoinedBody::of(&shared, node, &state.genesis, token_key);
-    Ok(ok_at_slot(slot, &body))
+    Ok(json_ok_at_slot(slot, &body))
 }
 
 /// Checks that the server that used an invitation may get the configuration and the token key, which
 /// gives access to everything. An operator must have approved it if that is required, and the
 /// invitation must not have expired. Otherwise a secret in the history of a shell would be useful
 /// for years.
-fn check_admitted(
+fn check_invitee_may_join(
     shared: &SharedConfig,
     used: UsedInvite,
     now: ClusterTime,
@@ -276,7 +276,7 @@ fn check_admitted(
 
 /// Refuses a server whose program does not know the cluster's level. The programs of levels 1 and 2
 /// name none.
-fn check_level(context: &Context, known: Option<u8>) -> Result<(), Problem> {
+fn check_joiner_level(context: &Context, known: Option<u8>) -> Result<(), Problem> {
     let needed = context.state().config.stored_level().get();
     if known.map_or(Level::IN_TIME.get(), u16::from) >= needed {
         return Ok(());
@@ -287,17 +287,16 @@ fn check_level(context: &Context, known: Option<u8>) -> Result<(), Problem> {
     Err(Problem::for_field(codes::CONFIG_UNFIT, "level", detail))
 }
 
-/// The member with this number.
 fn find_member(shared: &SharedConfig, node: NodeId) -> Result<&Member, Problem> {
     shared.member(node).ok_or_else(Problem::no_such_member)
 }
 
 fn member_id_in_path(context: &Context) -> Result<NodeId, Problem> {
-    let number = values::parse_integer(&context.path_name()?).map(NodeId::new);
+    let number = value_parsers::parse_integer(&context.path_name()?).map(NodeId::new);
     number.ok_or_else(Problem::no_such_member)
 }
 
-const fn add_or_replace_change(old: Option<NodeId>, new: Member) -> Change {
+const fn build_add_or_replace(old: Option<NodeId>, new: Member) -> Change {
     match old {
         Some(old) => Change::Replace { old, new },
         None => Change::Add(new),
@@ -306,7 +305,7 @@ const fn add_or_replace_change(old: Option<NodeId>, new: Member) -> Change {
 
 /// The number of this new member, if an earlier attempt of the same request has added it, and the
 /// change that did so.
-fn find_already_added(
+fn find_member_added_earlier(
     shared: &SharedConfig,
     old: Option<NodeId>,
     new: &Member,
@@ -315,7 +314,7 @@ fn find_already_added(
     there.find_map(|known| {
         let node = known.node;
         let new = new.clone();
-        let change = add_or_replace_change(old, Member { node, ..new });
+        let change = build_add_or_replace(old, Member { node, ..new });
         let made = shared.history().find(|past| past.change == change)?;
         Some((node, made.mark))
     })
@@ -342,7 +341,7 @@ fn member_from_addresses(addresses: MemberAddresses) -> Result<Member, Problem> 
     set_addresses(&mut member, addresses);
     if member.peer.is_empty() {
         let detail = "the address for other servers is required";
-        return Err(Problem::missing("peer", detail));
+        return Err(Problem::missing_field("peer", detail));
     }
     Ok(member)
 }
@@ -360,13 +359,13 @@ fn require_unused_address(shared: &SharedConfig, new: &Member) -> Result<(), Pro
     })
 }
 
-fn hash_secret(secret: &str) -> [u8; 32] {
+fn hash_invite_secret(secret: &str) -> [u8; 32] {
     Sha256::digest(secret.as_bytes()).into()
 }
 
 /// Draws a secret of 64 hex digits. In a cluster with TLS the second half is the ID of the
 /// authority, by which a server that joins recognizes the others.
-fn generate_secret(cluster: Option<ClusterTlsInfo>) -> Result<String, Problem> {
+fn generate_invite_secret(cluster: Option<ClusterTlsInfo>) -> Result<String, Problem> {
     let mut secret = [0; 32];
     getrandom::fill(&mut secret).map_err(|error| {
         tracing::error!(%error, "the system has no random numbers for a secret");
@@ -379,7 +378,7 @@ fn generate_secret(cluster: Option<ClusterTlsInfo>) -> Result<String, Problem> {
 }
 
 /// When the valid invitation with this secret expires, or why there is none.
-fn check_invited(
+fn check_invitation_valid(
     shared: &SharedConfig,
     hash: &[u8; 32],
     now: ClusterTime,
@@ -406,8 +405,8 @@ async fn add_or_replace(
     member.role = fields.role.unwrap_or_default();
     if !context.is_dry_run() {
         let (shared, slot, _) = context.read_config(false).await?;
-        if let Some((node, mark)) = find_already_added(&shared, old, &member) {
-            return Ok(versioned_response(
+        if let Some((node, mark)) = find_member_added_earlier(&shared, old, &member) {
+            return Ok(response_with_version_etag(
                 mark,
                 slot,
                 &NewBody::of(mark, node, true),
@@ -420,10 +419,10 @@ async fn add_or_replace(
             None => require_unused_address(shared, &member)?,
         }
         member.node = next_member_id(shared);
-        Ok(add_or_replace_change(old, member.clone()))
+        Ok(build_add_or_replace(old, member.clone()))
     };
     let (mark, slot) = context.change_config(fields.by, new).await?;
-    Ok(versioned_response(
+    Ok(response_with_version_etag(
         mark,
         slot,
         &NewBody::of(mark, member.node, false),
@@ -457,8 +456,8 @@ async fn admit_by_invitation(
             );
             return Err(Problem::for_field(codes::INVITATION_USED, "secret", detail));
         }
-        seen_end = Some(check_invited(&shared, &hash, now)?);
-        check_level(context, level)?;
+        seen_end = Some(check_invitation_valid(&shared, &hash, now)?);
+        check_joiner_level(context, level)?;
         require_unused_address(&shared, &member)?;
         member.node = next_member_id(&shared);
         let configure = Configure {
@@ -481,7 +480,7 @@ async fn admit_by_invitation(
 
 /// Lets a server start that an operator has added. A voter must not do so: it would start without
 /// the data that it has acknowledged.
-async fn admit_added_member(
+async fn check_joiner_is_observer(
     context: &Context,
     node: NodeId,
     member: &Member,

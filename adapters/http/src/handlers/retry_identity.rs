@@ -3,12 +3,12 @@
 
 use crate::context::{Context, reply_to_problem};
 use crate::request::head::{single_header, single_header_text};
-use crate::response::problem::{Problem, refuse_if};
+use crate::response::problem::{Problem, reject_field_if};
 use http::HeaderMap;
 use sha2::{Digest, Sha256};
 use tenure_core::base::ids::{ChangeId, Fence, RequestId, RequestSeq, SessionId};
 use tenure_core::base::token::{Bound, SessionText, Signature, TokenText};
-use tenure_core::base::values;
+use tenure_core::base::value_parsers;
 use tenure_core::config::Principal;
 use tenure_core::node::input::{ClientRequest, Proof};
 use tenure_core::node::output::{Failure, Reply};
@@ -42,7 +42,7 @@ impl Context {
     ) -> Result<SessionId, Problem> {
         let session = self.session_in_path()?;
         let detail = "send the `secret` of the session in this header";
-        let presented = presented.ok_or_else(|| Problem::missing("Lock-Session", detail))?;
+        let presented = presented.ok_or_else(|| Problem::missing_field("Lock-Session", detail))?;
         if presented.session != session {
             return Err(Problem::from_failure(&Failure::BadProof));
         }
@@ -89,13 +89,13 @@ impl Context {
         session: Option<SessionText>,
     ) -> Result<Proof, Problem> {
         let detail = "send the `token` of the grant in this header";
-        let token = token.ok_or_else(|| Problem::missing("Lock-Token", detail))?;
-        if self.expected_fence()?.is_some_and(|it| it != token.fence) {
+        let token = token.ok_or_else(|| Problem::missing_field("Lock-Token", detail))?;
+        if self.if_match_fence()?.is_some_and(|it| it != token.fence) {
             return Err(Problem::fence_mismatch("If-Match"));
         }
         let bound = token.key.map(|key| {
             let detail = "the token is bound to a key: sign the action and the token with it";
-            let signature = signature.ok_or_else(|| Problem::missing("signature", detail))?;
+            let signature = signature.ok_or_else(|| Problem::missing_field("signature", detail))?;
             let signature = Some(signature);
             Ok(Box::new(Bound { key, signature }))
         });
@@ -109,13 +109,13 @@ impl Context {
     }
 
     /// The fence in `If-Match`, if it is there.
-    pub(crate) fn expected_fence(&self) -> Result<Option<Fence>, Problem> {
+    pub(crate) fn if_match_fence(&self) -> Result<Option<Fence>, Problem> {
         let fence = parse_if_match(self.headers(), "expected a fence, such as \"17\"")?;
         Ok(fence.map(Fence::new))
     }
 
     /// The number of a configuration change in `If-Match`, if it is there.
-    pub(crate) fn expected_change(&self) -> Result<Option<ChangeId>, Problem> {
+    pub(crate) fn if_match_change_id(&self) -> Result<Option<ChangeId>, Problem> {
         let detail = "expected the number of a change, such as \"17\"";
         Ok(parse_if_match(self.headers(), detail)?.map(ChangeId::new))
     }
@@ -123,7 +123,7 @@ impl Context {
     /// The default name of a holder. For a user it is empty, because the log has the user's name.
     /// For others it is the client's address, without the port: a retry comes from another port,
     /// and must be the same request.
-    pub(crate) fn default_holder(&self) -> String {
+    pub(crate) fn default_holder_name(&self) -> String {
         let from = self
             .client_ip()
             .filter(|_| self.principal() == Principal::Local);
@@ -140,20 +140,20 @@ fn build_retry_identity(
         (Some(presented), Some(seq)) => (presented.session, seq),
         (None, Some(_)) => {
             let detail = "a request with `seq` needs the `secret` of its session in this header";
-            return Err(Problem::missing("Lock-Session", detail));
+            return Err(Problem::missing_field("Lock-Session", detail));
         }
         (_, None) if done_through.is_some() => {
             let detail = "a request with `done_through` needs its own number";
-            return Err(Problem::missing("seq", detail));
+            return Err(Problem::missing_field("seq", detail));
         }
         (_, None) => return Ok(keyed),
     };
     let detail = "a request with `seq` needs no key: a retry has the same `seq`";
-    refuse_if(keyed != RetryIdentity::None, "Idempotency-Key", detail)?;
-    refuse_if(seq.get() == 0, "seq", "the first request is number 1")?;
+    reject_field_if(keyed != RetryIdentity::None, "Idempotency-Key", detail)?;
+    reject_field_if(seq.get() == 0, "seq", "the first request is number 1")?;
     let done_through = done_through.unwrap_or_else(|| seq.before());
     let detail = "it must be lower than `seq`: the answer to this request has not arrived yet";
-    refuse_if(done_through >= seq, "done_through", detail)?;
+    reject_field_if(done_through >= seq, "done_through", detail)?;
     Ok(RetryIdentity::Session {
         id: session,
         seq,
@@ -167,13 +167,14 @@ pub(crate) fn require_sequence_number(client: RetryIdentity) -> Result<(), Probl
         "number the requests of the session: the first is 1, and a retry has the same number";
     matches!(client, RetryIdentity::Session { .. })
         .then_some(())
-        .ok_or_else(|| Problem::missing("seq", detail))
+        .ok_or_else(|| Problem::missing_field("seq", detail))
 }
 
 fn parse_if_match(headers: &HeaderMap, detail: &'static str) -> Result<Option<u64>, Problem> {
     let condition = single_header_text(headers, "If-Match")?;
-    let number =
-        |text| values::parse_integer(text).ok_or_else(|| Problem::bad_value("If-Match", detail));
+    let number = |text| {
+        value_parsers::parse_integer(text).ok_or_else(|| Problem::bad_value("If-Match", detail))
+    };
     condition.map(number).transpose()
 }
 

@@ -10,12 +10,14 @@
 use crate::context::{
     Context, answer_to_problem, next_answer_with_secret, reply_to_problem, respond,
 };
-use crate::handlers::acquire::wait::grant_location;
+use crate::handlers::acquire::wait::chosen_lock_url;
 use crate::handlers::lock_bodies::GrantBody;
 use crate::handlers::tickets::WaitingBody;
-use crate::request::cursor::{Cursors, PAGE_DEFAULT};
+use crate::request::cursor::{CursorCodec, PAGE_DEFAULT};
 use crate::request::params::{TtlParam, requests};
-use crate::response::document::{documents, mark_if_stale, ok_at_slot, to_strings, utf8_lossy};
+use crate::response::json_document::{
+    add_header_if_stale, documents, json_ok_at_slot, to_strings, utf8_lossy,
+};
 use crate::response::problem::{HandlerResult, Problem};
 use bytes::Bytes;
 use std::borrow::Cow;
@@ -26,7 +28,7 @@ use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, Grant, TakenGrant};
 use tenure_core::protocol::command::RetryIdentity;
-use tenure_core::protocol::session_name::{canonicalize, parse_pairs};
+use tenure_core::protocol::session_name::{canonicalize, parse_identifier_pairs};
 use tenure_core::query::{SessionContents, SessionPage, SessionQuery, SessionView};
 
 requests! {
@@ -88,7 +90,7 @@ documents! {
         grants: Vec<GrantBody<'a>> =
             view.grants.iter().zip(tokens).map(|held| session_grant_body(context, held)).collect(),
         tickets: Vec<WaitingBody<'a>> = view.waiting.iter().map(WaitingBody::of).collect(),
-        cursor?: Option<String> = context.cursors().next_cursor(&view.grants, view.more, |last| last.fence),
+        cursor?: Option<String> = context.cursors().encode_next_cursor(&view.grants, view.more, |last| last.fence),
     }
 
     /// A session with some of its locks and tickets.
@@ -106,10 +108,10 @@ documents! {
     }
 
     /// A page of sessions.
-    struct SessionsBody<'a> of(page: &'a SessionPage, cursors: &Cursors) {
+    struct SessionsBody<'a> of(page: &'a SessionPage, cursors: &CursorCodec) {
         sessions: Vec<SessionBody<'a>> = page.sessions.iter().map(SessionBody::of).collect(),
         /// The cursor of the next page, if there is one.
-        cursor?: Option<String> = cursors.next_cursor(&page.sessions, page.more, |it| it.session.to_hex()),
+        cursor?: Option<String> = cursors.encode_next_cursor(&page.sessions, page.more, |it| it.session.to_hex()),
     }
 }
 
@@ -120,10 +122,9 @@ fn session_grant_body<'a>(
 ) -> GrantBody<'a> {
     let (fence, key) = (grant.fence, None);
     let body = GrantBody::of(grant, &TokenText { fence, token, key });
-    body.with_location(grant_location(context, grant))
+    body.with_location(chosen_lock_url(context, grant))
 }
 
-/// Lists the sessions.
 pub(crate) async fn list(context: Context, fields: Box<ListSessions>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let cursors = context.cursors();
@@ -134,10 +135,10 @@ pub(crate) async fn list(context: Context, fields: Box<ListSessions>) -> Handler
         after: after.unwrap_or_default(),
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     });
-    match context.query_node(query.ask(is_stale)).await? {
+    match context.query_node(query.into_request(is_stale)).await? {
         Reply::Sessions { page, slot } => {
             let body = SessionsBody::of(&page, cursors);
-            Ok(mark_if_stale(ok_at_slot(slot, &body), is_stale))
+            Ok(add_header_if_stale(json_ok_at_slot(slot, &body), is_stale))
         }
         reply => Err(reply_to_problem(reply)),
     }
@@ -160,16 +161,16 @@ pub(crate) async fn open(context: Context, fields: Box<OpenSession>) -> HandlerR
         // Over HTTP there is no connection on which the session could depend.
         grace_ms: None,
     };
-    let mut call = context.start_call(context.idempotency_identity()?, request)?;
+    let mut call = context.start_node_call(context.idempotency_identity()?, request)?;
     match next_answer_with_secret(&mut call).await? {
         (Answer::SessionOpened { session, ttl_ms }, Some(secret), _, slot) => {
             let mut warnings = Vec::new();
-            if let Some(Err(reason)) = parse_pairs(&identifier) {
+            if let Some(Err(reason)) = parse_identifier_pairs(&identifier) {
                 warnings.push(format!("`identifier` is plain text, not pairs: {reason}"));
             }
             let identifier = canonicalize(&identifier);
             let body = OpenedBody::of(session, secret, ttl_ms, &identifier, warnings);
-            Ok(ok_at_slot(slot, &body))
+            Ok(json_ok_at_slot(slot, &body))
         }
         (answer, .., slot) => Err(answer_to_problem(answer, slot)),
     }
@@ -185,14 +186,15 @@ pub(crate) async fn show(context: Context, fields: Box<ShowSession>) -> HandlerR
         session,
         after: after.unwrap_or_default(),
     };
-    match context.query_node(query.ask(false)).await? {
+    match context.query_node(query.into_request(false)).await? {
         Reply::SessionContents {
             contents,
             tokens,
             slot,
         } => {
-            let contents = contents.map_err(|refusal| Problem::from_refusal(refusal, None, slot))?;
-            Ok(ok_at_slot(
+            let contents =
+                contents.map_err(|refusal| Problem::from_refusal(refusal, None, slot))?;
+            Ok(json_ok_at_slot(
                 slot,
                 &BelongingsBody::of(&contents, &tokens, &context),
             ))

@@ -3,24 +3,25 @@
 use crate::context::{Context, reply_to_problem, respond};
 use crate::handlers::lock_bodies::WaiterBody;
 use crate::handlers::retry_identity::require_sequence_number;
-use crate::request::cursor::{Cursors, PAGE_DEFAULT};
+use crate::request::cursor::{CursorCodec, PAGE_DEFAULT};
 use crate::request::params::requests;
-use crate::response::document::{
-    claim_fence, claim_ticket, documents, mark_if_stale, ok_at_slot, utf8_lossy,
+use crate::response::json_document::{
+    add_header_if_stale, documents, fence_if_granted, json_ok_at_slot, ticket_if_waiting,
+    utf8_lossy,
 };
 use crate::response::problem::{HandlerResult, Problem};
 use bytes::Bytes;
 use std::borrow::Cow;
 use tenure_core::base::ids::{SessionId, TicketId};
 use tenure_core::base::limits::SESSION_SHOWN_MAX;
-use tenure_core::base::values::ParsedDuration;
-use tenure_core::node::input::{ClientRequest, Query, Watch, Watched};
+use tenure_core::base::value_parsers::ParsedDuration;
+use tenure_core::node::input::{ClientRequest, Query, Watch, WatchTarget};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, LimitFull, Refusal};
-use tenure_core::protocol::key::path_prefix;
+use tenure_core::protocol::key::encode_path_prefix;
 use tenure_core::query::{
     BlockedView, BlockerView, PositionView, TicketPage, TicketQuery, WaitingView,
-    including_reserved,
+    selector_including_reserved,
 };
 use tenure_core::wire::codes;
 
@@ -84,17 +85,17 @@ documents! {
         holder: Cow<'a, str> = utf8_lossy(&view.holder),
         session?: Option<String> = view.session.map(SessionId::to_hex),
         /// The fence of its grant, if it holds the lock.
-        fence?: Option<u64> = claim_fence(view.claim),
+        fence?: Option<u64> = fence_if_granted(view.claim),
         /// Its ticket, if it does not hold the lock but is ahead in the queue.
-        ticket?: Option<String> = claim_ticket(view.claim),
+        ticket?: Option<String> = ticket_if_waiting(view.claim),
     }
 
     /// A page of waiting claims.
-    struct TicketsBody<'a> of(page: &'a TicketPage, cursors: &Cursors) {
+    struct TicketsBody<'a> of(page: &'a TicketPage, cursors: &CursorCodec) {
         tickets: Vec<BlockedBody<'a>> = page.claims.iter().map(BlockedBody::of).collect(),
         /// The cursor of the next page, if there is one.
         cursor?: Option<String> =
-            cursors.next_cursor(&page.claims, page.more, |it| it.claim.waiter.ticket),
+            cursors.encode_next_cursor(&page.claims, page.more, |it| it.claim.waiter.ticket),
     }
 }
 
@@ -106,34 +107,37 @@ pub(crate) async fn list(context: Context, fields: Box<Tickets>) -> HandlerResul
     let after = cursors.decode(fields.cursor.as_deref(), number)?;
     let prefix = fields.prefix.as_deref();
     let query = Query::Waiting(TicketQuery {
-        prefix: prefix.map_or_else(Bytes::new, path_prefix),
-        selector: including_reserved(fields.selector.as_ref()),
+        prefix: prefix.map_or_else(Bytes::new, encode_path_prefix),
+        selector: selector_including_reserved(fields.selector.as_ref()),
         after: after.unwrap_or_default(),
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     });
-    match context.query_node(query.ask(is_stale)).await? {
+    match context.query_node(query.into_request(is_stale)).await? {
         Reply::Waiting { page, slot } => {
             let body = TicketsBody::of(&page, cursors);
-            Ok(mark_if_stale(ok_at_slot(slot, &body), is_stale))
+            Ok(add_header_if_stale(json_ok_at_slot(slot, &body), is_stale))
         }
         reply => Err(reply_to_problem(reply)),
     }
 }
 
 /// Shows the position of a claim, or waits until it changes.
-pub(crate) async fn show(context: Context, fields: Box<Place>) -> HandlerResult {
+pub(crate) async fn show_position(context: Context, fields: Box<Place>) -> HandlerResult {
     let ticket = ticket_in_path(&context)?;
     let wait_ms = fields.wait.map(ParsedDuration::as_ms);
     let request = match wait_ms {
         None if fields.position.is_some() => {
             let detail = "`position` needs `wait`: how long to wait for another position";
-            return Err(Problem::missing("wait", detail));
+            return Err(Problem::missing_field("wait", detail));
         }
-        None | Some(0) => Query::Position { ticket }.ask(fields.stale.unwrap_or_default()),
+        None | Some(0) => Query::Position { ticket }.into_request(fields.stale.unwrap_or_default()),
         Some(wait_ms) => {
             let position = fields.position.unwrap_or_default();
-            let target = Watched::Position { ticket, position };
-            ClientRequest::Watch(Watch { what: target, wait_ms })
+            let target = WatchTarget::Position { ticket, position };
+            ClientRequest::Watch(Watch {
+                what: target,
+                wait_ms,
+            })
         }
     };
     // Only this server answers a request that waits.
@@ -148,15 +152,17 @@ pub(crate) async fn show(context: Context, fields: Box<Place>) -> HandlerResult 
         // This server may only not know the ticket yet. Then the log does.
         is_stale = false;
         result = context
-            .query_node(Query::Position { ticket }.ask(false))
+            .query_node(Query::Position { ticket }.into_request(false))
             .await;
     }
     match result? {
-        Reply::Position { place: view, slot, .. } => {
+        Reply::Position {
+            place: view, slot, ..
+        } => {
             let view =
                 view.ok_or_else(|| Problem::from_refusal(Refusal::NoSuchTicket, None, slot))?;
-            Ok(mark_if_stale(
-                ok_at_slot(slot, &PlaceBody::of(&view)),
+            Ok(add_header_if_stale(
+                json_ok_at_slot(slot, &PlaceBody::of(&view)),
                 is_stale,
             ))
         }
@@ -164,7 +170,6 @@ pub(crate) async fn show(context: Context, fields: Box<Place>) -> HandlerResult 
     }
 }
 
-/// Cancels a claim.
 pub(crate) async fn cancel(context: Context, fields: Box<CancelParams>) -> HandlerResult {
     let ticket = ticket_in_path(&context)?;
     let numbered = (fields.session, fields.seq, fields.done_through);

@@ -1,12 +1,12 @@
 //! Users, their API keys and their rights.
 
 use crate::context::{Context, reply_to_problem};
-use crate::handlers::config::change::{format_config_hash, versioned_response};
+use crate::handlers::config::change::{format_config_hash, response_with_version_etag};
 use crate::request::credentials::KEY_PREFIX;
-use crate::request::keys::to_hex;
+use crate::request::lock_keys::to_hex;
 use crate::request::params::{ChangeParams, Inspect, requests};
-use crate::response::document::{documents, mark_if_stale, ok_at_slot};
-use crate::response::problem::{HandlerResult, Problem, refuse_if};
+use crate::response::json_document::{add_header_if_stale, documents, json_ok_at_slot};
+use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use crate::state::keyring::Keyring;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
@@ -14,7 +14,7 @@ use std::time::Duration;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::base::limits::API_KEY_MS_MAX;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::base::values::ParsedDuration;
+use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::config::{
     ApiKeyRecord, Change, ConfigVersion, KeyHash, Right, Rule, SharedConfig, UserQuota, Verb,
 };
@@ -131,24 +131,22 @@ fn user_bodies<'a>(shared: &'a SharedConfig, now: ClusterTime, signer: &str) -> 
     users.into_values().collect()
 }
 
-/// Lists the users.
 pub(crate) async fn list(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let (shared, slot, now) = context.read_config(is_stale).await?;
     let signer = context.state().keyring.current().signer;
     let body = UsersBody::of(&shared, now, &signer);
-    Ok(mark_if_stale(
-        versioned_response(shared.version(), slot, &body),
+    Ok(add_header_if_stale(
+        response_with_version_etag(shared.version(), slot, &body),
         is_stale,
     ))
 }
 
-/// Shows the user that sends the request.
 pub(crate) async fn show_current_user(context: Context, _: Box<()>) -> HandlerResult {
     match context.query_node(ClientRequest::Me).await? {
         Reply::Me { user, rights, slot } => {
             let config = context.config();
-            Ok(ok_at_slot(
+            Ok(json_ok_at_slot(
                 slot,
                 &MeBody::of(config.shared(), user, &rights),
             ))
@@ -160,7 +158,8 @@ pub(crate) async fn show_current_user(context: Context, _: Box<()>) -> HandlerRe
 /// Adds a user with an API key, and optionally a right.
 pub(crate) async fn add(context: Context, fields: Box<NewUser>) -> HandlerResult {
     let user = fields.user;
-    let user = user.ok_or_else(|| Problem::missing("user", "the name of the user is required"))?;
+    let user =
+        user.ok_or_else(|| Problem::missing_field("user", "the name of the user is required"))?;
     let (right, zone) = (fields.right, fields.zone);
     let limits = [fields.max_locks, fields.rate];
     let new = |shared: &SharedConfig, user: &str| {
@@ -173,7 +172,7 @@ pub(crate) async fn add(context: Context, fields: Box<NewUser>) -> HandlerResult
         }
         let right = right.map(|right| parse_right(shared, &right, zone.as_deref(), limits));
         let right = right.transpose()?;
-        Ok(right.map(|right| inherit_quotas(shared, user, right, limits)))
+        Ok(right.map(|right| inherit_user_quotas(shared, user, right, limits)))
     };
     let key = NewKeyParams {
         key_ttl: fields.key_ttl,
@@ -202,11 +201,11 @@ pub(crate) async fn remove(context: Context, fields: Box<ChangeParams>) -> Handl
 }
 
 /// Gives a user a right. Limits that the request does not name stay as they are.
-pub(crate) async fn allow(context: Context, fields: Box<GivenRight>) -> HandlerResult {
+pub(crate) async fn add_right(context: Context, fields: Box<GivenRight>) -> HandlerResult {
     let user = context.path_name()?;
     let limits = [fields.max_locks, fields.rate];
     let allow = |shared: &SharedConfig, right: Right| {
-        let right = inherit_quotas(shared, &user, right, limits);
+        let right = inherit_user_quotas(shared, &user, right, limits);
         Change::Allow(Rule { user, right })
     };
     change_right(context, fields, allow).await
@@ -214,7 +213,7 @@ pub(crate) async fn allow(context: Context, fields: Box<GivenRight>) -> HandlerR
 
 /// A right that a user gets, with the limits that it has already and that the request does not
 /// name.
-fn inherit_quotas(
+fn inherit_user_quotas(
     shared: &SharedConfig,
     user: &str,
     right: Right,
@@ -231,7 +230,7 @@ fn inherit_quotas(
     rule.right
 }
 
-pub(crate) async fn disallow(context: Context, fields: Box<GivenRight>) -> HandlerResult {
+pub(crate) async fn remove_right(context: Context, fields: Box<GivenRight>) -> HandlerResult {
     let user = context.path_name()?;
     let disallow = |_: &SharedConfig, right: Right| Change::Disallow(Rule { user, right });
     change_right(context, fields, disallow).await
@@ -243,7 +242,7 @@ async fn change_right(
     change: impl FnOnce(&SharedConfig, Right) -> Change,
 ) -> HandlerResult {
     let right = fields.right;
-    let right = right.ok_or_else(|| Problem::missing("right", RIGHTS))?;
+    let right = right.ok_or_else(|| Problem::missing_field("right", RIGHTS))?;
     let (zone, limits) = (fields.zone, [fields.max_locks, fields.rate]);
     let change = |shared: &SharedConfig| {
         let right = parse_right(shared, &right, zone.as_deref(), limits)?;
@@ -281,7 +280,7 @@ fn parse_right(
     if verb == Verb::Admin {
         let detail = "an admin has all rights in all zones, without limits: send `admin` alone";
         let is_alone = locks.is_empty() && zone.is_none() && limits == [None; 2];
-        refuse_if(!is_alone, "right", detail)?;
+        reject_field_if(!is_alone, "right", detail)?;
         return Ok(Right::ADMIN);
     }
     let locks = parse_pattern(locks.trim());
@@ -330,7 +329,7 @@ async fn issue_credential(
     let (mark, slot) = context.change_config(fields.by, change).await?;
     let old = keyring.authority != keyring.signer;
     let body = NewKeyBody::of(mark, user, api_key, certificate, old);
-    Ok(versioned_response(mark, slot, &body))
+    Ok(response_with_version_etag(mark, slot, &body))
 }
 
 /// Creates a client certificate. Returns its stored form, and the file for the client. Like an API

@@ -5,15 +5,15 @@ use crate::context::{
 };
 use crate::handlers::lock_bodies::ItemBody;
 use crate::handlers::locks;
-use crate::request::cursor::Cursors;
+use crate::request::cursor::CursorCodec;
 use crate::request::params::{ClaimParams, requests};
-use crate::response::document::{documents, mark_if_stale, ok_at_slot};
-use crate::response::explain;
-use crate::response::problem::{HandlerResult, Problem, refuse_if};
+use crate::response::dry_run;
+use crate::response::json_document::{add_header_if_stale, documents, json_ok_at_slot};
+use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use std::num::NonZeroU32;
 use tenure_core::base::ids::ItemId;
 use tenure_core::base::limits::ATTEMPTS_DEFAULT;
-use tenure_core::base::values::ParsedDuration;
+use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, Refusal};
@@ -76,10 +76,10 @@ documents! {
     }
 
     /// A page of items.
-    struct ItemsBody<'a> of(page: &'a RowPage<ItemView>, cursors: &Cursors) {
+    struct ItemsBody<'a> of(page: &'a RowPage<ItemView>, cursors: &CursorCodec) {
         items: Vec<ItemBody<'a>> = page.rows.iter().map(ItemBody::of).collect(),
         /// The cursor of the next page, if there is one.
-        cursor?: Option<String> = cursors.next_row_cursor(page, ItemView::cursor),
+        cursor?: Option<String> = cursors.encode_next_row_cursor(page, ItemView::cursor),
     }
 
     /// A work queue with items.
@@ -102,19 +102,19 @@ documents! {
     }
 
     /// A page of work queues.
-    struct QueuesBody<'a> of(page: &'a RowPage<QueueView>, cursors: &Cursors) {
+    struct QueuesBody<'a> of(page: &'a RowPage<QueueView>, cursors: &CursorCodec) {
         queues: Vec<QueueBody<'a>> = page.rows.iter().map(QueueBody::of).collect(),
         /// The cursor of the next page, if there is one.
-        cursor?: Option<String> = cursors.next_row_cursor(page, QueueView::cursor),
+        cursor?: Option<String> = cursors.encode_next_row_cursor(page, QueueView::cursor),
     }
 }
 
 /// Adds an item to a channel, or updates its last one.
-pub(crate) async fn push(context: Context, fields: Box<PushParams>) -> HandlerResult {
+pub(crate) async fn push_item(context: Context, fields: Box<PushParams>) -> HandlerResult {
     let channel = Key::channel(queue_in_path(&context)?.queue(), fields.channel.as_ref());
     let channel = channel.map_err(|error| Problem::bad_value("channel", error.to_string()))?;
     let has_both = fields.data.is_some() && fields.data_hex.is_some();
-    refuse_if(has_both, "data_hex", "give `data` or `data_hex`, not both")?;
+    reject_field_if(has_both, "data_hex", "give `data` or `data_hex`, not both")?;
     let data = fields.data.map(String::into_bytes).or(fields.data_hex);
     let or_endless = |max: Option<NonZeroU32>| max.map_or(0, NonZeroU32::get);
     let push = ClientRequest::Push {
@@ -134,7 +134,7 @@ pub(crate) async fn push(context: Context, fields: Box<PushParams>) -> HandlerRe
 }
 
 /// Takes the next item by a claim for its channel.
-pub(crate) async fn take(context: Context, fields: Box<TakeParams>) -> HandlerResult {
+pub(crate) async fn take_item(context: Context, fields: Box<TakeParams>) -> HandlerResult {
     let (selector, order) = (fields.row_selector, fields.order.unwrap_or_default());
     let next = LockSet::next_item(queue_in_path(&context)?.queue(), selector.as_ref(), order);
     let next = next.map_err(|error| Problem::bad_value("selector", error.to_string()))?;
@@ -186,12 +186,12 @@ pub(crate) async fn list(context: Context, fields: Box<QueuesParams>) -> Handler
     let page = (fields.cursor.as_deref(), fields.limit);
     let paging = cursors.parse_paging((fields.row_selector, fields.row_sort), page)?;
     match context
-        .query_node(Query::Queues(paging).ask(is_stale))
+        .query_node(Query::Queues(paging).into_request(is_stale))
         .await?
     {
         Reply::Queues { page, slot, .. } => {
             let body = QueuesBody::of(&page, cursors);
-            Ok(mark_if_stale(ok_at_slot(slot, &body), is_stale))
+            Ok(add_header_if_stale(json_ok_at_slot(slot, &body), is_stale))
         }
         reply => Err(reply_to_problem(reply)),
     }
@@ -206,19 +206,19 @@ pub(crate) async fn list_items(context: Context, fields: Box<ItemsParams>) -> Ha
         paging: cursors.parse_paging((fields.row_selector, fields.row_sort), page)?,
     };
     match context
-        .query_node(Query::Items(query).ask(is_stale))
+        .query_node(Query::Items(query).into_request(is_stale))
         .await?
     {
         Reply::Items { page, slot, .. } => {
             let body = ItemsBody::of(&page, cursors);
-            Ok(mark_if_stale(ok_at_slot(slot, &body), is_stale))
+            Ok(add_header_if_stale(json_ok_at_slot(slot, &body), is_stale))
         }
         reply => Err(reply_to_problem(reply)),
     }
 }
 
 /// Lets an item wait for a worker at once, with all of its attempts.
-pub(crate) async fn retry(context: Context, _: Box<()>) -> HandlerResult {
+pub(crate) async fn retry_item(context: Context, _: Box<()>) -> HandlerResult {
     let (key, item) = (queue_in_path(&context)?, item_in_path(&context)?);
     let queue = key.clone();
     let retry = ClientRequest::RetryItem { queue, item };
@@ -229,7 +229,7 @@ pub(crate) async fn retry(context: Context, _: Box<()>) -> HandlerResult {
 }
 
 /// Removes an item that no worker has.
-pub(crate) async fn remove(context: Context, _: Box<()>) -> HandlerResult {
+pub(crate) async fn remove_item(context: Context, _: Box<()>) -> HandlerResult {
     let (key, item) = (queue_in_path(&context)?, item_in_path(&context)?);
     let queue = key.clone();
     let remove = ClientRequest::DropItem { queue, item };
@@ -266,7 +266,7 @@ pub(crate) async fn remove_matching(
 ) -> HandlerResult {
     if fields.item_state.is_none() && fields.row_selector.is_none() {
         let detail = "say which items to drop: give a `selector`, a `state`, or both";
-        return Err(Problem::missing("selector", detail));
+        return Err(Problem::missing_field("selector", detail));
     }
     let page = (fields.cursor.as_deref(), fields.limit);
     let query = ItemQuery {
@@ -293,19 +293,25 @@ async fn change_matching_items(
 ) -> HandlerResult {
     let queue = query.queue.clone();
     // A dry run checks the permission, also if no item matches.
-    let dry_run = explain::to_dry_run(change(queue.clone(), ItemId::new(0)));
+    let dry_run = dry_run::to_dry_run(change(queue.clone(), ItemId::new(0)));
     context.query_node(dry_run).await?;
-    let (page, mut slot) = match context.query_node(Query::Items(query).ask(false)).await? {
+    let (page, mut slot) = match context
+        .query_node(Query::Items(query).into_request(false))
+        .await?
+    {
         Reply::Items { page, slot, .. } => (page, slot),
         reply => return Err(reply_to_problem(reply)),
     };
     let listed: Vec<ItemId> = page.rows.iter().map(|item| item.id).collect();
-    let cursor = context.cursors().next_row_cursor(&page, ItemView::cursor);
+    let cursor = context
+        .cursors()
+        .encode_next_row_cursor(&page, ItemView::cursor);
     drop(page);
     let mut changed = Vec::new();
     for batch in listed.chunks(CHANGES_AT_ONCE) {
-        let send =
-            |item: &ItemId| context.start_call(RetryIdentity::None, change(queue.clone(), *item));
+        let send = |item: &ItemId| {
+            context.start_node_call(RetryIdentity::None, change(queue.clone(), *item))
+        };
         for mut call in batch.iter().map(send).collect::<Result<Vec<_>, _>>()? {
             let (answer, _, at) = next_answer_with_token(&mut call).await?;
             slot = slot.max(at);
@@ -316,7 +322,7 @@ async fn change_matching_items(
             }
         }
     }
-    Ok(ok_at_slot(
+    Ok(json_ok_at_slot(
         slot,
         &ChangedItemsBody::of(&queue, &changed, cursor),
     ))

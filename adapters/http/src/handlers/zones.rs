@@ -1,7 +1,7 @@
 //! Zones: their limits, and what their clients may begin.
 
 use crate::context::Context;
-use crate::handlers::config::change::require_only_field;
+use crate::handlers::config::change::reject_other_fields;
 use crate::request::params::requests;
 use crate::response::problem::HandlerResult;
 use tenure_core::config::{Change, Quota, SharedConfig};
@@ -18,10 +18,10 @@ pub(crate) async fn put(context: Context, fields: Box<ZoneParams>) -> HandlerRes
     let [locks, tickets, sessions] = [fields.locks, fields.tickets, fields.sessions];
     let has_quota = [locks, tickets, sessions].iter().any(Option::is_some);
     if state.is_some() {
-        require_only_field("state", &[has_quota, rate.is_some()])?;
+        reject_other_fields("state", &[has_quota, rate.is_some()])?;
     }
     if rate.is_some() {
-        require_only_field("rate", &[has_quota])?;
+        reject_other_fields("rate", &[has_quota])?;
     }
     let change = |shared: &SharedConfig| {
         if let Some(access) = state {

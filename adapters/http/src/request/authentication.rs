@@ -31,7 +31,6 @@ pub struct ClusterTlsInfo {
 pub(crate) struct ClientCertificate(Option<(PeerIdentity, AuthenticatedUser, Option<IpAddr>)>);
 
 impl ClientCertificate {
-    /// The certificate of a request whose client proved to be `principal`.
     pub(crate) fn from_request(principal: Principal, source: &Source) -> Self {
         let by = source.identity().filter(|_| match principal {
             Principal::Certificate(_) | Principal::Root | Principal::Server => true,
@@ -39,7 +38,7 @@ impl ClientCertificate {
                 false
             }
         });
-        Self(by.map(|caller| (caller.clone(), caller.user(), source.address())))
+        Self(by.map(|caller| (caller.clone(), caller.user(), source.client_ip())))
     }
 
     /// Waits until the certificate is no longer valid, and returns the reason.
@@ -91,10 +90,10 @@ pub(crate) fn require_authentication(head: &RequestHead) -> Result<(), Problem> 
     if head.principal != Principal::Anonymous || is_public_path(head.parts.uri.path()) {
         return Ok(());
     }
-    let from = head.source.address();
+    let from = head.source.client_ip();
     if api_key_hash(&head.parts.headers).is_err() {
         let reason = "the header Authorization cannot be read: send one API key, as `Bearer tnr_…`";
         return Err(reject_credential(reason, from));
     }
-    Err(unauthenticated_error(head.source.user(), from))
+    Err(unauthenticated_error(head.source.connection_user(), from))
 }

@@ -13,7 +13,7 @@ pub(crate) const KEY_PREFIX: &str = "tnr_";
 const ON_BEHALF_OF: HeaderName = HeaderName::from_static("on-behalf-of");
 
 /// The name of the service's own user, from the header `On-Behalf-Of`.
-pub(crate) fn on_behalf_of(headers: &HeaderMap) -> Option<Box<str>> {
+pub(crate) fn parse_on_behalf_of(headers: &HeaderMap) -> Option<Box<str>> {
     let name = headers.get(ON_BEHALF_OF)?;
     Some(String::from_utf8_lossy(name.as_bytes()).into())
 }
@@ -23,7 +23,7 @@ pub(crate) fn on_behalf_of(headers: &HeaderMap) -> Option<Box<str>> {
 pub(crate) fn identify_client(headers: &HeaderMap, source: &Source) -> Principal {
     match api_key_hash(headers) {
         Ok(Some(key)) => Principal::Key(key),
-        Ok(None) => source.user().principal(),
+        Ok(None) => source.connection_user().principal(),
         Err(UnreadableCredential) => Principal::Anonymous,
     }
 }

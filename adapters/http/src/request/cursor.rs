@@ -1,7 +1,7 @@
 //! Cursors, which mark where the next page of a list begins.
 
-use crate::request::{fields, keys};
-use crate::response::problem::{Problem, refuse_if};
+use crate::request::{field_reader, lock_keys};
+use crate::response::problem::{Problem, reject_field_if};
 use http::request::Parts;
 use std::fmt::{self, Display, Formatter};
 use tenure_core::base::hash::hash64;
@@ -14,16 +14,16 @@ pub(crate) const PAGE_DEFAULT: usize = 100;
 /// The cursors of one list. A cursor is valid only for the same query in the same zone. With
 /// another one it would skip entries that the client has not seen.
 #[derive(Clone, Default)]
-pub(crate) struct Cursors(String);
+pub(crate) struct CursorCodec(String);
 
-impl Cursors {
+impl CursorCodec {
     /// The cursors of the list that this request asks for.
     pub(crate) fn from_request(zone: String, head: &Parts, body: &[u8]) -> Result<Self, Problem> {
         let mut query = vec![zone, head.uri.path().to_owned()];
-        fields::for_each_field(head, body, |name, value| {
+        field_reader::for_each_field(head, body, |name, value| {
             // These fields may differ from page to page.
             if !["cursor", "limit", "stale"].contains(&name) && !value.is_null() {
-                let text = match value.as_structured() {
+                let text = match value.as_array_or_object() {
                     Some(json) => json.get().into(),
                     None => value.require_text("query")?,
                 };
@@ -37,7 +37,7 @@ impl Cursors {
     }
 
     /// The cursor after the last entry of `page`, if there are `more`. `name` identifies an entry.
-    pub(crate) fn next_cursor<T, N: Display>(
+    pub(crate) fn encode_next_cursor<T, N: Display>(
         &self,
         page: &[T],
         more: bool,
@@ -48,13 +48,13 @@ impl Cursors {
     }
 
     /// The cursor after the last row of a page of limits, queues or items. `key` is that of a row.
-    pub(crate) fn next_row_cursor<T>(
+    pub(crate) fn encode_next_row_cursor<T>(
         &self,
         page: &RowPage<T>,
         key: fn(&T) -> Key,
     ) -> Option<String> {
-        self.next_cursor(&page.rows, page.more, |last| {
-            keys::to_hex(key(last).as_bytes())
+        self.encode_next_cursor(&page.rows, page.more, |last| {
+            lock_keys::to_hex(key(last).as_bytes())
         })
     }
 
@@ -65,7 +65,7 @@ impl Cursors {
         (cursor, limit): (Option<&str>, Option<usize>),
     ) -> Result<Paging, Problem> {
         let order = sort.unwrap_or_default();
-        refuse_if(
+        reject_field_if(
             order.is_by_queue_length(),
             "sort",
             "`waiting()` sorts only locks",
@@ -73,7 +73,7 @@ impl Cursors {
         Ok(Paging {
             selector,
             order,
-            after: self.decode(cursor, keys::parse_hex_key)?,
+            after: self.decode(cursor, lock_keys::parse_hex_key)?,
             limit: limit.unwrap_or(PAGE_DEFAULT),
         })
     }
@@ -111,7 +111,7 @@ impl LockCursor {
             Some((waiting, key)) => (Some(waiting.parse().ok()?), key),
             None => (None, text),
         };
-        let key = keys::parse_hex_key(key)?;
+        let key = lock_keys::parse_hex_key(key)?;
         Some(Self { key, waiting })
     }
 
@@ -128,6 +128,6 @@ impl Display for LockCursor {
         if let Some(waiting) = self.waiting {
             write!(f, "{waiting}.")?;
         }
-        f.write_str(&keys::to_hex(self.key.as_bytes()))
+        f.write_str(&lock_keys::to_hex(self.key.as_bytes()))
     }
 }

@@ -47,7 +47,7 @@ impl RequestHead {
 
 /// Refuses a request if its head is too long, or if programs could interpret its address in
 /// different ways.
-pub(crate) fn check_head(head: &Parts) -> Result<(), Problem> {
+pub(crate) fn check_size_and_path(head: &Parts) -> Result<(), Problem> {
     let address = head.uri.path_and_query();
     if address.map_or(0, |address| address.as_str().len()) > ADDRESS_BYTES_MAX {
         let detail = format!("an address can have at most {ADDRESS_BYTES_MAX} bytes");

@@ -1,9 +1,9 @@
 //! The fields that each request accepts beside its address. All others are errors.
 //!
-//! `request/params/table.rs` has a row for each field: its type, how it is read, and its description.
+//! `request/params/field_table.rs` has a row for each field: its type, how it is read, and its description.
 //! So a request lists only the names of its fields, by `requests!` beside its handler.
 
-use crate::request::fields::{RawField, for_each_field};
+use crate::request::field_reader::{RawField, for_each_field};
 use crate::request::head::single_header_text;
 use crate::request::willow_json;
 use crate::response::problem::Problem;
@@ -13,14 +13,16 @@ use http::request::Parts;
 
 mod duration;
 mod field_spec;
+pub(crate) mod field_table;
 mod lock_set;
 mod parsers;
-pub(crate) mod table;
 
 pub(crate) use duration::TtlParam;
 pub(crate) use field_spec::FieldSpec;
-pub(crate) use parsers::{AnyOfStrategy, ROLES, SharingParams, effective_selector, resolve_mode};
-pub(crate) use table::find_spec;
+pub(crate) use field_table::find_spec;
+pub(crate) use parsers::{
+    AnyOfStrategy, ROLES, SharingParams, apply_reserved_filter, resolve_lock_mode,
+};
 
 /// Fields for which clients should use a header instead, so that no proxy logs them.
 pub(crate) const IN_HEADER: [(&str, &str); 2] =
@@ -69,14 +71,14 @@ impl<F: RequestFields> Params for F {
         }
         for_each_field(head, body, |name, value| {
             warnings.extend(duration::missing_unit_warning(name, &value, F::DESCRIBED));
-            warnings.extend(parsers::right_warning(name, &value));
+            warnings.extend(parsers::right_pattern_warning(name, &value));
             let set = if let Some(field) = duration::field_for_ms_alias(name, F::DESCRIBED) {
                 fields.set(field, None, duration::add_ms_unit(name, value)?)
             } else if name == willow_json::CHECKED_PAIRS
-                && F::LIST.contains(&table::key_values.name())
+                && F::LIST.contains(&field_table::key_values.name())
             {
                 fields.set(
-                    table::limits.name(),
+                    field_table::limits.name(),
                     Some(willow_json::CHECKED_PAIRS),
                     value,
                 )
@@ -95,21 +97,21 @@ macro_rules! requests {
         $(#[$doc])*
         #[derive(Default)]
         pub(crate) struct $request {
-            $(pub(crate) $field: Option<$crate::request::params::table::$field>,)*
+            $(pub(crate) $field: Option<$crate::request::params::field_table::$field>,)*
         }
 
         impl $crate::request::params::RequestFields for $request {
-            const LIST: &'static [&'static str] = &[$($crate::request::params::table::$field.name()),*];
-            const DESCRIBED: &'static [$crate::request::params::FieldSpec] = &[$($crate::request::params::table::$field.spec()),*];
+            const LIST: &'static [&'static str] = &[$($crate::request::params::field_table::$field.name()),*];
+            const DESCRIBED: &'static [$crate::request::params::FieldSpec] = &[$($crate::request::params::field_table::$field.spec()),*];
 
             fn set(
                 &mut self,
                 name: &str,
                 label: $crate::request::params::FieldLabel,
-                value: $crate::request::fields::RawField<'_>,
+                value: $crate::request::field_reader::RawField<'_>,
             ) -> $crate::request::params::SetFieldResult {
-                $(if name == $crate::request::params::table::$field.name() {
-                    return Some($crate::request::params::table::$field.parse_into(&mut self.$field, label, value));
+                $(if name == $crate::request::params::field_table::$field.name() {
+                    return Some($crate::request::params::field_table::$field.parse_into(&mut self.$field, label, value));
                 })*
                 None
             }
@@ -181,14 +183,14 @@ impl Params for EventParams {
     const SPECS: &'static [FieldSpec] = Events::DESCRIBED;
 
     fn read(head: &Parts, body: &[u8], warnings: &mut Vec<String>) -> Result<Box<Self>, Problem> {
-        Ok(Box::new(match is_stream_wanted(&head.headers) {
+        Ok(Box::new(match is_event_stream_accepted(&head.headers) {
             true => Self::Stream(Params::read(head, body, warnings)?),
             false => Self::Page(Params::read(head, body, warnings)?),
         }))
     }
 }
 
-fn is_stream_wanted(headers: &HeaderMap) -> bool {
+fn is_event_stream_accepted(headers: &HeaderMap) -> bool {
     let accepted = headers.get_all(ACCEPT).iter();
     let mut kinds = accepted
         .filter_map(|value| value.to_str().ok())
@@ -200,6 +202,9 @@ fn is_stream_wanted(headers: &HeaderMap) -> bool {
 }
 
 /// Reads the position in the header `label`, which has the form of the field `since`.
-pub(crate) fn parse_since_header(label: &'static str, text: &str) -> Result<table::since, Problem> {
-    table::since.parse(label, RawField::Text(text.into()))
+pub(crate) fn parse_since_header(
+    label: &'static str,
+    text: &str,
+) -> Result<field_table::since, Problem> {
+    field_table::since.parse(label, RawField::Text(text.into()))
 }

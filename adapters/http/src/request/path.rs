@@ -1,6 +1,6 @@
 //! The addresses of requests: their escapes, and the zones in them.
 
-use crate::request::fields::unescape;
+use crate::request::field_reader::unescape;
 use crate::request::head::{RequestHead, RequestZone};
 use crate::response::problem::Problem;
 use std::borrow::Cow;
@@ -24,7 +24,7 @@ pub(crate) fn is_zone_scoped(path: &str) -> bool {
 }
 
 /// The name of a zone in the address, and the address within the zone.
-fn split_zone(path: &str) -> Option<(&str, String)> {
+fn split_zone_prefix(path: &str) -> Option<(&str, String)> {
     let (name, rest) = path.strip_prefix("/v1/zones/")?.split_once('/')?;
     let is_split = !name.is_empty() && !rest.is_empty();
     is_split.then(|| (name, format!("/v1/{rest}")))
@@ -35,7 +35,7 @@ pub(crate) fn resolve_zone_prefix(
     config: &PublishedConfig,
     head: &mut RequestHead,
 ) -> Result<(), Problem> {
-    let Some((name, mut address)) = split_zone(head.parts.uri.path()) else {
+    let Some((name, mut address)) = split_zone_prefix(head.parts.uri.path()) else {
         return Ok(());
     };
     if !is_zone_scoped(&address) {

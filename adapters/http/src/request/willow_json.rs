@@ -1,7 +1,7 @@
 //! The JSON of Willow, whose rules and rule checks are Tenure's limits and claims for limits. Requests
 //! may use its spelling; answers never do. `Value::from_json` reads its typed values.
 
-use crate::request::fields::{JsonMembers, RawField};
+use crate::request::field_reader::{JsonMembers, RawField};
 use serde_json::value::RawValue;
 
 /// The only member of a rule check. As a field of a claim it stands for `limits`, not for
@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 pub(crate) const CHECKED_PAIRS: &str = "KeyValues";
 
 /// The pairs of a rule check that is the value of `limits`. None if `json` has another form.
-pub(crate) fn rule_check_pairs(json: &RawValue) -> Option<&RawValue> {
+pub(crate) fn extract_rule_check_pairs(json: &RawValue) -> Option<&RawValue> {
     let pairs = JsonMembers::from_json(json).sole_member(CHECKED_PAIRS)?;
     let JsonMembers(members) = JsonMembers::from_json(pairs);
     // A pair may have this name too. Its members are no objects.
@@ -18,7 +18,7 @@ pub(crate) fn rule_check_pairs(json: &RawValue) -> Option<&RawValue> {
 }
 
 /// The `max` for the `Limit` of a rule, in which -1 means none.
-pub(crate) fn convert_rule_limit(limit: RawField<'_>) -> RawField<'_> {
+pub(crate) fn rule_limit_to_max(limit: RawField<'_>) -> RawField<'_> {
     match limit {
         RawField::Json(raw) if raw.get() == "-1" => RawField::Text("none".into()),
         limit => limit,

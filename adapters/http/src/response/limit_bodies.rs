@@ -1,6 +1,6 @@
 //! Documents about limits and their use.
 
-use crate::response::document::{BlockerBody, documents};
+use crate::response::json_document::{BlockerBody, documents};
 use tenure_core::protocol::answer::LimitFull;
 use tenure_core::protocol::key::{Key, LIMIT_NAME};
 use tenure_core::query::LimitView;

@@ -37,15 +37,14 @@ pub(crate) type Reservation = Arc<[OwnedSemaphorePermit; 2]>;
 
 /// An answer, or a part of one, that stays in memory until it is sent.
 pub(crate) trait BufferedResponse {
-    /// Its bytes in memory.
-    fn size(&self) -> usize;
+    fn memory_bytes(&self) -> usize;
 
     /// Keeps the room until it is sent.
     fn with_reservation(self, reservation: Reservation) -> Self;
 }
 
 impl BufferedResponse for Response {
-    fn size(&self) -> usize {
+    fn memory_bytes(&self) -> usize {
         usize::try_from(self.body().size_hint().lower()).unwrap_or(usize::MAX)
     }
 
@@ -84,7 +83,7 @@ impl ResponseMemoryLimit {
         build: impl Fn(bool) -> F,
     ) -> Result<T, Problem> {
         let answer = build(false).await?;
-        let mut size = answer.size();
+        let mut size = answer.memory_bytes();
         if size <= SMALL_BYTES_MAX {
             return Ok(answer);
         }
@@ -101,7 +100,7 @@ impl ResponseMemoryLimit {
                     .await
                     .ok_or_else(memory_full_error)?;
                 let answer = build(true).await?;
-                size = answer.size();
+                size = answer.memory_bytes();
                 if size <= reserved {
                     return Ok::<T, Problem>(answer.with_reservation(reservation));
                 }

@@ -1,6 +1,6 @@
 //! Error documents (RFC 9457), with the codes of all protocols.
 
-use crate::response::document::{BlockerBody, PROBLEM, documents, json_response};
+use crate::response::json_document::{BlockerBody, PROBLEM, documents, json_response};
 use crate::response::limit_bodies::LimitFullBody;
 use crate::transport::body::Response;
 use http::{HeaderValue, StatusCode, header};
@@ -20,7 +20,7 @@ pub(crate) type HandlerResult = Result<Response, Problem>;
 #[derive(Debug)]
 pub(crate) enum Problem {
     /// It was refused, or failed.
-    Said(Box<ProblemDetails>),
+    Error(Box<ProblemDetails>),
     /// It was only to be explained, and this is the dry run.
     Explained(Box<Response>),
 }
@@ -212,7 +212,7 @@ impl ProblemDetails {
 
 impl Problem {
     pub(crate) fn new(code: Code, detail: impl Into<Cow<'static, str>>) -> Self {
-        Self::Said(ProblemDetails::new(code, detail))
+        Self::Error(ProblemDetails::new(code, detail))
     }
 
     /// The log refused the request at `slot`. `position` is the last known one in the queue.
@@ -231,7 +231,7 @@ impl Problem {
             document.position = position;
         }
         document.holders = refusal.into_holders();
-        Self::Said(document)
+        Self::Error(document)
     }
 
     /// The log gave no answer.
@@ -240,33 +240,33 @@ impl Problem {
         if let Failure::Late { slot } = failure {
             document.slot = Some(*slot);
         }
-        Self::Said(document)
+        Self::Error(document)
     }
 
     /// The response, without the ID of the request.
     pub(crate) fn into_response(self) -> Response {
         match self {
-            Self::Said(document) => document.to_response(None),
+            Self::Error(document) => document.to_response(None),
             Self::Explained(answer) => *answer,
         }
     }
 
     /// The same problem, with warnings about the request.
     pub(crate) fn with_warnings(mut self, warnings: Vec<String>) -> Self {
-        if let Self::Said(document) = &mut self {
+        if let Self::Error(document) = &mut self {
             document.warnings.extend(warnings);
         }
         self
     }
 
     pub(crate) fn has_code(&self, code: Code) -> bool {
-        matches!(self, Self::Said(document) if document.code == code)
+        matches!(self, Self::Error(document) if document.code == code)
     }
 
     /// The error, for people.
     pub(crate) fn detail(&self) -> &str {
         match self {
-            Self::Said(document) => &document.detail,
+            Self::Error(document) => &document.detail,
             Self::Explained(_) => "",
         }
     }
@@ -279,8 +279,7 @@ impl Problem {
         Self::for_field(codes::BAD_VALUE, field, detail)
     }
 
-    /// A parameter, field or header is missing.
-    pub(crate) fn missing(field: &'static str, detail: &'static str) -> Self {
+    pub(crate) fn missing_field(field: &'static str, detail: &'static str) -> Self {
         Self::for_field(codes::MISSING, field, detail)
     }
 
@@ -293,7 +292,6 @@ impl Problem {
         Self::for_field(codes::UNKNOWN_FIELD, truncate_for_message(field), detail)
     }
 
-    /// A parameter or field was given twice.
     pub(crate) fn duplicate_field(field: &'static str) -> Self {
         Self::for_field(codes::BAD_VALUE, field, "it was given twice")
     }
@@ -306,7 +304,7 @@ impl Problem {
     ) -> Self {
         let mut document = ProblemDetails::new(code, detail);
         document.field = Some(field.into());
-        Self::Said(document)
+        Self::Error(document)
     }
 
     /// A part of the request is too long.
@@ -314,7 +312,7 @@ impl Problem {
         let mut document = ProblemDetails::new(codes::TOO_LONG, detail);
         document.field = Some(part.into());
         document.status = status;
-        Self::Said(document)
+        Self::Error(document)
     }
 
     /// There is nothing at this address.
@@ -326,7 +324,6 @@ impl Problem {
         Self::not_found("there is no such member")
     }
 
-    /// No zone has this name.
     pub(crate) fn unknown_zone(name: &str) -> Self {
         let detail = format!("there is no zone {}", truncate_for_message(name));
         Self::for_field(codes::UNKNOWN_ZONE, "zone", detail)
@@ -337,7 +334,7 @@ impl Problem {
         let detail = format!("this address supports {allow}");
         let mut document = ProblemDetails::new(codes::METHOD_NOT_ALLOWED, detail);
         document.allow = HeaderValue::from_str(allow).ok();
-        Self::Said(document)
+        Self::Error(document)
     }
 
     /// The client proved nothing at a port with TLS.
@@ -349,7 +346,6 @@ impl Problem {
         Self::new(codes::UNAUTHENTICATED, detail.to_owned())
     }
 
-    /// The invitation has expired.
     pub(crate) fn invitation_expired() -> Self {
         let detail = "the invitation has expired: ask for another one";
         Self::for_field(codes::INVITATION_OVER, "secret", detail)
@@ -363,7 +359,7 @@ impl Problem {
 }
 
 /// Refuses a request whose `field` is wrong, or does not fit the other fields.
-pub(crate) fn refuse_if(
+pub(crate) fn reject_field_if(
     is_wrong: bool,
     field: &'static str,
     detail: &'static str,

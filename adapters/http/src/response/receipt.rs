@@ -8,7 +8,7 @@
 //! The signing key is derived from the token key. So there is no other secret to distribute, and
 //! all servers sign with the same key.
 
-use crate::response::document::{ModeBody, documents, utf8_lossy};
+use crate::response::json_document::{ModeBody, documents, utf8_lossy};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Serialize;
@@ -25,7 +25,6 @@ use tenure_rt::clock;
 /// at any time, so the holder must get a new receipt now and then.
 const LIFE_MAX: Duration = Duration::from_secs(300);
 
-/// Signs receipts.
 pub(crate) struct ReceiptSigner {
     key: PrivateKey,
     jwk: Jwk,
@@ -109,18 +108,17 @@ impl ReceiptSigner {
         bound: Option<&PublicKey>,
     ) -> String {
         let claims = Claims::of(shared, zone, verdict, held, bound, clock::since_1970());
-        self.sign_compact(&self.head, &encode_jwt_segment(&claims))
+        self.sign_jws_compact(&self.head, &encode_jwt_segment(&claims))
     }
 
     /// The compact form of a JSON Web Signature (RFC 7515, section 7.1).
-    fn sign_compact(&self, head: &str, claims: &str) -> String {
+    fn sign_jws_compact(&self, head: &str, claims: &str) -> String {
         let text = format!("{head}.{claims}");
         let signature = self.key.sign_bytes(text.as_bytes());
         format!("{text}.{}", URL_SAFE_NO_PAD.encode(signature.0))
     }
 }
 
-/// How long a receipt for this holder is valid.
 fn receipt_lifetime(held: &HolderView) -> Duration {
     let left = held.remaining_ms.map_or(LIFE_MAX, Duration::from_millis);
     left.min(LIFE_MAX)
@@ -153,7 +151,7 @@ mod tests {
         );
         let signature = "hgyY0il_MGCjP0JzlnLWG1PPOt7-09PGcvMg3AIbQR6dWbhijcNR4ki4iylGjg5BhVsPt9g7sVvpAr_MuM0KAg";
         assert_eq!(
-            signer.sign_compact(head, text),
+            signer.sign_jws_compact(head, text),
             format!("{head}.{text}.{signature}")
         );
     }

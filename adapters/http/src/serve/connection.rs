@@ -7,7 +7,7 @@ use crate::api::router::Router;
 use crate::transport::body::Body;
 use crate::transport::disconnect::{RequestCounter, SharedSocket};
 use crate::transport::idle_timeout::OpenRequests;
-use crate::transport::page_limit::PageLimit;
+use crate::transport::list_concurrency::ListConcurrencyLimit;
 use crate::transport::request_source::Source;
 use http_body_util::BodyExt;
 use hyper::body::{Body as _, Frame, Incoming};
@@ -72,16 +72,16 @@ pub(crate) async fn serve_connection(
         let from = from.ip();
         tracing::info!(target: "audit", user = "root", %from, "an operator with the token key connected");
     }
-    let page_limit = PageLimit::new();
+    let page_limit = ListConcurrencyLimit::new();
     let service = service_fn(|request: Request<Incoming>| {
         let is_http2 = request.version() >= Version::HTTP_2;
         // A claim that searches for its locks must not keep a place while it waits.
         let is_limited = is_http2 && request.method() == Method::GET;
-        let permit = is_limited.then(|| page_limit.new_permit());
+        let permit = is_limited.then(|| page_limit.new_unacquired_permit());
         let source = Source::new(caller.clone(), Some(from.ip()))
             // With HTTP/2 hyper always continues to read.
             .with_wait_counter((!is_http2).then(|| waits.clone()))
-            .with_page_permit(permit.clone());
+            .with_list_permit(permit.clone());
         let (router, request) = (router.clone(), request.map(Body::new));
         let mut open = open.begin_request();
         let hold_permit = move |body| match permit {
@@ -121,7 +121,7 @@ pub(crate) async fn serve_connection(
             }
             () = open.wait_until_idle(timeout) => served.as_mut().graceful_shutdown(),
         }
-        if !open.has_had_any() {
+        if !open.has_seen_request() {
             timeout = timeout.min(UNUSED_CLOSE_TIMEOUT);
         }
     }

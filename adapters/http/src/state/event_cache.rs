@@ -27,8 +27,8 @@ pub(crate) type ViewerKey = (Identity, ZoneId);
 pub(crate) struct EventPageCache(Mutex<VecDeque<SharedPage>>);
 
 struct SharedPage {
-    of: ViewerKey,
-    from: EventQuery,
+    viewer: ViewerKey,
+    query: EventQuery,
     page: Arc<OnceCell<EventText>>,
 }
 
@@ -37,7 +37,7 @@ struct SharedPage {
 pub(crate) struct EventText {
     pub(crate) text: Bytes,
     pub(crate) upto: EventId,
-    pub(crate) told: HostTime,
+    pub(crate) fetched_at: HostTime,
 }
 
 impl EventPageCache {
@@ -49,14 +49,14 @@ impl EventPageCache {
         from: &EventQuery,
         fetch: impl Future<Output = Option<EventText>>,
     ) -> Option<EventText> {
-        let page = self.shared_entry(of, from);
+        let page = self.get_or_insert_entry(of, from);
         let page = page.get_or_try_init(async || fetch.await.ok_or(()));
         page.await.ok().cloned()
     }
 
-    fn shared_entry(&self, of: &ViewerKey, from: &EventQuery) -> Arc<OnceCell<EventText>> {
+    fn get_or_insert_entry(&self, of: &ViewerKey, from: &EventQuery) -> Arc<OnceCell<EventText>> {
         let mut all = lock(&self.0);
-        let is_it = |known: &&SharedPage| known.of == *of && known.from == *from;
+        let is_it = |known: &&SharedPage| known.viewer == *of && known.query == *from;
         let known = all.iter().rev().find(is_it);
         if let Some(known) = known.filter(|known| known.is_reusable()) {
             return Arc::clone(&known.page);
@@ -66,8 +66,8 @@ impl EventPageCache {
             all.pop_front();
         }
         all.push_back(SharedPage {
-            of: of.clone(),
-            from: from.clone(),
+            viewer: of.clone(),
+            query: from.clone(),
             page: Arc::clone(&page),
         });
         page
@@ -79,13 +79,14 @@ impl SharedPage {
     /// later position.
     fn is_reusable(&self) -> bool {
         self.page.get().is_none_or(|page| {
-            Some(page.upto) != self.from.after && clock::now().since(page.told) < PAGE_AGE_MAX
+            Some(page.upto) != self.query.after
+                && clock::now().since(page.fetched_at) < PAGE_AGE_MAX
         })
     }
 }
 
 impl BufferedResponse for EventText {
-    fn size(&self) -> usize {
+    fn memory_bytes(&self) -> usize {
         self.text.len()
     }
 
@@ -128,7 +129,7 @@ mod tests {
         EventText {
             text: Bytes::new(),
             upto: EventId::end_of(Slot::new(99)),
-            told: HostTime::from_nanos(now - u64::try_from(ago.as_nanos()).unwrap()),
+            fetched_at: HostTime::from_nanos(now - u64::try_from(ago.as_nanos()).unwrap()),
         }
     }
 
@@ -138,14 +139,14 @@ mod tests {
         from: &EventQuery,
         page: &Arc<OnceCell<EventText>>,
     ) -> bool {
-        Arc::ptr_eq(&pages.shared_entry(&LOCAL, from), page)
+        Arc::ptr_eq(&pages.get_or_insert_entry(&LOCAL, from), page)
     }
 
     #[test]
     fn a_listener_that_comes_a_second_later_gets_its_own_page() {
         for (ago, is_old) in [(Duration::ZERO, false), (PAGE_AGE_MAX, true)] {
             let pages = EventPageCache::default();
-            let page = pages.shared_entry(&LOCAL, &query_after(7));
+            let page = pages.get_or_insert_entry(&LOCAL, &query_after(7));
             assert!(page.set(page_with_age(ago)).is_ok());
             assert_eq!(is_shared(&pages, &query_after(7), &page), !is_old);
         }
@@ -154,12 +155,12 @@ mod tests {
     #[test]
     fn a_user_hears_nothing_that_another_one_was_told() {
         let pages = EventPageCache::default();
-        let page = pages.shared_entry(&LOCAL, &query_after(7));
+        let page = pages.get_or_insert_entry(&LOCAL, &query_after(7));
         let root = viewer_key(Principal::Root, None);
         let alice = viewer_key(Principal::Local, Some("alice".into()));
         for other in [root, alice] {
             assert!(!Arc::ptr_eq(
-                &pages.shared_entry(&other, &query_after(7)),
+                &pages.get_or_insert_entry(&other, &query_after(7)),
                 &page
             ));
         }
@@ -168,12 +169,12 @@ mod tests {
     #[test]
     fn the_number_of_remembered_pages_is_bounded() {
         let pages = EventPageCache::default();
-        let first = pages.shared_entry(&LOCAL, &query_after(0));
-        let others =
-            (1..CACHED_PAGES_MAX as u64).map(|slot| pages.shared_entry(&LOCAL, &query_after(slot)));
+        let first = pages.get_or_insert_entry(&LOCAL, &query_after(0));
+        let others = (1..CACHED_PAGES_MAX as u64)
+            .map(|slot| pages.get_or_insert_entry(&LOCAL, &query_after(slot)));
         assert_eq!(others.count(), CACHED_PAGES_MAX - 1);
         assert!(is_shared(&pages, &query_after(0), &first));
-        pages.shared_entry(&LOCAL, &query_after(1000));
+        pages.get_or_insert_entry(&LOCAL, &query_after(1000));
         assert!(!is_shared(&pages, &query_after(0), &first));
         assert_eq!(pages.0.lock().unwrap().len(), CACHED_PAGES_MAX);
     }

@@ -18,11 +18,11 @@ pub struct Keyring {
     pub cluster: Option<ClusterTlsInfo>,
     /// The number of grants and sessions that may have tokens of the old key. None until all servers
     /// compute tokens from the new one.
-    pub older: Option<usize>,
+    pub old_token_count: Option<usize>,
     /// The role of the second token key, if there is one.
-    second: Option<SecondKeyRole>,
+    second_key_role: Option<SecondKeyRole>,
     /// The keys of receipts, one for each token key. The first one signs.
-    pub(crate) notaries: Arc<[ReceiptSigner]>,
+    pub(crate) receipt_signers: Arc<[ReceiptSigner]>,
 }
 
 impl Keyring {
@@ -32,29 +32,28 @@ impl Keyring {
             signer: Arc::clone(&authority),
             authority,
             cluster,
-            older: None,
-            second: secrets.second_key_role(),
-            notaries: receipt_signers(secrets),
+            old_token_count: None,
+            second_key_role: secrets.second_key_role(),
+            receipt_signers: receipt_signers(secrets),
         }
     }
 
     /// The ID of the token keys. It is the same on all servers with the same keys. During a rotation
     /// it consists of two IDs, and the first one is that of the key that signs.
     pub fn key_ids(&self) -> String {
-        format_key_ids(&self.notaries)
+        format_key_ids(&self.receipt_signers)
     }
 
     /// The last step of a rotation of the token key, if there is one.
-    pub(crate) fn rotation_step(&self) -> Option<&'static str> {
-        self.second.map(|second| match second {
+    pub(crate) fn last_rotation_step(&self) -> Option<&'static str> {
+        self.second_key_role.map(|second| match second {
             SecondKeyRole::New => "added",
             SecondKeyRole::Old => "swapped",
         })
     }
 
-    /// The key that signs receipts.
-    pub(crate) fn signer(&self) -> Option<&ReceiptSigner> {
-        self.notaries.first()
+    pub(crate) fn receipt_signer(&self) -> Option<&ReceiptSigner> {
+        self.receipt_signers.first()
     }
 }
 
@@ -104,8 +103,11 @@ mod tests {
         let keyring = Keyring::new(&rotated, "20cd".into(), None);
         let [old, new] = [old, new].map(|key| token_key_ids(&Secrets::new(key)));
         assert_eq!(keyring.key_ids(), format!("{new}+{old}"));
-        assert_eq!(keyring.signer().map(|signer| signer.key_id()), Some(&*new));
-        assert_eq!(keyring.notaries.len(), 2);
+        assert_eq!(
+            keyring.receipt_signer().map(|signer| signer.key_id()),
+            Some(&*new)
+        );
+        assert_eq!(keyring.receipt_signers.len(), 2);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Detects a node that no longer answers, so that a supervisor can restart the server.
 
-use crate::state::gateway::Gateway;
+use crate::state::node_gateway::Gateway;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_core::base::ids::ZoneId;
@@ -16,24 +16,24 @@ pub(crate) const HANGS_AFTER: Duration = Duration::from_secs(10);
 #[derive(Clone)]
 pub(crate) struct LivenessProbe {
     /// When the query without an answer was sent.
-    asked: Arc<Mutex<Option<HostTime>>>,
-    patience: Duration,
+    sent_at: Arc<Mutex<Option<HostTime>>>,
+    timeout: Duration,
 }
 
 impl LivenessProbe {
     pub(crate) fn new(timeout: Duration) -> Self {
         let sent_at = Arc::default();
-        Self { asked: sent_at, patience: timeout }
+        Self { sent_at, timeout }
     }
 
     /// Whether the node has not answered for too long. This returns at once, while the query goes
     /// on in the background.
     pub(crate) fn is_node_unresponsive(&self, gateway: &Arc<Gateway>) -> bool {
         let now = clock::now();
-        if let Some(sent_at) = *lock(&self.asked) {
-            return now.since(sent_at) >= self.patience;
+        if let Some(sent_at) = *lock(&self.sent_at) {
+            return now.since(sent_at) >= self.timeout;
         }
-        *lock(&self.asked) = Some(now);
+        *lock(&self.sent_at) = Some(now);
         let (pulse, gateway) = (self.clone(), Arc::clone(gateway));
         drop(spawn(async move {
             // This server alone answers that query, without a leader or a disk.
@@ -41,7 +41,7 @@ impl LivenessProbe {
                 .call_with_retry(ClientRequest::Servers, ZoneId::new(0))
                 .await;
             if answer.is_ok() {
-                *lock(&pulse.asked) = None;
+                *lock(&pulse.sent_at) = None;
             }
         }));
         false

@@ -350,7 +350,7 @@ fn the_timeout_of_the_handler_reports_the_position_and_never_refuses() {
             (got.status.as_u16(), &got.json()["kept"]),
             (202, &true.into())
         );
-        assert_eq!(world.gateway.pending_count(), 0);
+        assert_eq!(world.gateway.open_call_count(), 0);
     });
 }
 
@@ -364,7 +364,7 @@ fn a_server_that_stops_leaves_no_client_waiting() {
             spawn(async move { world.request(method, "/v1/locks/a", &[], "").await })
         };
         let (change, question) = (send(M::POST), send(M::GET));
-        while world.gateway.pending_count() < 2 {
+        while world.gateway.open_call_count() < 2 {
             yield_now().await;
         }
         world.sender.stop().await;

@@ -204,7 +204,7 @@ fn what_could_not_be_given_back_is_tried_again() {
                 timing: RequestTiming::default(),
                 ask: ClientRequest::Servers, // the script grants a lock for any request
             };
-            let call = world.gateway.call(request).expect("there is room");
+            let call = world.gateway.send_to_node(request).expect("there is room");
             count(ASKED, 1.0).await;
             drop(call);
             let series = format!("tenure_request_duration_seconds_count{{operation=\"{by}\"}}");
@@ -230,7 +230,7 @@ fn a_server_whose_node_hangs_is_not_well() {
         for _ in 0..3 {
             assert_eq!(lonely.get("/healthz").await.status, 200);
             let answered = clock::timeout(Duration::from_secs(20), async {
-                while lonely.gateway.pending_count() > 0 {
+                while lonely.gateway.open_call_count() > 0 {
                     clock::sleep(Duration::from_millis(2)).await;
                 }
             });

@@ -3,8 +3,8 @@
 use super::test_server::{bytes_of, token};
 use crate::handlers::lock_bodies::{self, LocksBody, ReleasedBody, RenewedBody, WrittenBody};
 use crate::handlers::{cluster, health};
-use crate::request::cursor::Cursors;
-use crate::response::document::ok_at_slot;
+use crate::request::cursor::CursorCodec;
+use crate::response::json_document::json_ok_at_slot;
 use crate::response::problem::{Problem, http_status};
 use crate::transport::body::Response;
 use bytes::Bytes;
@@ -194,18 +194,18 @@ fn successes() -> Vec<(&'static str, Response)> {
         ),
         (
             "renewed",
-            ok_at_slot(
+            json_ok_at_slot(
                 SLOT,
                 &RenewedBody::of(&key, fence, 60_000, None, None, None, Vec::new()),
             ),
         ),
         (
             "released",
-            ok_at_slot(SLOT, &ReleasedBody::of(&key, fence, false, 0)),
+            json_ok_at_slot(SLOT, &ReleasedBody::of(&key, fence, false, 0)),
         ),
         (
             "left once",
-            ok_at_slot(SLOT, &ReleasedBody::of(&key, fence, false, 1)),
+            json_ok_at_slot(SLOT, &ReleasedBody::of(&key, fence, false, 1)),
         ),
         ("lock", lock_bodies::lock_state_response(&view(), SLOT)),
         (
@@ -222,15 +222,15 @@ fn successes() -> Vec<(&'static str, Response)> {
         ),
         (
             "written",
-            ok_at_slot(SLOT, &WrittenBody::of(&key, Version::new(4097))),
+            json_ok_at_slot(SLOT, &WrittenBody::of(&key, Version::new(4097))),
         ),
         (
             "locks",
-            ok_at_slot(SLOT, &LocksBody::of(&page(false), &by_keys, &cursors())),
+            json_ok_at_slot(SLOT, &LocksBody::of(&page(false), &by_keys, &cursors())),
         ),
         (
             "locks, more",
-            ok_at_slot(SLOT, &LocksBody::of(&page(true), &by_keys, &cursors())),
+            json_ok_at_slot(SLOT, &LocksBody::of(&page(true), &by_keys, &cursors())),
         ),
         ("cluster", response),
         ("healthy", health::healthy_response()),
@@ -239,10 +239,10 @@ fn successes() -> Vec<(&'static str, Response)> {
     granted().into_iter().chain(others).collect()
 }
 
-fn cursors() -> Cursors {
+fn cursors() -> CursorCodec {
     let request = http::Request::get("/v1/locks?limit=1").body(());
     let (head, ()) = request.expect("it is one").into_parts();
-    Cursors::from_request("0".to_owned(), &head, &[]).expect("it asks for what there is")
+    CursorCodec::from_request("0".to_owned(), &head, &[]).expect("it asks for what there is")
 }
 
 fn problems() -> Vec<(&'static str, Problem)> {

@@ -4,7 +4,7 @@
 use super::http2::serve_one;
 use super::sockets::{exchange, serve_at_free_port};
 use super::test_server::{World, test};
-use crate::request::fields::{BODY_BYTES_MAX, read_body};
+use crate::request::field_reader::{BODY_BYTES_MAX, read_body};
 use crate::response::streamed_body::with_streamed_body;
 use crate::serve::connection::IDLE_TIMEOUT;
 use crate::transport::body::Response;
@@ -377,10 +377,7 @@ fn a_page_whose_name_leads_here_neither_reads_nor_changes() {
         let page = "Accept-Language: en";
         let website = "Origin: http://website.example:7600";
         assert_eq!(send(&["Host: website.example:7600", page]).await, "Host");
-        assert_eq!(
-            send(&["Host: website.example:7600", website]).await,
-            "Host"
-        );
+        assert_eq!(send(&["Host: website.example:7600", website]).await, "Host");
         // Browsers accept this host name. A name for this machine may also have no dot.
         assert_eq!(send(&["Host: a`b.example:7600", website]).await, "Host");
         assert_eq!(send(&["Host: localhost4:7600", website]).await, "Host");
@@ -403,10 +400,7 @@ fn a_page_whose_name_leads_here_neither_reads_nor_changes() {
         assert_eq!(send(&["Host: tenure", public, page]).await, "");
         // A proxy with TLS that passes on the host name.
         let site = "Sec-Fetch-Site: same-origin";
-        assert_eq!(
-            send(&["Host: locks.example", public, page, site]).await,
-            ""
-        );
+        assert_eq!(send(&["Host: locks.example", public, page, site]).await, "");
         // Clients that are not browsers: curl, and the `fetch` of Node.js.
         assert_eq!(send(&["Host: locks.example"]).await, "");
         let node = ["Host: locks.example", page, "Sec-Fetch-Mode: cors"];

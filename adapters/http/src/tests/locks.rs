@@ -261,7 +261,7 @@ fn a_client_that_disconnects_leaves_nothing_in_the_queue() {
         world.wait_for_queue(LOCK, 1).await;
         bob.abort();
         world.wait_for_queue(LOCK, 0).await;
-        assert_eq!(world.gateway.pending_count(), 0);
+        assert_eq!(world.gateway.open_call_count(), 0);
     });
 }
 

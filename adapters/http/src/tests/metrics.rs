@@ -216,7 +216,10 @@ fn a_server_says_how_it_is_in_the_numbers_of_its_metrics() {
         ] {
             let reported = status[field].as_f64().unwrap_or_default();
             assert!(reported > 0.0, "{field} of {status}");
-            assert!(reported == world.metric(series).await, "{field} of {status}");
+            assert!(
+                reported == world.metric(series).await,
+                "{field} of {status}"
+            );
         }
     });
 }

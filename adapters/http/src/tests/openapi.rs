@@ -187,8 +187,8 @@ fn every_example_does_what_it_says() {
                 }
                 _ => {}
             }
-            let headers = operation.all_headers();
-            let headers = headers.filter(|name| operation.needs.contains(name));
+            let headers = operation.accepted_headers();
+            let headers = headers.filter(|name| operation.required.contains(name));
             let headers: Vec<String> = headers
                 .map(|name| format!("{name}: {}", values[name]))
                 .collect();

@@ -28,7 +28,7 @@ async fn session(world: &World) -> SessionId {
             grace_ms: None,
         },
     };
-    let mut call = world.gateway.call(request).expect("there is room");
+    let mut call = world.gateway.send_to_node(request).expect("there is room");
     match call.next_reply().await.expect("the node answers") {
         Reply::Decided {
             answer: Answer::SessionOpened { session, .. },

@@ -438,7 +438,11 @@ fn slips_in_a_session_are_named() {
                 "bad-value",
                 "done_through",
             ),
-            (format!("{A}?seq=1&session={secret}"), "bad-value", "session"),
+            (
+                format!("{A}?seq=1&session={secret}"),
+                "bad-value",
+                "session",
+            ),
             (
                 format!("{A}?seq=1&ttl=1m&reentrant=true"),
                 "bad-value",

@@ -1,7 +1,7 @@
 //! Raw bytes over a socket, as curl sends them.
 
 use super::test_server::{World, config, keyring, test};
-use crate::{HttpServerConfig, ServeError, check_address, serve};
+use crate::{HttpServerConfig, ServeError, require_loopback_address, serve};
 use bytes::BytesMut;
 use http::Method;
 use prometheus::Registry;
@@ -23,11 +23,11 @@ pub(super) fn served(world: &World) -> HttpServerConfig {
         config: config_channel(config(1)).1,
         genesis: config(1).shared().encode(),
         sender: world.sender.clone(),
-        places: ConnectionLimit::for_one_protocol(8),
+        connection_limit: ConnectionLimit::for_one_protocol(8),
         peer: "127.0.0.1:7602".to_owned(),
         keyring: keyring(&Secrets::new([7; 32]), None),
         dialer: Dialer::PLAIN,
-        given: OperatorCerts::default(),
+        operator_certs: OperatorCerts::default(),
         snapshot_path: Box::new(|id| id.to_string().into()),
         on_readiness: None,
     }
@@ -252,11 +252,11 @@ fn a_body_that_is_cut_off_changes_nothing() {
 fn without_tls_only_loopback_is_served() {
     for address in ["127.0.0.1:7600", "127.8.8.8:1", "[::1]:7600"] {
         let address = address.parse().expect("an address");
-        assert!(check_address(address).is_ok(), "{address}");
+        assert!(require_loopback_address(address).is_ok(), "{address}");
     }
     for address in ["0.0.0.0:7600", "10.0.0.1:7600", "[::]:7600"] {
         let address = address.parse().expect("an address");
-        let refused = check_address(address);
+        let refused = require_loopback_address(address);
         let Err(error @ ServeError::NotLoopback { .. }) = refused else {
             panic!("{address} was taken");
         };

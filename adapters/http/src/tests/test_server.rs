@@ -3,15 +3,15 @@
 use super::openapi::assert_documented;
 use crate::api::router::Router;
 use crate::context::{AppState, WAIT_MARGIN};
-use crate::handlers::snapshot::BINARY;
+use crate::handlers::backup::BINARY;
 use crate::metrics::HttpMetrics;
 use crate::request::authentication::ClusterTlsInfo;
-use crate::request::trace::TraceIdGenerator;
+use crate::request::trace_id::TraceIdGenerator;
 use crate::response::memory_limit::ResponseMemoryLimit;
 use crate::state::event_cache::EventPageCache;
-use crate::state::gateway::Gateway;
 use crate::state::keyring::{Keyring, SharedKeyring};
 use crate::state::liveness::LivenessProbe;
+use crate::state::node_gateway::Gateway;
 use crate::state::round_robin::RoundRobin;
 use crate::state::status_cache::StatusCache;
 use crate::transport::body::{Body, Response};
@@ -61,10 +61,10 @@ impl Log for MemoryLog {
             }
             Record::DecidedHint { .. } => {}
         }
-        Ok(Appended::Yes)
+        Ok(Appended::Added)
     }
 
-    fn seal(&mut self) -> io::Result<NoIo> {
+    fn seal_group(&mut self) -> io::Result<NoIo> {
         Ok(NoIo)
     }
 
@@ -72,7 +72,7 @@ impl Log for MemoryLog {
         Box::new(|| Ok(()))
     }
 
-    fn load(&mut self, from: Slot, upto: Slot) -> DiskJob<Vec<Entry>> {
+    fn load_entries(&mut self, from: Slot, upto: Slot) -> DiskJob<Vec<Entry>> {
         let entries = self.0.range(from..=upto);
         let entries = entries.map(|(_, entry)| entry.clone()).collect();
         Box::new(|| Ok(entries))
@@ -216,7 +216,7 @@ impl World {
     ) -> Self {
         let (sender, inbox) = NodeSender::new();
         let registry = Registry::new();
-        sender.refused_connections().register(&registry);
+        sender.refused_connections_metric().register(&registry);
         let options = HostOptions {
             me: config.me(),
             sync: SyncMode::Inline,
@@ -236,16 +236,16 @@ impl World {
             peer: "127.0.0.1:7602".to_owned(),
             dialer: Dialer::PLAIN,
             keyring: keyring(&Secrets::new([7; 32]), None),
-            given: OperatorCerts::default(),
+            operator_certs: OperatorCerts::default(),
             metrics: HttpMetrics::new(registry),
             trace_ids: TraceIdGenerator::default(),
-            survey: StatusCache::default(),
-            pages: EventPageCache::default(),
+            status_cache: StatusCache::default(),
+            event_cache: EventPageCache::default(),
             answer_limit: ResponseMemoryLimit::new(),
-            turns: RoundRobin::default(),
+            round_robin: RoundRobin::default(),
             wait_margin,
-            pulse: LivenessProbe::new(wait_margin),
-            places_max: 100,
+            liveness: LivenessProbe::new(wait_margin),
+            connections_max: 100,
         };
         Self {
             sender,

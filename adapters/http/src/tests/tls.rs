@@ -22,8 +22,7 @@ struct Server {
     address: SocketAddr,
     authority: String,
     authorities: Authorities,
-    /// The certificates that its operator provided.
-    given: OperatorCerts,
+    operator_certs: OperatorCerts,
     keyring: watch::Sender<Keyring>,
     root: Dialer,
     stranger: Dialer,
@@ -55,7 +54,7 @@ impl Server {
         Self {
             address,
             authority: authority.signing_id().to_string(),
-            given: operator_certs,
+            operator_certs,
             keyring,
             root: dialer(Some(&root)),
             stranger: dialer(None),
@@ -279,13 +278,15 @@ fn what_lasts_ends_when_the_certificate_by_which_it_was_asked_is_worth_nothing()
         assert_eq!(off.await.status, 200);
         let company = Authorities::from_secrets(&Secrets::new([8; 32])).expect("the key is good");
         let owner = LocalCertificate::for_root(&company).expect("the key is good");
-        let trusted = server.given.trust_client_cas(company.pem().as_bytes(), b"");
+        let trusted = server
+            .operator_certs
+            .trust_client_cas(company.pem().as_bytes(), b"");
         trusted.expect("it is an authority");
         let ours = server.authority.parse().expect("it names an authority");
         let owner = Dialer::with(Connector::new(ours, Some(&owner)), OnLoopback::Tls);
         let distrust = || {
             server
-                .given
+                .operator_certs
                 .trust_client_cas(b"", b"")
                 .expect("it is nothing");
         };

@@ -51,7 +51,9 @@ fn a_job_locks_what_it_may_and_nothing_else() {
         assert_eq!(send(Method::POST, "/v1/locks/billing/7").await.status, 200);
         let rule = "/v1/users/ci:disallow?right=lock%20billing/7";
         assert_eq!(world.post(rule).await.status, 200);
-        assert!(is_forbidden(&send(Method::GET, "/v1/locks/billing/7").await));
+        assert!(is_forbidden(
+            &send(Method::GET, "/v1/locks/billing/7").await
+        ));
         let removed = world.request(Method::DELETE, "/v1/users/ci", &[], "").await;
         assert_eq!(removed.status, 200, "{}", removed.text);
         let unknown = send(Method::GET, "/v1/locks/deploy/prod").await;
@@ -301,8 +303,8 @@ fn every_operation_is_allowed_exactly_to_users_with_the_right() {
             ("member", "1".to_owned()),
         ]);
         for operation in OPERATIONS {
-            let headers = operation.all_headers();
-            let headers = headers.filter(|name| operation.needs.contains(name));
+            let headers = operation.accepted_headers();
+            let headers = headers.filter(|name| operation.required.contains(name));
             let headers: Vec<String> = headers
                 .map(|name| format!("{name}: {}", values[name]))
                 .collect();

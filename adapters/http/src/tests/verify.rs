@@ -73,11 +73,9 @@ fn a_store_is_told_what_is_wrong_with_its_query() {
         verify("?fence=1", &[&right])
             .await
             .assert_problem(412, "fence-mismatch", Some("fence"));
-        verify("", &[&right, "If-Match: \"1\""]).await.assert_problem(
-            412,
-            "fence-mismatch",
-            Some("If-Match"),
-        );
+        verify("", &[&right, "If-Match: \"1\""])
+            .await
+            .assert_problem(412, "fence-mismatch", Some("If-Match"));
         let other = verify(&format!("?fence={fence}"), &["If-Match: \"1\""]).await;
         other.assert_problem(412, "fence-mismatch", Some("If-Match"));
         let same = format!("If-Match: \"{fence}\"");

@@ -15,8 +15,8 @@ pub(crate) type Response = http::Response<Body>;
 /// A body. Only one that comes in parts needs an allocation of its own.
 #[derive(Debug)]
 pub(crate) enum Body {
-    Whole(Full<Bytes>),
-    Parts(UnsyncBoxBody<Bytes, io::Error>),
+    Complete(Full<Bytes>),
+    Streamed(UnsyncBoxBody<Bytes, io::Error>),
 }
 
 impl Body {
@@ -29,17 +29,17 @@ impl Body {
         if body.is_end_stream() {
             return Self::empty();
         }
-        Self::Parts(body.map_err(io::Error::other).boxed_unsync())
+        Self::Streamed(body.map_err(io::Error::other).boxed_unsync())
     }
 
     pub(crate) fn empty() -> Self {
-        Self::Whole(Full::default())
+        Self::Complete(Full::default())
     }
 }
 
 impl<T: Into<Bytes>> From<T> for Body {
     fn from(bytes: T) -> Self {
-        Self::Whole(Full::new(bytes.into()))
+        Self::Complete(Full::new(bytes.into()))
     }
 }
 
@@ -52,24 +52,24 @@ impl HttpBody for Body {
         context: &mut Context<'_>,
     ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
         match self.get_mut() {
-            Self::Whole(body) => Pin::new(body)
+            Self::Complete(body) => Pin::new(body)
                 .poll_frame(context)
                 .map_err(|never| match never {}),
-            Self::Parts(body) => Pin::new(body).poll_frame(context),
+            Self::Streamed(body) => Pin::new(body).poll_frame(context),
         }
     }
 
     fn is_end_stream(&self) -> bool {
         match self {
-            Self::Whole(body) => body.is_end_stream(),
-            Self::Parts(body) => body.is_end_stream(),
+            Self::Complete(body) => body.is_end_stream(),
+            Self::Streamed(body) => body.is_end_stream(),
         }
     }
 
     fn size_hint(&self) -> SizeHint {
         match self {
-            Self::Whole(body) => body.size_hint(),
-            Self::Parts(body) => body.size_hint(),
+            Self::Complete(body) => body.size_hint(),
+            Self::Streamed(body) => body.size_hint(),
         }
     }
 }

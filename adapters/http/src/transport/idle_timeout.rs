@@ -32,7 +32,7 @@ impl OpenRequests {
         OpenRequest { activity, is_open }
     }
 
-    pub(crate) fn has_had_any(&self) -> bool {
+    pub(crate) fn has_seen_request(&self) -> bool {
         let ConnectionActivity { open, last_at } = *lock(&self.0);
         open > 0 || last_at.is_some()
     }

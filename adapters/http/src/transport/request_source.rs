@@ -1,7 +1,7 @@
 //! What a request has from its connection.
 
 use crate::transport::disconnect::{CountGuard, RequestCounter};
-use crate::transport::page_limit::PagePermit;
+use crate::transport::list_concurrency::ListPermit;
 use std::net::IpAddr;
 use tenure_rt::tls::{AuthenticatedUser, PeerIdentity};
 
@@ -11,7 +11,7 @@ pub(crate) struct Source {
     identity: Option<PeerIdentity>,
     address: Option<IpAddr>,
     waiting: Option<RequestCounter>,
-    page_permit: Option<PagePermit>,
+    list_permit: Option<ListPermit>,
 }
 
 impl Source {
@@ -30,9 +30,9 @@ impl Source {
     }
 
     /// The same for a connection that limits its lists.
-    pub(crate) fn with_page_permit(self, page_permit: Option<PagePermit>) -> Self {
+    pub(crate) fn with_list_permit(self, page_permit: Option<ListPermit>) -> Self {
         Self {
-            page_permit,
+            list_permit: page_permit,
             ..self
         }
     }
@@ -41,14 +41,12 @@ impl Source {
         self.identity.as_ref()
     }
 
-    /// The identity that the connection proved.
-    pub(crate) fn user(&self) -> AuthenticatedUser {
+    pub(crate) fn connection_user(&self) -> AuthenticatedUser {
         self.identity()
             .map_or(AuthenticatedUser::Local, PeerIdentity::user)
     }
 
-    /// The address of the client.
-    pub(crate) const fn address(&self) -> Option<IpAddr> {
+    pub(crate) const fn client_ip(&self) -> Option<IpAddr> {
         self.address
     }
 
@@ -58,7 +56,7 @@ impl Source {
     }
 
     /// The place of the request among the lists of its connection, if those are limited.
-    pub(crate) const fn page_permit(&self) -> Option<&PagePermit> {
-        self.page_permit.as_ref()
+    pub(crate) const fn list_permit(&self) -> Option<&ListPermit> {
+        self.list_permit.as_ref()
     }
 }

@@ -113,7 +113,8 @@ struct AuthorityKey {
 
 impl AuthorityKey {
     fn from_secrets(secrets: &Secrets) -> Result<Self, IssueError> {
-        let key = (0..=u8::MAX).find_map(|round| private_key(&secrets.authority_key(round)));
+        let key =
+            (0..=u8::MAX).find_map(|round| key_pair_from_bytes(&secrets.authority_key(round)));
         let key =
             key.ok_or_else(|| IssueError::new("no private key can be derived from the token key"))?;
         let id = AuthorityId::from_public_key(&key.subject_public_key_info());
@@ -172,7 +173,7 @@ impl Authority {
 
     /// Creates a certificate for this role, with its key, `now` after 1970. `hosts` are further
     /// names and addresses of a server that browsers and other clients may use.
-    fn issue(
+    fn issue_certificate(
         &self,
         role: CertificateRole,
         hosts: &[String],
@@ -229,7 +230,7 @@ fn distinguished_name(common: &str) -> DistinguishedName {
 }
 
 /// The private key with these bytes, if they are a valid one.
-fn private_key(bytes: &[u8; 32]) -> Option<KeyPair> {
+fn key_pair_from_bytes(bytes: &[u8; 32]) -> Option<KeyPair> {
     let der = [&PKCS8_HEAD[..], bytes].concat();
     let der = PrivatePkcs8KeyDer::from(der);
     KeyPair::from_pkcs8_der_and_sign_algo(&der, &PKCS_ECDSA_P256_SHA256).ok()
@@ -339,9 +340,9 @@ pub(super) struct RenewingCertificate {
 
 #[derive(Debug)]
 struct IssuedCertificate {
-    made: Duration,
+    issued_at: Duration,
     /// The version of the authorities that issued it.
-    by: u64,
+    ca_version: u64,
     pair: Arc<CertifiedKey>,
 }
 
@@ -353,9 +354,9 @@ impl RenewingCertificate {
     ) -> Result<Self, IssueError> {
         let (made, (authority, by)) = (clock::since_1970(), authorities.current());
         let first = IssuedCertificate {
-            made,
-            by,
-            pair: Arc::new(authority.issue(role, &hosts, made)?),
+            issued_at: made,
+            ca_version: by,
+            pair: Arc::new(authority.issue_certificate(role, &hosts, made)?),
         };
         Ok(Self {
             newest: Mutex::new(first),
@@ -366,19 +367,23 @@ impl RenewingCertificate {
     }
 
     pub(super) fn current(&self) -> Arc<CertifiedKey> {
-        self.valid_at(clock::since_1970())
+        self.get_or_renew_at(clock::since_1970())
     }
 
     /// The certificate for this time since 1970.
-    pub(super) fn valid_at(&self, made: Duration) -> Arc<CertifiedKey> {
+    pub(super) fn get_or_renew_at(&self, made: Duration) -> Arc<CertifiedKey> {
         let mut newest = lock(&self.newest);
         let (authority, by) = self.authorities.current();
         // The difference also matters if the clock was set back.
-        if made.abs_diff(newest.made) > EARLIER || by != newest.by {
-            match authority.issue(self.role, &self.hosts, made) {
+        if made.abs_diff(newest.issued_at) > EARLIER || by != newest.ca_version {
+            match authority.issue_certificate(self.role, &self.hosts, made) {
                 Ok(pair) => {
                     let pair = Arc::new(pair);
-                    *newest = IssuedCertificate { made, by, pair };
+                    *newest = IssuedCertificate {
+                        issued_at: made,
+                        ca_version: by,
+                        pair,
+                    };
                 }
                 Err(error) => tracing::error!(%error, "the previous certificate stays in use"),
             }

@@ -33,10 +33,14 @@ struct RevocationList {
 impl RevocationList {
     /// Parses the list with this `number` in its file.
     fn parse(der: &[u8], number: usize, anchors: &[Certificate]) -> Result<Self, CertError> {
-        let refused = |reason| CertError::List { number, why: reason };
+        let refused = |reason| CertError::List {
+            number,
+            why: reason,
+        };
         let signed = SignedDer::parse(der).ok_or(refused("is damaged"))?;
-        if signed.is_list_of_version_1() {
-            let reason = "has version 1: make one of version 2, with OpenSSL by setting `crlnumber`";
+        if signed.is_v1_revocation_list() {
+            let reason =
+                "has version 1: make one of version 2, with OpenSSL by setting `crlnumber`";
             return Err(refused(reason));
         }
         let list = OwnedCertRevocationList::from_der(der).map_err(|error| match error {
@@ -101,7 +105,7 @@ impl ClientAuthorities {
         let lists = lists.collect::<Result<Vec<_>, _>>()?;
         Ok(Self {
             anchors,
-            revoked_keys: revoked_keys(&parsed, &lists),
+            revoked_keys: revoked_anchor_keys(&parsed, &lists),
             lists,
         })
     }
@@ -147,7 +151,7 @@ impl ClientAuthorities {
     }
 }
 
-fn revoked_keys(anchors: &[Certificate], lists: &[RevocationList]) -> Vec<PublicKey> {
+fn revoked_anchor_keys(anchors: &[Certificate], lists: &[RevocationList]) -> Vec<PublicKey> {
     let is_listed = |anchor: &&Certificate| {
         let mut lists = lists.iter().filter(|list| list.has_serial(anchor.serial()));
         lists.any(|list| {
@@ -172,7 +176,7 @@ fn revoked_keys(anchors: &[Certificate], lists: &[RevocationList]) -> Vec<Public
 fn issuer_keys<'a>(anchor: &Certificate, anchors: &'a [Certificate]) -> Vec<&'a PublicKey> {
     let named = anchors
         .iter()
-        .filter(|other| other.has_name(anchor.issuer()));
+        .filter(|other| other.has_subject_name(anchor.issuer()));
     let (proved, others): (Vec<_>, Vec<_>) = named.partition(|other| other.has_issued(anchor));
     let issuers = if proved.is_empty() { others } else { proved };
     issuers.into_iter().map(Certificate::public_key).collect()

@@ -64,7 +64,10 @@ pub enum CertError {
 impl CertError {
     pub(super) const fn from_parse_error(number: usize, error: &webpki::Error) -> Self {
         let reason = parse_error_reason(error);
-        Self::Certificate { number, why: reason }
+        Self::Certificate {
+            number,
+            why: reason,
+        }
     }
 }
 
@@ -99,7 +102,7 @@ struct OperatorCertsState {
 impl OperatorCerts {
     /// Begins without certificates. Clients reach the server by these `names` too, besides the hosts
     /// of its own addresses.
-    pub fn with_names(names: Vec<String>) -> Self {
+    pub fn with_host_names(names: Vec<String>) -> Self {
         let certs = Self::default();
         certs.0.send_modify(|known| known.names = names);
         certs
@@ -119,7 +122,7 @@ impl OperatorCerts {
     pub fn set_server_cert(&self, certificate: &[u8], key: &[u8]) -> Result<(), CertError> {
         let pair = Arc::new(parse_cert_and_key(certificate, key)?);
         let validity = |(number, der): (usize, &CertificateDer<'_>)| {
-            let validity = Certificate::parse(der).and_then(|parsed| parsed.validity());
+            let validity = Certificate::parse(der).and_then(|parsed| parsed.validity_period());
             validity.ok_or(CertError::from_parse_error(number, &webpki::Error::BadDer))
         };
         let validities = (1..).zip(&pair.cert).map(validity);
@@ -169,7 +172,7 @@ impl OperatorCerts {
         self.0.borrow().pair.clone()
     }
 
-    pub(super) fn version(&self) -> u64 {
+    pub(super) fn trust_version(&self) -> u64 {
         self.0.borrow().version
     }
 
@@ -223,7 +226,7 @@ pub(super) fn parse_cert_and_key(
     let chain = pem::parse_certificates(certificate)?;
     let leaf = chain.first().ok_or(CertError::NoCertificate)?;
     EndEntityCert::try_from(leaf).map_err(|error| CertError::from_parse_error(1, &error))?;
-    let key = PrivateKeyDer::from_pem_slice(pem::normalized(key).as_bytes());
+    let key = PrivateKeyDer::from_pem_slice(pem::normalize_pem_text(key).as_bytes());
     let key = any_supported_type(&key.map_err(|_| CertError::NoKey)?);
     let pair = CertifiedKey::new(chain, key.map_err(|_| CertError::NoKey)?);
     pair.keys_match().map_err(|_| CertError::NoPair)?;

@@ -2,14 +2,14 @@
 
 use super::authority::Authorities;
 use super::operator_certs::OperatorCerts;
-use super::pinned_clients::pinned_hash;
+use super::pinned_clients::pinned_certificate_hash;
 use super::verifier::{CertificateRole, TrustedAuthorities, certified_role};
 use crate::{lock, select};
 use rustls::pki_types::CertificateDer;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tenure_core::config::{KeyHash, Principal, check_user};
+use tenure_core::config::{KeyHash, Principal, check_user_name};
 
 /// The identity that a client has proved.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -52,7 +52,7 @@ pub struct PeerIdentity(Arc<CallerCredential>);
 
 #[derive(Debug)]
 enum CallerCredential {
-    Always(AuthenticatedUser),
+    Fixed(AuthenticatedUser),
     Certificate {
         chain: Vec<CertificateDer<'static>>,
         /// The time of the handshake, since 1970.
@@ -67,26 +67,29 @@ enum CallerCredential {
 #[derive(Clone, Debug)]
 pub(super) struct CertificateChecker {
     pub(super) authorities: Authorities,
-    pub(super) given: OperatorCerts,
+    pub(super) operator_certs: OperatorCerts,
 }
 
 impl CertificateChecker {
     fn trust_versions(&self) -> [u64; 2] {
-        [self.authorities.version(), self.given.version()]
+        [
+            self.authorities.version(),
+            self.operator_certs.trust_version(),
+        ]
     }
 
     /// The identity that a certificate proved `at` this time. Later only its authority and its
     /// revocation are checked again. Otherwise a client with short-lived certificates would lose its
     /// locks with the next change of either.
     fn authenticate(&self, chain: &[CertificateDer<'_>], at: Duration) -> AuthenticatedUser {
-        if let Some(hash) = chain.first().and_then(pinned_hash) {
+        if let Some(hash) = chain.first().and_then(pinned_certificate_hash) {
             return AuthenticatedUser::Enrolled(hash);
         }
         match certified_role(&TrustedAuthorities::Own(self.authorities.clone()), chain) {
             Some(CertificateRole::Root) => AuthenticatedUser::Root,
             Some(CertificateRole::Server) => AuthenticatedUser::Server,
             None => match self
-                .given
+                .operator_certs
                 .verify_client_name(chain, at)
                 .and_then(|name| intern_user_name(&name))
             {
@@ -100,7 +103,7 @@ impl CertificateChecker {
 impl PeerIdentity {
     /// An identity that never changes.
     pub(crate) fn fixed(user: AuthenticatedUser) -> Self {
-        Self(Arc::new(CallerCredential::Always(user)))
+        Self(Arc::new(CallerCredential::Fixed(user)))
     }
 
     /// The identity according to the certificate that the other end sent `at` this time.
@@ -123,7 +126,7 @@ impl PeerIdentity {
     /// The current identity.
     pub fn user(&self) -> AuthenticatedUser {
         match &*self.0 {
-            CallerCredential::Always(user) => user.clone(),
+            CallerCredential::Fixed(user) => user.clone(),
             CallerCredential::Certificate {
                 chain,
                 at,
@@ -146,8 +149,10 @@ impl PeerIdentity {
         let CallerCredential::Certificate { checker, .. } = &*self.0 else {
             return std::future::pending().await;
         };
-        let (mut authorities, mut operator_certs) =
-            (checker.authorities.subscribe(), checker.given.subscribe());
+        let (mut authorities, mut operator_certs) = (
+            checker.authorities.subscribe(),
+            checker.operator_certs.subscribe(),
+        );
         while self.user() == *user {
             let changed = select! { biased;
                 changed = authorities.changed() => changed,
@@ -166,7 +171,7 @@ fn intern_user_name(name: &str) -> Result<&'static str, String> {
     static KEPT: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
     const KEPT_MAX: usize = 65_536;
     let user = format!("cert:{name}");
-    if check_user(&user).is_err() {
+    if check_user_name(&user).is_err() {
         return Err(format!(
             "the certificate names {name:?}, which is not a valid user name"
         ));

@@ -19,14 +19,14 @@ pub(super) fn parse_revocation_lists(
 
 /// The text of a file that `cat` may have joined from others: it keeps their byte order marks, and
 /// adds no line end between them.
-pub(super) fn normalized(file: &[u8]) -> String {
+pub(super) fn normalize_pem_text(file: &[u8]) -> String {
     let text = String::from_utf8_lossy(file).replace('\u{feff}', "");
     text.replace("----------BEGIN ", "-----\n-----BEGIN ")
 }
 
 /// The blocks whose first and last lines have `label_end`.
 fn parse_blocks<T: PemObject>(file: &[u8], label_end: &str) -> Result<Vec<T>, CertError> {
-    let text = normalized(file);
+    let text = normalize_pem_text(file);
     let found: Result<Vec<T>, _> = T::pem_slice_iter(text.as_bytes()).collect();
     let labels = text.matches(label_end).count();
     let all = found.ok().filter(|found| 2 * found.len() == labels);

@@ -33,7 +33,7 @@ impl PinnedCertificate {
         let names = subject_alt_names(&format!("{authority}{SUFFIX}"), &[])?;
         let (key, params) = new_leaf_params(user, names, clock::since_1970(), life)?;
         let certificate = params.self_signed(&key).map_err(IssueError::new)?;
-        let hash = pinned_hash(certificate.der());
+        let hash = pinned_certificate_hash(certificate.der());
         Ok(Self {
             hash: hash.ok_or_else(|| IssueError::new("the ID of the authority is invalid"))?,
             pem: certificate.pem() + &key.serialize_pem(),
@@ -42,7 +42,7 @@ impl PinnedCertificate {
 }
 
 /// The stored form of a certificate. None if it is of another kind.
-pub(super) fn pinned_hash(certificate: &CertificateDer<'_>) -> Option<KeyHash> {
+pub(super) fn pinned_certificate_hash(certificate: &CertificateDer<'_>) -> Option<KeyHash> {
     let parsed = EndEntityCert::try_from(certificate).ok()?;
     let authority = parsed.valid_dns_names().next()?.strip_suffix(SUFFIX)?;
     let named = u32::from_str_radix(authority.get(..8)?, 16).ok()?;

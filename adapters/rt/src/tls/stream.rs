@@ -28,7 +28,7 @@ enum HandshakeClass {
     /// Clients of the ports for clients.
     Clients,
     /// The later steps of their handshakes. New clients must not delay those that are almost connected.
-    Begun,
+    InProgress,
     /// Servers that connect to this one, and all outgoing connections.
     Others,
 }
@@ -96,7 +96,7 @@ impl TlsStream {
             }
             // Checking signatures takes time, too.
             let check = move || PeerIdentity::from_chain(chain.as_deref(), at, &checker);
-            offload(queue, check).await
+            run_on_worker_thread(queue, check).await
         }
     }
 }
@@ -183,14 +183,14 @@ async fn run_handshake(
         if poll_fn(|context| poll_receive(&mut socket, &mut tls, context)).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        let computed = offload(queue, move || {
+        let computed = run_on_worker_thread(queue, move || {
             let state = tls.process_new_packets();
             (tls, state)
         });
         let (back, state) = computed.await?;
         tls = back;
         if matches!(queue, HandshakeClass::Clients) {
-            queue = HandshakeClass::Begun;
+            queue = HandshakeClass::InProgress;
         }
         match state {
             Ok(state) => {
@@ -216,7 +216,7 @@ async fn send_handshake_error(
         Error::InvalidMessage(InvalidMessage::InvalidContentType)
     );
     let sent = match for_plain.filter(|_| is_plain) {
-        Some(text) => answer_plain(socket, text).await,
+        Some(text) => answer_plaintext_request(socket, text).await,
         None => poll_fn(|context| poll_send(socket, tls, context)).await,
     };
     if let Err(error) = sent {
@@ -226,7 +226,7 @@ async fn send_handshake_error(
 
 /// Answers a request without TLS, and reads the rest of it. If a socket is closed with unread
 /// bytes, the other side may lose the answer.
-async fn answer_plain(socket: &mut TcpStream, text: &str) -> io::Result<()> {
+async fn answer_plaintext_request(socket: &mut TcpStream, text: &str) -> io::Result<()> {
     const REST_BYTES_MAX: usize = 64 << 10;
     let answer = format!(
         "HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Type: text/plain\r\n\
@@ -247,7 +247,7 @@ async fn answer_plain(socket: &mut TcpStream, text: &str) -> io::Result<()> {
 
 /// Computes something on another thread.
 #[cfg(not(madsim))]
-async fn offload<T: Send + 'static>(
+async fn run_on_worker_thread<T: Send + 'static>(
     queue: HandshakeClass,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
@@ -260,7 +260,7 @@ async fn offload<T: Send + 'static>(
 
 /// The simulator has only one thread.
 #[cfg(madsim)]
-async fn offload<T>(_: HandshakeClass, work: impl FnOnce() -> T) -> io::Result<T> {
+async fn run_on_worker_thread<T>(_: HandshakeClass, work: impl FnOnce() -> T) -> io::Result<T> {
     Ok(work())
 }
 

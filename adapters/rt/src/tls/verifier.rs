@@ -142,20 +142,18 @@ fn verify_server_chain(
     usage: KeyUsage,
     now: UnixTime,
 ) -> Result<(), CertificateError> {
-    verify_chain(trusted, chain, CertificateRole::Server, usage, now).map_err(
-        |error| match error {
-            webpki::Error::UnknownIssuer => CertificateError::UnknownIssuer,
-            webpki::Error::InvalidSignatureForPublicKey => CertificateError::BadSignature,
-            webpki::Error::CertNotValidForName(_) => CertificateError::NotValidForName,
-            _ => CertificateError::ApplicationVerificationFailure,
-        },
-    )
+    verify_chain(trusted, chain, CertificateRole::Server, usage, now).map_err(|error| match error {
+        webpki::Error::UnknownIssuer => CertificateError::UnknownIssuer,
+        webpki::Error::InvalidSignatureForPublicKey => CertificateError::BadSignature,
+        webpki::Error::CertNotValidForName(_) => CertificateError::NotValidForName,
+        _ => CertificateError::ApplicationVerificationFailure,
+    })
 }
 
 /// Asks clients for a certificate.
 #[derive(Debug)]
 pub(super) struct ClientVerifier {
-    pub(super) believed: TrustedAuthorities,
+    pub(super) trusted: TrustedAuthorities,
     /// Whether the port accepts only servers of the cluster. At other ports a certificate proves only
     /// that the client has its key. Whether it is valid is checked later, so that the error can say
     /// why not.
@@ -181,7 +179,7 @@ impl ClientCertVerifier for ClientVerifier {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         if self.only_servers {
-            verify_server_chain(&self.believed, (leaf, others), KeyUsage::client_auth(), now)?;
+            verify_server_chain(&self.trusted, (leaf, others), KeyUsage::client_auth(), now)?;
         }
         Ok(ClientCertVerified::assertion())
     }

@@ -58,7 +58,7 @@ impl SignedDer {
     }
 
     /// Whether this revocation list is of version 1, which states no version.
-    pub(super) fn is_list_of_version_1(&self) -> bool {
+    pub(super) fn is_v1_revocation_list(&self) -> bool {
         let first = sequence_elements(&self.body).and_then(|fields| split_tag(fields.first()?));
         first.is_some_and(|(tag, _)| tag != TAG_INTEGER)
     }
@@ -108,13 +108,13 @@ impl Certificate {
     }
 
     /// Whether its subject is this name of an issuer.
-    pub(super) fn has_name(&self, name: &[u8]) -> bool {
+    pub(super) fn has_subject_name(&self, name: &[u8]) -> bool {
         element_content(&self.subject).is_some_and(|subject| subject == name)
     }
 
     /// Whether the owner of this certificate signed something that names this issuer.
     pub(super) fn has_signed(&self, issuer: &[u8], signed: &SignedDer) -> bool {
-        self.has_name(issuer) && signed.is_signed_by(&self.key)
+        self.has_subject_name(issuer) && signed.is_signed_by(&self.key)
     }
 
     pub(super) fn has_issued(&self, other: &Self) -> bool {
@@ -122,7 +122,7 @@ impl Certificate {
     }
 
     /// When the certificate begins and ends, since 1970.
-    pub(super) fn validity(&self) -> Option<[Duration; 2]> {
+    pub(super) fn validity_period(&self) -> Option<[Duration; 2]> {
         let both = parse_der(&self.validity, |reader| {
             reader.collect_sequence_of(parse_time)
         });

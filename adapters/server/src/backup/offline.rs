@@ -1,6 +1,6 @@
 //! Makes a backup from the data directory of a stopped server, which needs no majority.
 
-use super::first_key_mark;
+use super::token_key_fingerprint;
 use crate::console::progress::Progress;
 use crate::data_dir::open;
 use crate::token_key;
@@ -13,8 +13,8 @@ use tenure_core::config::{Membership, SharedConfig};
 use tenure_core::entry::EntryKind;
 use tenure_core::machine::Machine;
 use tenure_core::replica::record::RecoveredState;
-use tenure_core::wal::backup::{BackupHeader, HEADER_BYTES};
-use tenure_core::wal::snapshot::SnapshotEncoder;
+use tenure_core::wal::backup_header::{BackupHeader, HEADER_BYTES};
+use tenure_core::wal::snapshot_file::SnapshotEncoder;
 use tenure_disk::{DiskError, DiskOpener};
 use tenure_rt::clock;
 
@@ -43,7 +43,7 @@ impl From<DiskError> for OfflineBackupError {
         match error {
             DiskError::NotFormatted(dir) => Self::Empty(dir),
             DiskError::InUse(_) => Self::InUse(error),
-            error if error.is_denied() => Self::Denied(error),
+            error if error.is_permission_denied() => Self::Denied(error),
             error => Self::Data(error.to_string()),
         }
     }
@@ -58,12 +58,12 @@ impl From<DiskError> for OfflineBackupError {
 pub fn save_from_data_dir(dir: &Path, to: &mut File) -> Result<Option<String>, OfflineBackupError> {
     let empty = || OfflineBackupError::Empty(dir.to_owned());
     let opening = DiskOpener::begin_reading(dir)?;
-    let has_log_end = open::check_has_log_end(dir, &opening);
+    let has_log_end = open::require_log_end_file(dir, &opening);
     let superblock = opening.superblock().clone();
     let cluster = superblock.identity.cluster;
     // A restore refuses a clock that is earlier than `taken`. So a clock that was set back must not
     // give this time, or the new fences would begin just above those of this server.
-    let taken = clock::since_1970().max(last_log_write(dir).unwrap_or_default());
+    let taken = clock::since_1970().max(last_log_write_time(dir).unwrap_or_default());
     let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
     let (mut log, recovered, restored) = open::read_full_state(opening, seed)?;
     let mut machine = match restored {
@@ -71,13 +71,13 @@ pub fn save_from_data_dir(dir: &Path, to: &mut File) -> Result<Option<String>, O
         None => Machine::with_seed(seed).with_genesis(decode_genesis(dir, &superblock.config)?),
     };
     while machine.applied() < recovered.decided {
-        let entries = log.load(machine.applied().next(), recovered.decided)?;
+        let entries = log.load_entries(machine.applied().next(), recovered.decided)?;
         assert!(!entries.is_empty(), "recovery found every decided entry");
         for entry in entries {
             machine.apply(machine.applied().next(), &entry, &mut Vec::new());
         }
     }
-    let undecided = apply_accepted(&mut machine, &recovered);
+    let undecided = apply_accepted_entries(&mut machine, &recovered);
     if machine.applied().get() == 0 {
         return Err(empty());
     }
@@ -86,18 +86,22 @@ pub fn save_from_data_dir(dir: &Path, to: &mut File) -> Result<Option<String>, O
     let header = BackupHeader {
         cluster,
         id: write_snapshot(&mut machine, cluster, to)?,
-        taken,
-        token_key: secrets.ok().as_ref().map(first_key_mark),
+        created_at: taken,
+        token_key: secrets.ok().as_ref().map(token_key_fingerprint),
         undecided,
     };
     to.rewind()?;
     to.write_all(&header.encode())?;
     let warning = |error| format!("{error}. The backup may lack the last changes of this server");
-    Ok(log.check_end().and(has_log_end).err().map(warning))
+    Ok(log
+        .check_log_end_not_lost()
+        .and(has_log_end)
+        .err()
+        .map(warning))
 }
 
 /// When the log in the data directory `dir` was last written, since 1970.
-fn last_log_write(dir: &Path) -> Option<Duration> {
+fn last_log_write_time(dir: &Path) -> Option<Duration> {
     let files = fs::read_dir(dir.join("wal")).ok()?;
     let times = files.filter_map(|file| file.ok()?.metadata().ok()?.modified().ok());
     times.max()?.duration_since(UNIX_EPOCH).ok()
@@ -111,7 +115,7 @@ fn decode_genesis(dir: &Path, config: &[u8]) -> Result<SharedConfig, OfflineBack
 /// Applies the entries that the server accepted, as a new leader would. Returns how many of them are
 /// not known to be decided. The log records decisions only now and then, so most of those were
 /// answered, too.
-fn apply_accepted(machine: &mut Machine, recovered: &RecoveredState) -> u64 {
+fn apply_accepted_entries(machine: &mut Machine, recovered: &RecoveredState) -> u64 {
     // An epoch began here when all of the one before was decided and durable (rule 29).
     let base = recovered.membership.as_ref().map(Membership::base);
     let mut undecided = 0;
@@ -137,7 +141,7 @@ fn write_snapshot(machine: &mut Machine, of: ClusterId, to: &mut File) -> io::Re
     to.write_all(&header)?;
     let mut progress = Progress::of_bytes("Saving the backup", None);
     let (id, _) = machine.write_snapshot(|_, chunk| {
-        progress.add(chunk.len());
+        progress.add_bytes(chunk.len());
         to.write_all(&encoder.add_chunk(chunk))?;
         to.write_all(chunk)
     })?;

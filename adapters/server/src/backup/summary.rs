@@ -1,6 +1,6 @@
 //! What a backup contains and what its restore loses, in words for operators.
 
-use super::{Backup, first_key_mark};
+use super::{Backup, token_key_fingerprint};
 use std::time::Duration;
 use tenure_core::node::Secrets;
 use tenure_rt::clock;
@@ -19,13 +19,13 @@ fn format_rfc3339(since_1970: Duration) -> String {
 impl Backup {
     /// When the backup was made, as RFC 3339 writes it.
     pub fn created_at(&self) -> String {
-        format_rfc3339(self.header.taken)
+        format_rfc3339(self.header.created_at)
     }
 
     /// A warning if this machine would not restore the backup because of its date.
     pub fn clock_warning(&self) -> Option<String> {
         let now = clock::since_1970();
-        (self.header.taken > now + CLOCK_TOLERANCE).then(|| self.future_date_message(now))
+        (self.header.created_at > now + CLOCK_TOLERANCE).then(|| self.future_date_message(now))
     }
 
     /// What it means that the backup is dated after `now`, and what to do.
@@ -40,7 +40,7 @@ impl Backup {
     }
 
     /// How many records of each kind the backup has.
-    pub fn counts(&self) -> [(&'static str, usize); 7] {
+    pub fn record_counts(&self) -> [(&'static str, usize); 7] {
         let machine = &self.machine;
         [
             ("zones", machine.shared_config().zones().len()),
@@ -54,7 +54,7 @@ impl Backup {
     }
 
     /// What a cluster that is restored from the backup lacks, one sentence each.
-    pub fn restore_losses(&self) -> Vec<String> {
+    pub fn restore_loss_warnings(&self) -> Vec<String> {
         let (slot, machine) = (self.header.id.slot, &self.machine);
         let (sessions, waiting) = (machine.sessions_len(), machine.tickets_len());
         let mut losses = vec![
@@ -85,9 +85,15 @@ impl Backup {
     }
 
     /// What is lost because the new cluster has the token keys `secrets`.
-    pub(super) fn key_change_loss(&self, secrets: &Secrets) -> Option<String> {
+    pub(super) fn token_key_change_warning(&self, secrets: &Secrets) -> Option<String> {
         let cause = match self.header.token_key {
-            Some(mark) if secrets.per_key().any(|one| first_key_mark(&one) == mark) => return None,
+            Some(mark)
+                if secrets
+                    .per_key()
+                    .any(|one| token_key_fingerprint(&one) == mark) =>
+            {
+                return None;
+            }
             Some(_) => "The token key is not that of the backup:",
             None => "Unless the token key is that of the old cluster,",
         };

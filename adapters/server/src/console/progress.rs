@@ -20,7 +20,7 @@ pub(crate) struct ProgressLine {
 
 impl ProgressLine {
     /// None if standard error is no terminal, or one that cannot erase a line.
-    pub(crate) fn on_terminal() -> Option<Self> {
+    pub(crate) fn new_if_terminal() -> Option<Self> {
         let is_dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
         (io::stderr().is_terminal() && !is_dumb).then(|| Self {
             next_update: clock::now(),
@@ -61,7 +61,7 @@ pub struct Progress {
 
 #[derive(Debug)]
 struct ByteCount {
-    what: &'static str,
+    label: &'static str,
     done: u64,
     total: Option<u64>,
 }
@@ -71,13 +71,13 @@ impl Progress {
     pub fn of_bytes(label: &'static str, total: Option<u64>) -> Self {
         let done = 0;
         Self {
-            line: ProgressLine::on_terminal(),
-            count: ByteCount { what: label, done, total },
+            line: ProgressLine::new_if_terminal(),
+            count: ByteCount { label, done, total },
         }
     }
 
     /// Counts further bytes as done.
-    pub fn add(&mut self, bytes: usize) {
+    pub fn add_bytes(&mut self, bytes: usize) {
         self.count.done += bytes as u64;
         if let Some(line) = &mut self.line {
             line.update(&self.count);
@@ -87,7 +87,7 @@ impl Progress {
 
 impl fmt::Display for ByteCount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {} MiB", self.what, self.done >> 20)?;
+        write!(f, "{}: {} MiB", self.label, self.done >> 20)?;
         let percent = self.total.and_then(|it| (self.done * 100).checked_div(it));
         percent.map_or(Ok(()), |percent| write!(f, ", {percent} %"))
     }
@@ -96,7 +96,7 @@ impl fmt::Display for ByteCount {
 /// Shows `label` and the seconds that have passed, until `work` is done.
 pub async fn show_elapsed<T>(label: &str, work: impl Future<Output = T>) -> T {
     let (mut work, began) = (pin!(work), clock::now());
-    let Some(mut line) = ProgressLine::on_terminal() else {
+    let Some(mut line) = ProgressLine::new_if_terminal() else {
         return work.await;
     };
     loop {
@@ -110,7 +110,7 @@ pub async fn show_elapsed<T>(label: &str, work: impl Future<Output = T>) -> T {
 
 /// Shows `label` until `work` is done, which blocks its thread and cannot count its steps.
 pub(crate) fn show_while_blocking<T>(label: &str, work: impl FnOnce() -> T) -> T {
-    let mut line = ProgressLine::on_terminal();
+    let mut line = ProgressLine::new_if_terminal();
     if let Some(line) = &mut line {
         line.update(format!("{label} …"));
     }
@@ -130,7 +130,7 @@ mod tests {
         ];
         for (total, expected) in cases {
             let (label, done) = ("Saving", 3 << 20);
-            assert_eq!(ByteCount { what: label, done, total }.to_string(), expected);
+            assert_eq!(ByteCount { label, done, total }.to_string(), expected);
         }
     }
 }

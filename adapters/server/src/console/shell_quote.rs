@@ -1,7 +1,7 @@
 //! Arguments for the commands that messages suggest.
 
 use std::fmt::Display;
-use tenure_core::base::values::shell_quote;
+use tenure_core::base::value_parsers::shell_quote;
 
 /// A text as one word of a shell. It has quotes only if it needs them.
 pub fn quote(text: impl Display) -> String {

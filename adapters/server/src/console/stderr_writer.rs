@@ -89,10 +89,10 @@ impl Write for StderrWriter {
 struct StderrQueue {
     queue: Mutex<StderrBuffer>,
     /// Notified when there are lines to write.
-    news: Condvar,
+    has_lines: Condvar,
     /// Notified when lines were written.
     written: Condvar,
-    left_out_line: fn(u64) -> String,
+    dropped_line: fn(u64) -> String,
 }
 
 #[derive(Default)]
@@ -101,7 +101,7 @@ struct StderrBuffer {
     /// Whether the thread is writing other lines.
     is_writing: bool,
     /// How many lines were dropped since the last one that was written.
-    left_out: u64,
+    dropped: u64,
 }
 
 impl StderrQueue {
@@ -111,9 +111,9 @@ impl StderrQueue {
     ) -> io::Result<Arc<Self>> {
         let messages = Arc::new(Self {
             queue: Mutex::default(),
-            news: Condvar::new(),
+            has_lines: Condvar::new(),
             written: Condvar::new(),
-            left_out_line,
+            dropped_line: left_out_line,
         });
         let writer = Arc::clone(&messages);
         let thread = thread::Builder::new().name("messages".to_owned());
@@ -130,12 +130,12 @@ impl StderrQueue {
         if queue.lines.len() + lines.len() > WAITING_BYTES_MAX {
             return queue.count_dropped(1);
         }
-        if queue.left_out > 0 {
-            let line = (self.left_out_line)(std::mem::take(&mut queue.left_out));
+        if queue.dropped > 0 {
+            let line = (self.dropped_line)(std::mem::take(&mut queue.dropped));
             queue.lines.extend_from_slice(line.as_bytes());
         }
         queue.lines.extend_from_slice(lines);
-        self.news.notify_one();
+        self.has_lines.notify_one();
     }
 
     fn run_writer(&self, mut to: impl Write) {
@@ -143,7 +143,7 @@ impl StderrQueue {
         loop {
             {
                 let waits = |queue: &mut StderrBuffer| queue.lines.is_empty();
-                let queue = self.news.wait_while(self.lock_buffer(), waits);
+                let queue = self.has_lines.wait_while(self.lock_buffer(), waits);
                 let mut queue = queue.unwrap_or_else(PoisonError::into_inner);
                 std::mem::swap(&mut queue.lines, &mut lines);
                 queue.is_writing = true;
@@ -169,7 +169,7 @@ impl StderrQueue {
 
 impl StderrBuffer {
     fn count_dropped(&mut self, lines: u64) {
-        self.left_out += lines;
+        self.dropped += lines;
         LEFT_OUT.inc_by(lines);
     }
 }

@@ -22,7 +22,11 @@ pub(crate) fn load(dir: &Path) -> Result<Option<BootstrapRecord>, DiskError> {
             let record = bytes.map(|bytes| BootstrapRecord::parse(&bytes));
             record.transpose().map_err(|_| DiskError::FileDamaged(path))
         }
-        Err(error) => Err(DiskError::Io { doing, path, error }),
+        Err(error) => Err(DiskError::Io {
+            action: doing,
+            path,
+            error,
+        }),
     }
 }
 
@@ -55,7 +59,7 @@ mod tests {
         let dir = folder.path();
         assert_eq!(load(dir).expect("nothing was"), None);
         let alone = BootstrapRecord {
-            list: 7,
+            config_hash: 7,
             incarnation: Incarnation::new(8),
             agreed: None,
         };

@@ -3,7 +3,7 @@
 use prometheus::{IntGauge, IntGaugeVec, Opts, Registry};
 use std::path::PathBuf;
 use tenure_disk::DiskUsage;
-use tenure_host::metrics::{VALID, as_gauge, register_on_scrape};
+use tenure_host::metrics::{VALID, register_on_scrape, to_gauge_value};
 
 /// Registers the metrics of the data directory `data`.
 pub(crate) fn register_metrics(registry: &Registry, data: PathBuf) {
@@ -15,9 +15,9 @@ pub(crate) fn register_metrics(registry: &Registry, data: PathBuf) {
     let metrics = vec![Box::new(parts.clone()) as _, Box::new(free.clone()) as _];
     register_on_scrape(registry, metrics, move || match DiskUsage::measure(&data) {
         Ok(used) => {
-            free.set(as_gauge(used.free));
+            free.set(to_gauge_value(used.free));
             for (part, bytes) in [("log", used.log), ("snapshots", used.snapshots)] {
-                parts.with_label_values(&[part]).set(as_gauge(bytes));
+                parts.with_label_values(&[part]).set(to_gauge_value(bytes));
             }
         }
         Err(error) => tracing::warn!(%error, "the size of the data directory can't be determined"),

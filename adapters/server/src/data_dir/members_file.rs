@@ -39,7 +39,7 @@ type PeerIncarnations = BTreeMap<NodeId, Incarnation>;
 
 /// The latest known configuration of the cluster that began with `genesis`, if it is newer than
 /// that.
-pub(crate) fn load(dir: &Path, genesis: &SharedConfig) -> Option<SharedConfig> {
+pub(crate) fn load_config_if_newer(dir: &Path, genesis: &SharedConfig) -> Option<SharedConfig> {
     let found = load_config(dir)?;
     let is_ours = found.cluster() == genesis.cluster();
     (is_ours && found.relation_of(genesis.version()) == ConfigRelation::Behind).then_some(found)
@@ -68,13 +68,13 @@ pub(crate) fn is_access_denied(dir: &Path) -> bool {
 /// # Errors
 ///
 /// The file is damaged, is that of another directory, or is missing although it `must_exist`.
-pub(crate) fn load_peers(
+pub(crate) fn load_peer_incarnations(
     dir: &Path,
     own: LogIdentity,
     must_exist: bool,
 ) -> Result<PeerIncarnations, DiskError> {
     let path = dir.join(PEERS);
-    let peers = match read_peers(dir)? {
+    let peers = match read_peers_file(dir)? {
         None if must_exist => return Err(DiskError::FileMissing(path)),
         peers => peers.unwrap_or_default(),
     };
@@ -84,21 +84,21 @@ pub(crate) fn load_peers(
     }
 }
 
-/// Like [`load_peers`], for a server that starts: afterwards the file exists, and names its own
+/// Like [`load_peer_incarnations`], for a server that starts: afterwards the file exists, and names its own
 /// directory. Returns the others.
-pub(crate) fn open_peers(
+pub(crate) fn load_or_create_peers_file(
     dir: &Path,
     own: LogIdentity,
     must_exist: bool,
 ) -> Result<PeerIncarnations, StartError> {
-    let mut peers = load_peers(dir, own, must_exist)?;
+    let mut peers = load_peer_incarnations(dir, own, must_exist)?;
     if peers.remove(&own.node).is_none() {
         save_peers_with_self(dir, own, &peers).map_err(io_error("written", dir))?;
     }
     Ok(peers)
 }
 
-fn read_peers(dir: &Path) -> Result<Option<PeerIncarnations>, DiskError> {
+fn read_peers_file(dir: &Path) -> Result<Option<PeerIncarnations>, DiskError> {
     let path = dir.join(PEERS);
     let Some(bytes) = small_files::read_if_exists(&path).map_err(io_error("read", dir))? else {
         return Ok(None);
@@ -118,10 +118,14 @@ fn read_peers(dir: &Path) -> Result<Option<PeerIncarnations>, DiskError> {
 /// For `map_err` after a system call for the file `peers` in `dir`.
 fn io_error(doing: &'static str, dir: &Path) -> impl FnOnce(io::Error) -> DiskError + use<> {
     let path = dir.join(PEERS);
-    move |error| DiskError::Io { doing, path, error }
+    move |error| DiskError::Io {
+        action: doing,
+        path,
+        error,
+    }
 }
 
-/// Like [`save_peers`], in a file that also names its own directory.
+/// Like [`save_peer_incarnations`], in a file that also names its own directory.
 pub(crate) fn save_peers_with_self(
     dir: &Path,
     own: LogIdentity,
@@ -129,11 +133,11 @@ pub(crate) fn save_peers_with_self(
 ) -> io::Result<()> {
     let mut all = peers.clone();
     all.insert(own.node, own.incarnation);
-    save_peers(dir, &all)
+    save_peer_incarnations(dir, &all)
 }
 
 /// Stores the data directories of the admitted peers, durably.
-pub(crate) fn save_peers(dir: &Path, peers: &PeerIncarnations) -> io::Result<()> {
+pub(crate) fn save_peer_incarnations(dir: &Path, peers: &PeerIncarnations) -> io::Result<()> {
     let mut rest = Vec::new();
     for (node, incarnation) in peers {
         rest.put_u64_le(node.get());
@@ -154,7 +158,7 @@ pub(crate) fn save_config(dir: &Path, shared: &SharedConfig) {
         .and_then(|mut file| file.write_all(&with_checksum(&shared.encode())))
         // Readers of the token key find the servers by this file. `--root` tells those who cannot.
         .map(|()| {
-            drop(token_key::share_with_readers(
+            drop(token_key::copy_read_permissions(
                 &token_key::path_in_data_dir(dir),
                 &unfinished,
             ))
@@ -168,7 +172,7 @@ pub(crate) fn save_config(dir: &Path, shared: &SharedConfig) {
 /// Stores the configuration, and returns a task that stores each new one until the server stops.
 /// An operator's command on the same machine may need the file as soon as the server says that it
 /// runs. The task shares the node's thread, so it leaves the writing to another one.
-pub(crate) fn persist_configs(
+pub(crate) fn persist_config_changes(
     dir: PathBuf,
     mut published: PublishedConfig,
 ) -> impl Future<Output = ()> {
@@ -184,7 +188,9 @@ pub(crate) fn persist_configs(
 
 #[cfg(test)]
 mod tests {
-    use super::{NAME, PEERS, load, read_peers, save_config, save_peers};
+    use super::{
+        NAME, PEERS, load_config_if_newer, read_peers_file, save_config, save_peer_incarnations,
+    };
     use std::collections::BTreeMap;
     use tenure_core::base::ids::{ClusterId, Incarnation, NodeId, Slot};
     use tenure_core::base::time::ClusterTime;
@@ -209,41 +215,48 @@ mod tests {
     fn what_was_known_last_is_known_again() {
         let folder = tempfile::tempdir().expect("there is room");
         let begun = genesis(1);
-        assert_eq!(load(folder.path(), &begun), None);
+        assert_eq!(load_config_if_newer(folder.path(), &begun), None);
         save_config(folder.path(), &begun);
-        assert_eq!(load(folder.path(), &begun), None, "nothing newer");
+        assert_eq!(
+            load_config_if_newer(folder.path(), &begun),
+            None,
+            "nothing newer"
+        );
         save_config(folder.path(), &later(&begun));
-        assert_eq!(load(folder.path(), &begun), Some(later(&begun)));
+        assert_eq!(
+            load_config_if_newer(folder.path(), &begun),
+            Some(later(&begun))
+        );
     }
 
     #[test]
     fn what_is_damaged_or_of_another_cluster_is_not_believed() {
         let folder = tempfile::tempdir().expect("there is room");
         save_config(folder.path(), &later(&genesis(2)));
-        assert_eq!(load(folder.path(), &genesis(1)), None);
+        assert_eq!(load_config_if_newer(folder.path(), &genesis(1)), None);
         let file = folder.path().join(NAME);
         let mut bytes = std::fs::read(&file).expect("it is there");
         let last = bytes.len() - 1;
         bytes[last] ^= 1;
         std::fs::write(&file, &bytes).expect("there is room");
-        assert_eq!(load(folder.path(), &genesis(2)), None);
+        assert_eq!(load_config_if_newer(folder.path(), &genesis(2)), None);
         std::fs::write(&file, [1, 2]).expect("there is room");
-        assert_eq!(load(folder.path(), &genesis(2)), None);
+        assert_eq!(load_config_if_newer(folder.path(), &genesis(2)), None);
     }
 
     #[test]
     fn admitted_members_are_known_at_the_next_start_or_the_start_fails() {
         let folder = tempfile::tempdir().expect("there is room");
         let dir = folder.path();
-        assert_eq!(read_peers(dir).expect("no peer was"), None);
+        assert_eq!(read_peers_file(dir).expect("no peer was"), None);
         let pair = |node, incarnation| (NodeId::new(node), Incarnation::new(incarnation));
         let known = BTreeMap::from([pair(2, 20), pair(3, u64::MAX)]);
-        save_peers(dir, &known).expect("there is room");
-        assert_eq!(read_peers(dir).expect("it is whole"), Some(known));
+        save_peer_incarnations(dir, &known).expect("there is room");
+        assert_eq!(read_peers_file(dir).expect("it is whole"), Some(known));
         let whole = std::fs::read(dir.join(PEERS)).expect("it is there");
         for len in 0..whole.len() {
             std::fs::write(dir.join(PEERS), &whole[..len]).expect("there is room");
-            assert!(read_peers(dir).is_err(), "{len} bytes of it");
+            assert!(read_peers_file(dir).is_err(), "{len} bytes of it");
         }
     }
 }

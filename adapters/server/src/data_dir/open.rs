@@ -38,11 +38,11 @@ pub(crate) fn open_data_dir(
     let mut opening = DiskOpener::begin(dir, owner, options)?;
     let newest = opening.newest_snapshot().map(tracing::field::display);
     tracing::info!(newest, "the data directory is being opened");
-    check_has_log_end(dir, &opening)?;
+    require_log_end_file(dir, &opening)?;
     // Version 0.1 makes neither file at its first start, and this one makes `peers` first.
-    let has_peers = opening.has_log_end();
-    members_file::open_peers(dir, opening.superblock().identity, has_peers)?;
-    if !opening.has_log_end() && opening.superblock().promised > Ballot::ZERO {
+    let has_peers = opening.has_log_end_file();
+    members_file::load_or_create_peers_file(dir, opening.superblock().identity, has_peers)?;
+    if !opening.has_log_end_file() && opening.superblock().promised > Ballot::ZERO {
         tracing::warn!(
             "the file log-end is missing, as in data of version 0.1: this start can't check whether the log has lost its end"
         );
@@ -78,24 +78,33 @@ pub(crate) fn read_full_state(
 /// # Errors
 ///
 /// A server runs on the directory, or could not start with it.
-pub fn check_data(dir: &Path) -> Result<bool, StartError> {
-    let mut opening = match DiskOpener::begin_checking(dir) {
+pub fn verify_data_dir(dir: &Path) -> Result<bool, StartError> {
+    let mut opening = match DiskOpener::begin_reading_unlocked(dir) {
         Err(DiskError::NotFormatted(_)) => return Ok(false),
         opening => opening?,
     };
     first_start::check_not_superseded(dir)?;
-    let has_log_end = check_has_log_end(dir, &opening);
-    members_file::load_peers(dir, opening.superblock().identity, opening.has_log_end())?;
+    let has_log_end = require_log_end_file(dir, &opening);
+    members_file::load_peer_incarnations(
+        dir,
+        opening.superblock().identity,
+        opening.has_log_end_file(),
+    )?;
     opening.read_snapshot(|_| Ok(()))?;
-    opening.finish_reading()?.0.check_end().and(has_log_end)?;
+    opening
+        .finish_reading()?
+        .0
+        .check_log_end_not_lost()
+        .and(has_log_end)?;
     Ok(true)
 }
 
 /// A server that has stored a level and made a promise has written `log-end` before. To a reader a
-/// damaged file is unknown too, so [`StoredLog::check_end`] comes first.
-pub(crate) fn check_has_log_end(dir: &Path, opening: &DiskOpener) -> Result<(), DiskError> {
+/// damaged file is unknown too, so [`StoredLog::check_log_end_not_lost`] comes first.
+pub(crate) fn require_log_end_file(dir: &Path, opening: &DiskOpener) -> Result<(), DiskError> {
     let stored = opening.superblock();
-    if !opening.has_log_end() && stored.level.needs_storing() && stored.promised > Ballot::ZERO {
+    if !opening.has_log_end_file() && stored.level.needs_storing() && stored.promised > Ballot::ZERO
+    {
         return Err(DiskError::FileMissing(dir.join("log-end")));
     }
     Ok(())
@@ -112,7 +121,7 @@ fn restore_snapshot(
     let mut restore = SnapshotRestorer::new(id, Limits::default(), seed).with_scope(form);
     let mut progress = Progress::of_bytes("Loading the snapshot", None);
     let take = |chunk: &[u8]| {
-        progress.add(chunk.len());
+        progress.add_bytes(chunk.len());
         restore.read_chunk(chunk).map_err(|error| error.to_string())
     };
     let chunks = opening.read_snapshot(take)?;

@@ -17,14 +17,14 @@ const OTHERS: u32 = 0o077;
 pub(crate) fn restrict_to_owner(dir: &Path) {
     for name in tenure_disk::NAMES.iter().chain(&members_file::NAMES) {
         let path = dir.join(name);
-        if let Err(error) = restrict_with_content(&path) {
+        if let Err(error) = restrict_recursively(&path) {
             let path = path.display();
             tracing::warn!(%error, "other accounts can't be denied access to {path}: make the user that runs the server its owner");
         }
     }
 }
 
-fn restrict_with_content(path: &Path) -> io::Result<()> {
+fn restrict_recursively(path: &Path) -> io::Result<()> {
     restrict_path(path)?;
     if path.is_dir() {
         for entry in fs::read_dir(path)? {

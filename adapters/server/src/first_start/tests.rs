@@ -1,4 +1,4 @@
-use super::{BootstrapListeners, determine_owner};
+use super::{BootstrapListeners, determine_data_dir_owner};
 use crate::server::StartError;
 use crate::settings::Settings;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -23,9 +23,9 @@ fn begin(settings: &Settings) -> Result<DirectoryOwner, StartError> {
             dialer: Dialer::PLAIN,
             for_peers: &peers.expect("a port is free"),
             for_clients: &clients.expect("a port is free"),
-            waits: &watch::channel(String::new()).0,
+            wait_reason: &watch::channel(String::new()).0,
         };
-        determine_owner(settings, lobby).await
+        determine_data_dir_owner(settings, lobby).await
     });
     begun.expect("there is a runtime")
 }
@@ -35,9 +35,12 @@ fn a_list_of_one_founds_a_cluster_only_when_it_is_told_to() {
     let folder = tempfile::tempdir().expect("there is room");
     let listed = Settings::parse(ONE, &folder.path().join("tenure.toml")).expect("it is right");
     let mut founds = listed.clone();
-    assert_eq!(founds.bootstrap(), Ok(()));
+    assert_eq!(founds.set_bootstrap(), Ok(()));
 
-    assert!(matches!(begin(&listed), Err(StartError::Alone { .. })));
+    assert!(matches!(
+        begin(&listed),
+        Err(StartError::SoleMemberEmpty { .. })
+    ));
     assert!(!listed.data.exists(), "nothing was made");
     let first = begin(&founds).expect("it founds its cluster");
     assert_eq!(first.node, NodeId::new(3));
@@ -46,13 +49,16 @@ fn a_list_of_one_founds_a_cluster_only_when_it_is_told_to() {
     assert!(matches!(begin(&founds), Err(StartError::NotEmpty { .. })));
 
     std::fs::remove_dir_all(&listed.data).expect("it is there");
-    assert!(matches!(begin(&listed), Err(StartError::Alone { .. })));
+    assert!(matches!(
+        begin(&listed),
+        Err(StartError::SoleMemberEmpty { .. })
+    ));
 }
 
 #[test]
 fn a_development_server_needs_no_bootstrap_flag() {
     let folder = tempfile::tempdir().expect("there is room");
-    let settings = Settings::dev(&folder.path().join("data"), 7600);
+    let settings = Settings::for_dev_server(&folder.path().join("data"), 7600);
     for _ in 0..2 {
         assert_eq!(begin(&settings).expect("it begins").node, NodeId::new(1));
     }

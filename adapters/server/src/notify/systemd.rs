@@ -3,7 +3,7 @@
 //! `READY=1` ends the start of the service, so it must not depend on other servers. Otherwise the
 //! first server of three would be killed before the operator has started the second.
 
-use super::state::{ServerState, Stage};
+use super::server_state::{ServerState, Stage};
 use std::ffi::OsStr;
 use std::io;
 use std::os::linux::net::SocketAddrExt as _;
@@ -54,7 +54,7 @@ impl SystemdSocket {
             if !has_started || text != delivered {
                 match self.socket.send_to_addr(text.as_bytes(), &self.address) {
                     Ok(_) => {
-                        has_started |= is_started(state.stage());
+                        has_started |= is_startup_complete(state.stage());
                         delivered = format_datagram(&state, has_started);
                     }
                     Err(error) if !std::mem::replace(&mut has_failed, true) => {
@@ -63,7 +63,7 @@ impl SystemdSocket {
                     Err(_) => {}
                 }
             }
-            if state.stage() == Stage::Stops {
+            if state.stage() == Stage::Stopping {
                 return;
             }
             if let Some(Err(_)) = clock::timeout(REPEAT_EVERY, states.changed()).await {
@@ -77,16 +77,16 @@ fn warn_notify_failed(error: &io::Error) {
     tracing::warn!(%error, "systemd can't be notified at {NOTIFY_SOCKET}");
 }
 
-const fn is_started(stage: Stage) -> bool {
-    matches!(stage, Stage::Founds | Stage::Runs)
+const fn is_startup_complete(stage: Stage) -> bool {
+    matches!(stage, Stage::Bootstrapping | Stage::Running)
 }
 
 /// The datagram for a state. `has_started` is whether systemd has got `READY=1`.
 fn format_datagram(state: &ServerState, has_started: bool) -> String {
     let first = match state.stage() {
-        Stage::Stops => "STOPPING=1\n".to_owned(),
+        Stage::Stopping => "STOPPING=1\n".to_owned(),
         _ if has_started => String::new(),
-        stage if is_started(stage) => "READY=1\n".to_owned(),
+        stage if is_startup_complete(stage) => "READY=1\n".to_owned(),
         _ => format!("EXTEND_TIMEOUT_USEC={}\n", MORE_TIME.as_micros()),
     };
     match state.unready_reason() {

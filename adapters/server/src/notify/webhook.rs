@@ -5,16 +5,16 @@
 
 mod body;
 mod endpoint;
-mod outcomes;
+mod failure_log;
 
 pub use endpoint::WebhookError;
-pub(crate) use outcomes::POSTED;
+pub(crate) use failure_log::POSTED;
 
-use super::state::{ServerState, Stage};
+use super::server_state::{ServerState, Stage};
 use crate::settings::Webhook;
 use body::WebhookBody;
 use endpoint::Endpoint;
-use outcomes::WebhookOutcomes;
+use failure_log::WebhookOutcomes;
 use std::time::Duration;
 use tenure_core::config::Member;
 use tenure_rt::sync::watch;
@@ -28,7 +28,7 @@ const LAST_ATTEMPTS: u32 = 3;
 /// Sends the messages of one process.
 pub(super) struct WebhookPoster {
     endpoint: Endpoint,
-    every: Duration,
+    interval: Duration,
     /// The addresses in this server's own settings.
     member: Member,
     /// The number of the latest message.
@@ -40,7 +40,7 @@ impl WebhookPoster {
     pub(super) fn new(webhook: &Webhook, member: Member) -> Result<Self, WebhookError> {
         Ok(Self {
             endpoint: Endpoint::open(webhook)?,
-            every: webhook.interval(),
+            interval: webhook.interval(),
             member,
             sequence: 0,
             outcomes: WebhookOutcomes::new(webhook.url().address().to_string()),
@@ -49,19 +49,19 @@ impl WebhookPoster {
 
     /// Posts each state, until the server stops.
     pub(super) async fn post_states(mut self, mut states: watch::Receiver<ServerState>) {
-        let (member, every) = (self.member.clone(), self.every);
+        let (member, every) = (self.member.clone(), self.interval);
         let body_of = |state: &ServerState| WebhookBody::from_state(state, &member, every);
         loop {
             let state = states.borrow_and_update().clone();
             let body = body_of(&state);
-            if state.stage() == Stage::Stops {
+            if state.stage() == Stage::Stopping {
                 if let Some(body) = &body {
                     self.post_with_retries(body, LAST_ATTEMPTS).await;
                 }
                 return;
             }
             let is_news =
-                |state: &ServerState| state.stage() == Stage::Stops || body_of(state) != body;
+                |state: &ServerState| state.stage() == Stage::Stopping || body_of(state) != body;
             select! { biased;
                 is_open = async { states.wait_for(is_news).await.is_ok() } => if !is_open {
                     return;
@@ -78,7 +78,7 @@ impl WebhookPoster {
         };
         loop {
             self.post_with_retries(body, u32::MAX).await;
-            clock::sleep(self.every).await;
+            clock::sleep(self.interval).await;
         }
     }
 
@@ -93,7 +93,7 @@ impl WebhookPoster {
                 return;
             }
             clock::sleep(pause).await;
-            pause = (pause * 2).min(self.every);
+            pause = (pause * 2).min(self.interval);
         }
     }
 }

@@ -9,7 +9,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 use std::time::Duration;
-use tenure_host::metrics::{VALID, as_gauge, register_on_scrape};
+use tenure_host::metrics::{VALID, register_on_scrape, to_gauge_value};
 use tenure_rt::sync::watch;
 use tenure_rt::tls::{CertError, OperatorCerts};
 use tenure_rt::{clock, select};
@@ -40,22 +40,21 @@ pub enum CertFileError {
     Read(PathBuf, io::Error),
     /// In this folder, the files with these names have invalid content.
     #[error("{1} in {0}: {2}")]
-    Wrong(PathBuf, String, CertError),
+    Invalid(PathBuf, String, CertError),
 }
 
 /// The folder, with the content of the files that are in use.
 pub(crate) struct CertificateFolder {
     path: PathBuf,
     /// How often the files are compared with those in use.
-    look_every: Duration,
+    poll_interval: Duration,
     reloads: watch::Receiver<()>,
-    given: OperatorCerts,
+    operator_certs: OperatorCerts,
     /// The content of each pair of files, by the name of the first one.
     used: BTreeMap<&'static str, [Vec<u8>; 2]>,
-    /// The last problem that was logged.
-    complaint: String,
+    last_problem: String,
     /// When it was last logged that the certificate ends soon.
-    warned: Duration,
+    warned_at: Duration,
 }
 
 impl CertificateFolder {
@@ -67,12 +66,12 @@ impl CertificateFolder {
     ) -> Result<Self, CertFileError> {
         let mut folder = Self {
             path: path.to_owned(),
-            look_every: poll_interval,
+            poll_interval,
             reloads: RELOADS.subscribe(),
-            given: operator_certs.clone(),
+            operator_certs: operator_certs.clone(),
             used: BTreeMap::new(),
-            complaint: String::new(),
-            warned: Duration::ZERO,
+            last_problem: String::new(),
+            warned_at: Duration::ZERO,
         };
         std::fs::read_dir(path).map_err(|error| folder.read_error("", error))?;
         folder.reload()?;
@@ -89,28 +88,27 @@ impl CertificateFolder {
         Ok(folder)
     }
 
-    /// Logs that the files have no effect, because the server uses no TLS.
-    pub(crate) fn warn_unused(&self) {
+    pub(crate) fn warn_unused_without_tls(&self) {
         tracing::warn!(folder = %self.path.display(), "the folder `tls` is not used: a server on loopback uses TLS only with `require_keys = true`");
     }
 
     /// Uses files that have changed. Each pair is handled separately, so that a wrong certificate
     /// does not prevent a revocation.
     fn reload(&mut self) -> Result<(), CertFileError> {
-        let served = self.reload_pair([CERTIFICATE, KEY], |folder, [certificate, key]| {
-            folder.given.set_server_cert(certificate, key)?;
-            folder.warned = Duration::ZERO;
+        let served = self.reload_file_pair([CERTIFICATE, KEY], |folder, [certificate, key]| {
+            folder.operator_certs.set_server_cert(certificate, key)?;
+            folder.warned_at = Duration::ZERO;
             tracing::info!(folder = %folder.path.display(), "the certificate in tls.crt is in use");
             Ok(())
         });
-        let trusted = self
-            .reload_pair([AUTHORITIES, REVOKED], |folder, [authorities, revoked]| {
-                folder.given.trust_client_cas(authorities, revoked)
+        let trusted =
+            self.reload_file_pair([AUTHORITIES, REVOKED], |folder, [authorities, revoked]| {
+                folder.operator_certs.trust_client_cas(authorities, revoked)
             });
         served.and(trusted)
     }
 
-    fn reload_pair(
+    fn reload_file_pair(
         &mut self,
         names: [&'static str; 2],
         apply: impl FnOnce(&mut Self, &[Vec<u8>; 2]) -> Result<(), CertError>,
@@ -144,7 +142,7 @@ impl CertificateFolder {
     }
 
     fn content_error(&self, files: [&'static str; 2], error: CertError) -> CertFileError {
-        CertFileError::Wrong(self.path.clone(), files.join(" and "), error)
+        CertFileError::Invalid(self.path.clone(), files.join(" and "), error)
     }
 
     /// Checks the files at intervals and on request, until the server stops.
@@ -153,39 +151,41 @@ impl CertificateFolder {
             self.warn_if_expiring();
             let is_requested = select! { biased;
                 Ok(()) = self.reloads.changed() => true,
-                () = clock::sleep(self.look_every) => false,
+                () = clock::sleep(self.poll_interval) => false,
             };
             let error = self.reload().err();
             let complaint = error.map_or_else(String::new, |error| error.to_string());
             if complaint.is_empty() && is_requested {
                 tracing::info!(folder = %self.path.display(), "the certificates were read again");
             }
-            if !complaint.is_empty() && (is_requested || complaint != self.complaint) {
+            if !complaint.is_empty() && (is_requested || complaint != self.last_problem) {
                 let until = self.expiry_hint();
                 tracing::error!("{complaint}; the previous certificates stay in use{until}");
             }
-            self.complaint = complaint;
+            self.last_problem = complaint;
         }
     }
 
     /// The end of a message that says how much time an operator has to mend the files.
     fn expiry_hint(&self) -> String {
-        self.given.expires_at().map_or_else(String::new, |ends| {
-            let days = ends.saturating_sub(clock::since_1970()).as_secs() / 86_400;
-            format!(", and the server's certificate expires in {days} days")
-        })
+        self.operator_certs
+            .expires_at()
+            .map_or_else(String::new, |ends| {
+                let days = ends.saturating_sub(clock::since_1970()).as_secs() / 86_400;
+                format!(", and the server's certificate expires in {days} days")
+            })
     }
 
     /// Logs that the certificate expires soon, or has expired.
     fn warn_if_expiring(&mut self) {
-        let Some(left) = self.given.time_left_if_expiring() else {
+        let Some(left) = self.operator_certs.time_left_if_expiring() else {
             return;
         };
         let now = clock::since_1970();
-        if now < self.warned + WARN_EVERY {
+        if now < self.warned_at + WARN_EVERY {
             return;
         }
-        self.warned = now;
+        self.warned_at = now;
         let days = left.as_secs() / 86_400;
         let folder = self.path.display();
         if left.is_zero() {
@@ -200,7 +200,9 @@ pub(crate) fn register_expiry_metric(registry: &Registry, certs: OperatorCerts) 
     let help = "Unix time at which the certificate in tls.crt ends; 0 without one.";
     let end = IntGauge::new("tenure_certificate_end_seconds", help).expect(VALID);
     register_on_scrape(registry, vec![Box::new(end.clone())], move || {
-        end.set(as_gauge(certs.expires_at().unwrap_or_default().as_secs()));
+        end.set(to_gauge_value(
+            certs.expires_at().unwrap_or_default().as_secs(),
+        ));
     });
 }
 
@@ -346,10 +348,10 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
             std::fs::write(folder.path().join("tls.key"), key).expect("there is room");
             read.reload().expect("they match");
             read.warn_if_expiring();
-            let logged = read.warned;
+            let logged = read.warned_at;
             assert_eq!(logged > Duration::ZERO, is_logged, "{year}");
             read.warn_if_expiring();
-            assert_eq!(read.warned, logged);
+            assert_eq!(read.warned_at, logged);
         }
     }
 

@@ -28,10 +28,10 @@ pub(crate) struct KeyRotation {
     security: ServerTls,
     config: PublishedConfig,
     sender: NodeSender,
-    told: watch::Sender<Keyring>,
-    look_every: Duration,
+    keyring: watch::Sender<Keyring>,
+    poll_interval: Duration,
     /// The content of the file when it was last read.
-    found: Option<Secrets>,
+    last_read: Option<Secrets>,
     /// Whether all servers are known to compute tokens from the same key.
     all_sign: bool,
     /// Grants and sessions that began at or before this moment may have tokens of the old key. None
@@ -39,8 +39,7 @@ pub(crate) struct KeyRotation {
     all_sign_since: Option<LogInstant>,
     /// Whether all servers are known to have the same keys.
     is_agreed: bool,
-    /// The last problem that was logged.
-    complaint: String,
+    last_problem: String,
 }
 
 impl KeyRotation {
@@ -51,20 +50,20 @@ impl KeyRotation {
         config: &PublishedConfig,
         sender: &NodeSender,
     ) -> (Self, SharedKeyring) {
-        let (keyring, keyrings) = watch::channel(security.keyring(secrets, false));
+        let (keyring, keyrings) = watch::channel(security.build_keyring(secrets, false));
         let rotation = Self {
             file: settings.token_key.path().to_owned(),
             secrets: secrets.clone(),
             security: security.clone(),
             config: config.clone(),
             sender: sender.clone(),
-            told: keyring,
-            look_every: settings.look_every,
-            found: None,
+            keyring,
+            poll_interval: settings.poll_interval,
+            last_read: None,
             all_sign: false,
             all_sign_since: None,
             is_agreed: false,
-            complaint: String::new(),
+            last_problem: String::new(),
         };
         (rotation, SharedKeyring(keyrings))
     }
@@ -75,26 +74,26 @@ impl KeyRotation {
     }
 
     async fn reload(&mut self) -> Result<(), Stopped> {
-        clock::sleep(self.look_every).await;
+        clock::sleep(self.poll_interval).await;
         let found = token_key::read(&self.file);
-        let before = std::mem::replace(&mut self.found, found.as_ref().ok().cloned());
-        let is_settled = before == self.found;
+        let before = std::mem::replace(&mut self.last_read, found.as_ref().ok().cloned());
+        let is_settled = before == self.last_read;
         let complaint = match found {
-            Ok(secrets) if secrets == self.secrets => self.compare_with_peers().await,
+            Ok(secrets) if secrets == self.secrets => self.compare_keys_with_peers().await,
             // While a file is written in parts, it may have only its first line for a moment, which
             // is valid too.
-            Ok(secrets) if !is_settled && self.drops_a_key(&secrets) => String::new(),
+            Ok(secrets) if !is_settled && self.is_key_dropped_by(&secrets) => String::new(),
             Ok(secrets) => self.switch_secrets(secrets).await?,
             Err(error) => format!("{error}; the previous key stays in use"),
         };
-        if !complaint.is_empty() && complaint != self.complaint {
+        if !complaint.is_empty() && complaint != self.last_problem {
             tracing::warn!("{complaint}");
         }
-        self.complaint = complaint;
+        self.last_problem = complaint;
         self.count_old_key_uses().await
     }
 
-    fn drops_a_key(&self, next: &Secrets) -> bool {
+    fn is_key_dropped_by(&self, next: &Secrets) -> bool {
         let is_retained = |one| next.per_key().any(|key| key == one);
         !self.secrets.per_key().all(is_retained)
     }
@@ -109,7 +108,7 @@ impl KeyRotation {
                  `tenure token-key --add` changes the key without a restart"
             ));
         }
-        if is_earlier_step(&self.secrets, &next) {
+        if is_earlier_rotation_step(&self.secrets, &next) {
             return Ok(format!(
                 "token key {file} is older than the keys in use, which stay in use until this server restarts: \
                  copy the newest file of the other servers here"
@@ -122,7 +121,7 @@ impl KeyRotation {
         self.sender
             .rotate_secrets(next.clone(), authorities)
             .await?;
-        let keyring = self.security.keyring(&next, false);
+        let keyring = self.security.build_keyring(&next, false);
         match next.second_key_role() {
             None => tracing::info!(key = keyring.key_ids(), "one token key is used"),
             Some(_) => tracing::info!(
@@ -130,7 +129,7 @@ impl KeyRotation {
                 "two token keys are accepted, and the first one signs"
             ),
         }
-        self.told.send_replace(keyring);
+        self.keyring.send_replace(keyring);
         self.secrets = next;
         (self.all_sign, self.all_sign_since, self.is_agreed) = (false, None, false);
         Ok(String::new())
@@ -138,7 +137,7 @@ impl KeyRotation {
 
     /// Asks the other servers for the IDs of their keys, until all have the same. Returns the
     /// differences. After a change, the others have one interval to read their files.
-    async fn compare_with_peers(&mut self) -> String {
+    async fn compare_keys_with_peers(&mut self) -> String {
         if self.is_agreed {
             return String::new();
         }
@@ -161,8 +160,8 @@ impl KeyRotation {
         self.is_agreed = is_agreed;
         if all_sign && !self.all_sign {
             self.all_sign = true;
-            let keyring = self.security.keyring(&self.secrets, true);
-            self.told.send_replace(keyring);
+            let keyring = self.security.build_keyring(&self.secrets, true);
+            self.keyring.send_replace(keyring);
         }
         others_keys.join("; ")
     }
@@ -170,18 +169,23 @@ impl KeyRotation {
     /// Counts the grants and sessions that need the old key. This starts when all servers compute
     /// tokens from the new one, because until then there may be more.
     async fn count_old_key_uses(&mut self) -> Result<(), Stopped> {
-        let before = self.told.borrow().older;
+        let before = self.keyring.borrow().old_token_count;
         let is_needed =
             self.secrets.second_key_role() == Some(SecondKeyRole::Old) && before != Some(0);
         if !is_needed || !self.all_sign {
             return Ok(());
         }
-        if self.all_sign_since.is_none() && is_up_to_date(&self.sender).await? {
-            self.all_sign_since = Some(self.sender.count_older_than(None).await?.now);
+        if self.all_sign_since.is_none() && has_applied_all_decided(&self.sender).await? {
+            self.all_sign_since = Some(self.sender.count_older_grants_sessions(None).await?.now);
         }
         if let Some(since) = self.all_sign_since {
-            let older = self.sender.count_older_than(Some(since)).await?.older;
-            self.told.send_modify(|keyring| keyring.older = Some(older));
+            let older = self
+                .sender
+                .count_older_grants_sessions(Some(since))
+                .await?
+                .older;
+            self.keyring
+                .send_modify(|keyring| keyring.old_token_count = Some(older));
         }
         Ok(())
     }
@@ -196,7 +200,7 @@ async fn fetch_peer_key_ids(config: &Config, dialer: &Dialer) -> Vec<(NodeId, Op
         let (dialer, http) = (dialer.clone(), member.http.clone());
         let id = spawn(async move {
             let address = resolve(&http).await.ok()?;
-            token_key::fetch_key_id(&dialer, address, &http).await
+            token_key::fetch_server_key_id(&dialer, address, &http).await
         });
         (member.node, id)
     });
@@ -218,13 +222,17 @@ fn has_common_key(theirs: &str, ours: &str) -> bool {
 /// compute, or they would refuse its own. A server that starts may have an old file, and no other
 /// server would refuse its connection. At least as many servers must differ from it as agree with
 /// it.
-pub(crate) async fn has_missed_steps(config: &Config, secrets: &Secrets, dialer: &Dialer) -> bool {
+pub(crate) async fn has_missed_rotation_steps(
+    config: &Config,
+    secrets: &Secrets,
+    dialer: &Dialer,
+) -> bool {
     let fetch = clock::timeout(START_TIMEOUT, fetch_peer_key_ids(config, dialer));
     let theirs = fetch.await.unwrap_or_default().into_iter();
-    is_outvoted(&token_key::key_id(secrets), theirs.filter_map(|(_, id)| id))
+    is_key_in_minority(&token_key::key_id(secrets), theirs.filter_map(|(_, id)| id))
 }
 
-fn is_outvoted(ours: &str, theirs: impl Iterator<Item = String>) -> bool {
+fn is_key_in_minority(ours: &str, theirs: impl Iterator<Item = String>) -> bool {
     let (mut agree, mut differ) = (1, 0);
     for theirs in theirs.filter(|theirs| has_common_key(theirs, ours)) {
         let is_understood = has_common_key(token_key::signing_key_id(&theirs), ours)
@@ -239,7 +247,7 @@ fn is_outvoted(ours: &str, theirs: impl Iterator<Item = String>) -> bool {
 
 /// Whether `next` is from an earlier step of the rotation than `now`. With it, this server would
 /// refuse tokens that others compute, or accept a key that was dropped.
-fn is_earlier_step(now: &Secrets, next: &Secrets) -> bool {
+fn is_earlier_rotation_step(now: &Secrets, next: &Secrets) -> bool {
     let (before, after) = (now.token_key(), next.token_key());
     let (second, next_second) = (token_key::second_key(now), token_key::second_key(next));
     if before == after {
@@ -250,9 +258,11 @@ fn is_earlier_step(now: &Secrets, next: &Secrets) -> bool {
 
 /// Whether this server has applied all commands that were decided before this call. They include all
 /// grants and sessions for which any server has computed a token.
-async fn is_up_to_date(sender: &NodeSender) -> Result<bool, Stopped> {
+async fn has_applied_all_decided(sender: &NodeSender) -> Result<bool, Stopped> {
     let (reply_tx, reply_rx) = oneshot::channel();
-    let conn = sender.open(Box::new(ReplySink(Some(reply_tx)))).await?;
+    let conn = sender
+        .open_connection(Box::new(ReplySink(Some(reply_tx))))
+        .await?;
     let request = Request {
         zone: ZoneId::default(),
         principal: Principal::Itself,
@@ -262,7 +272,7 @@ async fn is_up_to_date(sender: &NodeSender) -> Result<bool, Stopped> {
         claimant: None,
         timing: RequestTiming::default(),
         on_behalf_of: None,
-        ask: Query::Config.ask(false),
+        ask: Query::Config.into_request(false),
     };
     conn.submit(1, request).await;
     let reply = reply_rx.await.map_err(|_| Stopped);

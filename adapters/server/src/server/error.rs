@@ -28,10 +28,10 @@ pub enum StartError {
     )]
     OldKey(PathBuf),
     /// An address is in use, or does not belong to this machine.
-    #[error("can't listen for {what} at {address}: {error}")]
+    #[error("can't listen for {purpose} at {address}: {error}")]
     Listen {
         /// The purpose of the address: "peers", "native clients", "HTTP".
-        what: &'static str,
+        purpose: &'static str,
         /// The address.
         address: String,
         /// The error of the system.
@@ -41,10 +41,10 @@ pub enum StartError {
     #[error(
         "some addresses of this server are loopback, and others are not: use the same kind for all three ports, because TLS is on for all of them or for none"
     )]
-    Mixed,
+    MixedAddresses,
     /// The certificates that an operator provided cannot be used.
     #[error(transparent)]
-    Given(#[from] CertFileError),
+    OperatorCerts(#[from] CertFileError),
     /// Its certificate cannot be created.
     #[error(transparent)]
     Certificate(#[from] IssueError),
@@ -64,13 +64,13 @@ pub enum StartError {
     #[error(
         "{0} already belongs to a cluster: start without --restore if the backup is restored, or restore into an empty directory"
     )]
-    RestoreOver(PathBuf),
+    RestoreNotEmpty(PathBuf),
     /// The server was to restore a backup, but has no token key.
     #[error(
         "a backup has no token key: create the data directory, and copy the old cluster's key to {0}. If that key is lost, create a new one with `tenure token-key {word}`",
         word = crate::console::shell_quote::quote(.0.display())
     )]
-    RestoreKey(PathBuf),
+    RestoreWithoutKey(PathBuf),
     /// The backup can't be restored.
     #[error(transparent)]
     Backup(#[from] BackupError),
@@ -79,7 +79,7 @@ pub enum StartError {
         "{0} is empty. If this server never had data, start it once with --bootstrap. Otherwise its \
          disk is lost or not mounted, and a new cluster would know none of the locks"
     )]
-    Alone(PathBuf),
+    SoleMemberEmpty(PathBuf),
     /// The data directory is empty, and the settings name no cluster.
     #[error(
         "{0} is empty, and no cluster is configured: create one with --bootstrap or --restore, join one \
@@ -94,7 +94,7 @@ pub enum StartError {
     Bootstrap(#[from] BootstrapError),
     /// The data directory has agreed to another list of members.
     #[error(transparent)]
-    OtherList(#[from] MemberListMismatch),
+    MemberListMismatch(#[from] MemberListMismatch),
     /// The server cannot be a member with these addresses.
     #[error("{0}")]
     Founder(ConfigError),
@@ -109,7 +109,7 @@ pub enum StartError {
         "only {0} files and connections may be open at once, and the server itself needs {OWN_DESCRIPTORS}. \
          Raise the limit (`ulimit -Hn`, or LimitNOFILE= of systemd)"
     )]
-    Descriptors(usize),
+    FileLimitTooLow(usize),
     /// Another error of the system.
     #[error("{0}")]
     System(#[from] io::Error),
@@ -157,7 +157,7 @@ impl From<DiskError> for StartError {
             | DiskError::Full { .. }
             | DiskError::Append(_)
             | DiskError::NotSynced
-            | DiskError::SuperblockAway
+            | DiskError::SuperblockBusy
             | DiskError::Failed
             | DiskError::Io { .. } => Self::Disk(error),
         }

@@ -14,7 +14,7 @@ use tenure_rt::tls::OperatorCerts;
 #[test]
 fn a_token_key_that_changes_during_the_start_counts_for_certificates_too() {
     let folder = tempfile::tempdir().expect("there is room");
-    let settings = Settings::dev(folder.path(), 7600);
+    let settings = Settings::for_dev_server(folder.path(), 7600);
     let (before, after) = ([1; 32], Secrets::new([2; 32]));
     let found = after.clone().with_second_key(SecondKeyRole::Old, before);
     let secure = |secrets| {
@@ -26,18 +26,18 @@ fn a_token_key_that_changes_during_the_start_counts_for_certificates_too() {
         let listening = Listeners {
             peers: Listener::bind(any).await.expect("a port is free"),
             clients: Listener::bind(any).await.expect("a port is free"),
-            web: HttpListener::listen(any, None)
+            http: HttpListener::listen(any, None)
                 .await
                 .expect("a port is free"),
             has_tls: true,
-            given: OperatorCerts::default(),
+            operator_certs: OperatorCerts::default(),
         };
         let secured = listening.with_certificate(Some(secure(&found)), &after, &settings);
         secured.map(|(_, security)| security)
     });
     let security = security.expect("there is a runtime").expect("it starts");
     // This is the oldest authority whose certificates it accepts.
-    let named = |security: ServerTls| security.keyring(&after, false).authority;
+    let named = |security: ServerTls| security.build_keyring(&after, false).authority;
     assert_eq!(named(security), named(secure(&after)));
 }
 

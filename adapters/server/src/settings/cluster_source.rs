@@ -3,7 +3,7 @@
 use crate::token_key;
 use std::path::{Path, PathBuf};
 use tenure_core::base::ids::NodeId;
-use tenure_core::base::values::{Address, Invitation};
+use tenure_core::base::value_parsers::{Address, Invitation};
 use tenure_core::config::Config;
 
 /// How a server gets its cluster at its first start. Later the data directory says to which one it
@@ -17,13 +17,13 @@ pub enum ClusterSource {
     Bootstrap(Option<Box<Config>>),
     /// It founds a new cluster alone, with a random ID and the state of the backup in this file.
     Restore(PathBuf),
-    /// Like `Listed`, for development. Here a list of one member founds a cluster too, even if data
+    /// Like `ListedMember`, for development. Here a list of one member founds a cluster too, even if data
     /// was lost.
     Dev(Box<Config>),
     /// It joins an existing cluster.
     Join(Join),
     /// It has been started before, so the data directory says it.
-    Remembered,
+    FromDataDir,
 }
 
 impl ClusterSource {
@@ -32,7 +32,7 @@ impl ClusterSource {
         match self {
             Self::Listed(config) | Self::Dev(config) => Some(config),
             Self::Bootstrap(config) => config.as_deref(),
-            Self::Restore(_) | Self::Join(_) | Self::Remembered => None,
+            Self::Restore(_) | Self::Join(_) | Self::FromDataDir => None,
         }
     }
 }
@@ -50,7 +50,7 @@ pub struct Join {
 impl Join {
     /// Whether a server with this data directory needs the cluster's token key from elsewhere.
     /// Without TLS the answer to an invitation does not contain the key.
-    pub fn needs_key(&self, data: &Path, requires_keys: bool) -> bool {
+    pub fn needs_external_token_key(&self, data: &Path, requires_keys: bool) -> bool {
         let mut addresses = self.addresses.iter().flat_map(|at| Address::parse(at));
         // A server that has joined had a key, which may be in another place.
         let has_joined = data.join("superblock").exists();
@@ -72,14 +72,14 @@ pub enum JoinCredential {
 
 /// Where the token key is.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum TokenKey {
+pub enum TokenKeyLocation {
     /// In a file that all servers of the cluster share.
     Shared(PathBuf),
     /// In the server's data directory. The only server of a cluster creates it at its first start.
     Own(PathBuf),
 }
 
-impl TokenKey {
+impl TokenKeyLocation {
     /// The key in a data directory.
     pub fn in_data_dir(data: &Path) -> Self {
         Self::Own(token_key::path_in_data_dir(data))

@@ -3,7 +3,7 @@
 //! They are a setting of each server, and no part of the shared configuration. A server needs its
 //! certificate before it has a configuration, and balancers may differ between locations.
 
-use tenure_core::base::values::Address;
+use tenure_core::base::value_parsers::Address;
 
 /// Checks a host name or an IP address, which a certificate must be able to contain.
 ///

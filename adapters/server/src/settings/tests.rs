@@ -1,4 +1,4 @@
-use super::{ClusterSource, DEV_PORT, Join, JoinCredential, Settings, TokenKey};
+use super::{ClusterSource, DEV_PORT, Join, JoinCredential, Settings, TokenKeyLocation};
 use std::path::Path;
 use tenure_core::base::ids::NodeId;
 use tenure_core::config::Config;
@@ -34,7 +34,7 @@ fn eight_lines_make_a_member_of_three() {
     assert_eq!(listed(&settings).members().len(), 3);
     assert_eq!(settings.member.client, "127.0.0.1:7611");
     assert_eq!(settings.data, Path::new("/etc/data"));
-    let key = TokenKey::Shared("/etc/token.key".into());
+    let key = TokenKeyLocation::Shared("/etc/token.key".into());
     assert_eq!(settings.token_key, key);
 }
 
@@ -201,14 +201,14 @@ fn the_same_name_is_the_same_cluster() {
 
 #[test]
 fn trying_out_needs_no_file() {
-    let settings = Settings::dev(Path::new("tenure-dev"), DEV_PORT);
+    let settings = Settings::for_dev_server(Path::new("tenure-dev"), DEV_PORT);
     assert_eq!(settings.member.http, "127.0.0.1:7600");
     assert_eq!(
         settings.token_key,
-        TokenKey::Own("tenure-dev/token.key".into())
+        TokenKeyLocation::Own("tenure-dev/token.key".into())
     );
     let key = Path::new("k");
-    let third = Settings::dev_member(Path::new("d"), 7600, 3, 3, Some(key));
+    let third = Settings::for_dev_member(Path::new("d"), 7600, 3, 3, Some(key));
     assert_eq!(third.member.peer, "127.0.0.1:7622");
     assert_eq!(listed(&third).quorum(), 2);
 }
@@ -241,15 +241,15 @@ fn a_joining_server_names_its_addresses_and_the_members_to_ask() {
     assert_eq!(join.proof, Some(JoinCredential::Id(NodeId::new(4))));
     let (founder, _) = NEWCOMER.split_once("[join]").expect("it joins");
     let mut founder = parse(&founder.replace("token_key = \"token.key\"", ""));
-    assert_eq!(founder.origin, ClusterSource::Remembered);
-    assert_eq!(founder.bootstrap(), Ok(()));
+    assert_eq!(founder.origin, ClusterSource::FromDataDir);
+    assert_eq!(founder.set_bootstrap(), Ok(()));
     assert_eq!(founder.origin, ClusterSource::Bootstrap(None));
     assert_eq!(
         founder.token_key,
-        TokenKey::Own("/etc/data/token.key".into())
+        TokenKeyLocation::Own("/etc/data/token.key".into())
     );
-    assert!(parse(NEWCOMER).bootstrap().is_err());
-    assert!(parse(THREE).bootstrap().is_err());
+    assert!(parse(NEWCOMER).set_bootstrap().is_err());
+    assert!(parse(THREE).set_bootstrap().is_err());
 }
 
 #[test]

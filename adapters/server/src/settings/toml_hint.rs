@@ -9,7 +9,7 @@ pub(super) fn suggest_correction(message: &str, text: &str, at: usize) -> Option
     if line.contains(['\u{201c}', '\u{201d}', '\u{201e}', '\u{2018}', '\u{2019}']) {
         return Some("the quotes are curly: use straight ones, \"…\"".to_owned());
     }
-    if line.contains(is_odd_space) {
+    if line.contains(is_unsupported_space) {
         let hint = "the line has a special space character, such as U+00A0: use a plain space";
         return Some(hint.to_owned());
     }
@@ -26,7 +26,7 @@ pub(super) fn suggest_correction(message: &str, text: &str, at: usize) -> Option
 }
 
 /// A space character that TOML does not accept.
-fn is_odd_space(letter: char) -> bool {
+fn is_unsupported_space(letter: char) -> bool {
     let is_plain = matches!(letter, ' ' | '\t' | '\r' | '\n');
     letter.is_whitespace() && !is_plain || "\u{200b}\u{feff}\u{2060}".contains(letter)
 }

@@ -4,7 +4,7 @@ use super::resolve_path_field;
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tenure_core::base::values::{Address, ParsedDuration, trim_pasted};
+use tenure_core::base::value_parsers::{Address, ParsedDuration, trim_pasted_value};
 
 /// The default interval at which an unchanged state is repeated.
 const EVERY: Duration = Duration::from_secs(10);
@@ -17,7 +17,7 @@ pub struct Webhook {
     url: Url,
     token_file: Option<PathBuf>,
     ca_file: Option<PathBuf>,
-    every: Duration,
+    interval: Duration,
 }
 
 impl Webhook {
@@ -44,7 +44,7 @@ impl Webhook {
             url,
             token_file,
             ca_file,
-            every,
+            interval: every,
         })
     }
 
@@ -61,7 +61,7 @@ impl Webhook {
     }
 
     pub(crate) const fn interval(&self) -> Duration {
-        self.every
+        self.interval
     }
 }
 
@@ -78,7 +78,7 @@ pub(crate) struct Url {
 
 impl Url {
     fn parse(text: &str) -> Result<Self, String> {
-        let text = trim_pasted(text);
+        let text = trim_pasted_value(text);
         let (scheme, rest) = text.split_once("://").unwrap_or_default();
         let (has_tls, port) = match scheme.to_ascii_lowercase().as_str() {
             "http" => (false, 80),
@@ -118,7 +118,7 @@ impl Url {
         &self.authority
     }
 
-    pub(crate) fn target(&self) -> &str {
+    pub(crate) fn path_and_query(&self) -> &str {
         &self.target
     }
 }
@@ -175,7 +175,10 @@ mod tests {
         ] {
             let url = Url::parse(text).expect(text);
             let address = url.address().to_string();
-            assert_eq!([address.as_str(), url.authority(), url.target()], parts);
+            assert_eq!(
+                [address.as_str(), url.authority(), url.path_and_query()],
+                parts
+            );
             assert_eq!(url.has_tls(), has_tls);
         }
     }

@@ -1,7 +1,7 @@
 use super::{
     ACL, KeyParseError, RotationStep, TokenKeyError, generate, load, parse, read, to_file_text,
 };
-use crate::settings::TokenKey;
+use crate::settings::TokenKeyLocation;
 use rustix::fs::{XattrFlags, getxattr, setxattr};
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::ExitStatusExt as _;
@@ -16,7 +16,7 @@ const SIGXFSZ: i32 = 25;
 fn a_key_is_made_once_and_for_its_owner() {
     let folder = tempfile::tempdir().expect("there is room");
     let path = folder.path().join("token.key");
-    let own = TokenKey::Own(path.clone());
+    let own = TokenKeyLocation::Own(path.clone());
     assert!(matches!(load(&own), Err(TokenKeyError::Missing { .. })));
     let first = generate(&path).expect("it is made");
     assert_eq!(load(&own).expect("it is read"), first);
@@ -24,14 +24,17 @@ fn a_key_is_made_once_and_for_its_owner() {
     let mode = path.metadata().expect("it is there").permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
     assert!(generate(&path).is_err(), "a key is never overwritten");
-    assert_eq!(load(&TokenKey::Shared(path)).expect("it is read"), first);
+    assert_eq!(
+        load(&TokenKeyLocation::Shared(path)).expect("it is read"),
+        first
+    );
 }
 
 #[test]
 fn a_key_is_read_however_it_was_saved() {
     let folder = tempfile::tempdir().expect("there is room");
     let path = folder.path().join("token.key");
-    let shared = TokenKey::Shared(path.clone());
+    let shared = TokenKeyLocation::Shared(path.clone());
     let digits = "0f".repeat(32);
     for text in [
         format!("\u{feff}{digits}\r\n\r\n"),
@@ -101,11 +104,14 @@ fn a_step_that_is_cut_off_changes_nothing_and_can_be_repeated() {
 fn a_shared_key_is_never_made_up() {
     let folder = tempfile::tempdir().expect("there is room");
     let path = folder.path().join("token.key");
-    let shared = TokenKey::Shared(path.clone());
+    let shared = TokenKeyLocation::Shared(path.clone());
     assert!(matches!(load(&shared), Err(TokenKeyError::Missing { .. })));
     for garbage in ["", "zz", &"g".repeat(64), &"0".repeat(63), &"é".repeat(32)] {
         std::fs::write(&path, garbage).expect("there is room");
-        assert!(matches!(load(&shared), Err(TokenKeyError::Garbage { .. })));
+        assert!(matches!(
+            load(&shared),
+            Err(TokenKeyError::Malformed { .. })
+        ));
     }
 }
 
@@ -123,22 +129,31 @@ fn two_keys_are_read_and_what_is_wrong_is_named() {
     }
     for (text, wrong) in [
         (" \r\n".to_owned(), KeyParseError::Empty),
-        (format!("\nnew\n{first} old"), KeyParseError::Line(2)),
-        (format!("{first}\n\nnew"), KeyParseError::Second(3)),
-        (format!("{first}\n{second}"), KeyParseError::Second(2)),
-        (format!("{first}\n{second} ol"), KeyParseError::Second(2)),
+        (
+            format!("\nnew\n{first} old"),
+            KeyParseError::InvalidFirst(2),
+        ),
+        (format!("{first}\n\nnew"), KeyParseError::InvalidSecond(3)),
+        (
+            format!("{first}\n{second}"),
+            KeyParseError::InvalidSecond(2),
+        ),
+        (
+            format!("{first}\n{second} ol"),
+            KeyParseError::InvalidSecond(2),
+        ),
         (
             format!("{first}\n{second} old\n{}", "00".repeat(32)),
-            KeyParseError::Many,
+            KeyParseError::TooMany,
         ),
         (
             format!("{first}\n{} new", first.to_uppercase()),
-            KeyParseError::Twice,
+            KeyParseError::Duplicate,
         ),
     ] {
         std::fs::write(&path, text).expect("there is room");
         match read(&path) {
-            Err(TokenKeyError::Garbage(_, found)) => assert_eq!(found, wrong),
+            Err(TokenKeyError::Malformed(_, found)) => assert_eq!(found, wrong),
             other => panic!("{wrong}: {other:?}"),
         }
     }
@@ -157,7 +172,7 @@ fn a_rotation_goes_step_by_step_and_leaves_the_file_to_its_readers() {
     };
     let is_refused = |step| {
         assert!(
-            matches!(take(step), Err(TokenKeyError::Step { .. })),
+            matches!(take(step), Err(TokenKeyError::WrongStep { .. })),
             "{step:?}"
         )
     };

@@ -9,7 +9,7 @@ use tenure_rt::{block_on, spawn};
 #[derive(Clone, Copy)]
 enum MockBehavior {
     /// Answers with this status and document.
-    Says(u16, &'static str),
+    Responds(u16, &'static str),
     /// Reads the request and closes the connection.
     HangsUp,
     /// Accepts the connection and never answers, like a stopped process.
@@ -17,7 +17,7 @@ enum MockBehavior {
 }
 
 const NO_QUORUM: MockBehavior =
-    MockBehavior::Says(503, r#"{"code":"no-quorum","detail":"no quorum serves"}"#);
+    MockBehavior::Responds(503, r#"{"code":"no-quorum","detail":"no quorum serves"}"#);
 
 /// Starts a mock server that treats its requests in this order, and all further ones like the last.
 async fn server(does: &'static [MockBehavior]) -> String {
@@ -43,7 +43,7 @@ async fn server(does: &'static [MockBehavior]) -> String {
 async fn answer(mut caller: Stream, does: MockBehavior) {
     let read = caller.read(&mut BytesMut::new()).await;
     assert!(read.is_ok_and(|read| read > 0), "it asks something");
-    if let MockBehavior::Says(status, document) = does {
+    if let MockBehavior::Responds(status, document) = does {
         let text = format!("HTTP/1.1 {status} OK\r\n\r\n{document}");
         let written = caller.write_all(&mut BytesMut::from(text.as_bytes())).await;
         written.expect("it listens");
@@ -53,7 +53,7 @@ async fn answer(mut caller: Stream, does: MockBehavior) {
 async fn send_request(servers: Vec<String>, timeout: Duration) -> Result<Value, Error> {
     let service = Http::new(servers).expect("there are servers");
     let mut request = build_request("POST", "/v1/locks/a", &[]);
-    request.key = Some("k");
+    request.idempotency_key = Some("k");
     service.send_with_failover(request, timeout).await
 }
 
@@ -73,8 +73,8 @@ fn what_no_server_began_was_not_done() {
 
 #[test]
 fn what_may_have_been_done_stays_so() {
-    const UNKNOWN: MockBehavior = MockBehavior::Says(503, r#"{"code":"outcome-unknown"}"#);
-    const WAITS: MockBehavior = MockBehavior::Says(202, "{}");
+    const UNKNOWN: MockBehavior = MockBehavior::Responds(503, r#"{"code":"outcome-unknown"}"#);
+    const WAITS: MockBehavior = MockBehavior::Responds(202, "{}");
     assert_eq!(
         outcome(&[MockBehavior::HangsUp, NO_QUORUM]),
         Outcome::Unknown
@@ -89,7 +89,7 @@ fn a_server_that_hangs_is_left_for_another_one() {
     let result = block_on(async {
         let servers = vec![
             server(&[MockBehavior::Hangs]).await,
-            server(&[MockBehavior::Says(200, "{}")]).await,
+            server(&[MockBehavior::Responds(200, "{}")]).await,
         ];
         send_request(servers, TIMEOUT).await
     });
@@ -99,14 +99,17 @@ fn a_server_that_hangs_is_left_for_another_one() {
 /// Such a server has a quorum, but too few members for new locks. It goes on with waiting claims.
 #[test]
 fn a_claim_stays_where_it_waits_while_nothing_new_is_taken() {
-    const NOT_READY: MockBehavior = MockBehavior::Says(503, r#"{"code":"not-ready"}"#);
+    const NOT_READY: MockBehavior = MockBehavior::Responds(503, r#"{"code":"not-ready"}"#);
     let result = block_on(async {
         let servers = vec![
             server(&[MockBehavior::Hangs, NOT_READY]).await,
-            server(&[MockBehavior::Says(200, "{}")]).await,
+            server(&[MockBehavior::Responds(200, "{}")]).await,
         ];
         send_request(servers, READY_CHECK_AFTER * 3 / 2).await
     });
     let result = result.expect("the runtime starts");
-    assert!(matches!(result, Err(Error::Unavailable { .. })), "{result:?}");
+    assert!(
+        matches!(result, Err(Error::Unavailable { .. })),
+        "{result:?}"
+    );
 }

@@ -56,7 +56,7 @@ impl InProcessState {
         let command = self.build_command(operation);
         command.check()?;
         let (mut answer, mut after) = (None, Vec::new());
-        for event in self.apply(&[log_codec::encode(&command)]) {
+        for event in self.apply_commands(&[log_codec::encode(&command)]) {
             match event {
                 Event::Answered {
                     command_id: to,
@@ -74,15 +74,15 @@ impl InProcessState {
     }
 
     /// Moves the time forward, with a stop at each deadline.
-    pub(super) fn advance(&mut self, time: Duration) {
+    pub(super) fn advance_time(&mut self, time: Duration) {
         let then = self.now.plus(time);
         while let Some(due) = self.machine.next_deadline().filter(|due| *due <= then) {
             self.now = self.now.max(due);
-            let events = self.apply(&[]);
+            let events = self.apply_commands(&[]);
             self.on_machine_events(events);
         }
         self.now = then;
-        let events = self.apply(&[]);
+        let events = self.apply_commands(&[]);
         self.on_machine_events(events);
     }
 
@@ -103,7 +103,7 @@ impl InProcessState {
         }
     }
 
-    fn apply(&mut self, commands: &[Bytes]) -> Vec<Event> {
+    fn apply_commands(&mut self, commands: &[Bytes]) -> Vec<Event> {
         let kind = if commands.is_empty() {
             EntryKind::Noop
         } else {
@@ -145,7 +145,7 @@ impl InProcessState {
                 | Event::SessionKilled { .. } => continue,
             };
             let bytes = log_codec::encode(&self.build_command(operation));
-            events.extend(self.apply(&[bytes]));
+            events.extend(self.apply_commands(&[bytes]));
         }
     }
 }

@@ -28,7 +28,7 @@ impl PeersFile {
 
     /// Stores the `known` data directories if that of `peer` is new. So other peers can connect
     /// although the disk is full, or hangs.
-    pub(super) async fn record(
+    pub(super) async fn store_if_new_peer(
         &self,
         peer: NodeId,
         known: impl Fn() -> PeerIncarnations,

@@ -11,7 +11,7 @@ use tenure_core::config::{Config, Membership};
 use tenure_core::wire::peer::HelloRefusal;
 use tenure_host::HostError;
 use tenure_host::metrics::ConnectionRefusal;
-use tenure_rt::tls::is_other_cluster;
+use tenure_rt::tls::is_other_cluster_error;
 
 /// How many refusals are remembered, so that each is logged only once. Unknown servers may use any
 /// number.
@@ -25,18 +25,18 @@ pub(super) struct HelloRefusalLog {
     logged: Vec<(NodeId, Option<HelloRefusal>)>,
     /// The members that refuse this server, with the reason. A member is removed when it admits
     /// this server.
-    unwelcome_at: BTreeMap<NodeId, HelloRefusal>,
+    refused_by: BTreeMap<NodeId, HelloRefusal>,
 }
 
 impl HelloRefusalLog {
     /// `peer` and this server have admitted each other.
-    pub(super) fn forget(&mut self, peer: NodeId) {
+    pub(super) fn clear_peer_refusals(&mut self, peer: NodeId) {
         self.logged.retain(|(node, _)| *node != peer);
-        self.unwelcome_at.remove(&peer);
+        self.refused_by.remove(&peer);
     }
 
     /// Whether this has not been logged yet.
-    fn is_unlogged(&mut self, peer: NodeId, refusal: Option<HelloRefusal>) -> bool {
+    fn mark_logged(&mut self, peer: NodeId, refusal: Option<HelloRefusal>) -> bool {
         let entry = (peer, refusal);
         if self.logged.contains(&entry) {
             return false;
@@ -56,10 +56,10 @@ impl HelloRefusalLog {
         // which may be gone. So the latest ones are checked, too.
         let latest = config.shared().membership();
         let mut voters = [config.membership(), &latest].into_iter();
-        voters.find_map(|voters| self.fatal_error_among(voters, config))
+        voters.find_map(|voters| self.fatal_error_for_voters(voters, config))
     }
 
-    fn fatal_error_among(&self, voters: &Membership, config: &Config) -> Option<HostError> {
+    fn fatal_error_for_voters(&self, voters: &Membership, config: &Config) -> Option<HostError> {
         let me = config.me();
         let knows_itself = config.shared().member(me).is_some();
         let is_final = |refusal: &HelloRefusal| match refusal {
@@ -79,7 +79,7 @@ impl HelloRefusalLog {
         };
         let votes = |node| voters.role(node).is_some();
         let counts = |(node, cause): &(&NodeId, &HelloRefusal)| votes(**node) && is_final(cause);
-        let refusing: Vec<_> = self.unwelcome_at.iter().filter(counts).collect();
+        let refusing: Vec<_> = self.refused_by.iter().filter(counts).collect();
         if voters.seats().len() - refusing.len() >= voters.quorum() {
             return None;
         }
@@ -96,10 +96,10 @@ impl HelloRefusalLog {
 }
 
 /// The cluster of the other server, if a connection ended because it is not this one's.
-const fn other_cluster(ended: &LinkError) -> Option<ClusterId> {
+const fn foreign_cluster_id(ended: &LinkError) -> Option<ClusterId> {
     match ended {
         LinkError::Refused(HelloRefusal::Cluster { found: other, .. })
-        | LinkError::Unwelcome {
+        | LinkError::RefusedByPeer {
             refusal: HelloRefusal::Cluster {
                 expected: other, ..
             },
@@ -120,15 +120,21 @@ impl MeshState {
     ) {
         let name = peer.map(|peer| format!("server {peer}"));
         let name = name.as_deref().unwrap_or("an unknown server");
-        let (own, other) = (self.published.current().cluster(), other_cluster(ended));
+        let (own, other) = (
+            self.published.current().cluster(),
+            foreign_cluster_id(ended),
+        );
         if let Some(successor) = other.filter(|other| other.succeeds(own)) {
-            return self.sender.fail(HostError::Superseded(successor)).await;
+            return self
+                .sender
+                .stop_with_error(HostError::Superseded(successor))
+                .await;
         }
         let is_predecessor = other.is_some_and(|other| own.succeeds(other));
         match ended {
-            LinkError::Refused(refusal) | LinkError::Unwelcome { refusal, .. } => {
+            LinkError::Refused(refusal) | LinkError::RefusedByPeer { refusal, .. } => {
                 let is_news =
-                    lock(&self.refusals).is_unlogged(peer.unwrap_or_default(), Some(*refusal));
+                    lock(&self.refusals).mark_logged(peer.unwrap_or_default(), Some(*refusal));
                 let waits = matches!(refusal, HelloRefusal::NotApproved { .. });
                 match (is_news, waits) {
                     (true, true) => tracing::warn!("{name} at {address}: {ended}"),
@@ -141,27 +147,30 @@ impl MeshState {
                 }
                 if let LinkError::Refused(_) = ended {
                     self.sender
-                        .refused_connections()
-                        .count(ConnectionRefusal::PeerUnwelcome);
+                        .refused_connections_metric()
+                        .count(ConnectionRefusal::PeerRefused);
                 }
-                if let (LinkError::Unwelcome { refusal, .. }, Some(peer)) = (ended, peer) {
+                if let (LinkError::RefusedByPeer { refusal, .. }, Some(peer)) = (ended, peer) {
                     self.on_refused_by(peer, *refusal).await;
                 }
             }
             LinkError::Stopped(_) => {}
-            LinkError::Io(error) if is_other_cluster(error) => {
+            LinkError::Io(error) if is_other_cluster_error(error) => {
                 // This is an error in a configuration too, and is logged once.
-                if lock(&self.refusals).is_unlogged(peer.unwrap_or_default(), None) {
+                if lock(&self.refusals).mark_logged(peer.unwrap_or_default(), None) {
                     tracing::error!("{name} at {address}: {error}");
                 }
             }
-            LinkError::Io(_) | LinkError::Silent | LinkError::Closed | LinkError::Unproved => {
+            LinkError::Io(_)
+            | LinkError::TimedOut
+            | LinkError::Closed
+            | LinkError::CertificateInvalid => {
                 tracing::debug!("{name} at {address}: {ended}");
             }
-            LinkError::Frame(_) | LinkError::Order => {
+            LinkError::Frame(_) | LinkError::UnexpectedFrame => {
                 self.sender
-                    .refused_connections()
-                    .count(ConnectionRefusal::PeerGarbage);
+                    .refused_connections_metric()
+                    .count(ConnectionRefusal::PeerBadProtocol);
                 tracing::warn!("{name} at {address}: {ended}");
             }
         }
@@ -173,11 +182,11 @@ impl MeshState {
         let config = self.published.current();
         let verdict = {
             let mut refusals = lock(&self.refusals);
-            refusals.unwelcome_at.insert(at, refusal);
+            refusals.refused_by.insert(at, refusal);
             refusals.fatal_error(&config)
         };
         if let Some(error) = verdict {
-            self.sender.fail(error).await;
+            self.sender.stop_with_error(error).await;
         }
     }
 }

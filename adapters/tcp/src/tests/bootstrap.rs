@@ -29,8 +29,15 @@ struct FoundingServer {
 impl FoundingServer {
     async fn wait_for_report(&mut self, messages: &str) {
         let report = self.waits.wait_for(|text| text.contains(messages));
-        let found = clock::timeout(TIMEOUT, report).await.map(|found| found.is_ok());
-        assert_eq!(found, Some(true), "{messages:?}: {:?}", *self.waits.borrow());
+        let found = clock::timeout(TIMEOUT, report)
+            .await
+            .map(|found| found.is_ok());
+        assert_eq!(
+            found,
+            Some(true),
+            "{messages:?}: {:?}",
+            *self.waits.borrow()
+        );
     }
 
     async fn end(self) -> Result<Founders, BootstrapError> {
@@ -49,7 +56,8 @@ async fn start_founding() -> (FoundingServer, Listener) {
     };
     let members = [(ONE, one), (TWO, two)].map(member).to_vec();
     let config = Config::new(CLUSTER, ONE, members).expect("it is right");
-    let bootstrap = Bootstrap::begin(config, None, Incarnation::new(10)).expect("it kept nothing");
+    let bootstrap =
+        Bootstrap::start_or_resume(config, None, Incarnation::new(10)).expect("it kept nothing");
     let (reports, waits) = watch::channel(String::new());
     let end = spawn(async move {
         bootstrap_cluster(

@@ -1,7 +1,7 @@
 //! Connections between servers, and servers that must not connect.
 
 use super::{NoLog, exchange, listen, test};
-use crate::{Contacts, Mesh, StorePeers};
+use crate::{Mesh, PeerAddresses, StorePeers};
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
@@ -66,9 +66,8 @@ impl NodeInterface for Echo {
 }
 
 struct Server {
-    heard: Arc<Mutex<Vec<String>>>,
-    /// Configurations that the node announces next.
-    told: Arc<Mutex<Vec<Config>>>,
+    events: Arc<Mutex<Vec<String>>>,
+    next_configs: Arc<Mutex<Vec<Config>>>,
     sender: NodeSender,
     end: JoinHandle<Result<(), HostError>>,
 }
@@ -80,20 +79,27 @@ impl Server {
                 clock::sleep(Duration::from_millis(1)).await;
             }
         });
-        let events = || self.heard.lock().expect("no test panics in it").clone();
-        assert!(seen.await.is_some(), "no {count} x {expected}: {:?}", events());
+        let events = || self.events.lock().expect("no test panics in it").clone();
+        assert!(
+            seen.await.is_some(),
+            "no {count} x {expected}: {:?}",
+            events()
+        );
     }
 
     /// Lets the node announce another configuration.
     async fn set_config(&self, config: Config) {
-        self.told.lock().expect("no test panics in it").push(config);
+        self.next_configs
+            .lock()
+            .expect("no test panics in it")
+            .push(config);
         // This input makes the host call the node.
         let linked = self.sender.report_link_state(NodeId::new(99), false).await;
         linked.expect("it runs");
     }
 
     fn count(&self, expected: &str) -> usize {
-        let events = self.heard.lock().expect("no test panics in it");
+        let events = self.events.lock().expect("no test panics in it");
         events.iter().filter(|line| *line == expected).count()
     }
 }
@@ -125,7 +131,7 @@ fn start_with_dialer(
     let (sender, inbox) = NodeSender::new();
     let handshake = PeerHandshake::new(config.clone(), Incarnation::new(incarnation), Boot::new(1));
     let (publisher, published) = config_channel(config.clone());
-    let contacts = Contacts::default();
+    let contacts = PeerAddresses::default();
     let at = (contacts, dialer);
     let mesh = Mesh::start(at, published, handshake, store, listener, sender.clone());
     let events = Arc::<Mutex<Vec<String>>>::default();
@@ -138,8 +144,8 @@ fn start_with_dialer(
     let echo = Echo(Arc::clone(&events), Arc::clone(&next_configs));
     let host = Host::new(echo, NoLog, mesh, inbox, options).with_publisher(publisher);
     Server {
-        heard: events,
-        told: next_configs,
+        events,
+        next_configs,
         sender,
         end: spawn(host.run()),
     }
@@ -468,15 +474,15 @@ fn a_server_that_was_removed_while_it_was_away_hears_of_it() {
 /// How often data was to be stored, and the stored data, if there is space.
 #[derive(Default)]
 struct StoredPeers {
-    asked: usize,
-    kept: Option<BTreeMap<NodeId, Incarnation>>,
+    attempts: usize,
+    stored: Option<BTreeMap<NodeId, Incarnation>>,
 }
 
 fn store_on(page: Arc<Mutex<StoredPeers>>) -> StorePeers {
     Box::new(move |incarnations| {
         let mut page = page.lock().expect("no test panics in it");
-        page.asked += 1;
-        let stored = page.kept.as_mut();
+        page.attempts += 1;
+        let stored = page.stored.as_mut();
         let stored = stored.ok_or_else(|| io::Error::other("the disk is full"))?;
         stored.clone_from(incarnations);
         Ok(())
@@ -493,14 +499,14 @@ fn no_peer_is_let_in_that_is_not_remembered_first() {
         let peers = || page.lock().expect("no test panics in it");
         let one = start_with(&all, listener_1, 101, store_on(Arc::clone(&page)));
         let two = start(&changed(&all, 2, &[]), listener_2, 102);
-        while peers().asked < 3 {
+        while peers().attempts < 3 {
             clock::sleep(Duration::from_millis(1)).await;
         }
         assert_eq!((one.count("2 up"), two.count("1 up")), (0, 0));
-        peers().kept = Some(BTreeMap::new());
+        peers().stored = Some(BTreeMap::new());
         one.wait_for("2 said 5", 1).await;
         let expected = BTreeMap::from([(NodeId::new(2), Incarnation::new(102))]);
-        assert_eq!(peers().kept, Some(expected));
+        assert_eq!(peers().stored, Some(expected));
     });
 }
 
@@ -545,7 +551,7 @@ fn a_full_disk_keeps_out_no_peer_that_is_known() {
         let seen_by = |me| changed(&old, me, std::slice::from_ref(&arrives));
         let page = Arc::<Mutex<StoredPeers>>::default();
         let peers = || page.lock().expect("no test panics in it");
-        peers().kept = Some(BTreeMap::new());
+        peers().stored = Some(BTreeMap::new());
         let one = start_with(&seen_by(1), next(), 101, store_on(Arc::clone(&page)));
         let two = start(&seen_by(2), next(), 102);
         let three = start(&seen_by(3), next(), 103);
@@ -557,11 +563,11 @@ fn a_full_disk_keeps_out_no_peer_that_is_known() {
         one.set_config(changed(&old, 1, &[arrives.clone(), leaves]))
             .await;
         one.wait_for("3 down", 1).await;
-        peers().kept = None;
-        let attempts = peers().asked;
+        peers().stored = None;
+        let attempts = peers().attempts;
         let again = start(&seen_by(2), next(), 102);
         one.wait_for("2 up", 2).await;
-        assert_eq!(peers().asked, attempts, "there is nothing new of it");
+        assert_eq!(peers().attempts, attempts, "there is nothing new of it");
         drop((two, three, again));
     });
 }

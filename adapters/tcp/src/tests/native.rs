@@ -1,7 +1,7 @@
 //! Clients of a server whose node answers according to a script.
 
 use super::{NoLog, exchange, listen, test};
-use crate::native;
+use crate::native_server;
 use bytes::BytesMut;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -119,7 +119,7 @@ async fn serve((listener, address): (Listener, String), timeout: Duration) -> Se
         },
     );
     drop(spawn(host.run()));
-    drop(spawn(native::serve_with_timeout(
+    drop(spawn(native_server::serve_with_auth_timeout(
         listener,
         config_channel(config).1,
         (sender, ConnectionLimit::for_one_protocol(8)),
@@ -265,12 +265,16 @@ fn a_declared_length_of_4_gib_is_answered_and_closed() {
         bytes.extend([0xff; 4]);
         let mut received = exchange(&server.address, &bytes).await;
         let mut caller = ClientConnection::default();
-        let hello = caller.read_response(&mut received).expect("it is an answer");
+        let hello = caller
+            .read_response(&mut received)
+            .expect("it is an answer");
         assert!(matches!(
             hello.expect("it came").message,
             ServerMessage::Hello { .. }
         ));
-        let message = caller.read_response(&mut received).expect("it is an answer");
+        let message = caller
+            .read_response(&mut received)
+            .expect("it is an answer");
         let ServerMessage::Rejected(rejection) = message.expect("it came").message else {
             panic!("it took a string of 4 GiB");
         };

@@ -11,7 +11,7 @@ impl Client {
     /// Handles the answer to a question about a grant's remaining time, which was sent at `sent`.
     pub(in crate::client) fn on_grant_verified(&mut self, sent: HostTime, verdict: &Verdict) {
         let fence = verdict.fence;
-        let Some(hold) = self.holds.get_mut(&fence) else {
+        let Some(hold) = self.grants.get_mut(&fence) else {
             return;
         };
         let end = |ms| lease_validity::valid_until(sent, Duration::from_millis(ms));
@@ -19,16 +19,16 @@ impl Client {
             if self.is_being_converted(fence) {
                 return self.retry_renewal_later(fence); // it may be converted already
             }
-            return drop(self.lose_grant(fence, Loss::Refused));
+            return drop(self.mark_grant_lost(fence, Loss::Refused));
         };
         hold.until = held.remaining_ms.map_or(HostTime::MAX, end);
-        hold.last = held.revoked_ms.map(end);
-        (hold.is_unsure, hold.renew_at) = (false, HostTime::MAX);
+        hold.revoke_at = held.revoked_ms.map(end);
+        (hold.needs_verify, hold.renew_at) = (false, HostTime::MAX);
         if hold.is_undelivered() {
             return self.deliver_grant(fence);
         }
-        hold.jeopardy = false;
-        if let Some(hold) = self.holds.get(&fence) {
+        hold.in_jeopardy = false;
+        if let Some(hold) = self.grants.get(&fence) {
             self.emit_grant_event(fence, self.current_grant_event(hold));
         }
         self.schedule_wake(self.now);
@@ -37,14 +37,14 @@ impl Client {
     /// Asks the cluster about a grant at once, because something may have happened to it. A renewal
     /// in progress may have been answered before that, so its answer no longer counts.
     pub(in crate::client) fn recheck_grant(&mut self, fence: Fence) {
-        let Some(hold) = self.holds.get_mut(&fence) else {
+        let Some(hold) = self.grants.get_mut(&fence) else {
             return;
         };
         (hold.renewing, hold.renew_at) = (None, self.now);
-        match hold.life {
+        match hold.lifetime {
             Lifetime::Session => self.recheck_session(),
-            Lifetime::Lease { .. } => hold.is_unsure = !hold.renews,
-            Lifetime::Static | Lifetime::Fixed { .. } => hold.is_unsure = true,
+            Lifetime::Lease { .. } => hold.needs_verify = !hold.renews,
+            Lifetime::Static | Lifetime::Fixed { .. } => hold.needs_verify = true,
         }
         self.schedule_wake(self.now);
     }

@@ -95,7 +95,7 @@ fn a_session_that_was_closed_while_no_server_was_there_is_closed_later() {
     make_reachable(&mut world);
     world.answer(&Reply::Resumed);
     let requests: Vec<ClientRequest> = world
-        .asked
+        .requests
         .iter()
         .map(|requests| requests.request.ask.clone())
         .collect();
@@ -107,13 +107,14 @@ fn a_session_that_was_closed_while_no_server_was_there_is_closed_later() {
     let session = SESSION;
     // A new claim in the meantime belongs to the next session.
     world.call(acquire(Lifetime::Session, 0));
-    assert_eq!(world.asked.len(), 1);
+    assert_eq!(world.requests.len(), 1);
     world.answer(&decided(Answer::SessionClosed { session }, None));
     let requests = world.answer(&opened()).ask;
     assert!(matches!(requests, ClientRequest::OpenSession { .. }));
-    assert!(is_claim(&world.asked[0].request.ask));
+    assert!(is_claim(&world.requests[0].request.ask));
     world.advance(3_400);
-    let is_keep_alive = |request: &ClientRequest| matches!(request, ClientRequest::KeepAlive { .. });
+    let is_keep_alive =
+        |request: &ClientRequest| matches!(request, ClientRequest::KeepAlive { .. });
     assert_eq!(
         world.open_requests(is_keep_alive).len(),
         1,
@@ -127,7 +128,7 @@ fn after_an_outage_a_claim_that_was_given_up_is_settled_before_the_next_one() {
     for life in [Lifetime::Session, Lifetime::Static] {
         let mut world = World::with_session();
         world.call(acquire(life, 60_000));
-        let first = world.asked[0].request.client;
+        let first = world.requests[0].request.client;
         make_unreachable(&mut world);
         world.advance(300_000);
         let again = world.call(acquire(life, 0));
@@ -158,12 +159,14 @@ fn after_an_outage_a_claim_that_was_given_up_is_settled_before_the_next_one() {
         assert_eq!(settled.wait_ms, 0, "the retry must not be queued");
         let number = claims[0].number;
         world.reply(number, &granted_in_session(life));
-        world.asked.remove(0); // the claim itself
+        world.requests.remove(0); // the claim itself
         for case in ["at once", "also on the next connection"] {
-            let requests = world.asked.iter().map(|one| &one.request.ask);
+            let requests = world.requests.iter().map(|one| &one.request.ask);
             let requests: Vec<&ClientRequest> = requests.collect();
             let release = requests.iter().position(|request| is_release(request));
-            let claim = requests.iter().position(|request| is_claim_for(request, &path()));
+            let claim = requests
+                .iter()
+                .position(|request| is_claim_for(request, &path()));
             assert!(release.is_some() && claim > release, "{case}: {requests:?}");
             world.fail_over();
             world.answer_keep_alives();
@@ -189,10 +192,10 @@ fn seq_of(client: &command::RetryIdentity) -> u64 {
 fn a_wait_in_a_session_is_ended_by_the_session() {
     let mut world = World::with_session();
     let call = world.call(acquire(Lifetime::Session, 60_000));
-    let claim = world.asked.remove(0).number;
+    let claim = world.requests.remove(0).number;
     world.reply(claim, &queued());
     world.step(Input::Abandon { call });
-    let cancel = world.asked.remove(0).request;
+    let cancel = world.requests.remove(0).request;
     assert_eq!(cancel.ask, ClientRequest::Cancel { ticket: TICKET });
     assert_eq!(seq_of(&cancel.client), 2);
 }
@@ -211,7 +214,7 @@ fn a_cancelled_claim_without_a_final_answer_does_not_block_its_lock() {
         assert_eq!(world.servers.len(), 2, "the next server is asked");
         world.answer(&refused(Refusal::Cancelled));
         world.answer(&granted(Lifetime::Static));
-        assert!(world.heard.iter().any(|output| is_ok(output, again)));
+        assert!(world.outputs.iter().any(|output| is_ok(output, again)));
     }
 }
 
@@ -228,7 +231,7 @@ fn as_many_waits_as_a_session_can_have_are_all_ended() {
         let renew = true;
         calls.push(world.call(ClientCall::Acquire { acquire, renew }));
     }
-    let claims = core::mem::take(&mut world.asked);
+    let claims = core::mem::take(&mut world.requests);
     for (ticket, claim) in (1..).map(TicketId::new).zip(&claims) {
         let position = 1;
         world.reply(
@@ -241,14 +244,17 @@ fn as_many_waits_as_a_session_can_have_are_all_ended() {
         world.step(Input::Abandon { call });
     }
     let mut ended = 0;
-    while !world.asked.is_empty() {
-        let incoming = world.asked.remove(0);
+    while !world.requests.is_empty() {
+        let incoming = world.requests.remove(0);
         let ClientRequest::Cancel { ticket } = incoming.request.ask else {
             panic!("{incoming:?}")
         };
         let of = usize::try_from(ticket.get()).unwrap();
         world.reply(claims[of - 1].number, &refused(Refusal::Cancelled));
-        world.reply(incoming.number, &decided(Answer::Cancelled { ticket }, None));
+        world.reply(
+            incoming.number,
+            &decided(Answer::Cancelled { ticket }, None),
+        );
         ended += 1;
     }
     assert_eq!(ended, claims.len());
@@ -274,10 +280,13 @@ fn a_conversion_that_was_given_up_is_known_in_the_end() {
     };
     let request = world.answer(&decided(Answer::Granted(became), Some(TOKEN)));
     assert!(matches!(request.ask, ClientRequest::Convert(_)));
-    let fences = world.asked.iter().map(|request| match &request.request.ask {
-        ClientRequest::Release { proof, .. } => proof.fence.get(),
-        other => panic!("{other:?}"),
-    });
+    let fences = world
+        .requests
+        .iter()
+        .map(|request| match &request.request.ask {
+            ClientRequest::Release { proof, .. } => proof.fence.get(),
+            other => panic!("{other:?}"),
+        });
     assert_eq!(fences.collect::<Vec<_>>(), [17, 18]);
 }
 
@@ -303,7 +312,10 @@ fn what_proves_a_grant_of_a_lost_session_is_asked_outside_of_the_next_one() {
         proof: of_lost,
         to,
     }));
-    let clients = world.asked.iter().map(|incoming| incoming.request.client);
+    let clients = world
+        .requests
+        .iter()
+        .map(|incoming| incoming.request.client);
     let is_named = |client| matches!(client, command::RetryIdentity::Key(_));
     assert_eq!(clients.filter(|client| is_named(*client)).count(), 2);
 }

@@ -60,14 +60,14 @@ fn more_is_believed_as_long_as_the_old_grant_was() {
         matches!(request.client, command::RetryIdentity::Key(_)),
         "a retry is known"
     );
-    assert_eq!(world.heard[0], lost(Loss::Converted));
-    assert!(is_ok(&world.heard[1], call));
+    assert_eq!(world.outputs[0], lost(Loss::Converted));
+    assert!(is_ok(&world.outputs[1], call));
     assert_eq!(world.client.valid_until(FENCE), None);
     let until = world.client.valid_until(NEW).unwrap().unwrap();
     assert_eq!(until.since(world.now).as_millis(), 9_988);
     // The new grant is renewed with its own token.
     world.advance(2_000);
-    assert!(is_for_new_grant(&world.asked[0].request.ask));
+    assert!(is_for_new_grant(&world.requests[0].request.ask));
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn less_changes_nothing_of_what_is_believed() {
     let mut world = holder();
     let call = world.call(convert_to(Mode::Shared));
     world.answer(&decided(Answer::Converted { fence: FENCE }, None));
-    assert!(is_ok(&world.heard[0], call));
+    assert!(is_ok(&world.outputs[0], call));
     assert_eq!(world.validity_ms(), Some(9_988));
 }
 
@@ -83,7 +83,7 @@ fn less_changes_nothing_of_what_is_believed() {
 fn a_refused_renewal_may_mean_that_the_grant_is_another_one() {
     let mut world = holder();
     world.call(convert_to(Mode::Exclusive));
-    let number = world.asked.remove(0).number;
+    let number = world.requests.remove(0).number;
     world.advance(2_000);
     world.answer(&refused(Refusal::NotHeld));
     assert_eq!(
@@ -152,7 +152,7 @@ fn any_other_refusal_leaves_the_grant_as_it_is() {
         panic!("it is refused at once")
     };
     assert!(matches!(result, Err(Failed::Invalid(_))));
-    assert!(world.asked.is_empty());
+    assert!(world.requests.is_empty());
 }
 
 /// The servers answer keep-alives and nothing else.
@@ -186,7 +186,7 @@ fn an_unanswered_conversion_loses_the_lock() {
     );
     advance_kept_alive(&mut world, 30);
     assert!(world.take_outputs().contains(&lost(Loss::Converted)));
-    let requests = world.asked.iter().map(|incoming| &incoming.request.ask);
+    let requests = world.requests.iter().map(|incoming| &incoming.request.ask);
     let is_it = |request: &ClientRequest| matches!(request, ClientRequest::Release { proof, .. } if proof.fence == FENCE);
     assert_eq!(requests.filter(|request| is_it(request)).count(), 1);
 }
@@ -196,7 +196,7 @@ fn a_lock_that_outlives_the_session_is_converted_outside_of_it() {
     let mut world = holder_in_session(Lifetime::Static);
     let call = world.call(convert_to(Mode::Exclusive));
     world.advance(3_400);
-    let (convert, keep) = (world.asked[0].clone(), world.asked[1].number);
+    let (convert, keep) = (world.requests[0].clone(), world.requests[1].number);
     assert!(matches!(
         convert.request.client,
         command::RetryIdentity::Key(_)
@@ -211,7 +211,7 @@ fn a_lock_that_outlives_the_session_is_converted_outside_of_it() {
         convert.number,
         &decided(Answer::Granted(grant), Some(NEW_TOKEN)),
     );
-    assert!(world.heard.iter().any(|output| is_ok(output, call)));
+    assert!(world.outputs.iter().any(|output| is_ok(output, call)));
     assert!(world.client.valid_until(NEW).is_some());
 }
 
@@ -239,7 +239,7 @@ fn a_client_that_abandoned_a_completed_conversion_has_lost_the_lock() {
     world.step(Input::Abandon { call });
     world.answer(&converted());
     assert_eq!(world.take_outputs(), [lost(Loss::Converted)]);
-    assert!(is_for_new_grant(&world.asked[0].request.ask));
+    assert!(is_for_new_grant(&world.requests[0].request.ask));
 }
 
 #[test]
@@ -250,7 +250,7 @@ fn what_is_given_back_meanwhile_is_given_back_as_it_became() {
     world.answer(&converted());
     let result = Err(Failed::TooLate);
     assert_eq!(world.take_outputs(), [Output::Answer { call, result }]);
-    assert!(is_for_new_grant(&world.asked[1].request.ask));
+    assert!(is_for_new_grant(&world.requests[1].request.ask));
 }
 
 #[test]
@@ -275,12 +275,12 @@ fn what_is_converted_by_its_proof_is_not_believed_in() {
     let call = world.call(by_proof());
     let request = world.answer(&converted());
     assert!(matches!(request.client, command::RetryIdentity::Key(_)));
-    assert!(is_ok(&world.heard[0], call));
+    assert!(is_ok(&world.outputs[0], call));
     assert_eq!(world.client.valid_until(NEW), None);
     world.advance(20_000);
     assert!(
         !world
-            .asked
+            .requests
             .iter()
             .any(|asked| is_for_new_grant(&asked.request.ask))
     );
@@ -288,11 +288,11 @@ fn what_is_converted_by_its_proof_is_not_believed_in() {
     let mut world = holder();
     let call = world.call(by_proof());
     assert!(
-        world.asked.is_empty(),
+        world.requests.is_empty(),
         "its guard would believe in too much"
     );
     assert!(
-        matches!(&world.heard[0], Output::Answer { call: of, result: Err(Failed::Invalid(_)) } if *of == call)
+        matches!(&world.outputs[0], Output::Answer { call: of, result: Err(Failed::Invalid(_)) } if *of == call)
     );
 }
 
@@ -307,5 +307,5 @@ fn a_conversion_whose_caller_left_is_released() {
     world.step(Input::Abandon { call });
     world.answer(&converted());
     world.advance(0);
-    assert!(is_for_new_grant(&world.asked[0].request.ask));
+    assert!(is_for_new_grant(&world.requests[0].request.ask));
 }

@@ -28,7 +28,7 @@ fn a_late_request_is_repeated_at_once_with_the_index_of_the_refusal() {
         world.call(request);
         let first = world.answer(&late(41));
         assert_eq!(first.timing.sent_after, Some(Slot::new(0)));
-        let second = &world.asked[0].request;
+        let second = &world.requests[0].request;
         assert_eq!(second.timing.sent_after, Some(Slot::new(41)));
         assert_eq!(second.client, first.client);
     }
@@ -39,9 +39,9 @@ fn a_refusal_without_a_new_index_causes_no_busy_loop() {
     let mut world = World::without_session();
     world.call(push());
     world.answer(&late(0));
-    assert!(world.asked.is_empty());
+    assert!(world.requests.is_empty());
     world.advance(1_000);
-    assert_eq!(world.asked.len(), 1);
+    assert_eq!(world.requests.len(), 1);
 }
 
 #[test]
@@ -51,7 +51,10 @@ fn the_index_of_the_last_answer_outlasts_the_connection() {
     world.answer(&granted(LEASE));
     world.fail_over();
     world.call(push());
-    assert_eq!(world.asked[0].request.timing.sent_after, Some(Slot::new(9)));
+    assert_eq!(
+        world.requests[0].request.timing.sent_after,
+        Some(Slot::new(9))
+    );
 }
 
 #[test]
@@ -64,7 +67,7 @@ fn a_change_is_not_repeated_when_its_key_may_be_forgotten() {
     make_unreachable(&mut world);
     world.advance(KEY_RETRY_MAX.as_secs() * 1_000);
     make_reachable(&mut world);
-    assert!(world.asked.is_empty());
+    assert!(world.requests.is_empty());
     assert_eq!(
         failure_of(&world, call),
         Some(&Failed::TimedOut { sent: true })
@@ -96,7 +99,7 @@ fn a_claim_that_was_sent_keeps_its_identity_and_its_first_time() {
     for make in [World::without_session, World::with_session] {
         let mut world = make();
         let calls = [(); 2].map(|()| world.call(acquire(LEASE, 60_000)));
-        let identity = world.asked[0].request.client;
+        let identity = world.requests[0].request.client;
         make_unreachable(&mut world);
         world.advance(1_000);
         world.step(Input::Abandon { call: calls[1] });

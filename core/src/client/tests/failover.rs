@@ -10,12 +10,12 @@ fn a_server_without_a_quorum_is_left_at_once() {
     for failure in [Failure::NoQuorum, Failure::Unknown, not_ready] {
         let mut world = World::without_session();
         let call = world.call(acquire(LEASE, 0));
-        let first = world.asked[0].request.client;
+        let first = world.requests[0].request.client;
         world.answer(&Reply::Failed(failure));
         assert_eq!(world.servers.len(), 2);
         world.advance(200);
         assert_eq!(world.answer(&granted(LEASE)).client, first);
-        assert!(is_ok(&world.heard[0], call));
+        assert!(is_ok(&world.outputs[0], call));
     }
 }
 
@@ -29,7 +29,7 @@ fn the_only_address_is_dialed_again_when_its_server_has_no_quorum() {
     world.advance(200);
     assert_eq!(world.servers, [0, 0], "another connection");
     world.answer(&granted(LEASE));
-    assert!(is_ok(&world.heard[0], call));
+    assert!(is_ok(&world.outputs[0], call));
 }
 
 #[test]
@@ -39,7 +39,7 @@ fn a_server_that_stays_full_is_left() {
         world.call(acquire(LEASE, 0));
         let mut refuse_for = |ms| {
             for _ in 0..ms / 10 {
-                let incoming = core::mem::take(&mut world.asked);
+                let incoming = core::mem::take(&mut world.requests);
                 for incoming in incoming {
                     world.reply(incoming.number, &Reply::Failed(failure.clone()));
                 }
@@ -63,7 +63,7 @@ fn a_server_that_is_too_full_for_some_is_kept() {
         world.call(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
             key: path(),
         })));
-        while let Some(incoming) = world.asked.pop() {
+        while let Some(incoming) = world.requests.pop() {
             let is_even = incoming.number % 2 == 0;
             let busy = Reply::Failed(Failure::Busy);
             let bad = refused(Refusal::NotHeld);
@@ -92,7 +92,7 @@ fn no_server_gets_all_of_the_patience() {
             2,
             "pings are answered, and nothing else"
         );
-        assert_eq!(world.asked.len(), 1);
+        assert_eq!(world.requests.len(), 1);
     }
 }
 
@@ -105,7 +105,7 @@ fn many_queries_without_a_quorum_are_no_storm() {
         })));
     }
     for _ in 0..1_000 {
-        while !world.asked.is_empty() {
+        while !world.requests.is_empty() {
             world.answer(&Reply::Failed(Failure::NoQuorum));
         }
         world.advance(10);

@@ -16,7 +16,7 @@ fn what_every_server_refused_to_begin_did_not_happen() {
     let mut world = World::without_session();
     let call = world.call(acquire(LEASE, 0));
     for _ in 0..40 {
-        if !world.asked.is_empty() {
+        if !world.requests.is_empty() {
             world.answer(&Reply::Failed(Failure::NoQuorum));
         }
         world.advance(1_000);
@@ -35,7 +35,7 @@ fn no_later_refusal_takes_back_that_an_answer_was_lost() {
             None => world.fail_over(),
         }
         for _ in 0..40 {
-            if !world.asked.is_empty() {
+            if !world.requests.is_empty() {
                 world.answer(&Reply::Failed(Failure::NoQuorum));
             }
             world.advance(1_000);
@@ -86,7 +86,7 @@ fn a_refusal_that_comes_very_late_speaks_of_the_last_try_alone() {
 /// Refuses each attempt of `call`, and returns what the user is told in the end.
 fn failure_after_refusals(world: &mut World, call: CallId, failure: &Failure) -> Option<Failed> {
     for _ in 0..40 {
-        if !world.asked.is_empty() {
+        if !world.requests.is_empty() {
             world.answer(&Reply::Failed(failure.clone()));
         }
         world.advance(1_000);
@@ -142,7 +142,7 @@ fn a_server_that_falls_silent_after_a_refusal_did_not_answer() {
     let call = world.call(acquire(LEASE, 0));
     world.answer(&Reply::Failed(Failure::Busy));
     world.advance(1_000);
-    assert!(!world.asked.is_empty(), "it asks again");
+    assert!(!world.requests.is_empty(), "it asks again");
     world.unreachable = true;
     world.fail_over();
     world.advance(40_000);

@@ -20,11 +20,11 @@ fn a_deadline_counts_from_the_send_and_not_from_the_answer() {
 fn a_deadline_counts_from_the_first_send_of_the_request_that_was_repeated() {
     let mut world = World::without_session();
     world.call(acquire(LEASE, 0));
-    let first = world.asked[0].request.client;
+    let first = world.requests[0].request.client;
     world.advance(1_000);
     world.fail_over();
     world.advance(1_000);
-    assert_eq!(world.asked[0].request.client, first, "the same id");
+    assert_eq!(world.requests[0].request.client, first, "the same id");
     world.answer(&granted(LEASE));
     assert_eq!(world.validity_ms(), Some(9_988));
 }
@@ -51,10 +51,13 @@ fn every_renewal_is_a_request_of_its_own() {
     world.answer(&granted(LEASE));
     world.advance(4_000);
     assert!(matches!(
-        world.asked[0].request.ask,
+        world.requests[0].request.ask,
         ClientRequest::Renew { .. }
     ));
-    assert_eq!(world.asked[0].request.client, command::RetryIdentity::None);
+    assert_eq!(
+        world.requests[0].request.client,
+        command::RetryIdentity::None
+    );
     // The request is lost with the server. The next server gets a new one, and its answer counts
     // from that.
     world.advance(1_000);
@@ -76,7 +79,7 @@ fn a_renewal_by_the_user_that_is_repeated_counts_from_its_last_try() {
     world.take_outputs();
     world.answer(&renewed(12_000));
     assert_eq!(world.validity_ms(), Some(11_988));
-    assert!(is_ok(&world.heard[0], call));
+    assert!(is_ok(&world.outputs[0], call));
 }
 
 #[test]
@@ -104,7 +107,7 @@ fn a_lock_with_a_delay_is_given_back_when_that_is_over() {
     world.advance(11_987);
     assert!(world.client.valid_until(FENCE).is_some());
     let gives_back = |world: &World| {
-        let mut requests = world.asked.iter().map(|requests| &requests.request.ask);
+        let mut requests = world.requests.iter().map(|requests| &requests.request.ask);
         requests.any(|request| matches!(request, ClientRequest::Release { .. }))
     };
     world.advance(5_000);
@@ -136,7 +139,7 @@ fn the_user_is_warned_then_told_and_the_lock_given_back() {
     world.unreachable = false;
     world.advance(3_000);
     assert!(
-        matches!(&world.asked[0].request.ask, ClientRequest::Release { proof, all: true } if proof.fence == FENCE)
+        matches!(&world.requests[0].request.ask, ClientRequest::Release { proof, all: true } if proof.fence == FENCE)
     );
 }
 
@@ -153,7 +156,7 @@ fn a_released_lock_is_not_believed_in_from_the_send_on() {
         call: again,
         result,
     };
-    assert_eq!(world.heard.last(), Some(&expected));
+    assert_eq!(world.outputs.last(), Some(&expected));
 }
 
 #[test]
@@ -164,7 +167,7 @@ fn a_forgotten_grant_is_neither_renewed_nor_given_back() {
     world.take_outputs();
     world.step(Input::Forget { fence: FENCE });
     world.advance(60_000);
-    assert!(world.asked.is_empty());
+    assert!(world.requests.is_empty());
     assert_eq!(world.take_outputs(), []);
 }
 
@@ -172,7 +175,7 @@ fn a_forgotten_grant_is_neither_renewed_nor_given_back() {
 fn a_lease_that_was_waited_for_is_renewed_before_it_is_handed_out() {
     let mut world = World::without_session();
     let call = world.call(acquire(LEASE, 60_000));
-    let number = world.asked.remove(0).number;
+    let number = world.requests.remove(0).number;
     let ticket = TicketId::new(1);
     let position = 1;
     world.reply(number, &decided(Answer::Queued { ticket, position }, None));
@@ -207,7 +210,7 @@ fn a_sessions_grants_live_by_the_send_of_its_last_answered_keep_alive() {
     assert_eq!(world.validity_ms(), Some(9_990));
     world.advance(3_334);
     assert!(matches!(
-        world.asked[0].request.ask,
+        world.requests[0].request.ask,
         ClientRequest::KeepAlive { .. }
     ));
     world.advance(1_000);
@@ -248,7 +251,7 @@ fn what_an_operator_took_from_a_session_is_not_believed_in_any_more() {
 fn a_grant_whose_answer_comes_after_it_was_taken_is_never_handed_out() {
     let mut world = World::with_session();
     let call = world.call(acquire(Lifetime::Session, 60_000));
-    let claim = world.asked.remove(0).number;
+    let claim = world.requests.remove(0).number;
     world.advance(3_334);
     world.answer(&kept_alive_without(&[FENCE]));
     world.take_outputs();
@@ -271,12 +274,12 @@ fn a_client_that_takes_a_grant_names_the_request_so_that_a_retry_is_recognized()
         },
     };
     let call = world.call(ClientCall::Ask(ClientRequest::Force(force.clone())));
-    let request = world.asked[0].request.clone();
+    let request = world.requests[0].request.clone();
     assert_eq!(request.ask, ClientRequest::Force(force));
     assert!(matches!(request.client, command::RetryIdentity::Key(_)));
     world.advance(1_000);
     world.fail_over();
-    assert_eq!(world.asked[0].request, request, "the same request");
+    assert_eq!(world.requests[0].request, request, "the same request");
     let answer = Answer::Forced {
         fence: FENCE,
         holder: Bytes::new(),
@@ -298,8 +301,8 @@ fn a_reason_that_is_too_long_is_refused_and_not_cut() {
         },
     };
     world.call(ClientCall::Ask(ClientRequest::Kill(kill)));
-    assert!(world.asked.is_empty());
-    let output = &world.heard[0];
+    assert!(world.requests.is_empty());
+    let output = &world.outputs[0];
     assert!(
         matches!(output, Output::Answer { result: Err(Failed::Invalid(what)), .. } if what.contains("255"))
     );
@@ -326,7 +329,7 @@ fn a_keep_alive_that_is_not_answered_is_sent_again_elsewhere_and_counts_anew() {
 fn a_session_grant_is_handed_out_only_while_the_session_is_believed_in() {
     let mut world = World::with_session();
     let call = world.call(acquire(Lifetime::Session, 60_000));
-    let claim = world.asked.remove(0).number;
+    let claim = world.requests.remove(0).number;
     world.unreachable = true;
     world.fail_over();
     world.advance(11_000);
@@ -337,14 +340,14 @@ fn a_session_grant_is_handed_out_only_while_the_session_is_believed_in() {
     assert!(claim > 0);
     // The claim is repeated and the session kept alive. The grant comes first.
     let claim = world
-        .asked
+        .requests
         .iter()
         .position(|one| matches!(one.request.ask, ClientRequest::Acquire(_)));
-    let claim = world.asked.remove(claim.unwrap()).number;
+    let claim = world.requests.remove(claim.unwrap()).number;
     world.reply(claim, &granted_in_session(Lifetime::Session));
     assert_eq!(world.take_outputs(), [], "the session's time was over");
     world.answer(&kept_alive());
-    assert!(is_ok(&world.heard[0], call));
+    assert!(is_ok(&world.outputs[0], call));
 }
 
 #[test]
@@ -355,7 +358,7 @@ fn a_session_that_is_gone_takes_everything_with_it() {
     let call = world.call(acquire(Lifetime::Session, 60_000));
     world.advance(3_334);
     world.take_outputs();
-    world.asked.remove(0);
+    world.requests.remove(0);
     world.answer(&refused(Refusal::SessionGone));
     let result = Err(Failed::SessionLost);
     let expected = [
@@ -366,7 +369,7 @@ fn a_session_that_is_gone_takes_everything_with_it() {
     assert_eq!(world.take_outputs(), expected);
     // The client opens another session.
     assert!(matches!(
-        world.asked[0].request.ask,
+        world.requests[0].request.ask,
         ClientRequest::OpenSession { .. }
     ));
 }

@@ -79,7 +79,7 @@ fn each_move_makes_the_next_one_rarer_until_the_client_has_rested() {
 fn a_waiting_claim_keeps_its_connection_and_its_lock_moves_along() {
     let mut world = World::new(3, None);
     world.call(acquire(LEASE, 60_000));
-    let number = world.asked.remove(0).number;
+    let number = world.requests.remove(0).number;
     world.reply(number, &queued());
     world.report_nearer_server();
     world.advance(1_000);

@@ -1,7 +1,7 @@
 //! Servers of a later version send what this client does not know.
 
 use super::*;
-use crate::node::input::{Query, Watch, Watched};
+use crate::node::input::{Query, Watch, WatchTarget};
 use crate::query::{
     Claim, EventId, EventPage, EventQuery, HolderView, LockEvent, LockEventKind, LockView, Scope,
 };
@@ -11,7 +11,7 @@ use crate::wire::codes;
 impl World {
     /// The server answers with another value in a register of one byte.
     fn answer_with(&mut self, reply: &Reply, register: u16, known: u8, value: u8) {
-        let number = self.asked.remove(0).number;
+        let number = self.requests.remove(0).number;
         let (link, connection) = self.connection.as_mut().unwrap();
         let (link, mut out) = (*link, BytesMut::new());
         assert!(connection.write_reply(&config(), number, reply, &mut out));
@@ -50,7 +50,7 @@ fn an_event_of_a_new_kind_is_stepped_over() {
         cause: None,
     };
     let call = world.call(ClientCall::Ask(ClientRequest::Watch(Watch {
-        what: Watched::Locks(EventQuery {
+        what: WatchTarget::Locks(EventQuery {
             of: Scope::Lock(path()),
             after: Some(moment(0)),
             limit: 10,

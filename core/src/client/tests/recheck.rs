@@ -49,7 +49,7 @@ fn verdict(held: Option<HolderView>) -> Reply {
 fn a_lease_is_renewed_at_once() {
     let mut world = holder_of(LEASE, true);
     assert!(matches!(
-        world.asked[0].request.ask,
+        world.requests[0].request.ask,
         ClientRequest::Renew { .. }
     ));
     assert_eq!(world.take_outputs(), [], "what is said is not believed");
@@ -64,7 +64,7 @@ fn a_renewal_that_was_on_its_way_does_not_count() {
     world.answer(&granted(LEASE));
     world.advance(4_000);
     world.step(Input::Check { fence: FENCE });
-    assert_eq!(world.asked.len(), 2);
+    assert_eq!(world.requests.len(), 2);
     let before = world.validity_ms();
     world.answer(&renewed(12_000));
     assert_eq!(world.validity_ms(), before);
@@ -84,7 +84,7 @@ fn what_nothing_renews_is_looked_at() {
             "{request:?}"
         );
         assert_eq!(world.validity_ms(), ms.map(|ms| ms - 3));
-        assert!(world.asked.is_empty(), "once is enough");
+        assert!(world.requests.is_empty(), "once is enough");
         world.take_outputs();
         world.step(Input::Check { fence: FENCE });
         world.answer(&verdict(None));
@@ -96,7 +96,7 @@ fn what_nothing_renews_is_looked_at() {
 #[test]
 fn a_grant_that_is_converted_meanwhile_is_not_lost() {
     let mut world = holder_of(Lifetime::Static, true);
-    let incoming = world.asked.remove(0);
+    let incoming = world.requests.remove(0);
     let parts = LockSet::one(path(), Mode::Exclusive);
     let (fence, wait_ms) = (FENCE, 0);
     world.call(ClientCall::Convert {
@@ -104,7 +104,7 @@ fn a_grant_that_is_converted_meanwhile_is_not_lost() {
         parts,
         wait_ms,
     });
-    world.asked.insert(0, incoming);
+    world.requests.insert(0, incoming);
     world.answer(&verdict(None));
     assert_eq!(world.take_outputs(), []);
     assert!(world.client.valid_until(FENCE).is_some());

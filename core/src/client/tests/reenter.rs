@@ -36,7 +36,7 @@ fn entered_twice() -> World {
     for count in 1..=2 {
         let call = world.call(reentrant_acquire());
         world.answer(&entered(count));
-        assert!(world.heard.iter().any(|output| is_ok(output, call)));
+        assert!(world.outputs.iter().any(|output| is_ok(output, call)));
         world.take_outputs();
     }
     world
@@ -53,7 +53,7 @@ fn the_belief_ends_with_the_last_release() {
     world.answer(&released(0));
     let third = world.call(ClientCall::Release { fence: FENCE });
     assert!(matches!(
-        &world.heard[..],
+        &world.outputs[..],
         [.., Output::Answer { call, result: Err(Failed::NotMine(FENCE)) }] if *call == third
     ));
 }
@@ -62,11 +62,14 @@ fn the_belief_ends_with_the_last_release() {
 fn a_release_that_counts_down_is_known_again() {
     let mut world = entered_twice();
     world.call(ClientCall::Release { fence: FENCE });
-    let first = world.asked[0].request.client;
+    let first = world.requests[0].request.client;
     assert!(matches!(first, command::RetryIdentity::Session { .. }));
     world.fail_over();
     world.answer(&Reply::Resumed);
-    let again = world.asked.iter().map(|incoming| incoming.request.client);
+    let again = world
+        .requests
+        .iter()
+        .map(|incoming| incoming.request.client);
     assert!(
         again.clone().any(|client| is_same_request(client, first)),
         "{first:?}"
@@ -95,7 +98,7 @@ fn all_at_once_ends_the_belief() {
     world.call(ClientCall::Ask(ClientRequest::Release { proof, all: true }));
     assert_eq!(world.validity_ms(), None);
     assert!(matches!(
-        world.asked[0].request.ask,
+        world.requests[0].request.ask,
         ClientRequest::Release { all: true, .. }
     ));
 }
@@ -108,7 +111,7 @@ fn an_abandoned_reentry_is_released_once() {
     let second = world.call(reentrant_acquire());
     world.step(Input::Abandon { call: second });
     world.answer(&entered(2));
-    let request = &world.asked[0].request;
+    let request = &world.requests[0].request;
     assert!(matches!(
         request.ask,
         ClientRequest::Release { all: false, .. }
@@ -142,7 +145,7 @@ fn a_converted_grant_counts_its_reentries() {
         wait_ms: 0,
     });
     world.call(reentrant_acquire());
-    let (convert, enter) = (world.asked[0].number, world.asked[1].number);
+    let (convert, enter) = (world.requests[0].number, world.requests[1].number);
     world.reply(enter, &became(2));
     world.reply(convert, &became(1));
     world.call(ClientCall::Release { fence: NEW });
@@ -172,15 +175,19 @@ fn a_claim_does_not_enter_what_is_about_to_be_given_back() {
     world.unreachable = true;
     world.fail_over();
     world.advance(11_000);
-    assert!(world.heard.contains(&lost(Loss::Time)), "{:?}", world.heard);
+    assert!(
+        world.outputs.contains(&lost(Loss::Time)),
+        "{:?}",
+        world.outputs
+    );
     world.unreachable = false;
     let again = world.call(reentrant_acquire());
     world.advance(3_000);
     world.answer_keep_alives();
     assert!(
-        world.asked.is_empty(),
+        world.requests.is_empty(),
         "the longest delay counts: {:?}",
-        world.asked
+        world.requests
     );
     world.advance(4_000);
     world.answer_keep_alives();
@@ -191,7 +198,7 @@ fn a_claim_does_not_enter_what_is_about_to_be_given_back() {
     );
     world.answer_keep_alives();
     assert!(is_claim(&world.answer(&entered(1)).ask));
-    assert!(world.heard.iter().any(|output| is_ok(output, again)));
+    assert!(world.outputs.iter().any(|output| is_ok(output, again)));
 }
 
 /// The second claim is on its way while the grant expires, or is released with all its entries.
@@ -216,7 +223,11 @@ fn an_entry_into_a_grant_that_is_about_to_end_is_not_relied_on() {
     };
     let expire: fn(&mut World) = |world| {
         world.advance(1_000);
-        assert!(world.heard.contains(&lost(Loss::Time)), "{:?}", world.heard);
+        assert!(
+            world.outputs.contains(&lost(Loss::Time)),
+            "{:?}",
+            world.outputs
+        );
     };
     let release_all: fn(&mut World) = |world| {
         let proof = proof(Some(SESSION));

@@ -67,7 +67,7 @@ fn it_has_what_the_session_has_and_keeps_that() {
     assert_eq!(request, ClientRequest::KeepAlive { session: SESSION });
     assert_eq!(world.validity_ms(), Some(8_990));
     world.call(ClientCall::Release { fence: FENCE });
-    let request = &world.asked.last().unwrap().request.ask;
+    let request = &world.requests.last().unwrap().request.ask;
     assert!(matches!(request, ClientRequest::Release { proof, .. } if proof.token == TOKEN));
 }
 
@@ -91,10 +91,15 @@ fn what_ends_before_the_session_is_not_believed_in_for_longer() {
 fn a_claim_waits_until_it_is_known_which_numbers_are_free() {
     let (mut world, _) = resuming_client();
     world.call(acquire(Lifetime::Session, 0));
-    let is_claim = |incoming: &IncomingRequest| matches!(incoming.request.ask, ClientRequest::Acquire(_));
-    assert!(!world.asked.iter().any(is_claim));
+    let is_claim =
+        |incoming: &IncomingRequest| matches!(incoming.request.ask, ClientRequest::Acquire(_));
+    assert!(!world.requests.iter().any(is_claim));
     world.answer(&session_contents(None));
-    let claim = world.asked.iter().find(|incoming| is_claim(incoming)).unwrap();
+    let claim = world
+        .requests
+        .iter()
+        .find(|incoming| is_claim(incoming))
+        .unwrap();
     let expected = command::RetryIdentity::Session {
         id: SESSION,
         seq: RequestSeq::new(8),
@@ -118,7 +123,7 @@ fn a_session_that_is_gone_is_said_to_be_and_no_other_opened() {
             .contains(&Output::Answer { call, result })
     );
     let opens = |world: &World| {
-        let mut requests = world.asked.iter().map(|requests| &requests.request.ask);
+        let mut requests = world.requests.iter().map(|requests| &requests.request.ask);
         requests.any(|request| matches!(request, ClientRequest::OpenSession { .. }))
     };
     assert!(!opens(&world));
@@ -150,7 +155,7 @@ fn a_wrong_secret_is_no_way_back() {
 fn one_that_lives_by_its_connection_is_believed_in_for_its_grace() {
     let (mut world, _) = resuming_client();
     world.advance(100);
-    let keep_alive = world.asked.remove(1).number;
+    let keep_alive = world.requests.remove(1).number;
     world.answer(&session_contents(Some(2_000)));
     assert_eq!(world.validity_ms(), Some(1_898));
     world.reply(keep_alive, &kept_alive());

@@ -10,10 +10,10 @@ fn a_call_before_there_is_a_connection_is_sent_when_there_is_one() {
     world.unreachable = true;
     world.fail_over();
     world.call(ClientCall::Ask(ClientRequest::Servers));
-    assert!(world.asked.is_empty());
+    assert!(world.requests.is_empty());
     world.unreachable = false;
     world.advance(3_000);
-    assert_eq!(world.asked[0].request.ask, ClientRequest::Servers);
+    assert_eq!(world.requests[0].request.ask, ClientRequest::Servers);
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn a_silent_server_is_pinged_and_given_up() {
     assert_eq!(world.servers.len(), 1);
     world.advance(200);
     assert_eq!(world.servers.len(), 2);
-    assert_eq!(world.asked[0].request.ask, ClientRequest::Servers);
+    assert_eq!(world.requests[0].request.ask, ClientRequest::Servers);
     // Bytes from the old connection are ignored.
     let bytes = Bytes::from_static(b"\xff\xff");
     let link = link.0;
@@ -52,7 +52,7 @@ fn a_silent_server_is_pinged_and_given_up() {
 fn a_server_that_has_queued_the_claim_and_answers_pings_is_kept() {
     let mut world = World::without_session();
     world.call(acquire(LEASE, 20_000));
-    let number = world.asked.remove(0).number;
+    let number = world.requests.remove(0).number;
     world.reply(number, &queued());
     world.advance(20_000);
     assert_eq!(world.servers.len(), 1);
@@ -66,7 +66,7 @@ fn a_server_of_another_cluster_is_left() {
     world.fail_over();
     world.advance(1_000);
     assert!(world.servers.len() > 2);
-    assert!(world.asked.is_empty(), "nothing is asked of it");
+    assert!(world.requests.is_empty(), "nothing is asked of it");
 }
 
 #[test]
@@ -81,19 +81,19 @@ fn bytes_of_no_sense_end_the_connection() {
 #[test]
 fn the_session_is_opened_once_however_often_it_is_asked_for() {
     let mut world = World::new(2, Some(10_000));
-    let first = world.asked[0].request.client;
+    let first = world.requests[0].request.client;
     assert!(matches!(first, command::RetryIdentity::Key(_)));
     world.advance(1_000);
     world.fail_over();
-    assert_eq!(world.asked[0].request.client, first);
+    assert_eq!(world.requests[0].request.client, first);
     let mut away = World::new(2, Some(10_000));
-    let first = away.asked[0].request.client;
+    let first = away.requests[0].request.client;
     away.advance(50_000);
     assert!(
         away.servers.len() > 2,
         "none of them gets all of the patience"
     );
-    assert_eq!(away.asked[0].request.client, first);
+    assert_eq!(away.requests[0].request.client, first);
     world.answer(&opened());
     let until = world
         .client
@@ -108,7 +108,7 @@ fn the_session_is_opened_once_however_often_it_is_asked_for() {
 #[test]
 fn a_claim_keeps_its_number_over_servers_and_confirms_what_was_answered() {
     let mut world = World::with_session();
-    let number = |world: &World, at: usize| match world.asked[at].request.client {
+    let number = |world: &World, at: usize| match world.requests[at].request.client {
         command::RetryIdentity::Session {
             seq, done_through, ..
         } => (seq.get(), done_through.get()),
@@ -120,12 +120,12 @@ fn a_claim_keeps_its_number_over_servers_and_confirms_what_was_answered() {
     let numbers: Vec<_> = (0..3).map(|at| number(&world, at)).collect();
     assert_eq!(numbers, [(1, 0), (2, 0), (3, 0)]);
     // The second one is answered first. The server must keep the answers below it.
-    let second = world.asked.remove(1).number;
+    let second = world.requests.remove(1).number;
     world.reply(second, &refused(Refusal::Held { by: vec![] }));
     world.fail_over();
     world.answer(&Reply::Resumed);
     world
-        .asked
+        .requests
         .retain(|one| matches!(one.request.ask, ClientRequest::Acquire(_)));
     let numbers: Vec<_> = (0..2).map(|at| number(&world, at)).collect();
     assert_eq!(numbers, [(1, 0), (3, 0)]);
@@ -142,12 +142,12 @@ fn a_full_window_holds_claims_back_until_the_oldest_is_answered() {
     for _ in 0..window + 5 {
         world.call(acquire(Lifetime::Session, 0));
     }
-    assert_eq!(world.asked.len(), window - 1, "one is for ending a wait");
-    let second = world.asked.remove(1).number;
+    assert_eq!(world.requests.len(), window - 1, "one is for ending a wait");
+    let second = world.requests.remove(1).number;
     world.reply(second, &refused(Refusal::Held { by: vec![] }));
-    assert_eq!(world.asked.len(), window - 2, "the first is still open");
+    assert_eq!(world.requests.len(), window - 2, "the first is still open");
     world.answer(&refused(Refusal::Held { by: vec![] }));
-    assert_eq!(world.asked.len(), window - 1, "two are confirmed");
+    assert_eq!(world.requests.len(), window - 1, "two are confirmed");
 }
 
 #[test]
@@ -193,7 +193,7 @@ fn what_is_granted_after_its_user_left_is_given_back() {
     world.step(Input::Abandon { call });
     world.answer(&granted(LEASE));
     assert!(
-        matches!(&world.asked[0].request.ask, ClientRequest::Release { proof, all: false } if proof.fence == FENCE)
+        matches!(&world.requests[0].request.ask, ClientRequest::Release { proof, all: false } if proof.fence == FENCE)
     );
     assert_eq!(world.take_outputs(), []);
     assert_eq!(world.client.calls.len(), 0);
@@ -215,21 +215,24 @@ fn a_claim_whose_user_left_leaves_its_queue() {
     let mut world = World::without_session();
     let (ticket, queued) = (TICKET, queued());
     let call = world.call(acquire(LEASE, 60_000));
-    let number = world.asked.remove(0).number;
+    let number = world.requests.remove(0).number;
     world.reply(number, &queued);
     world.step(Input::Abandon { call });
     assert_eq!(
-        world.asked.remove(0).request.ask,
+        world.requests.remove(0).request.ask,
         ClientRequest::Cancel { ticket }
     );
     world.reply(number, &refused(Refusal::Cancelled));
     // The same if the caller leaves before it is known that the claim waits.
     let call = world.call(acquire(LEASE, 60_000));
-    let number = world.asked.remove(0).number;
+    let number = world.requests.remove(0).number;
     world.step(Input::Abandon { call });
-    assert!(world.asked.is_empty());
+    assert!(world.requests.is_empty());
     world.reply(number, &queued);
-    assert_eq!(world.asked[0].request.ask, ClientRequest::Cancel { ticket });
+    assert_eq!(
+        world.requests[0].request.ask,
+        ClientRequest::Cancel { ticket }
+    );
 }
 
 #[test]
@@ -254,7 +257,7 @@ fn what_no_server_would_take_is_not_sent() {
     acquire.holder = Bytes::from(vec![b'x'; 129]);
     let call = world.call(ClientCall::Acquire { acquire, renew });
     assert!(matches!(failure_of(&world, call), Some(Failed::Invalid(_))));
-    assert!(world.asked.is_empty());
+    assert!(world.requests.is_empty());
 }
 
 #[test]
@@ -270,9 +273,12 @@ fn a_session_that_is_refused_ends_claims_only_and_the_next_one_tries_again() {
             other => panic!("{other:?}"),
         }
         assert!(failure_of(&world, question).is_none());
-        assert!(matches!(world.asked[0].request.ask, ClientRequest::Servers));
+        assert!(matches!(
+            world.requests[0].request.ask,
+            ClientRequest::Servers
+        ));
         world.call(acquire(Lifetime::Session, 0));
-        let last = world.asked.last().expect("it asks");
+        let last = world.requests.last().expect("it asks");
         assert!(matches!(
             last.request.ask,
             ClientRequest::OpenSession { .. }
@@ -290,12 +296,12 @@ fn a_closed_session_is_opened_again_by_the_next_claim() {
     assert_eq!(world.take_outputs(), [lost(Loss::Session)], "at the send");
     let session = SESSION;
     world.answer(&decided(Answer::SessionClosed { session }, None));
-    assert!(is_ok(&world.heard[0], call));
+    assert!(is_ok(&world.outputs[0], call));
     world.advance(60_000);
-    assert!(world.asked.is_empty(), "nothing is kept alive");
+    assert!(world.requests.is_empty(), "nothing is kept alive");
     world.call(acquire(Lifetime::Session, 0));
     assert!(matches!(
-        world.asked[0].request.ask,
+        world.requests[0].request.ask,
         ClientRequest::OpenSession { .. }
     ));
 }
@@ -308,7 +314,7 @@ fn the_same_seed_and_inputs_give_the_same_bytes() {
         world.advance(5_000);
         world.fail_over();
         world.advance(20_000);
-        (format!("{:?}", world.asked), world.servers.clone())
+        (format!("{:?}", world.requests), world.servers.clone())
     };
     assert_eq!(run(), run());
 }
@@ -365,8 +371,11 @@ fn it_notices_another_configuration_and_forgets_it_for_no_older_one() {
     let forked = changed("bob");
     for (server, known) in [(&after, &after), (&before, &after), (&forked, &forked)] {
         world.advance(3_400);
-        let incoming = world.asked.remove(0);
-        assert!(matches!(incoming.request.ask, ClientRequest::KeepAlive { .. }));
+        let incoming = world.requests.remove(0);
+        assert!(matches!(
+            incoming.request.ask,
+            ClientRequest::KeepAlive { .. }
+        ));
         world.reply_with_config(server, incoming.number, &kept_alive());
         assert_eq!(
             world.client.config_version(),

@@ -65,7 +65,7 @@ fn a_lease_is_renewed_to_its_end_and_then_given_back() {
     assert_eq!(world.take_outputs(), []);
     world.advance(1);
     assert_eq!(world.take_outputs(), [lost(Loss::Revoked)]);
-    let last = world.asked.last().map(|incoming| &incoming.request.ask);
+    let last = world.requests.last().map(|incoming| &incoming.request.ask);
     assert!(
         matches!(last, Some(ClientRequest::Release { .. })),
         "{last:?}"
@@ -110,7 +110,7 @@ fn a_session_lives_on_without_it() {
 fn a_grant_whose_answer_comes_later_has_that_end_too() {
     let mut world = World::with_session();
     world.call(acquire(Lifetime::Session, 60_000));
-    let claim = world.asked.remove(0).number;
+    let claim = world.requests.remove(0).number;
     world.advance(3_334);
     world.answer(&kept_alive_but_revoked(5_000));
     world.advance(1_000);

@@ -2,7 +2,7 @@
 //! not.
 
 use super::Lane;
-use crate::base::limits::capacity_with_reserve;
+use crate::base::limits::fair_queue_capacity;
 use alloc::collections::BTreeMap;
 
 /// Whether a queue with `total` items takes another one of a lane that has `own` of them.
@@ -11,7 +11,7 @@ use alloc::collections::BTreeMap;
 /// lanes that flood get equal parts, and as much as one part stays free (Choudhury and Hahne 1998,
 /// "Dynamic queue length thresholds for shared-memory packet switches").
 pub const fn has_capacity(total: usize, own: usize, most: usize) -> bool {
-    total < most || total + own < capacity_with_reserve(most)
+    total < most || total + own < fair_queue_capacity(most)
 }
 
 /// How many items each lane has in a queue.

@@ -1,5 +1,5 @@
 use super::*;
-use crate::base::limits::capacity_with_reserve;
+use crate::base::limits::fair_queue_capacity;
 use alloc::vec::Vec;
 use proptest::prelude::*;
 
@@ -31,13 +31,13 @@ fn floods_leave_room_for_a_quiet_lane() {
                 counts.add(lane(number));
             }
         }
-        assert!((MOST..capacity_with_reserve(MOST)).contains(&counts.total()));
+        assert!((MOST..fair_queue_capacity(MOST)).contains(&counts.total()));
         assert!(!counts.has_capacity(lane(0), MOST) && counts.has_capacity(lane(floods), MOST));
     }
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::config_with_cases(128))]
+    #![proptest_config(crate::base::test_case_counts::proptest_config(128))]
 
     /// A step is a push to a lane, or a pop.
     #[test]

@@ -4,7 +4,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::config_with_cases(1024))]
+    #![proptest_config(crate::base::test_case_counts::proptest_config(1024))]
 
     /// The numbers are near each other, also at both ends of their range.
     #[test]

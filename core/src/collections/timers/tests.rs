@@ -1,10 +1,10 @@
-use super::super::table::Table;
+use super::super::record_table::Table;
 use super::*;
 use alloc::collections::BTreeSet;
 use proptest::prelude::*;
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::config_with_cases(512))]
+    #![proptest_config(crate::base::test_case_counts::proptest_config(512))]
 
     /// Against an ordered set, which says the same in the plain way.
     #[test]
@@ -17,17 +17,17 @@ proptest! {
             let (at, zone) = (refs[which], ZoneId::new(which as u32 % 3));
             model.remove(table.at(at));
             if kind == 0 {
-                timers.clear(zone, at, |at| *table.at(at));
+                timers.cancel(zone, at, |at| *table.at(at));
             } else {
                 table.at_mut(at).0 = deadline;
                 model.insert((deadline, which));
-                timers.set(zone, at, |at| *table.at(at));
+                timers.schedule(zone, at, |at| *table.at(at));
             }
             prop_assert!(timers.is_consistent(|at| *table.at(at)));
             prop_assert_eq!(timers.len(), model.len());
-            prop_assert_eq!(timers.first(None).map(|at| *table.at(at)), model.first().copied());
+            prop_assert_eq!(timers.earliest(None).map(|at| *table.at(at)), model.first().copied());
             let of_zone = model.iter().find(|(_, id)| id % 3 == which % 3);
-            prop_assert_eq!(timers.first(Some(zone)).map(|at| table.at(at)), of_zone);
+            prop_assert_eq!(timers.earliest(Some(zone)).map(|at| table.at(at)), of_zone);
         }
     }
 }

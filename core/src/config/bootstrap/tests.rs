@@ -18,7 +18,7 @@ fn config(me: u64, members: u64) -> Config {
 
 fn begin_bootstrap(me: u64, members: u64) -> Bootstrap {
     let config = config(me, members);
-    Bootstrap::begin(config, None, Incarnation::new(10 * me)).unwrap()
+    Bootstrap::start_or_resume(config, None, Incarnation::new(10 * me)).unwrap()
 }
 
 fn founders(pairs: &[(u64, u64)]) -> Founders {
@@ -30,7 +30,7 @@ fn founders(pairs: &[(u64, u64)]) -> Founders {
 
 fn agreed(me: u64, with: &[(u64, u64)]) -> Bootstrap {
     let mut bootstrap = begin_bootstrap(me, 3);
-    let record = bootstrap.record().clone();
+    let record = bootstrap.record_to_persist().clone();
     bootstrap.on_record_durable(BootstrapRecord {
         agreed: Some(founders(with)),
         ..record
@@ -60,22 +60,22 @@ fn changed(of: &Bootstrap, change: impl Fn(&mut BootstrapMessage)) -> BootstrapM
 fn it_agrees_when_all_are_there_and_founds_when_all_agreed() {
     let mut one = begin_bootstrap(1, 3);
     let (two, three) = (begin_bootstrap(2, 3), begin_bootstrap(3, 3));
-    let silent = (NodeId::new(3), BootstrapObstacle::Silent);
+    let silent = (NodeId::new(3), BootstrapObstacle::NoAnswer);
     assert_eq!(
         next_step(&one, &[message(&two)]),
         BootstrapStep::Wait(vec![silent])
     );
-    let BootstrapStep::Keep(record) = next_step(&one, &[message(&two), message(&three)]) else {
+    let BootstrapStep::Persist(record) = next_step(&one, &[message(&two), message(&three)]) else {
         panic!("all are there");
     };
     assert_eq!(record.agreed, Some(founders(&ALL)));
     one.on_record_durable(record);
-    let not_yet = (NodeId::new(3), BootstrapObstacle::NotYet);
+    let not_yet = (NodeId::new(3), BootstrapObstacle::Incomplete);
     let two = agreed(2, &ALL);
     let wait = BootstrapStep::Wait(vec![not_yet]);
     assert_eq!(next_step(&one, &[message(&two), message(&three)]), wait);
     let three = agreed(3, &ALL);
-    let found = BootstrapStep::Found(founders(&ALL));
+    let found = BootstrapStep::Format(founders(&ALL));
     assert_eq!(next_step(&one, &[message(&two), message(&three)]), found);
     // A server that crashed between its record and its formatting.
     let founded = changed(&three, |message| {
@@ -89,7 +89,7 @@ fn a_server_may_be_absent_after_it_agreed_and_not_before() {
     let (two, three) = (agreed(2, &ALL), agreed(3, &ALL));
     let mut one = begin_bootstrap(1, 3);
     one.on_message(&message(&three));
-    let silent = BootstrapStep::Wait(vec![(NodeId::new(3), BootstrapObstacle::Silent)]);
+    let silent = BootstrapStep::Wait(vec![(NodeId::new(3), BootstrapObstacle::NoAnswer)]);
     assert_eq!(
         next_step(&one, &[message(&two)]),
         silent,
@@ -101,7 +101,7 @@ fn a_server_may_be_absent_after_it_agreed_and_not_before() {
     one.on_message(&message(&three));
     assert_eq!(
         next_step(&one, &[message(&two)]),
-        BootstrapStep::Found(founders(&ALL))
+        BootstrapStep::Format(founders(&ALL))
     );
     // Its latest message replaces the earlier one.
     let wiped = changed(&three, |message| message.incarnation = Incarnation::new(31));
@@ -114,13 +114,13 @@ fn a_server_may_be_absent_after_it_agreed_and_not_before() {
 #[test]
 fn a_list_of_one_asks_no_server() {
     let mut one = begin_bootstrap(1, 1);
-    let BootstrapStep::Keep(record) = next_step(&one, &[]) else {
+    let BootstrapStep::Persist(record) = next_step(&one, &[]) else {
         panic!("no other server is needed");
     };
     one.on_record_durable(record);
     assert_eq!(
         next_step(&one, &[]),
-        BootstrapStep::Found(founders(&[(1, 10)]))
+        BootstrapStep::Format(founders(&[(1, 10)]))
     );
 }
 
@@ -186,26 +186,29 @@ fn a_server_that_disagrees_is_named_with_the_reason() {
 fn what_was_kept_is_gone_on_with() {
     let fresh = Incarnation::new(99);
     let stored = BootstrapRecord {
-        list: 5,
-        ..begin_bootstrap(1, 3).record().clone()
+        config_hash: 5,
+        ..begin_bootstrap(1, 3).record_to_persist().clone()
     };
     // The file was corrected before any server was asked for more.
-    let again = Bootstrap::begin(config(1, 3), Some(stored), fresh).unwrap();
-    assert_eq!(again.record(), begin_bootstrap(1, 3).record());
-    let stored = agreed(1, &ALL).record().clone();
-    let again = Bootstrap::begin(config(1, 3), Some(stored.clone()), fresh).unwrap();
-    assert_eq!(again.record(), &stored);
-    let other = Bootstrap::begin(config(1, 2), Some(stored), fresh);
+    let again = Bootstrap::start_or_resume(config(1, 3), Some(stored), fresh).unwrap();
+    assert_eq!(
+        again.record_to_persist(),
+        begin_bootstrap(1, 3).record_to_persist()
+    );
+    let stored = agreed(1, &ALL).record_to_persist().clone();
+    let again = Bootstrap::start_or_resume(config(1, 3), Some(stored.clone()), fresh).unwrap();
+    assert_eq!(again.record_to_persist(), &stored);
+    let other = Bootstrap::start_or_resume(config(1, 2), Some(stored), fresh);
     assert_eq!(other.unwrap_err(), MemberListMismatch);
 }
 
 #[test]
 fn a_record_is_read_as_it_was_written_or_not_at_all() {
     for bootstrap in [begin_bootstrap(1, 3), agreed(1, &ALL)] {
-        let bytes = bootstrap.record().encode();
+        let bytes = bootstrap.record_to_persist().encode();
         assert_eq!(
             BootstrapRecord::parse(&bytes),
-            Ok(bootstrap.record().clone())
+            Ok(bootstrap.record_to_persist().clone())
         );
         for len in 0..bytes.len() {
             assert!(
@@ -227,7 +230,7 @@ fn a_record_is_read_as_it_was_written_or_not_at_all() {
         0x01, 0, 0, 0, 0, 0, 0, 0, 0x0a, 0, 0, 0, 0, 0, 0, 0, // the only founder
     ];
     let record = BootstrapRecord {
-        list: 5,
+        config_hash: 5,
         incarnation: Incarnation::new(10),
         agreed: Some(founders(&[(1, 10)])),
     };
@@ -249,7 +252,7 @@ struct Disk {
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 struct World {
     disks: Vec<Disk>,
-    said: BTreeSet<(NodeId, Incarnation, BootstrapStage)>,
+    sent: BTreeSet<(NodeId, Incarnation, BootstrapStage)>,
     /// The sets of founders with which any server was founded.
     founded: BTreeSet<Founders>,
     wipes: u64,
@@ -274,7 +277,7 @@ impl World {
         };
         let mut world = Self {
             disks: (1..=members).map(disk).collect(),
-            said: BTreeSet::new(),
+            sent: BTreeSet::new(),
             founded: BTreeSet::new(),
             wipes: 0,
         };
@@ -297,7 +300,7 @@ impl World {
             None => vec![BootstrapStage::Alone],
         };
         let (node, incarnation) = (node_at(at), disk.incarnation);
-        self.said
+        self.sent
             .extend(stages.into_iter().map(|stage| (node, incarnation, stage)));
     }
 
@@ -308,11 +311,11 @@ impl World {
         let config = config(node_at(at).get(), members);
         let disk = &self.disks[at];
         let record = BootstrapRecord {
-            list: config.shared().version().hash,
+            config_hash: config.shared().version().hash,
             incarnation: disk.incarnation,
             agreed: disk.agreed.clone(),
         };
-        Bootstrap::begin(config, Some(record), Incarnation::default()).unwrap()
+        Bootstrap::start_or_resume(config, Some(record), Incarnation::default()).unwrap()
     }
 
     /// All combinations of answers that server `at` may receive: from each other server any of its
@@ -321,7 +324,7 @@ impl World {
         let mut rounds = vec![BTreeMap::new()];
         for other in (0..self.disks.len()).filter(|other| *other != at) {
             let from = node_at(other);
-            let received: Vec<_> = self.said.iter().filter(|sent| sent.0 == from).collect();
+            let received: Vec<_> = self.sent.iter().filter(|sent| sent.0 == from).collect();
             let with = |round: &BTreeMap<NodeId, BootstrapMessage>| {
                 let request = self.bootstrap(other).message_for(node_at(at));
                 let answer = |(_, incarnation, stage): &&(NodeId, Incarnation, BootstrapStage)| {
@@ -347,12 +350,12 @@ impl World {
         let mut nexts = Vec::new();
         match step {
             BootstrapStep::Wait(_) => return nexts,
-            BootstrapStep::Keep(record) if lie == InjectedBug::FoundsAtOnce => {
+            BootstrapStep::Persist(record) if lie == InjectedBug::FoundsAtOnce => {
                 next.founded.extend(record.agreed.clone());
                 next.disks[at].agreed = record.agreed;
                 next.disks[at].founded = true;
             }
-            BootstrapStep::Keep(record) => {
+            BootstrapStep::Persist(record) => {
                 next.disks[at].agreed = record.agreed;
                 if lie == InjectedBug::AgreesAgain {
                     let mut crashed = next.clone();
@@ -361,7 +364,7 @@ impl World {
                     nexts.push(crashed);
                 }
             }
-            BootstrapStep::Found(founders) => {
+            BootstrapStep::Format(founders) => {
                 next.founded.insert(founders);
                 next.disks[at].founded = true;
             }

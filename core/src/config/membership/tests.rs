@@ -267,7 +267,11 @@ fn an_invitation_is_used_once_and_in_time() {
     assert_eq!(changed(&revoked, &join(2)), Err(ChangeConflict::NotInvited));
     let joining = changed(&changed(&cluster(1), &invite(true)).unwrap(), &join(2)).unwrap();
     assert!(!joining.member(node(2)).unwrap().is_in());
-    assert_eq!(after_stop_sign(&joining, &[2]), None, "no operator approved");
+    assert_eq!(
+        after_stop_sign(&joining, &[2]),
+        None,
+        "no operator approved"
+    );
     let approved = changed(&joining, &Change::Approve { node: node(2) }).unwrap();
     assert_eq!(voters(&after_stop_sign(&approved, &[2]).unwrap()), [1, 2]);
     let again = changed(&approved, &Change::Approve { node: node(2) });

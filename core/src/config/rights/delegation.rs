@@ -47,13 +47,13 @@ impl Identity {
 }
 
 /// The service that acts on behalf of this user. Another user is returned unchanged.
-pub(crate) fn service_of(user: &str) -> &str {
+pub(crate) fn delegating_service_of(user: &str) -> &str {
     user.split_once('+').map_or(user, |(service, _)| service)
 }
 
 /// The user for a rule that gives a right to `user`.
-pub(super) fn user_of_rule(user: &str) -> String {
-    match service_of(user) {
+pub(super) fn rule_user_pattern(user: &str) -> String {
+    match delegating_service_of(user) {
         service if service == user => user.into(),
         service => format!("{service}{AND_ITS_USERS}"),
     }
@@ -61,7 +61,7 @@ pub(super) fn user_of_rule(user: &str) -> String {
 
 impl Rule {
     /// The service, if the rule also applies to each user of that service.
-    pub(super) fn service(&self) -> Option<&str> {
+    pub(super) fn delegating_service(&self) -> Option<&str> {
         self.user.strip_suffix(AND_ITS_USERS)
     }
 
@@ -70,7 +70,7 @@ impl Rule {
         match user.split_once('+') {
             Some((service, _)) => {
                 let has_limits = self.right.quota != UserQuota::NONE;
-                self.names_user(service) && (self.service().is_some() || !has_limits)
+                self.names_user(service) && (self.delegating_service().is_some() || !has_limits)
             }
             None => self.names_user(user),
         }

@@ -20,19 +20,19 @@ impl KeyHash {
         let named = core::str::from_utf8(key).ok();
         let named = named.and_then(|key| key.rsplit_once('_'));
         if let (Some((_, authority)), Some(last)) = (named, hash.last_chunk_mut()) {
-            *last = authority_prefix(authority);
+            *last = ca_id_prefix(authority);
         }
         Self(hash)
     }
 
     /// Whether the API key names this authority, given by its ID in hex digits.
     pub fn names(&self, authority: &str) -> bool {
-        self.0.last_chunk() == Some(&authority_prefix(authority))
+        self.0.last_chunk() == Some(&ca_id_prefix(authority))
     }
 }
 
 /// The first bytes of the ID of an authority, which is given in hex digits.
-fn authority_prefix(authority: &str) -> [u8; 4] {
+fn ca_id_prefix(authority: &str) -> [u8; 4] {
     let digits = authority.get(..8).unwrap_or_default();
     u32::from_str_radix(digits, 16)
         .unwrap_or_default()

@@ -379,7 +379,7 @@ fn a_key_in_use_is_one_that_has_not_ended_and_that_no_newer_one_replaces() {
     let mut rights = Rights::default();
     let mut add = |user, name, days: u64| {
         let lasts = (at(0), days * 86_400_000);
-        let added = rights.add_key((user, KeyHash::of(name)), lasts, false);
+        let added = rights.add_api_key((user, KeyHash::of(name)), lasts, false);
         assert_eq!(added, Ok(()));
     };
     add("ann", "ann's first", 40);
@@ -491,7 +491,7 @@ fn a_service_that_acts_on_behalf_of_a_user_has_its_own_rights() {
 /// The most locks that a user may have when it takes this one.
 fn locks_max(rights: &Rights, user: &str, lock: &[u8]) -> Option<u32> {
     let quota = rights
-        .user_limits(user, ZoneId::new(0))
+        .user_quota_rules(user, ZoneId::new(0))
         .quota_for(Some(lock));
     quota.locks.map(NonZeroU32::get)
 }

@@ -1,8 +1,8 @@
 //! The limit of the locks that a user holds and waits for.
 
+use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
-use crate::base::level::Level;
-use crate::config::{Enforcement, UserLimits, UserQuota};
+use crate::config::{Enforcement, UserQuota, UserQuotaRules};
 use crate::machine::Machine;
 use crate::protocol::answer::{Refusal, UserFull};
 use crate::protocol::command::{Acquire, Command, Operation, RetryIdentity};
@@ -14,20 +14,25 @@ use core::num::NonZeroU32;
 pub(in crate::machine) struct UserAllowance<'a> {
     user: &'a str,
     zone: &'a str,
-    limits: UserLimits<'a>,
+    limits: UserQuotaRules<'a>,
     /// The number of locks that the user holds or waits for.
-    has: usize,
+    lock_count: usize,
 }
 
 impl UserAllowance<'_> {
     /// Refuses a claim that would give the user `additional` of these locks, if that is too many.
-    pub(in crate::machine) fn check(&self, parts: &LockSet, additional: usize) -> Result<(), Refusal> {
+    pub(in crate::machine) fn check_lock_quota(
+        &self,
+        parts: &LockSet,
+        additional: usize,
+    ) -> Result<(), Refusal> {
         let keys = parts.iter().map(|part| part.key.as_bytes());
         let quotas = keys.map(|key| self.limits.quota_for(Some(key)));
         let max = quotas
             .fold(UserQuota::NONE, UserQuota::most_restrictive)
             .locks;
-        let fits = |max| u32::try_from(self.has + additional).is_ok_and(|locks| locks <= max);
+        let fits =
+            |max| u32::try_from(self.lock_count + additional).is_ok_and(|locks| locks <= max);
         let Some(max) = max.map(NonZeroU32::get).filter(|max| !fits(*max)) else {
             return Ok(());
         };
@@ -45,7 +50,7 @@ impl Acquire {
 
 impl Machine {
     /// Whether a request is known from an earlier attempt, so that it starts nothing new.
-    pub(crate) fn is_known_request(&self, zone: ZoneId, client: RetryIdentity) -> bool {
+    pub(crate) fn is_retried_request(&self, zone: ZoneId, client: RetryIdentity) -> bool {
         match client {
             RetryIdentity::None => false,
             RetryIdentity::Key(id) => {
@@ -79,8 +84,8 @@ impl Machine {
         Some(UserAllowance {
             user: name,
             zone: self.shared.zones().get(&zone).map_or("", |zone| &zone.name),
-            limits: rights.user_limits(name, zone),
-            has: self.users.get(zone, user).map_or(0, |user| user.locks),
+            limits: rights.user_quota_rules(name, zone),
+            lock_count: self.users.get(zone, user).map_or(0, |user| user.locks),
         })
     }
 
@@ -90,7 +95,8 @@ impl Machine {
         let zone = command.zone;
         if let Operation::Acquire(acquire) = &command.operation {
             let allowance = self.user_allowance(zone, &command.principal);
-            let allowed = allowance.map(|of| of.check(&acquire.parts, acquire.quota_lock_count()));
+            let allowed =
+                allowance.map(|of| of.check_lock_quota(&acquire.parts, acquire.quota_lock_count()));
             let free = acquire.wait_ms == 0;
             matches!(allowed, Some(Err(_)))
                 || self
@@ -100,7 +106,7 @@ impl Machine {
             let parts = convert.parts.count();
             convert.wait_ms > 0 && self.exceeded_zone_limit(zone, parts, false).is_some()
         } else if let Operation::OpenSession { identifier, .. } = &command.operation {
-            let plan = self.plan_session(command, identifier);
+            let plan = self.plan_open_session(command, identifier);
             matches!(plan, Err(Refusal::Quota { .. }))
         } else {
             false

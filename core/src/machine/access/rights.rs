@@ -6,11 +6,11 @@
 //! checks the request again, and proposes it again if it is still allowed. The log could not check it
 //! alone: it knows the user, but not the API key.
 
+use crate::base::feature_level::Level;
 use crate::base::ids::{ChangeId, ZoneId};
-use crate::base::level::Level;
 use crate::base::limits::CONFIG_HISTORY_MAX;
 use crate::base::time::ClusterTime;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::config::{Enforcement, PermittedLocks, Verb};
 use crate::machine::Machine;
 use crate::machine::store::records::Ticket;
@@ -21,8 +21,8 @@ use alloc::vec::Vec;
 impl Machine {
     /// Whether a command can no longer take effect: its time is over, or its server must check the
     /// rights of its user again.
-    pub(in crate::machine) fn is_outdated(&self, command: &Command) -> bool {
-        let checked = command.validity.checked;
+    pub(in crate::machine) fn is_command_outdated(&self, command: &Command) -> bool {
+        let checked = command.validity.checked_config;
         command.validity.until < self.stamp
             || checked.is_some_and(|by| {
                 self.has_rights_changed_since(by) || self.is_kill_beyond_rights(command)
@@ -38,7 +38,7 @@ impl Machine {
     ) -> bool {
         let names_ttl =
             matches!(command.operation, Operation::Renew { ttl_ms, .. } if ttl_ms.is_some());
-        let checked = command.validity.checked.filter(|_| names_ttl);
+        let checked = command.validity.checked_config.filter(|_| names_ttl);
         command.validity.until < clock
             || checked.is_some_and(|by| self.has_rights_changed_since(by))
     }
@@ -53,7 +53,7 @@ impl Machine {
 
     /// Whether a command ends a session that has taken a lock, since the server's check, which the
     /// user may not take from it. In a large session, an older grant that has joined it since is not
-    /// checked: no client knows of that one (`delivery/undelivered.rs`).
+    /// checked: no client knows of that one (`delivery/undelivered_grants.rs`).
     fn is_kill_beyond_rights(&self, command: &Command) -> bool {
         let Operation::Kill(kill) = &command.operation else {
             return false;
@@ -63,10 +63,10 @@ impl Machine {
             return false;
         };
         let (session, checked) = ((command.zone, kill.session), command.validity.checked_fence);
-        let grants = self.session_keys_descending(session, None);
+        let grants = self.session_held_locks_descending(session, None);
         let grants = grants.take_while(|(fence, _)| Some(*fence) > checked);
         let held = grants.flat_map(|(_, keys)| keys);
-        let mut locks = held.chain(self.session_keys_requested(session));
+        let mut locks = held.chain(self.session_requested_locks(session));
         locks.any(|lock| !reach.contains(lock))
     }
 
@@ -81,11 +81,14 @@ impl Machine {
     }
 
     /// Whether a claim is for a lock outside of `reach`.
-    fn has_lock_outside(&self, ticket: &Ticket, reach: &PermittedLocks<'_>) -> bool {
+    fn has_unpermitted_lock(&self, ticket: &Ticket, reach: &PermittedLocks<'_>) -> bool {
         // A claim for any of several locks returns to the others if its offer ends.
-        let others = ticket.callers.iter().flat_map(|callers| &callers.others);
+        let others = ticket
+            .presence
+            .iter()
+            .flat_map(|callers| &callers.other_locks);
         let others = others.map(|part| part.key.as_bytes());
-        let mut locks = self.keys_requested(ticket).chain(others);
+        let mut locks = self.requested_lock_keys(ticket).chain(others);
         locks.any(|lock| !reach.contains(lock))
     }
 
@@ -93,17 +96,17 @@ impl Machine {
     pub(in crate::machine) fn is_ticket_allowed(&self, ticket: &Ticket) -> bool {
         let user = self.user_of_claim(ticket);
         let reach = user.and_then(|user| self.permitted_locks(user.zone, &user.name, Verb::Lock));
-        reach.is_none_or(|reach| !self.has_lock_outside(ticket, &reach))
+        reach.is_none_or(|reach| !self.has_unpermitted_lock(ticket, &reach))
     }
 
     /// Whether a claim is about to end, because its user has lost the right for it.
     pub(in crate::machine) fn has_lost_right(&self, ticket: &Ticket) -> bool {
-        self.needs_recheck(ticket) && !self.is_ticket_allowed(ticket)
+        self.needs_rights_recheck(ticket) && !self.is_ticket_allowed(ticket)
     }
 
     /// Ends those of `claims` that wait for locks which their users may no longer have. Otherwise a
     /// session would get such a lock, and could not be kept alive with it.
-    pub(in crate::machine) fn end_forbidden_waits(
+    pub(in crate::machine) fn end_unauthorized_waits(
         &mut self,
         claims: &[Ref<Ticket>],
         now: ClusterTime,
@@ -119,20 +122,20 @@ impl Machine {
                 reach.or_insert_with(|| self.permitted_locks(user.zone, &user.name, Verb::Lock));
             reach
                 .as_ref()
-                .is_some_and(|reach| self.has_lock_outside(ticket, reach))
+                .is_some_and(|reach| self.has_unpermitted_lock(ticket, reach))
         };
         let forbidden: Vec<Ref<Ticket>> = claims.iter().copied().filter(is_forbidden).collect();
         // The end of each ticket wakes its locks later.
-        let woken = self.woken.len();
+        let woken = self.marked_locks.len();
         for at in forbidden {
-            self.rejoin_queue(at, |ticket| {
+            self.update_and_requeue_ticket(at, |ticket| {
                 ticket.deadline = ticket.deadline.min(now);
-                if let Some(callers) = &mut ticket.callers {
+                if let Some(callers) = &mut ticket.presence {
                     callers.until = callers.until.min(now);
                     callers.servers.clear(); // or they would count as servers that did not answer
                 }
             });
         }
-        self.woken.truncate(woken);
+        self.marked_locks.truncate(woken);
     }
 }

@@ -19,7 +19,7 @@ pub(in crate::machine) struct AppliedCommands {
     pub(in crate::machine) boot: Boot,
     pub(in crate::machine) highest: u64,
     /// Whether the server missed the time for an offer and has sent nothing since.
-    pub(in crate::machine) silent: bool,
+    pub(in crate::machine) unresponsive: bool,
     /// A ring of bits: number n has the bit n mod `COMMAND_ID_WINDOW`.
     pub(in crate::machine) seen: Box<[u64]>,
 }
@@ -29,7 +29,7 @@ impl Default for AppliedCommands {
         Self {
             boot: Boot::default(),
             highest: 0,
-            silent: false,
+            unresponsive: false,
             seen: vec![0; WORDS].into(),
         }
     }
@@ -41,7 +41,7 @@ impl AppliedCommands {
         if command_id.boot < self.boot {
             return false;
         }
-        self.silent = false;
+        self.unresponsive = false;
         if command_id.boot > self.boot {
             self.boot = command_id.boot;
             self.highest = 0;
@@ -52,7 +52,7 @@ impl AppliedCommands {
         } else if self.highest - command_id.seq >= WINDOW {
             return false;
         }
-        let Some((word, bit)) = self.word_and_mask(command_id.seq) else {
+        let Some((word, bit)) = self.bitmap_word_and_mask(command_id.seq) else {
             return false;
         };
         let new = *word & bit == 0;
@@ -78,7 +78,7 @@ impl AppliedCommands {
             self.seen.fill(0);
         } else {
             for seq in self.highest + 1..=highest {
-                if let Some((word, bit)) = self.word_and_mask(seq) {
+                if let Some((word, bit)) = self.bitmap_word_and_mask(seq) {
                     *word &= !bit;
                 }
             }
@@ -86,7 +86,7 @@ impl AppliedCommands {
         self.highest = highest;
     }
 
-    fn word_and_mask(&mut self, seq: u64) -> Option<(&mut u64, u64)> {
+    fn bitmap_word_and_mask(&mut self, seq: u64) -> Option<(&mut u64, u64)> {
         let at = usize::try_from(seq % WINDOW).ok()?;
         let word = self.seen.get_mut(at / WORD_BITS)?;
         Some((word, 1 << (at % WORD_BITS)))

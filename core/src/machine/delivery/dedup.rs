@@ -1,11 +1,11 @@
 //! Executes each request once, and answers retries (docs/GUARANTEES.md, promise 7, rule 38).
 
+use crate::base::feature_level::Level;
 use crate::base::hash::{hash64, hash64_seeded};
 use crate::base::ids::{Fence, RequestId, RequestSeq, SessionId, Version, ZoneId};
-use crate::base::level::Level;
 use crate::base::limits::DEDUPE_MS;
 use crate::base::time::ClusterTime;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::store::records::{
     KeyedRequest, NumberedOutcome, RequestOutcome, Requester, Session,
 };
@@ -30,7 +30,7 @@ pub(in crate::machine) enum RequestSource {
 
 impl RequestSource {
     /// The client's key, which stays in memory as long as its grant.
-    pub(in crate::machine) const fn request(self) -> Option<Ref<KeyedRequest>> {
+    pub(in crate::machine) const fn keyed_request(self) -> Option<Ref<KeyedRequest>> {
         match self {
             Self::Key(request) => Some(request),
             Self::Anonymous | Self::Session(..) => None,
@@ -59,10 +59,10 @@ const FORGET_STEP: u64 = 1_000_000_000;
     clippy::wildcard_enum_match_arm,
     reason = "the list of the first release is complete"
 )]
-fn content_hash(command: &Command, scratch: &mut Vec<u8>) -> u64 {
+fn request_content_hash(command: &Command, scratch: &mut Vec<u8>) -> u64 {
     scratch.clear();
     match &command.operation {
-        Operation::Acquire(acquire) => write_claim(scratch, acquire),
+        Operation::Acquire(acquire) => write_claim_hash_input(scratch, acquire),
         Operation::Release { key, fence, all } => {
             let kind = if *all { 11 } else { 2 };
             write_kind_and_numbers(scratch, kind, &[fence.get()]);
@@ -107,7 +107,7 @@ fn content_hash(command: &Command, scratch: &mut Vec<u8>) -> u64 {
             write_kind_and_numbers(scratch, 12, &numbers);
             write_lock_set(scratch, &convert.parts);
         }
-        Operation::Force(force) => write_force(scratch, force),
+        Operation::Force(force) => write_force_hash_input(scratch, force),
         Operation::Kill(kill) => {
             let cause = &kill.cause;
             write_kind_and_numbers(scratch, 16, &[len_to_u64(cause.by.len())]);
@@ -115,7 +115,7 @@ fn content_hash(command: &Command, scratch: &mut Vec<u8>) -> u64 {
             scratch.extend_from_slice(cause.by.as_bytes());
             scratch.extend_from_slice(cause.reason.as_bytes());
         }
-        Operation::Write(write) => write_metadata_change(scratch, write),
+        Operation::Write(write) => write_metadata_hash_input(scratch, write),
         Operation::Pass { key, fence } => {
             write_kind_and_numbers(scratch, 24, &[fence.map_or(0, Fence::get)]);
             scratch.extend_from_slice(key.as_bytes());
@@ -123,21 +123,21 @@ fn content_hash(command: &Command, scratch: &mut Vec<u8>) -> u64 {
         // An earlier attempt of the same request may have lost the cause, below the third level.
         Operation::ReportFailure { key, fence, .. } => {
             let (key, fence) = (key.clone(), *fence);
-            write_as_logged(scratch, &Operation::FailAttempt { key, fence });
+            write_log_encoding(scratch, &Operation::FailAttempt { key, fence });
         }
-        operation => write_as_logged(scratch, operation),
+        operation => write_log_encoding(scratch, operation),
     }
     hash64_seeded(hash64(&command.principal), scratch)
 }
 
-fn write_as_logged(scratch: &mut Vec<u8>, operation: &Operation) {
+fn write_log_encoding(scratch: &mut Vec<u8>, operation: &Operation) {
     let number = log_codec::encode_body(operation, scratch);
     write_kind_and_numbers(scratch, 0, &[number.into()]);
 }
 
 /// The value does not count, since servers of earlier versions drop it.
-fn write_claim(scratch: &mut Vec<u8>, acquire: &Acquire) {
-    let life = acquire.life.to_number();
+fn write_claim_hash_input(scratch: &mut Vec<u8>, acquire: &Acquire) {
+    let life = acquire.life.to_hash_field();
     if !acquire.tolerates.is_empty() {
         let tags = acquire.tolerates.as_bytes();
         write_kind_and_numbers(scratch, 21, &[len_to_u64(tags.len())]);
@@ -154,7 +154,7 @@ fn write_claim(scratch: &mut Vec<u8>, acquire: &Acquire) {
         let modes = acquire
             .parts
             .iter()
-            .map(|part| 1 << part.mode.to_numbers().0);
+            .map(|part| 1 << part.mode.to_hash_fields().0);
         let modes = modes.fold(0, |all: u64, mode: u64| all | mode);
         return write_kind_and_numbers(scratch, 22, &[life, modes]);
     }
@@ -163,7 +163,7 @@ fn write_claim(scratch: &mut Vec<u8>, acquire: &Acquire) {
     write_lock_set(scratch, &acquire.parts);
 }
 
-fn write_force(scratch: &mut Vec<u8>, force: &Force) {
+fn write_force_hash_input(scratch: &mut Vec<u8>, force: &Force) {
     let (key, cause) = (force.key.as_bytes(), &force.cause);
     let (key_len, by_len) = (len_to_u64(key.len()), len_to_u64(cause.by.len()));
     if let Some(after_ms) = force.after_ms {
@@ -175,7 +175,7 @@ fn write_force(scratch: &mut Vec<u8>, force: &Force) {
         .for_each(|bytes| scratch.extend_from_slice(bytes));
 }
 
-fn write_metadata_change(scratch: &mut Vec<u8>, write: &Write) {
+fn write_metadata_hash_input(scratch: &mut Vec<u8>, write: &Write) {
     let numbers = [
         write.fence.map_or(0, Fence::get),
         write.expect.map_or(u64::MAX, Version::get),
@@ -202,7 +202,7 @@ fn write_kind_and_numbers(scratch: &mut Vec<u8>, kind: u8, numbers: &[u64]) {
 
 fn write_lock_set(scratch: &mut Vec<u8>, parts: &LockSet) {
     for part in parts.iter() {
-        let (mode, n, capacity) = part.mode.to_numbers();
+        let (mode, n, capacity) = part.mode.to_hash_fields();
         let key = part.key.as_bytes();
         let numbers = [n.into(), capacity.into(), len_to_u64(key.len())];
         write_kind_and_numbers(scratch, mode, &numbers);
@@ -212,7 +212,7 @@ fn write_lock_set(scratch: &mut Vec<u8>, parts: &LockSet) {
 
 impl Answer {
     /// Whether the command is proposed again, so that its retry must find no answer.
-    const fn is_undecided(&self) -> bool {
+    const fn needs_reproposal(&self) -> bool {
         matches!(self, Self::Refused(Refusal::Outdated))
     }
 }
@@ -242,12 +242,12 @@ impl RequestOutcome {
             ),
             "what goes on changing is never answered from a copy"
         );
-        Self::Said(Box::new(answer.clone()))
+        Self::Final(Box::new(answer.clone()))
     }
 
     /// Whether a grant or ticket keeps this outcome in memory.
-    const fn is_pinned(&self) -> bool {
-        matches!(self, Self::Granted { .. } | Self::Waits(_))
+    const fn is_pinned_by_claim(&self) -> bool {
+        matches!(self, Self::Granted { .. } | Self::Waiting(_))
     }
 }
 
@@ -279,19 +279,21 @@ impl Machine {
             return Answer::Refused(refusal);
         }
         match command.client {
-            RetryIdentity::None if self.is_outdated(command) => Answer::Refused(Refusal::Outdated),
+            RetryIdentity::None if self.is_command_outdated(command) => {
+                Answer::Refused(Refusal::Outdated)
+            }
             RetryIdentity::None => {
                 let (answer, outcome) =
                     self.execute_operation(origin, command, RequestSource::Anonymous, events);
-                self.record_caller(outcome.as_ref(), (command, false), events);
+                self.record_waiter_presence(outcome.as_ref(), (command, false), events);
                 answer
             }
-            RetryIdentity::Key(id) => self.execute_keyed(origin, command, id, events),
+            RetryIdentity::Key(id) => self.execute_keyed_request(origin, command, id, events),
             RetryIdentity::Session {
                 id,
                 seq,
                 done_through,
-            } => self.execute_numbered(origin, command, id, seq, done_through, events),
+            } => self.execute_session_request(origin, command, id, seq, done_through, events),
         }
     }
 
@@ -307,34 +309,34 @@ impl Machine {
         true
     }
 
-    fn execute_keyed(
+    fn execute_keyed_request(
         &mut self,
         origin: LogPosition,
         command: &Command,
         id: RequestId,
         events: &mut Vec<Event>,
     ) -> Answer {
-        let hash = content_hash(command, &mut self.scratch);
+        let hash = request_content_hash(command, &mut self.scratch);
         let zone = command.zone;
         if let Some(at) = self.requests.find(zone, &id) {
             let request = self.requests.at(at);
             if request.forget_at <= self.stamp {
-                self.requests.forget(at);
+                self.requests.remove_expired(at);
             } else if request.hash != hash {
                 return Answer::Refused(Refusal::RequestIdReused);
-            } else if self.is_late_copy(&request.outcome, command) {
+            } else if self.is_late_claim_retry(&request.outcome, command) {
                 return Answer::Refused(Refusal::Outdated);
             } else {
                 self.on_granted_claim_retried(RequestSource::Key(at), command);
                 let outcome = self.requests.at(at).outcome.clone();
-                self.record_caller(Some(&outcome), (command, true), events);
+                self.record_waiter_presence(Some(&outcome), (command, true), events);
                 return self.replay_answer(&self.requests.at(at).outcome, command);
             }
         }
-        if self.is_outdated(command) {
+        if self.is_command_outdated(command) {
             return Answer::Refused(Refusal::Outdated);
         }
-        if self.requests.answer_count_in(zone) >= self.limits.answers {
+        if self.requests.expiring_count_in(zone) >= self.limits.answers {
             return Answer::Refused(Refusal::Quota {
                 what: Limited::Answers,
             });
@@ -342,22 +344,22 @@ impl Machine {
         let at = self.requests.insert(zone, id, hash);
         let (answer, outcome) =
             self.execute_operation(origin, command, RequestSource::Key(at), events);
-        if answer.is_undecided() {
+        if answer.needs_reproposal() {
             self.start_request_expiry(at);
-            self.requests.forget(at);
+            self.requests.remove_expired(at);
             return answer;
         }
         let outcome = outcome.unwrap_or_else(|| RequestOutcome::from_answer(&answer));
-        let bound = outcome.is_pinned();
+        let bound = outcome.is_pinned_by_claim();
         *self.requests.outcome_mut(at) = outcome.clone();
         if !bound {
             self.start_request_expiry(at);
         }
-        self.record_caller(Some(&outcome), (command, false), events);
+        self.record_waiter_presence(Some(&outcome), (command, false), events);
         answer
     }
 
-    fn execute_numbered(
+    fn execute_session_request(
         &mut self,
         origin: LogPosition,
         command: &Command,
@@ -377,7 +379,7 @@ impl Machine {
         if seq.get() - session.done_through.get() > self.limits.session_window {
             return Answer::Refused(Refusal::SessionBusy);
         }
-        let hash = content_hash(command, &mut self.scratch);
+        let hash = request_content_hash(command, &mut self.scratch);
         let answers = &self.sessions.at(at).answers;
         if let Ok(found) = answers.binary_search_by_key(&seq, |answer| answer.seq)
             && let Some(known) = answers.get(found)
@@ -385,47 +387,47 @@ impl Machine {
             if known.hash != hash {
                 return Answer::Refused(Refusal::RequestIdReused);
             }
-            if self.is_late_copy(&known.outcome, command) {
+            if self.is_late_claim_retry(&known.outcome, command) {
                 return Answer::Refused(Refusal::Outdated);
             }
             let (from, outcome) = (RequestSource::Session(at, seq), known.outcome.clone());
-            self.record_caller(Some(&outcome), (command, true), events);
+            self.record_waiter_presence(Some(&outcome), (command, true), events);
             self.on_granted_claim_retried(from, command);
             // The claim may have ended since.
-            let outcome = self.outcome_mut(from).cloned().unwrap_or(outcome);
+            let outcome = self.request_outcome_mut(from).cloned().unwrap_or(outcome);
             return self.replay_answer(&outcome, command);
         }
-        if self.is_outdated(command) {
+        if self.is_command_outdated(command) {
             return Answer::Refused(Refusal::Outdated);
         }
         let (answer, outcome) =
             self.execute_operation(origin, command, RequestSource::Session(at, seq), events);
         // The session may have closed itself.
-        if self.find_live_session(command.zone, id) == Some(at) && !answer.is_undecided() {
+        if self.find_live_session(command.zone, id) == Some(at) && !answer.needs_reproposal() {
             let outcome = outcome.unwrap_or_else(|| RequestOutcome::from_answer(&answer));
             let answers = self.sessions.answers_mut(at);
             let index = answers.partition_point(|answer| answer.seq < seq);
             let numbered = outcome.clone();
             answers.insert(index, NumberedOutcome { seq, hash, outcome });
-            self.record_caller(Some(&numbered), (command, false), events);
+            self.record_waiter_presence(Some(&numbered), (command, false), events);
         }
         answer
     }
 
     /// Whether the retry of a claim comes too late. It would keep the grant or the queue position,
     /// although its server may have forgotten it, and would never report that its client is gone.
-    fn is_late_copy(&self, outcome: &RequestOutcome, command: &Command) -> bool {
-        outcome.is_pinned() && self.is_outdated(command)
+    fn is_late_claim_retry(&self, outcome: &RequestOutcome, command: &Command) -> bool {
+        outcome.is_pinned_by_claim() && self.is_command_outdated(command)
     }
 
     /// Notes that the server of a request has a client of the waiting claim.
-    fn record_caller(
+    fn record_waiter_presence(
         &mut self,
         outcome: Option<&RequestOutcome>,
         (command, is_retry): (&Command, bool),
         events: &mut Vec<Event>,
     ) {
-        if let Some(RequestOutcome::Waits(ticket)) = outcome {
+        if let Some(RequestOutcome::Waiting(ticket)) = outcome {
             self.on_waiter_request(*ticket, (command.command_id, is_retry), events);
         }
     }
@@ -433,14 +435,14 @@ impl Machine {
     /// The answer to a retry, which is the present state of the request.
     fn replay_answer(&self, outcome: &RequestOutcome, command: &Command) -> Answer {
         match outcome {
-            RequestOutcome::Open => panic!("a request is decided before the next one"),
+            RequestOutcome::Undecided => panic!("a request is decided before the next one"),
             RequestOutcome::Granted { fence } => {
                 let Some(at) = self.live_grant_by_fence(command.zone, *fence) else {
                     return Answer::Refused(Refusal::Over);
                 };
                 Answer::Granted(self.describe_grant(at, self.held_lock_set(at), true))
             }
-            RequestOutcome::Waits(at) => {
+            RequestOutcome::Waiting(at) => {
                 let ticket = self.tickets.at(*at);
                 if !self.is_ticket_alive(ticket) {
                     // The outcome itself follows as an event, when an entry has room for it.
@@ -464,7 +466,7 @@ impl Machine {
                 already: *already,
                 entered: *entered,
             },
-            RequestOutcome::Said(answer) => (**answer).clone(),
+            RequestOutcome::Final(answer) => (**answer).clone(),
         }
     }
 
@@ -479,13 +481,13 @@ impl Machine {
             Requester::Key(request) => RequestSource::Key(*request),
             Requester::Session { session, seq, .. } => RequestSource::Session(*session, *seq),
         };
-        if let Some(known) = self.outcome_mut(from) {
+        if let Some(known) = self.request_outcome_mut(from) {
             *known = outcome;
         }
     }
 
     /// The remembered outcome from which retries of a request are answered.
-    pub(in crate::machine) fn outcome_mut(
+    pub(in crate::machine) fn request_outcome_mut(
         &mut self,
         from: RequestSource,
     ) -> Option<&mut RequestOutcome> {

@@ -51,7 +51,7 @@ impl SessionConnections {
         report: CommandId,
         until: ClusterTime,
     ) -> ClusterTime {
-        let index = self.find_server(report.node);
+        let index = self.server_index(report.node);
         match self.servers.get_mut(index) {
             Some(known) if known.report.node == report.node => {
                 if known.report < report {
@@ -61,7 +61,7 @@ impl SessionConnections {
             _ => {
                 self.servers.insert(index, ServerSupport { report, until });
                 if self.servers.len() > SESSION_SERVERS_MAX {
-                    self.drop_shortest_support();
+                    self.evict_earliest_expiring();
                 }
             }
         }
@@ -74,12 +74,12 @@ impl SessionConnections {
         all.max().unwrap_or_default()
     }
 
-    fn find_server(&self, node: NodeId) -> usize {
+    fn server_index(&self, node: NodeId) -> usize {
         self.servers
             .partition_point(|support| support.report.node < node)
     }
 
-    fn drop_shortest_support(&mut self) {
+    fn evict_earliest_expiring(&mut self) {
         let all = self.servers.iter().enumerate();
         let weakest = all.min_by_key(|(_, support)| support.until);
         if let Some(at) = weakest.map(|(at, _)| at) {
@@ -89,7 +89,7 @@ impl SessionConnections {
 
     /// Until when `node` supports the session. Zero for a server that never did.
     fn supported_until(&self, node: NodeId) -> ClusterTime {
-        let support = self.servers.get(self.find_server(node));
+        let support = self.servers.get(self.server_index(node));
         let support = support.filter(|support| support.report.node == node);
         support.map_or(ClusterTime::ZERO, |support| support.until)
     }
@@ -110,7 +110,7 @@ impl Machine {
 
     /// Handles the report of a server that has no connection of a session's client any more. The
     /// server then supports the session only for the grace.
-    pub(in crate::machine) fn detach_session(
+    pub(in crate::machine) fn on_session_disconnected(
         &mut self,
         zone: ZoneId,
         id: SessionId,

@@ -11,16 +11,16 @@
 //! that still wait. Its claims are passed over too, and stay for the whole time that they were to
 //! wait.
 
+use crate::base::feature_level::Level;
 use crate::base::ids::{NodeId, TicketId, ZoneId};
-use crate::base::level::Level;
 use crate::base::limits::{
     ANSWER_MS, DEADLOCK_VISITS_MAX, MEMBERS_MAX, OFFER_MS, POSITION_RETENTION,
 };
 use crate::base::time::ClusterTime;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::lock::deadlock::NewClaim;
-use crate::machine::lock::grant::WantedLock;
+use crate::machine::lock::grant::ClaimedLock;
 use crate::machine::store::records::{Requester, Ticket, TicketAction};
 use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::command::CommandId;
@@ -45,32 +45,31 @@ pub(in crate::machine) struct WaiterPresence {
     pub(in crate::machine) state: PresenceState,
     /// Whether a client was told that the claim waits and to ask again at any time. The claim then
     /// needs no connected client.
-    pub(in crate::machine) returns: bool,
+    pub(in crate::machine) is_polling: bool,
     /// The other locks of a claim for any of several, ordered by key. The claim left their queues
     /// when one lock was offered to it.
-    pub(in crate::machine) others: Vec<Part>,
+    pub(in crate::machine) other_locks: Vec<Part>,
 }
 
 /// Whether a waiting claim is served at its turn.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(in crate::machine) enum PresenceState {
     /// The claim is served at its turn.
-    Here,
+    Present,
     /// The claim's server did not answer in time. Others go first until it does.
-    Silent,
+    Unresponsive,
     /// No server has a client of the claim. Others go first, and it ends after [`POSITION_RETENTION`].
-    Left,
+    Absent,
 }
 
 impl PresenceState {
-    pub(in crate::machine) const ALL: [Self; 3] = [Self::Here, Self::Silent, Self::Left];
+    pub(in crate::machine) const ALL: [Self; 3] = [Self::Present, Self::Unresponsive, Self::Absent];
 
-    /// The number in snapshots.
-    pub(in crate::machine) const fn number(self) -> u8 {
+    pub(in crate::machine) const fn snapshot_code(self) -> u8 {
         match self {
-            Self::Here => 0,
-            Self::Silent => 1,
-            Self::Left => 2,
+            Self::Present => 0,
+            Self::Unresponsive => 1,
+            Self::Absent => 2,
         }
     }
 }
@@ -78,10 +77,10 @@ impl PresenceState {
 impl WaiterPresence {
     /// Whether a client may still wait, as far as the log knows.
     const fn is_possibly_present(&self) -> bool {
-        self.returns || !self.servers.is_empty()
+        self.is_polling || !self.servers.is_empty()
     }
 
-    fn find_server(&self, node: NodeId) -> Result<usize, usize> {
+    fn search_server_index(&self, node: NodeId) -> Result<usize, usize> {
         self.servers
             .binary_search_by_key(&node, |command_id| command_id.node)
     }
@@ -89,7 +88,7 @@ impl WaiterPresence {
     /// Notes a request for the claim that a server took. An older one that arrives late changes
     /// nothing.
     fn record_request(&mut self, command_id: CommandId) {
-        match self.find_server(command_id.node) {
+        match self.search_server_index(command_id.node) {
             Ok(at) => {
                 if let Some(known) = self.servers.get_mut(at) {
                     *known = command_id.max(*known);
@@ -106,53 +105,57 @@ impl Ticket {
     /// client has to come back. A conversion gets no other offer, so this one lasts longer while it
     /// may have a client.
     pub(in crate::machine) fn offer_deadline(&self, now: ClusterTime) -> ClusterTime {
-        let callers = self.callers.as_ref();
+        let callers = self.presence.as_ref();
         if self.converted_grant().is_some()
             && callers.is_some_and(|callers| callers.is_possibly_present())
         {
             return self.deadline.min(now.plus(POSITION_RETENTION));
         }
         let is_connected =
-            self.converted_grant().is_none() && callers.is_some_and(|callers| !callers.returns);
+            self.converted_grant().is_none() && callers.is_some_and(|callers| !callers.is_polling);
         let ms = if is_connected { ANSWER_MS } else { OFFER_MS };
         now.plus(Duration::from_millis(ms))
     }
 
-    fn move_to_back(&mut self, now: ClusterTime) {
+    fn reset_arrival_time(&mut self, now: ClusterTime) {
         self.since = now;
-        if let TicketAction::Take(options) = &mut self.action {
+        if let TicketAction::Acquire(options) = &mut self.action {
             options.priority = 0;
         }
     }
 
     pub(in crate::machine) fn mark_offered(&mut self, until: ClusterTime) {
         (self.offered, self.deadline) = (true, until);
-        if let Some(callers) = &mut self.callers {
-            callers.state = PresenceState::Here;
+        if let Some(callers) = &mut self.presence {
+            callers.state = PresenceState::Present;
         }
     }
 
     /// Whether the claim ends, or others go before it, once no server has a client of it.
-    fn needs_caller(&self) -> bool {
+    fn needs_connected_client(&self) -> bool {
         let stays = match self.requester {
             Requester::Anonymous => false,
             Requester::Key(_) => self.converted_grant().is_some(),
             Requester::Session { .. } => !self.is_passed_over(),
         };
-        let state = self.callers.as_ref().map(|callers| callers.state);
-        !stays && matches!(state, Some(PresenceState::Here | PresenceState::Silent))
+        let state = self.presence.as_ref().map(|callers| callers.state);
+        !stays
+            && matches!(
+                state,
+                Some(PresenceState::Present | PresenceState::Unresponsive)
+            )
     }
 
     /// Whether this server has a client of the claim, as far as the log knows.
     pub(in crate::machine) fn has_caller_at(&self, node: NodeId) -> bool {
-        let callers = self.callers.as_ref();
-        callers.is_none_or(|callers| callers.find_server(node).is_ok())
+        let callers = self.presence.as_ref();
+        callers.is_none_or(|callers| callers.search_server_index(node).is_ok())
     }
 
     /// Whether others go before this claim until a client of it is there again.
     pub(in crate::machine) fn is_passed_over(&self) -> bool {
-        let callers = self.callers.as_ref();
-        callers.is_some_and(|callers| callers.state != PresenceState::Here)
+        let callers = self.presence.as_ref();
+        callers.is_some_and(|callers| callers.state != PresenceState::Present)
     }
 }
 
@@ -166,8 +169,8 @@ impl Machine {
         events: &mut Vec<Event>,
     ) {
         let ticket = self.tickets.at(at);
-        let counts = ticket.session().is_none() || ticket.is_static();
-        if self.level < Level::IN_TIME || !self.refresh_wait(at, events) || !counts {
+        let counts = ticket.session().is_none() || ticket.wants_static_grant();
+        if self.level < Level::IN_TIME || !self.refresh_and_check_waiting(at, events) || !counts {
             return;
         }
         let until = self.tickets.at(at).deadline;
@@ -175,15 +178,15 @@ impl Machine {
             Box::new(WaiterPresence {
                 servers: Vec::new(),
                 until,
-                state: PresenceState::Here,
+                state: PresenceState::Present,
                 // A claim from before the log recorded clients may have some that the log does not
                 // know.
-                returns: is_retry,
-                others: Vec::new(),
+                is_polling: is_retry,
+                other_locks: Vec::new(),
             })
         });
         callers.record_request(command_id);
-        if callers.state != PresenceState::Here {
+        if callers.state != PresenceState::Present {
             self.on_waiter_returned(at, command_id.node, events);
         }
     }
@@ -196,14 +199,16 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Option<Ref<Ticket>> {
         let at = self.tickets.find(zone, &id)?;
-        if !self.refresh_wait(at, events) {
+        if !self.refresh_and_check_waiting(at, events) {
             return None;
         }
         // A message of a server that has since reported that it has no client arrives late and
         // changes nothing.
-        let callers = self.tickets.at(at).callers.as_ref();
-        let is_away = callers.is_some_and(|callers| callers.state != PresenceState::Here);
-        if is_away && callers.is_some_and(|callers| callers.find_server(command_id.node).is_ok()) {
+        let callers = self.tickets.at(at).presence.as_ref();
+        let is_away = callers.is_some_and(|callers| callers.state != PresenceState::Present);
+        if is_away
+            && callers.is_some_and(|callers| callers.search_server_index(command_id.node).is_ok())
+        {
             self.on_waiter_returned(at, command_id.node, events);
         }
         let found = self.tickets.find(zone, &id); // it may have ended
@@ -213,33 +218,33 @@ impl Machine {
     /// Whether a claim still waits. If its offer has just ended, or its server has left the cluster,
     /// it is first passed over. A worker's wait is first ended or extended, so that no wait is extended
     /// after an answer has told of its end.
-    pub(in crate::machine) fn refresh_wait(
+    pub(in crate::machine) fn refresh_and_check_waiting(
         &mut self,
         at: Ref<Ticket>,
         events: &mut Vec<Event>,
     ) -> bool {
-        self.recheck_early(at);
+        self.recheck_claim_rights(at);
         let ticket = self.tickets.at(at);
         if self.is_ticket_alive(ticket) {
             return true;
         }
-        if !self.outlives_deadline(ticket) && !self.can_extend_wait(ticket) {
+        if !self.waits_past_deadline(ticket) && !self.can_extend_worker_wait(ticket) {
             return false;
         }
         let (zone, id) = (ticket.zone, ticket.id);
         self.expire_ticket(at, events);
-        self.budget.allow_one_key();
+        self.budget.allow_at_least_one_lock();
         self.serve_marked_locks(false, events);
         self.tickets.find(zone, &id) == Some(at)
     }
 
     /// Returns a claim that was passed over to its position, because this server has a client of it.
     fn on_waiter_returned(&mut self, at: Ref<Ticket>, by: NodeId, events: &mut Vec<Event>) {
-        if let Some(seen) = self.command_ids.get_mut(&by) {
-            seen.silent = false; // set if an offer expired earlier in this entry
+        if let Some(seen) = self.applied_commands.get_mut(&by) {
+            seen.unresponsive = false; // set if an offer expired earlier in this entry
         }
         self.restore_queue_position(at, events);
-        self.budget.allow_one_key();
+        self.budget.allow_at_least_one_lock();
         self.serve_marked_locks(false, events);
     }
 
@@ -249,28 +254,28 @@ impl Machine {
     fn restore_queue_position(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
         self.rejoin_other_queues(at);
         if self.tickets.at(at).offered {
-            self.set_presence(at, PresenceState::Silent); // at the front, the search would find the claim itself
+            self.requeue_with_presence(at, PresenceState::Unresponsive); // at the front, the search would find the claim itself
         }
-        if self.deadlock_on_return(at).is_some() {
+        if self.deadlock_at_restored_position(at).is_some() {
             // Also behind claims with the same time.
             let last = self.stamp.plus(Duration::from_nanos(1));
-            self.rejoin_queue(at, |ticket| ticket.move_to_back(last));
-            if let Some(deadlock) = self.deadlock_on_return(at) {
+            self.update_and_requeue_ticket(at, |ticket| ticket.reset_arrival_time(last));
+            if let Some(deadlock) = self.deadlock_at_restored_position(at) {
                 return self.refuse_ticket(at, deadlock, events);
             }
         }
-        self.set_presence(at, PresenceState::Here);
+        self.requeue_with_presence(at, PresenceState::Present);
     }
 
     /// The deadlock that a passed-over claim would close at its own position.
-    fn deadlock_on_return(&mut self, at: Ref<Ticket>) -> Option<Refusal> {
+    fn deadlock_at_restored_position(&mut self, at: Ref<Ticket>) -> Option<Refusal> {
         let ticket = self.tickets.at(at);
-        let claimed: Vec<WantedLock> = self.wanted_locks(ticket).collect();
+        let claimed: Vec<ClaimedLock> = self.claimed_locks(ticket).collect();
         let new_claim = NewClaim {
-            queue_key: ticket.queue_key_if_present(),
+            queue_key: ticket.queue_key_when_connected(),
             session: ticket.session(),
             name: self.waiter_name(ticket),
-            wanted: &claimed,
+            claimed: &claimed,
             reentrant: false,
             converts: None,
         };
@@ -296,20 +301,21 @@ impl Machine {
         let found = self.tickets.find(zone, &id);
         let known = found.filter(|at| {
             let ticket = self.tickets.at(*at);
-            ticket.session().is_none() || ticket.callers.is_some()
+            ticket.session().is_none() || ticket.presence.is_some()
         });
-        let waiting = known.filter(|at| self.refresh_wait(*at, events));
+        let waiting = known.filter(|at| self.refresh_and_check_waiting(*at, events));
         let at = waiting.ok_or(Refusal::NoSuchTicket)?;
         if let Some(callers) = self.tickets.presence_mut(at) {
-            callers.returns |= returns;
+            callers.is_polling |= returns;
             callers
                 .servers
                 .retain(|command_id| command_id.node != last.node || *command_id > last);
         }
-        self.budget.allow_one_key();
+        self.budget.allow_at_least_one_lock();
         let ticket = self.tickets.at(at);
         // Before the log recorded clients, a claim without a key had a single client.
-        let was_only = ticket.callers.is_none() && matches!(ticket.requester, Requester::Anonymous);
+        let was_only =
+            ticket.presence.is_none() && matches!(ticket.requester, Requester::Anonymous);
         if returns && ticket.is_passed_over() {
             self.on_waiter_returned(at, last.node, events); // an earlier report had passed it over
         } else if was_only || !self.prune_and_check_callers(at) {
@@ -335,7 +341,7 @@ impl Machine {
     /// Whether the log records the clients of this waiting claim.
     pub(crate) fn is_presence_tracked(&self, zone: ZoneId, id: TicketId) -> bool {
         let ticket = self.tickets.get(zone, &id);
-        ticket.is_some_and(|ticket| ticket.callers.is_some())
+        ticket.is_some_and(|ticket| ticket.presence.is_some())
     }
 
     /// Whether this claim waits, and has no client at this server as far as the log knows.
@@ -352,7 +358,7 @@ impl Machine {
     ) -> Vec<(ZoneId, TicketId, CommandId)> {
         let mut all = Vec::new();
         for (_, ticket) in self.tickets.iter() {
-            let callers = ticket.callers.iter();
+            let callers = ticket.presence.iter();
             let mut servers = callers.flat_map(|callers| &callers.servers);
             let command_id = servers.find(|command_id| command_id.node == node);
             all.extend(command_id.map(|command_id| (ticket.zone, ticket.id, *command_id)));
@@ -363,7 +369,7 @@ impl Machine {
     /// Whether a client may still wait for this claim, as far as the log knows. Removes servers
     /// that have none for certain: they restarted, left the cluster, or take no clients.
     pub(in crate::machine) fn prune_and_check_callers(&mut self, at: Ref<Ticket>) -> bool {
-        let (command_ids, shared) = (&self.command_ids, &self.shared);
+        let (command_ids, shared) = (&self.applied_commands, &self.shared);
         let is_over = |command_id: &CommandId| {
             let newer = command_ids
                 .get(&command_id.node)
@@ -386,7 +392,10 @@ impl Machine {
     ) {
         for &at in claims {
             let ticket = self.tickets.at(at);
-            if !ticket.offered && ticket.needs_caller() && !self.prune_and_check_callers(at) {
+            if !ticket.offered
+                && ticket.needs_connected_client()
+                && !self.prune_and_check_callers(at)
+            {
                 self.tickets
                     .update(at, |ticket| ticket.deadline = ticket.deadline.min(now));
             }
@@ -396,15 +405,15 @@ impl Machine {
     /// Whether one of the servers with a client of the claim answered the last time that it was
     /// asked.
     fn has_responsive_server(&self, at: Ref<Ticket>) -> bool {
-        let Some(callers) = &self.tickets.at(at).callers else {
+        let Some(callers) = &self.tickets.at(at).presence else {
             return true;
         };
         let answers = |command_id: &CommandId| {
-            self.command_ids
+            self.applied_commands
                 .get(&command_id.node)
-                .is_none_or(|seen| !seen.silent)
+                .is_none_or(|seen| !seen.unresponsive)
         };
-        callers.returns || callers.servers.iter().any(answers)
+        callers.is_polling || callers.servers.iter().any(answers)
     }
 
     /// Whether a claim whose turn has come is granted without an offer. What lives with a session
@@ -412,7 +421,7 @@ impl Machine {
     /// session. If its client is gone, it is granted for as long as the session lives.
     pub(in crate::machine) fn can_skip_offer(&mut self, at: Ref<Ticket>) -> bool {
         let ticket = self.tickets.at(at);
-        let (in_session, is_static) = (ticket.session().is_some(), ticket.callers.is_some());
+        let (in_session, is_static) = (ticket.session().is_some(), ticket.presence.is_some());
         in_session && !(is_static && self.prune_and_check_callers(at))
     }
 
@@ -424,11 +433,13 @@ impl Machine {
         match &ticket.requester {
             Requester::Anonymous => self.refuse_ticket(at, Refusal::Cancelled, events),
             Requester::Key(_) if ticket.converted_grant().is_none() => {
-                self.pass_over_ticket(at, PresenceState::Left, events);
+                self.pass_over_ticket(at, PresenceState::Absent, events);
             }
             Requester::Key(_) if ticket.offered => {
                 let soon = self.stamp.plus(Duration::from_millis(OFFER_MS));
-                self.rejoin_queue(at, |ticket| ticket.deadline = ticket.deadline.min(soon));
+                self.update_and_requeue_ticket(at, |ticket| {
+                    ticket.deadline = ticket.deadline.min(soon)
+                });
             }
             Requester::Session { .. } if ticket.offered || ticket.is_passed_over() => {
                 self.restore_queue_position(at, events);
@@ -455,22 +466,22 @@ impl Machine {
         if self.has_responsive_server(at) {
             return true;
         }
-        self.pass_over_ticket(at, PresenceState::Silent, events);
+        self.pass_over_ticket(at, PresenceState::Unresponsive, events);
         false
     }
 
     /// Whether an expired ticket would still wait if its client were there.
-    pub(in crate::machine) fn is_expired_by_absence(&self, ticket: &Ticket) -> bool {
-        let callers = ticket.callers.as_ref();
+    pub(in crate::machine) fn is_expired_by_client_absence(&self, ticket: &Ticket) -> bool {
+        let callers = ticket.presence.as_ref();
         callers.map_or(ticket.offered, |callers| callers.until > self.stamp)
     }
 
     /// Whether a claim whose deadline has passed continues to wait, because that was only the end of
     /// an offer, or the time to check whether it still has a client.
-    pub(in crate::machine) fn outlives_deadline(&self, ticket: &Ticket) -> bool {
-        let callers = ticket.callers.as_ref();
+    pub(in crate::machine) fn waits_past_deadline(&self, ticket: &Ticket) -> bool {
+        let callers = ticket.presence.as_ref();
         let waits = |callers: &WaiterPresence| {
-            callers.state != PresenceState::Left && callers.until > self.stamp
+            callers.state != PresenceState::Absent && callers.until > self.stamp
         };
         let session = ticket.session();
         callers.is_some_and(|callers| waits(callers))
@@ -480,15 +491,15 @@ impl Machine {
 
     /// If the ticket's offer has expired, notes that its servers did not answer in time. None of
     /// their claims gets an offer until they send something.
-    pub(in crate::machine) fn mark_servers_silent(&mut self, at: Ref<Ticket>) {
+    pub(in crate::machine) fn mark_servers_unresponsive(&mut self, at: Ref<Ticket>) {
         let ticket = self.tickets.at(at);
         let is_late =
             ticket.offered && ticket.converted_grant().is_none() && ticket.deadline <= self.stamp;
-        let callers = ticket.callers.iter().filter(|_| is_late);
+        let callers = ticket.presence.iter().filter(|_| is_late);
         for command_id in callers.flat_map(|callers| &callers.servers) {
-            let seen = self.command_ids.get_mut(&command_id.node);
+            let seen = self.applied_commands.get_mut(&command_id.node);
             if let Some(seen) = seen.filter(|seen| seen.boot == command_id.boot) {
-                seen.silent = true;
+                seen.unresponsive = true;
             }
         }
     }
@@ -500,34 +511,34 @@ impl Machine {
         events: &mut Vec<Event>,
     ) {
         if self.prune_and_check_callers(at) {
-            self.pass_over_ticket(at, PresenceState::Silent, events);
+            self.pass_over_ticket(at, PresenceState::Unresponsive, events);
         } else {
             self.on_ticket_abandoned(at, events);
         }
     }
 
     fn pass_over_ticket(&mut self, at: Ref<Ticket>, state: PresenceState, events: &mut Vec<Event>) {
-        self.set_presence(at, state);
+        self.requeue_with_presence(at, state);
         let ticket = self.tickets.at(at).id;
         events.push(Event::PassedOver { ticket });
     }
 
     /// Moves a claim to the position that it has in this state, and marks its locks for
     /// [`Self::serve_marked_locks`].
-    fn set_presence(&mut self, at: Ref<Ticket>, state: PresenceState) {
+    fn requeue_with_presence(&mut self, at: Ref<Ticket>, state: PresenceState) {
         let (now, was_offered) = (self.stamp, self.tickets.at(at).offered);
-        self.rejoin_queue(at, |ticket| {
+        self.update_and_requeue_ticket(at, |ticket| {
             ticket.offered = false;
-            if let Some(callers) = &mut ticket.callers {
+            if let Some(callers) = &mut ticket.presence {
                 callers.state = state;
                 ticket.deadline = match state {
-                    PresenceState::Here | PresenceState::Silent => callers.until,
-                    PresenceState::Left => callers.until.min(now.plus(POSITION_RETENTION)),
+                    PresenceState::Present | PresenceState::Unresponsive => callers.until,
+                    PresenceState::Absent => callers.until.min(now.plus(POSITION_RETENTION)),
                 };
             }
         });
         if was_offered {
-            self.requeue_at_claimed_pairs(at);
+            self.requeue_at_requested_pairs(at);
         }
     }
 }

@@ -5,12 +5,12 @@
 
 use crate::base::ids::{SessionId, ZoneId};
 use crate::base::limits::BLOCKERS_SHOWN_MAX;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
+use crate::machine::lock::claim_plan::{ClaimPlan, ClaimPlanInput, existing_locks};
 use crate::machine::lock::convert::ConversionStep;
-use crate::machine::lock::grant::WantedLock;
-use crate::machine::lock::plan::{ClaimPlan, ClaimToDecide, existing_locks};
-use crate::machine::lock::wait_queue::position_behind;
-use crate::machine::store::queue_key::QueueKey;
+use crate::machine::lock::grant::ClaimedLock;
+use crate::machine::lock::wait_queue::position_from_counts_ahead;
+use crate::machine::store::queue_order::QueueKey;
 use crate::machine::store::records::{Grant, Lock, Session};
 use crate::machine::work_queue::ChannelSearch;
 use crate::machine::{LogPosition, Machine};
@@ -82,31 +82,31 @@ impl Machine {
         let ticket = LogPosition::first_after(self.applied).ticket_id();
         let queue_key = QueueKey::for_claim(self.stamp, acquire.priority, ticket);
         if acquire.parts.indirect().is_some() {
-            return self.dry_run_indirect(
+            return self.dry_run_indirect_claim(
                 (command, acquire),
                 queue_key,
                 ChannelSearch::for_dry_run(),
             );
         }
         let name = self.holder_name_to_store(command, acquire, session);
-        let claim = ClaimToDecide {
+        let claim = ClaimPlanInput {
             zone,
             acquire,
             found: &found,
             queue_key,
             session,
-            name: self.display_name(&name, session),
+            name: self.holder_or_session_name(&name, session),
             user: &command.principal,
         };
         let mut visits = self.limits.deadlock_visits;
         Ok(match self.plan_claim(&claim, &mut visits)? {
             ClaimPlan::Free => DryRun::Get(acquire.parts.clone()),
-            ClaimPlan::One(parts) => {
+            ClaimPlan::OneOf(parts) => {
                 return self.dry_run_claim(command, &acquire.narrowed_to(parts), session);
             }
-            ClaimPlan::Waits => {
+            ClaimPlan::Wait => {
                 let known = existing_locks(&found, &acquire.parts);
-                self.dry_run_wait(queue_key, None, &known, acquire.any.is_some())
+                self.dry_run_queued_claim(queue_key, None, &known, acquire.any.is_some())
             }
         })
     }
@@ -125,21 +125,25 @@ impl Machine {
         let plan = self.plan_conversion((zone, convert), queue_key, session, &mut visits);
         let (grant, changes, course) = plan?;
         Ok(match course {
-            ConversionStep::Less | ConversionStep::More => DryRun::Get(convert.parts.clone()),
-            ConversionStep::Waits => self.dry_run_wait(queue_key, Some(grant), &changes, false),
+            ConversionStep::Downgrade | ConversionStep::Upgrade => {
+                DryRun::Get(convert.parts.clone())
+            }
+            ConversionStep::Wait => {
+                self.dry_run_queued_claim(queue_key, Some(grant), &changes, false)
+            }
         })
     }
 
-    fn dry_run_wait(
+    fn dry_run_queued_claim(
         &self,
         queue_key: QueueKey,
         converts: Option<Ref<Grant>>,
-        claimed: &[WantedLock],
+        claimed: &[ClaimedLock],
         any: bool,
     ) -> DryRun {
         DryRun::Wait {
-            position: self.predicted_position(queue_key, claimed, any),
-            by: self.blockers(queue_key, converts, claimed.iter().copied()),
+            position: self.predict_queue_position(queue_key, claimed, any),
+            by: self.blocking_holders(queue_key, converts, claimed.iter().copied()),
         }
     }
 
@@ -153,23 +157,25 @@ impl Machine {
     }
 
     /// Some of the grants that would end with a session.
-    pub(in crate::machine) fn grants_ending_with(&self, session: Ref<Session>) -> Vec<Ref<Grant>> {
+    pub(in crate::machine) fn sample_session_grants(
+        &self,
+        session: Ref<Session>,
+    ) -> Vec<Ref<Grant>> {
         let grants = self.grants.in_session(self.sessions.at(session));
         let alive = grants.filter(|at| self.is_grant_alive(self.grants.at(*at)));
         alive.take(BLOCKERS_SHOWN_MAX).collect()
     }
 
-    /// The position that a claim would get in its queues.
-    pub(in crate::machine) fn predicted_position(
+    pub(in crate::machine) fn predict_queue_position(
         &self,
         queue_key: QueueKey,
-        claimed: &[WantedLock],
+        claimed: &[ClaimedLock],
         any: bool,
     ) -> u64 {
         let before = claimed.iter().map(|claimed| {
-            let last = self.last_entry_before(queue_key, *claimed);
+            let last = self.queue_predecessor(queue_key, *claimed);
             last.map_or(0, |at| u64::from(self.queues.rank(at)) + 1)
         });
-        position_behind(before, any)
+        position_from_counts_ahead(before, any)
     }
 }

@@ -14,13 +14,13 @@
 
 use super::dry_run::DryRun;
 use crate::base::ids::ZoneId;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::config::Access;
 use crate::machine::delivery::dedup::RequestSource;
 use crate::machine::limit::Limit;
-use crate::machine::lock::grant::WantedLock;
+use crate::machine::lock::grant::ClaimedLock;
 use crate::machine::store::RoundRobinTurn;
-use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::queue_order::QueueKey;
 use crate::machine::store::records::{
     Lock, QueueEntry, RequestOutcome, Ticket, TicketAction, WaitQueue,
 };
@@ -29,7 +29,7 @@ use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
 use crate::protocol::command::{Acquire, Command, Mode};
 use crate::protocol::key::{
-    Key, KeyKind, LIMIT_NAME, TOLERATES_NAME, Value, is_counter, reserved_text,
+    Key, KeyKind, LIMIT_NAME, TOLERATES_NAME, Value, is_limit_counter, reserved_pair_text,
 };
 use crate::protocol::lock_set::{LockSet, Part};
 use alloc::borrow::Cow;
@@ -51,7 +51,10 @@ pub(in crate::machine) enum ResolvedLocks {
 }
 
 impl ResolvedLocks {
-    pub(in crate::machine) fn free(mut parts: Vec<Part>, turn: Option<RoundRobinTurn>) -> Self {
+    pub(in crate::machine) fn from_free_parts(
+        mut parts: Vec<Part>,
+        turn: Option<RoundRobinTurn>,
+    ) -> Self {
         parts.sort_unstable_by(|a, b| a.key.cmp(&b.key));
         Self::Free { parts, turn }
     }
@@ -74,36 +77,36 @@ impl Acquire {
 impl Machine {
     /// Whether a claim could get this lock at once. The maximum of a counter is that in `part`: the
     /// lock learns of a change only when a claim joins it.
-    pub(in crate::machine) fn is_free_for(
+    pub(in crate::machine) fn can_take_part_now(
         &self,
         zone: ZoneId,
         queue_key: QueueKey,
         part: &Part,
     ) -> bool {
         let found = self.locks.find(zone, part.key.as_bytes());
-        let (_, n, capacity) = part.mode.to_numbers();
-        match found.filter(|at| self.queues.is_used(self.locks.at(*at))) {
+        let (_, n, capacity) = part.mode.to_hash_fields();
+        match found.filter(|at| self.queues.is_held_or_awaited(self.locks.at(*at))) {
             None => n <= capacity,
-            Some(at) if is_counter(part.key.as_bytes()) => {
+            Some(at) if is_limit_counter(part.key.as_bytes()) => {
                 self.locks.permits_taken(at) + u64::from(n) <= u64::from(capacity)
-                    && self.is_in_front(queue_key, at)
+                    && self.is_first_in_queue(queue_key, at)
             }
-            Some(at) => self.can_take_now(queue_key, WantedLock::new(at, part.mode)),
+            Some(at) => self.can_take_lock_now(queue_key, ClaimedLock::new(at, part.mode)),
         }
     }
 
     /// Finds the locks of an indirect claim. It keeps waiting for the lock `stands` while that stops
     /// it. The refusal is `Outdated` if the search for a channel is unfinished.
-    pub(in crate::machine) fn resolve_indirect(
+    pub(in crate::machine) fn resolve_indirect_locks(
         &self,
         (zone, requested): (ZoneId, &LockSet),
         (queue_key, stands): (QueueKey, Option<&[u8]>),
         search: &mut ChannelSearch,
     ) -> Result<ResolvedLocks, Refusal> {
         let own = requested.last();
-        let permits = (own.mode == Mode::Shared).then(|| own.key.permits());
+        let permits = (own.mode == Mode::Shared).then(|| own.key.limit_permits());
         let Some(n) = permits.flatten() else {
-            let is_next = self.is_free_for(zone, queue_key, own);
+            let is_next = self.can_take_part_now(zone, queue_key, own);
             let found =
                 is_next.then(|| self.find_next_channel((zone, &own.key), queue_key, search));
             let found = found
@@ -115,7 +118,7 @@ impl Machine {
         };
         let mut parts = self.applicable_counters(zone, own.key.as_bytes(), n)?;
         // A claim for more than the maximum would hold back all others for ever.
-        if let Some(small) = parts.iter().find(|part| n > part.mode.to_numbers().2) {
+        if let Some(small) = parts.iter().find(|part| n > part.mode.to_hash_fields().2) {
             return Err(self.limit_full_refusal(zone, queue_key, small));
         }
         for part in requested.iter() {
@@ -124,18 +127,18 @@ impl Machine {
                 if stands.is_some() {
                     part.mode = self.mode_with_current_capacity(lock, part.mode);
                 }
-                self.check_sharing(lock, part.mode)?;
+                self.check_sharing_kind(lock, part.mode)?;
             }
             parts.push(part);
         }
-        let is_blocked = |part: &&Part| !self.is_free_for(zone, queue_key, part);
+        let is_blocked = |part: &&Part| !self.can_take_part_now(zone, queue_key, part);
         let present = parts
             .iter()
             .find(|part| Some(part.key.as_bytes()) == stands);
         let blocked = present.filter(is_blocked);
         Ok(match blocked.or_else(|| parts.iter().find(is_blocked)) {
             Some(part) => ResolvedLocks::Blocked(part.clone()),
-            None => ResolvedLocks::free(parts, None),
+            None => ResolvedLocks::from_free_parts(parts, None),
         })
     }
 
@@ -143,7 +146,10 @@ impl Machine {
     fn mode_with_current_capacity(&self, lock: Ref<Lock>, mode: Mode) -> Mode {
         let lock = self.locks.at(lock);
         let capacity = self.locks.capacity(lock);
-        match (mode, capacity.filter(|_| self.queues.is_used(lock))) {
+        match (
+            mode,
+            capacity.filter(|_| self.queues.is_held_or_awaited(lock)),
+        ) {
             (Mode::Permits { n, .. }, Some(capacity)) if n <= capacity => {
                 Mode::Permits { n, capacity }
             }
@@ -152,7 +158,7 @@ impl Machine {
     }
 
     /// Decides whether a new indirect claim is served at once, waits, or is refused.
-    pub(in crate::machine) fn plan_indirect(
+    pub(in crate::machine) fn plan_indirect_claim(
         &self,
         (command, acquire): (&Command, &Acquire),
         (requested, queue_key): (&LockSet, QueueKey),
@@ -163,29 +169,29 @@ impl Machine {
             return Err(Refusal::ZoneClosed);
         }
         self.check_taints(zone, &acquire.parts, &acquire.tolerates)?;
-        let resolved = self.resolve_indirect((zone, requested), (queue_key, None), search)?;
+        let resolved = self.resolve_indirect_locks((zone, requested), (queue_key, None), search)?;
         let exceeded = match &resolved {
             ResolvedLocks::Free { parts, .. } => self.exceeded_zone_limit(zone, parts.len(), true),
             ResolvedLocks::Blocked(part) if acquire.wait_ms == 0 => {
-                return Err(self.blocked_refusal(zone, queue_key, part));
+                return Err(self.refusal_for_blocking_lock(zone, queue_key, part));
             }
             ResolvedLocks::Blocked(part) => {
                 let is_new = part.key.kind() == KeyKind::Workers
                     && self.locks.find(zone, part.key.as_bytes()).is_none();
-                let is_full = is_new && self.workers.count_in(zone) >= self.limits.selectors;
+                let is_full =
+                    is_new && self.workers.distinct_request_count_in(zone) >= self.limits.selectors;
                 let too_many = is_full.then_some(Limited::Selectors);
                 too_many.or_else(|| self.exceeded_zone_limit(zone, 1, false))
             }
         };
         exceeded.map_or(Ok(()), |quota| Err(Refusal::Quota { what: quota }))?;
         if let Some(allowance) = self.user_allowance(zone, &command.principal) {
-            allowance.check(&acquire.parts, acquire.quota_lock_count())?;
+            allowance.check_lock_quota(&acquire.parts, acquire.quota_lock_count())?;
         }
         Ok(resolved)
     }
 
-    /// Serves a new indirect claim, or queues it.
-    pub(in crate::machine) fn acquire_indirect(
+    pub(in crate::machine) fn grant_or_queue_indirect_claim(
         &mut self,
         origin: LogPosition,
         command: &Command,
@@ -196,10 +202,10 @@ impl Machine {
         let queue_key = QueueKey::for_claim(self.stamp, acquire.priority, origin.ticket_id());
         let own = (zone, &requested.last().key);
         let (plan, passed) = self.run_channel_search(own, |machine, search| {
-            machine.plan_indirect((command, acquire), (&requested, queue_key), search)
+            machine.plan_indirect_claim((command, acquire), (&requested, queue_key), search)
         });
-        self.budget.spend_visits(passed);
-        let resolved = self.check_deferred_claims(own, queue_key, plan)?;
+        self.budget.spend_search_visits(passed);
+        let resolved = self.check_against_deferred_claims(own, queue_key, plan)?;
         let holder = self.holder_name_to_store(command, acquire, from.session());
         let mut options = self.grant_options_for(command, acquire, holder);
         Ok(match resolved {
@@ -207,7 +213,7 @@ impl Machine {
                 turn.iter()
                     .for_each(|it| self.items.advance_round_robin(zone, it));
                 let claimed = self.ensure_lock_records(zone, &parts);
-                let grant = self.grant_at_once(&claimed, options, (command, from));
+                let grant = self.grant_without_waiting(&claimed, options, (command, from));
                 self.granted_answer(grant, client_visible_locks(parts))
             }
             ResolvedLocks::Blocked(part) => {
@@ -217,31 +223,33 @@ impl Machine {
                     key: Key::copied(part.key.as_bytes()),
                     mode: part.mode,
                 };
-                options.asked = Some(Box::new(LockSet::from_sorted(requested.iter().map(copy))));
-                let (ticket, action) = ((origin.ticket_id(), zone), TicketAction::Take(options));
-                self.enqueue(&claimed, ticket, acquire.wait_ms, action, from)
+                options.requested =
+                    Some(Box::new(LockSet::from_sorted(requested.iter().map(copy))));
+                let (ticket, action) = ((origin.ticket_id(), zone), TicketAction::Acquire(options));
+                self.enqueue_claim(&claimed, ticket, acquire.wait_ms, action, from)
             }
         })
     }
 
     /// What would become of a new indirect claim. The refusal is `Outdated` if the search is unfinished.
-    pub(in crate::machine) fn dry_run_indirect(
+    pub(in crate::machine) fn dry_run_indirect_claim(
         &self,
         (command, acquire): (&Command, &Acquire),
         queue_key: QueueKey,
         mut search: ChannelSearch,
     ) -> Result<DryRun, Refusal> {
         let requested = acquire.requested_locks();
-        let resolved = self.plan_indirect((command, acquire), (&requested, queue_key), &mut search);
+        let resolved =
+            self.plan_indirect_claim((command, acquire), (&requested, queue_key), &mut search);
         Ok(match resolved? {
             ResolvedLocks::Free { parts, .. } => DryRun::Get(client_visible_locks(parts)),
             ResolvedLocks::Blocked(part) => {
                 let lock = self.locks.find(command.zone, part.key.as_bytes());
-                let claimed = lock.map(|lock| WantedLock::new(lock, part.mode));
+                let claimed = lock.map(|lock| ClaimedLock::new(lock, part.mode));
                 DryRun::Wait {
-                    position: self.predicted_position(queue_key, claimed.as_slice(), false),
+                    position: self.predict_queue_position(queue_key, claimed.as_slice(), false),
                     by: self
-                        .blocked_refusal(command.zone, queue_key, &part)
+                        .refusal_for_blocking_lock(command.zone, queue_key, &part)
                         .into_holders(),
                 }
             }
@@ -249,7 +257,7 @@ impl Machine {
     }
 
     /// The refusal of an indirect claim that does not wait for this lock any longer.
-    pub(in crate::machine) fn blocked_refusal(
+    pub(in crate::machine) fn refusal_for_blocking_lock(
         &self,
         zone: ZoneId,
         queue_key: QueueKey,
@@ -260,8 +268,8 @@ impl Machine {
             KeyKind::Counter => self.limit_full_refusal(zone, queue_key, part),
             KeyKind::Plain | KeyKind::Channel | KeyKind::Limited => {
                 let lock = self.locks.find(zone, part.key.as_bytes());
-                let claimed = lock.map(|lock| WantedLock::new(lock, part.mode));
-                let by = self.blockers(queue_key, None, claimed.into_iter());
+                let claimed = lock.map(|lock| ClaimedLock::new(lock, part.mode));
+                let by = self.blocking_holders(queue_key, None, claimed.into_iter());
                 Refusal::Held { by }
             }
         }
@@ -272,37 +280,41 @@ impl Machine {
         &mut self,
         zone: ZoneId,
         parts: &[Part],
-    ) -> Vec<WantedLock> {
+    ) -> Vec<ClaimedLock> {
         let claimed = parts.iter().map(|part| {
             let found = self.locks.find(zone, part.key.as_bytes());
             if found.is_none() && part.mode == Mode::Exclusive {
                 self.workers.insert(zone, part.key.as_bytes());
             }
-            let lock = self.ensure_lock(zone, found, part);
+            let lock = self.ensure_lock_record(zone, found, part);
             if let Mode::Permits { capacity, .. } = part.mode
                 && found.is_some()
-                && is_counter(part.key.as_bytes())
+                && is_limit_counter(part.key.as_bytes())
             {
                 self.locks.set_capacity(lock, capacity);
             }
-            WantedLock::new(lock, part.mode)
+            ClaimedLock::new(lock, part.mode)
         });
         claimed.collect()
     }
 
     /// The locks of a waiting indirect claim, as things are.
-    pub(in crate::machine) fn resolve_ticket(
+    pub(in crate::machine) fn resolve_ticket_locks(
         &self,
         (ticket, requested): (&Ticket, &LockSet),
         search: &mut ChannelSearch,
     ) -> Result<ResolvedLocks, Refusal> {
-        let stands = self.wanted_locks(ticket).next();
+        let stands = self.claimed_locks(ticket).next();
         let stands = stands.map(|claimed| &*self.locks.at(claimed.lock).key);
-        self.resolve_indirect((ticket.zone, requested), (ticket.queue_key(), stands), search)
+        self.resolve_indirect_locks(
+            (ticket.zone, requested),
+            (ticket.queue_key(), stands),
+            search,
+        )
     }
 
     /// The locks of an indirect claim that is first in its queue. `None` if that is left to a later entry.
-    fn resolve_queue_head(
+    fn resolve_first_waiter_locks(
         &mut self,
         queue: Ref<WaitQueue>,
         (at, requested): (Ref<Ticket>, &LockSet),
@@ -310,27 +322,27 @@ impl Machine {
         // An unfinished search uses none of the entry's keys, which are also for what is due.
         let may_resume = requested.is_for_item() && self.has_search_cache();
         let is_left = if may_resume {
-            self.queues.at(queue).in_work
+            self.queues.at(queue).is_deferred
         } else {
             // Each command may serve one claim, but not each may search a whole queue.
-            let may_search = !requested.is_for_item() || self.budget.can_skip_channels();
-            !self.try_spend_on_ticket(at, false) || !may_search
+            let may_search = !requested.is_for_item() || self.budget.has_channel_steps_left();
+            !self.try_spend_budget_on_ticket(at, false) || !may_search
         };
         if is_left {
-            self.defer_queue(queue);
+            self.defer_serving_queue(queue);
             return None;
         }
         let zone = self.tickets.at(at).zone;
-        let (resolved, passed) = self
-            .run_channel_search((zone, &requested.last().key), |machine, search| {
-                machine.resolve_ticket((machine.tickets.at(at), requested), search)
+        let (resolved, passed) =
+            self.run_channel_search((zone, &requested.last().key), |machine, search| {
+                machine.resolve_ticket_locks((machine.tickets.at(at), requested), search)
             });
-        self.budget.spend_channels(passed);
+        self.budget.spend_channel_steps(passed);
         if matches!(resolved, Err(Refusal::Outdated)) {
             self.postpone_queue(zone, queue);
             None
-        } else if may_resume && !self.try_spend_on_ticket(at, false) {
-            self.defer_queue(queue);
+        } else if may_resume && !self.try_spend_budget_on_ticket(at, false) {
+            self.defer_serving_queue(queue);
             None
         } else {
             Some(resolved)
@@ -339,7 +351,7 @@ impl Machine {
 
     /// Serves an indirect claim that is first in its queue, or moves it to the queue of another lock.
     /// [`Self::serve_marked_locks`] calls this, and the locks are marked for it.
-    pub(in crate::machine) fn serve_indirect(
+    pub(in crate::machine) fn serve_indirect_claim(
         &mut self,
         queue: Ref<WaitQueue>,
         (at, requested): (Ref<Ticket>, &LockSet),
@@ -347,22 +359,26 @@ impl Machine {
     ) {
         let (zone, turn) = (self.tickets.at(at).zone, self.tickets.at(at).queue_key());
         let lock = self.queues.at(queue).lock;
-        self.serve_or_requeue(queue, (at, requested), events);
+        self.serve_or_requeue_claim(queue, (at, requested), events);
         // The next claim goes before the marked workers, which would skip the channels of its counter.
-        let has_workers = self.has_search_cache() && self.workers.count_in(zone) > 0;
-        if has_workers && !requested.is_for_item() && self.first_queue_key_at(lock) != Some(turn) {
-            self.woken.push_front(lock);
+        let has_workers =
+            self.has_search_cache() && self.workers.distinct_request_count_in(zone) > 0;
+        if has_workers
+            && !requested.is_for_item()
+            && self.first_waiter_queue_key(lock) != Some(turn)
+        {
+            self.marked_locks.push_front(lock);
         }
     }
 
-    fn serve_or_requeue(
+    fn serve_or_requeue_claim(
         &mut self,
         queue: Ref<WaitQueue>,
         (at, requested): (Ref<Ticket>, &LockSet),
         events: &mut Vec<Event>,
     ) {
         let (zone, queue_key) = (self.tickets.at(at).zone, self.tickets.at(at).queue_key());
-        let Some(resolved) = self.resolve_queue_head(queue, (at, requested)) else {
+        let Some(resolved) = self.resolve_first_waiter_locks(queue, (at, requested)) else {
             return;
         };
         let (parts, turn) = match resolved {
@@ -375,8 +391,8 @@ impl Machine {
         }
         match self.find_earlier_worker((zone, queue_key), &parts) {
             Ok(Some(workers)) => {
-                self.woken.push_front(self.queues.at(queue).lock);
-                return self.woken.push_front(workers);
+                self.marked_locks.push_front(self.queues.at(queue).lock);
+                return self.marked_locks.push_front(workers);
             }
             Ok(None) => {}
             Err(SearchUnfinished) => return self.postpone_queue(zone, queue),
@@ -389,7 +405,7 @@ impl Machine {
         }
         let needs_no_offer = self.can_skip_offer(at);
         if needs_no_offer || self.pass_over_unless_present(at, events) {
-            self.spend_key_budget(parts.len() - 1);
+            self.spend_lock_budget(parts.len() - 1);
             turn.iter()
                 .for_each(|it| self.items.advance_round_robin(zone, it));
             self.requeue_at_locks(at, &parts);
@@ -408,7 +424,7 @@ impl Machine {
     fn requeue_at_locks(&mut self, at: Ref<Ticket>, parts: &[Part]) {
         let ticket = self.tickets.at(at);
         let zone = ticket.zone;
-        let present = self.wanted_locks(ticket);
+        let present = self.claimed_locks(ticket);
         let present = present.map(|claimed| &*self.locks.at(claimed.lock).key);
         if present.eq(parts.iter().map(|part| part.key.as_bytes())) {
             return drop(self.ensure_lock_records(zone, parts));
@@ -425,33 +441,33 @@ impl Machine {
 
     /// Lets a claim without an offer wait at its counter of a limit, unless it is about to be refused. The
     /// caller must then call [`Self::serve_marked_locks`].
-    pub(in crate::machine) fn requeue_at_limit(&mut self, at: Ref<Ticket>, limit: &Limit) {
+    pub(in crate::machine) fn requeue_at_limit_counter(&mut self, at: Ref<Ticket>, limit: &Limit) {
         let own = self
             .tickets
             .at(at)
             .requested_locks()
             .and_then(LockSet::indirect);
         let counter = own.and_then(|own| {
-            let n = own.key.permits().filter(|n| *n <= limit.capacity())?;
+            let n = own.key.limit_permits().filter(|n| *n <= limit.capacity())?;
             let counters = self
                 .applicable_counters(limit.zone, own.key.as_bytes(), n)
                 .ok()?;
             let is_of_limit =
-                |it: &Part| reserved_text(it.key.as_bytes(), LIMIT_NAME) == &*limit.name;
+                |it: &Part| reserved_pair_text(it.key.as_bytes(), LIMIT_NAME) == &*limit.name;
             counters.into_iter().find(is_of_limit)
         });
         let Some(counter) = counter else {
-            return self.requeue_at_claimed_pairs(at);
+            return self.requeue_at_requested_pairs(at);
         };
         self.requeue_at_locks(at, core::slice::from_ref(&counter));
         let lock = self.locks.find(limit.zone, counter.key.as_bytes());
-        self.woken.extend(lock);
+        self.marked_locks.extend(lock);
     }
 
     /// Takes an indirect claim without an offer out of its queues. It waits for its own pairs, where it
     /// holds back no other claim, until its locks are found again. The caller must then call
     /// [`Self::serve_marked_locks`].
-    pub(in crate::machine) fn requeue_at_claimed_pairs(&mut self, at: Ref<Ticket>) {
+    pub(in crate::machine) fn requeue_at_requested_pairs(&mut self, at: Ref<Ticket>) {
         let ticket = self.tickets.at(at);
         if let Some(own) = ticket
             .requested_locks()
@@ -461,7 +477,7 @@ impl Machine {
             let zone = ticket.zone;
             self.requeue_at_locks(at, core::slice::from_ref(&own));
             let lock = self.locks.find(zone, own.key.as_bytes());
-            self.woken.extend(lock);
+            self.marked_locks.extend(lock);
         }
     }
 }
@@ -471,6 +487,6 @@ fn client_visible_locks(parts: Vec<Part>) -> LockSet {
     LockSet::from_sorted(
         parts
             .into_iter()
-            .filter(|it| !is_counter(it.key.as_bytes())),
+            .filter(|it| !is_limit_counter(it.key.as_bytes())),
     )
 }

@@ -14,8 +14,8 @@
 //! go on. So steps 2 and 3 are what keeps them from entries that they would apply wrongly. A rise to
 //! level 2 has neither, because the program of that level stores nothing.
 
+use crate::base::feature_level::Level;
 use crate::base::ids::{Boot, Fence, NodeId, Slot};
-use crate::base::level::Level;
 use crate::machine::Machine;
 use crate::protocol::log_codec::{self, LevelNotice};
 use alloc::collections::BTreeMap;
@@ -24,7 +24,7 @@ use alloc::collections::BTreeMap;
 #[derive(Debug, Default)]
 pub(in crate::machine) struct UpgradeProgress {
     /// The level that each server knows, with the start in which it reported that.
-    known: BTreeMap<NodeId, (Boot, u16)>,
+    supported: BTreeMap<NodeId, (Boot, u16)>,
     /// The level that the leader has asked the servers to store.
     requested: Option<Level>,
     /// The level that each server has stored.
@@ -50,20 +50,19 @@ impl Machine {
         self.upgrade.unknown
     }
 
-    /// The level that a server's superblock must have.
-    pub(crate) fn level_to_store(&self) -> Option<Level> {
+    pub(crate) fn required_superblock_level(&self) -> Option<Level> {
         let level = self.upgrade.requested.max(Some(self.level()));
         level.filter(|level| level.needs_storing())
     }
 
     /// Whether this start of `node` has reported the level that it knows.
-    pub(crate) fn has_reported_level(&self, node: NodeId, boot: Boot) -> bool {
-        let known = self.upgrade.known.get(&node);
+    pub(crate) fn has_reported_supported_level(&self, node: NodeId, boot: Boot) -> bool {
+        let known = self.upgrade.supported.get(&node);
         known.is_some_and(|(reported_by, _)| *reported_by == boot)
     }
 
     /// Whether `node` has reported that it has stored `level`.
-    pub(crate) fn has_stored_level(&self, node: NodeId, level: Level) -> bool {
+    pub(crate) fn has_stored_upgrade_level(&self, node: NodeId, level: Level) -> bool {
         self.upgrade.stored.get(&node) >= Some(&level.get())
     }
 
@@ -75,25 +74,27 @@ impl Machine {
     ) -> Option<LevelNotice> {
         let mut members = self.shared.members().iter();
         let known = members.clone().map(|member| {
-            let (boot, level) = self.upgrade.known.get(&member.node)?;
+            let (boot, level) = self.upgrade.supported.get(&member.node)?;
             is_running(member.node, *boot).then_some(*level)
         });
         let next = Level::new(known.min()??.min(Level::LATEST.get()))?;
         let level = next.get();
         if next <= self.level {
             None
-        } else if !next.needs_storing() || members.all(|it| self.has_stored_level(it.node, next)) {
-            Some(LevelNotice::Rise { level })
+        } else if !next.needs_storing()
+            || members.all(|it| self.has_stored_upgrade_level(it.node, next))
+        {
+            Some(LevelNotice::Raise { level })
         } else {
             (self.upgrade.requested < Some(next)).then_some(LevelNotice::Store { level })
         }
     }
 
     /// Handles a command whose header cannot be read. It is a notice or garbage.
-    pub(in crate::machine) fn on_notice(&mut self, command: &[u8]) {
-        match log_codec::decode_notice(command) {
-            Some(LevelNotice::Knows { node, boot, level }) => {
-                self.upgrade.known.insert(node, (boot, level));
+    pub(in crate::machine) fn on_level_notice(&mut self, command: &[u8]) {
+        match log_codec::decode_level_notice(command) {
+            Some(LevelNotice::Supports { node, boot, level }) => {
+                self.upgrade.supported.insert(node, (boot, level));
                 // That server may have missed the request, in a restart or behind a snapshot.
                 self.upgrade.requested = None;
             }
@@ -101,19 +102,19 @@ impl Machine {
             Some(LevelNotice::Stored { node, level }) => {
                 self.upgrade.stored.insert(node, level);
             }
-            Some(LevelNotice::Rise { level }) => self.raise_level(level),
+            Some(LevelNotice::Raise { level }) => self.raise_cluster_level(level),
             None => {}
         }
     }
 
-    fn raise_level(&mut self, number: u16) {
+    fn raise_cluster_level(&mut self, number: u16) {
         match Level::new(number) {
             Some(level) => {
                 let had_groups = self.has_search_cache();
                 self.level = self.level.max(level);
                 self.regroup_deferred_work();
                 if !had_groups && self.has_search_cache() {
-                    self.defer_all_workers();
+                    self.schedule_all_worker_searches();
                 }
             }
             None if number > Level::LATEST.get() => self.upgrade.unknown = Some(number),
@@ -122,15 +123,15 @@ impl Machine {
     }
 
     /// Handles the note of a leader's first entry. That of the first leader founds the cluster.
-    pub(in crate::machine) fn on_start_note(&mut self, note: &[u8]) {
-        match log_codec::decode_start_note(note) {
+    pub(in crate::machine) fn on_leader_start_note(&mut self, note: &[u8]) {
+        match log_codec::decode_raw_leader_start(note) {
             Ok((floor, level)) if self.fence_floor == Fence::default() => {
                 (self.fence_floor, self.level) = (floor, Level::FIRST);
-                self.raise_level(level);
+                self.raise_cluster_level(level);
             }
             Ok((_, level)) if level <= self.level.get() => {}
             // The program of the present level cannot read a note with a higher one, and counts it.
-            Ok(_) | Err(_) => self.unreadable += 1,
+            Ok(_) | Err(_) => self.unreadable_count += 1,
         }
     }
 }

@@ -9,12 +9,12 @@
 //! [`OVERDUE_BATCH_MAX`]: crate::base::limits::OVERDUE_BATCH_MAX
 
 use super::budget::WorkBudget;
+use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
-use crate::base::level::Level;
 use crate::base::limits::{
     DEADLOCK_SEARCHES_MAX, ENTRY_CHANNELS_MAX, ENTRY_VISITS_MAX, EXPIRY_BATCH_MAX,
 };
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::execute::dry_run::DryRun;
 use crate::machine::store::records::{Grant, Lock, Ticket};
@@ -31,7 +31,7 @@ const LIVE_SKIPPED_MAX: usize = 64;
 impl Operation {
     /// Whether the command may need a long search: for a deadlock because it waits, for a channel, or
     /// for the claims that a change of limits concerns.
-    fn needs_search(&self) -> bool {
+    fn needs_costly_search(&self) -> bool {
         matches!(
             self,
             Self::Acquire(Acquire { wait_ms: 1.., .. })
@@ -42,7 +42,7 @@ impl Operation {
     }
 
     /// The locks whose holders and waiting claims decide the command.
-    fn deciding_keys(&self) -> Vec<&Key> {
+    fn deciding_lock_keys(&self) -> Vec<&Key> {
         if let Self::Acquire(Acquire { parts, .. }) | Self::Convert(Convert { parts, .. }) = self {
             parts.iter().map(|part| &part.key).collect()
         } else if let Self::Transfer { key, .. }
@@ -67,13 +67,13 @@ impl Machine {
         if self.level < Level::IN_TIME {
             return Ok(());
         }
-        if !self.budget.can_search() && command.operation.needs_search() {
+        if !self.budget.has_search_visits_left() && command.operation.needs_costly_search() {
             return Err(Refusal::Outdated);
         }
         if !self.has_expiry_backlog_in(command.zone) {
             return Ok(());
         }
-        let mut keys = command.operation.deciding_keys();
+        let mut keys = command.operation.deciding_lock_keys();
         let limited = keys.iter().find(|key| key.kind() == KeyKind::Limited);
         let counters = limited.and_then(|key| {
             self.applicable_counters(command.zone, key.as_bytes(), 1)
@@ -84,7 +84,7 @@ impl Machine {
             if let Some(lock) = self.locks.find(command.zone, key.as_bytes())
                 && self.has_expiry_backlog_in(command.zone)
             {
-                self.remove_expired_of_lock(lock, events);
+                self.remove_expired_claims_of_lock(lock, events);
             }
         }
         let has_blocker = |key: &&Key| {
@@ -102,7 +102,7 @@ impl Machine {
 
     /// Sets how much work one entry may do. At the first level, commands are limited only by their
     /// own bounds.
-    pub(in crate::machine) fn reset_budget(&mut self) {
+    pub(in crate::machine) fn reset_entry_budget(&mut self) {
         let is_bounded = self.level >= Level::IN_TIME;
         let bounded = |most| if is_bounded { most } else { usize::MAX };
         let limits = &self.limits;
@@ -121,13 +121,13 @@ impl Machine {
     /// did not use.
     pub(in crate::machine) const fn spend_deadlock_visits(&mut self, left: usize) {
         let spent = self.limits.deadlock_visits.saturating_sub(left);
-        self.budget.spend_visits(spent);
+        self.budget.spend_search_visits(spent);
     }
 
     /// Brings a lock up to date by the rules of the first level: whenever a command looks at the
     /// lock, and without a limit. Returns the lock, which may have been removed with its expired
     /// holders.
-    pub(in crate::machine) fn refresh_lock(
+    pub(in crate::machine) fn refresh_and_find_lock(
         &mut self,
         zone: ZoneId,
         key: &Key,
@@ -135,27 +135,28 @@ impl Machine {
     ) -> Option<Ref<Lock>> {
         let lock = self.locks.find(zone, key.as_bytes())?;
         if self.level < Level::IN_TIME && self.has_expiry_backlog() {
-            self.remove_expired_of_lock(lock, events);
+            self.remove_expired_claims_of_lock(lock, events);
         }
         Some(lock)
     }
 
     /// Uses up the entry's budget for a ticket that is served or ended. Returns false if nothing is
     /// left. An `overdue` ticket that blocks a command uses a budget of its own.
-    pub(in crate::machine) fn try_spend_on_ticket(
+    pub(in crate::machine) fn try_spend_budget_on_ticket(
         &mut self,
         ticket: Ref<Ticket>,
         overdue: bool,
     ) -> bool {
-        let keys = self.touched_key_count(ticket);
+        let keys = self.lock_count_to_serve(ticket);
         if overdue {
-            let has_budget = self.budget.overdue_left() > 0;
-            self.budget.spend_overdue(keys);
+            let has_budget = self.budget.overdue_locks_left() > 0;
+            self.budget.spend_on_overdue_locks(keys);
             has_budget
         } else {
             // A turn that has used its share must not take from the shares of others.
             let has_budget = !self.budget.is_used_up();
-            self.budget.spend_keys(if has_budget { keys } else { 0 });
+            self.budget
+                .spend_on_locks(if has_budget { keys } else { 0 });
             has_budget
         }
     }
@@ -163,8 +164,10 @@ impl Machine {
     /// Whether something is due that the entry's budget did not cover. Only then can there be
     /// expired records.
     pub(in crate::machine) fn has_expiry_backlog(&self) -> bool {
-        let overdue = self.first_due(None).is_some_and(|due| self.is_due(due));
-        overdue || !self.work.is_empty()
+        let overdue = self
+            .earliest_due_record(None)
+            .is_some_and(|due| self.is_record_due(due));
+        overdue || !self.deferred.is_empty()
     }
 
     /// Whether a zone can have expired records. Before zones take turns, each is behind if one is.
@@ -172,29 +175,30 @@ impl Machine {
         if self.level < Level::SENDER_TIME {
             return self.has_expiry_backlog();
         }
-        let first = self.first_due(Some(zone));
-        first.is_some_and(|due| self.is_due(due)) || self.work.has_work_in(zone)
+        let first = self.earliest_due_record(Some(zone));
+        first.is_some_and(|due| self.is_record_due(due)) || self.deferred.has_work_in(zone)
     }
 
     /// Removes expired holders and offers of a lock as far as the budget allows, but at least one.
     /// Then serves the claims whose turn has come. Only a limited number of live holders is
     /// searched.
-    fn remove_expired_of_lock(&mut self, lock_at: Ref<Lock>, events: &mut Vec<Event>) {
-        self.budget.allow_one_overdue();
+    fn remove_expired_claims_of_lock(&mut self, lock_at: Ref<Lock>, events: &mut Vec<Event>) {
+        self.budget.allow_at_least_one_overdue();
         let dead = self.expired_holders(self.locks.at(lock_at));
-        let dead: Vec<Ref<Grant>> = dead.take(self.budget.overdue_left()).collect();
+        let dead: Vec<Ref<Grant>> = dead.take(self.budget.overdue_locks_left()).collect();
         for grant in dead {
-            if self.budget.overdue_left() == 0 {
+            if self.budget.overdue_locks_left() == 0 {
                 break;
             }
-            self.budget.spend_overdue(self.grants.key_count(grant));
-            self.lose_grant(grant, events);
+            self.budget
+                .spend_on_overdue_locks(self.grants.lock_count_of(grant));
+            self.end_grant_as_lost(grant, events);
         }
         if let Some(queue) = self.locks.at(lock_at).queue {
-            self.budget.allow_one_key();
+            self.budget.allow_at_least_one_lock();
             self.drop_expired_offers(queue, events);
         }
-        self.woken.push_back(lock_at);
+        self.marked_locks.push_back(lock_at);
         self.serve_marked_locks(true, events);
     }
 
@@ -218,7 +222,7 @@ impl Machine {
         let first = queue.and_then(|queue| self.queues.first(queue));
         let next = queue.and_then(|queue| self.queues.next_to_serve(queue));
         let mut waiting = first.into_iter().chain(next);
-        let is_dead = |at| !self.is_ticket_alive(self.ticket_at(at));
+        let is_dead = |at| !self.is_ticket_alive(self.ticket_of_queue_entry(at));
         self.expired_holders(lock).next().is_some() || waiting.any(is_dead)
     }
 }

@@ -1,7 +1,7 @@
 //! Shares an entry's budget among the zones, and between what is due and what is left over (rule 42).
 
+use crate::base::feature_level::Level;
 use crate::base::ids::{Slot, ZoneId};
-use crate::base::level::Level;
 use crate::base::limits::key_budget_for_commands;
 use crate::machine::{Machine, len_to_u64};
 use crate::protocol::answer::Event;
@@ -15,12 +15,12 @@ const GOLDEN_STEP: u64 = 0x9e37_79b9;
 #[derive(Clone, Copy, Debug)]
 enum BudgetTurn {
     Expiry(ZoneId),
-    LeftOver(ZoneId),
+    Deferred(ZoneId),
 }
 
 /// Which of `turns` goes first in the entry of `slot`. If the budget does not last for all, this
 /// gives each its turn soon, without a cursor in the state.
-fn first_turn(slot: Slot, turns: usize) -> usize {
+fn first_turn_index(slot: Slot, turns: usize) -> usize {
     let fraction = slot.get().wrapping_mul(GOLDEN_STEP) & u64::from(u32::MAX);
     usize::try_from((fraction * len_to_u64(turns)) >> u32::BITS).unwrap_or_default()
 }
@@ -33,41 +33,45 @@ impl Machine {
         commands: usize,
         events: &mut Vec<Event>,
     ) {
-        self.reset_budget();
+        self.reset_entry_budget();
         if self.level < Level::SENDER_TIME {
             self.run_deferred_work(events);
             self.expire_due(None, events);
         } else {
-            self.continue_recheck();
-            self.budget.limit_keys(key_budget_for_commands(commands));
+            self.continue_claim_recheck();
+            self.budget
+                .cap_lock_budget(key_budget_for_commands(commands));
             self.run_budget_turns(slot, events);
             // Otherwise the backlog of one zone would defer what the commands of all others cause.
-            self.reset_budget();
+            self.reset_entry_budget();
         }
     }
 
     /// Gives equal shares to all that have work, and again with what they leave.
     fn run_budget_turns(&mut self, slot: Slot, events: &mut Vec<Event>) {
         while !self.budget.is_used_up() {
-            let mut turns: Vec<BudgetTurn> = self.zones_due().map(BudgetTurn::Expiry).collect();
-            if self.budget.can_skip_channels() {
-                turns.extend(self.work.zones().map(BudgetTurn::LeftOver));
+            let mut turns: Vec<BudgetTurn> = self
+                .zones_with_due_records()
+                .map(BudgetTurn::Expiry)
+                .collect();
+            if self.budget.has_channel_steps_left() {
+                turns.extend(self.deferred.zones().map(BudgetTurn::Deferred));
             }
             if turns.is_empty() {
                 return;
             }
             let (share, first) = (
                 self.budget.share_per_turn(turns.len()),
-                first_turn(slot, turns.len()),
+                first_turn_index(slot, turns.len()),
             );
             turns.rotate_left(first);
             for turn in turns {
-                self.budget.begin_turn(share);
+                self.budget.begin_zone_turn(share);
                 match turn {
                     BudgetTurn::Expiry(zone) => self.expire_due(Some(zone), events),
-                    BudgetTurn::LeftOver(zone) => self.run_deferred_work_in(zone, events),
+                    BudgetTurn::Deferred(zone) => self.run_zone_deferred_work(zone, events),
                 }
-                self.budget.end_turn();
+                self.budget.end_zone_turn();
             }
         }
     }

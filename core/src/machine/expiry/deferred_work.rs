@@ -1,7 +1,7 @@
 //! The work that earlier entries had no room for (rule 42).
 
+use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
-use crate::base::level::Level;
 use crate::machine::Machine;
 use crate::machine::store::records::DeferredTask;
 use crate::protocol::answer::Event;
@@ -57,41 +57,41 @@ impl Machine {
             DeferredTask::Session(at) => self.sessions.at(at).zone,
             DeferredTask::Review((zone, _)) => zone,
         };
-        self.work.push(zone, work);
+        self.deferred.push(zone, work);
     }
 
     /// Moves the work to the lists that the level has. It keeps its order.
     pub(in crate::machine) fn regroup_deferred_work(&mut self) {
-        let all = core::mem::take(&mut self.work);
+        let all = core::mem::take(&mut self.deferred);
         all.iter().for_each(|work| self.defer_work(*work));
     }
 
     /// Does the work of all lists, as far as the budget allows.
     pub(in crate::machine) fn run_deferred_work(&mut self, events: &mut Vec<Event>) {
-        for zone in self.work.zones().collect::<Vec<_>>() {
-            self.run_deferred_work_in(zone, events);
+        for zone in self.deferred.zones().collect::<Vec<_>>() {
+            self.run_zone_deferred_work(zone, events);
         }
     }
 
     /// Does the work of one list, in order. It stops when no channel may be passed: workers that
     /// can't search would be deferred again and again, and leave no room for what is due.
-    pub(in crate::machine) fn run_deferred_work_in(
+    pub(in crate::machine) fn run_zone_deferred_work(
         &mut self,
         zone: ZoneId,
         events: &mut Vec<Event>,
     ) {
         while !self.budget.is_used_up()
-            && self.budget.can_skip_channels()
-            && let Some(work) = self.work.pop(zone)
+            && self.budget.has_channel_steps_left()
+            && let Some(work) = self.deferred.pop(zone)
         {
             match work {
                 DeferredTask::Session(session) => self.clean_up_session(session, events),
                 DeferredTask::Queue(queue) => self.resume_postponed_queue(queue, events),
-                DeferredTask::Review(limit) => self.continue_review(limit, events),
+                DeferredTask::Review(limit) => self.continue_limit_review(limit, events),
             }
             // A queue may have nothing to serve any more, and still takes time.
             if self.level >= Level::SENDER_TIME {
-                self.budget.spend_channels(1);
+                self.budget.spend_channel_steps(1);
             }
         }
     }

@@ -37,23 +37,23 @@ impl Machine {
     /// Checks what holds after any snapshot that is accepted. That is all but one invariant: to find
     /// a worker that waits without a reason, a restore would have to search all channels for each.
     pub fn audit_restored(&self) -> Result<(), Violation> {
-        self.audit_stored()?;
-        self.audit_derived()
+        self.audit_stored_state()?;
+        self.audit_derived_data()
     }
 
     /// Checks what the log alone decides and a snapshot contains, since the bytes of a snapshot may
     /// state something impossible.
-    pub(in crate::machine) fn audit_stored(&self) -> Result<(), Violation> {
+    pub(in crate::machine) fn audit_stored_state(&self) -> Result<(), Violation> {
         self.audit_locks()?;
         self.audit_grants()?;
         self.audit_sessions()?;
         self.audit_tickets()?;
-        self.audit_requests()?;
+        self.audit_request_outcomes()?;
         self.audit_metadata()?;
         self.audit_users()?;
         self.audit_items()?;
-        self.audit_managed_locks()?;
-        self.audit_work()
+        self.audit_counter_and_queue_locks()?;
+        self.audit_deferred_work()
     }
 
     fn audit_metadata(&self) -> AuditResult {
@@ -84,7 +84,7 @@ impl Machine {
     fn audit_sessions(&self) -> AuditResult {
         for (_, session) in self.sessions.iter() {
             ensure(
-                session.id < self.session_id(LogPosition::first_after(self.applied)),
+                session.id < self.session_id_for_position(LogPosition::first_after(self.applied)),
                 "a session was made by an applied slot",
             )?;
             for grant in self.session_grants(session) {
@@ -114,14 +114,14 @@ impl Machine {
         Ok(())
     }
 
-    fn audit_requests(&self) -> AuditResult {
+    fn audit_request_outcomes(&self) -> AuditResult {
         let mut bound = 0;
         for (_, request) in self.requests.iter() {
             let open_end = match &request.outcome {
-                RequestOutcome::Open => return Err(Violation("a request is decided at once")),
+                RequestOutcome::Undecided => return Err(Violation("a request is decided at once")),
                 RequestOutcome::Granted { .. } => request.forget_at == ClusterTime::MAX,
-                RequestOutcome::Waits(_) => true,
-                RequestOutcome::Released { .. } | RequestOutcome::Said(_) => false,
+                RequestOutcome::Waiting(_) => true,
+                RequestOutcome::Released { .. } | RequestOutcome::Final(_) => false,
             };
             bound += usize::from(open_end);
             ensure(
@@ -136,8 +136,9 @@ impl Machine {
             Some(is_linked && request.forget_at == ClusterTime::MAX && request.zone == grant.zone)
         });
         let by_ticket = self.tickets.iter().filter_map(|(at, ticket)| {
-            let request = self.requests.at(ticket.request()?);
-            let is_linked = matches!(request.outcome, RequestOutcome::Waits(waits) if waits == at);
+            let request = self.requests.at(ticket.keyed_request()?);
+            let is_linked =
+                matches!(request.outcome, RequestOutcome::Waiting(waits) if waits == at);
             Some(is_linked && request.zone == ticket.zone)
         });
         let mut named = 0;
@@ -154,20 +155,20 @@ impl Machine {
         )
     }
 
-    fn audit_work(&self) -> AuditResult {
+    fn audit_deferred_work(&self) -> AuditResult {
         let sessions = self.sessions.iter();
         let over = sessions.filter(|(_, it)| it.ending.is_some()).count();
         let working = self
-            .work
+            .deferred
             .iter()
             .filter(|it| matches!(it, DeferredTask::Session(_)));
         ensure(
             working.count() == over,
             "a session that is over is being worked on",
         )?;
-        let queues = self.queues.iter().filter(|(_, it)| it.in_work).count();
+        let queues = self.queues.iter().filter(|(_, it)| it.is_deferred).count();
         ensure(
-            queues + over + self.reviews.len() == self.work.len(),
+            queues + over + self.reviews.len() == self.deferred.len(),
             "a line that can be served is being worked on",
         )
     }

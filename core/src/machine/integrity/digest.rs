@@ -10,9 +10,9 @@ use crate::protocol::answer::Event;
 use crate::protocol::command::{CommandId, Mode};
 use alloc::vec::Vec;
 
-mod events;
+mod event_encoding;
 
-pub(in crate::machine) use events::conflict_code;
+pub(in crate::machine) use event_encoding::conflict_code;
 
 /// The bytes to hash. Each item begins with a number for its kind, and each length precedes its
 /// bytes, so that different items have different bytes.
@@ -21,7 +21,7 @@ pub(in crate::machine) struct DigestInput<'a>(&'a mut Vec<u8>);
 impl Machine {
     /// Adds the effect of an entry to the rolling digest.
     pub(in crate::machine) fn update_digest(&mut self, entry: &Entry, events: &[Event]) {
-        if self.form == StateScope::Witness {
+        if self.scope == StateScope::Witness {
             return;
         }
         let mut scratch = core::mem::take(&mut self.scratch);
@@ -43,7 +43,7 @@ impl Machine {
 }
 
 impl DigestInput<'_> {
-    pub(in crate::machine) fn write_kind(&mut self, kind: u8) {
+    pub(in crate::machine) fn write_kind_tag(&mut self, kind: u8) {
         self.0.push(kind);
     }
 
@@ -61,7 +61,7 @@ impl DigestInput<'_> {
     }
 
     pub(in crate::machine) fn write_option(&mut self, number: Option<u64>) {
-        self.write_kind(u8::from(number.is_some()));
+        self.write_kind_tag(u8::from(number.is_some()));
         self.write_number(number.unwrap_or_default());
     }
 
@@ -71,13 +71,13 @@ impl DigestInput<'_> {
     }
 
     pub(in crate::machine) fn write_session(&mut self, session: Option<SessionId>) {
-        self.write_kind(u8::from(session.is_some()));
+        self.write_kind_tag(u8::from(session.is_some()));
         let id = session.unwrap_or_default().get();
         self.0.extend_from_slice(&id.to_le_bytes());
     }
 
     pub(in crate::machine) fn write_mode(&mut self, mode: Mode) {
-        self.write_kind(mode.to_numbers().0 + 1);
+        self.write_kind_tag(mode.to_hash_fields().0 + 1);
         if let Mode::Permits { n, capacity } = mode {
             self.write_number(u64::from(n));
             self.write_number(u64::from(capacity));
@@ -85,9 +85,9 @@ impl DigestInput<'_> {
     }
 
     /// Adds a number of this kind that the first versions did not have. They agree if there is none.
-    pub(in crate::machine) fn write_extension(&mut self, kind: u8, number: Option<u64>) {
+    pub(in crate::machine) fn write_tagged_if_present(&mut self, kind: u8, number: Option<u64>) {
         if let Some(number) = number {
-            self.write_kind(kind);
+            self.write_kind_tag(kind);
             self.write_number(number);
         }
     }

@@ -5,12 +5,12 @@
 
 use super::{Limit, LimitView};
 use crate::base::ids::{Fence, ZoneId};
-use crate::base::name_pairs::RawPair;
-use crate::collections::table::Ref;
+use crate::base::raw_key_pairs::RawPair;
+use crate::collections::record_table::Ref;
 use crate::machine::store::records::Lock;
 use crate::machine::{Machine, ReadBudget};
 use crate::protocol::key::{
-    KeyKind, LIMIT_NAME, PAIR_PREFIX, QUEUE_NAME, path_prefix, reserved_text,
+    KeyKind, LIMIT_NAME, PAIR_PREFIX, QUEUE_NAME, encode_path_prefix, reserved_pair_text,
 };
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -29,7 +29,7 @@ pub(crate) struct LimitUsageScan {
     /// The position of each limit in `views`.
     positions: BTreeMap<String, usize>,
     /// The limit whose uncounted grants are searched too.
-    named: Option<String>,
+    named_limit: Option<String>,
     /// Ranges of keys, each without its end.
     ranges: Vec<(Bound<Vec<u8>>, Vec<u8>)>,
     /// The lock at which the last slice ended, if that was among its holders.
@@ -62,7 +62,7 @@ impl LimitUsageScan {
             view.name.clone()
         });
         // Paths and pairs that are locked by themselves have nothing to do with limits.
-        let (pairs, paths) = (PAIR_PREFIX.as_bytes(), path_prefix(""));
+        let (pairs, paths) = (PAIR_PREFIX.as_bytes(), encode_path_prefix(""));
         let mut ranges = Vec::from([(Vec::new(), pairs.to_vec())]);
         if named.is_some() {
             ranges.push((prefix_upper_bound(pairs), paths.to_vec()));
@@ -86,7 +86,7 @@ impl LimitUsageScan {
             zone,
             positions: positions.collect(),
             views,
-            named,
+            named_limit: named,
             ranges,
             unfinished: None,
         }
@@ -98,8 +98,8 @@ impl LimitUsageScan {
         machine: &Machine,
         budget: &mut ReadBudget,
     ) -> Poll<Vec<LimitView>> {
-        let named = self.named.as_ref();
-        let named = named.and_then(|name| machine.rules.get(self.zone, name));
+        let named = self.named_limit.as_ref();
+        let named = named.and_then(|name| machine.limit_store.get(self.zone, name));
         while let Some((from, end)) = self.ranges.pop() {
             budget.charge_record();
             let from = from.as_ref().map(Vec::as_slice);
@@ -108,10 +108,10 @@ impl LimitUsageScan {
                     break;
                 }
                 budget.charge_record();
-                budget.charge_passes(&lock.key, 2);
+                budget.charge_byte_scans(&lock.key, 2);
                 match (KeyKind::of(&lock.key), named) {
                     (KeyKind::Counter, _) => {
-                        let view = self.view_mut(reserved_text(&lock.key, LIMIT_NAME));
+                        let view = self.limit_view_mut(reserved_pair_text(&lock.key, LIMIT_NAME));
                         view.into_iter()
                             .for_each(|view| machine.add_counter_usage(view, at));
                     }
@@ -123,26 +123,26 @@ impl LimitUsageScan {
                             self.ranges.push((Included(lock.key.to_vec()), end));
                             return Poll::Pending;
                         }
-                        if let Some(view) = self.view_mut(&limit.name) {
+                        if let Some(view) = self.limit_view_mut(&limit.name) {
                             view.uncounted = view.uncounted.map(|sum| sum + holders.uncounted);
                         }
                     }
                     (KeyKind::Limited | KeyKind::Channel, None)
                     | (KeyKind::Plain | KeyKind::Workers, _) => {}
                 }
-                if budget.poll().is_pending() {
+                if budget.yield_if_exhausted().is_pending() {
                     self.ranges.push((Excluded(lock.key.to_vec()), end));
                     return Poll::Pending;
                 }
             }
             if !self.ranges.is_empty() {
-                ready!(budget.poll());
+                ready!(budget.yield_if_exhausted());
             }
         }
         Poll::Ready(core::mem::take(&mut self.views))
     }
 
-    fn view_mut(&mut self, limit: &str) -> Option<&mut LimitView> {
+    fn limit_view_mut(&mut self, limit: &str) -> Option<&mut LimitView> {
         self.views.get_mut(*self.positions.get(limit)?)
     }
 }
@@ -160,8 +160,8 @@ impl HolderScan {
         if !limit.group.applies_to(&pairs.key) {
             return Poll::Ready(());
         }
-        budget.charge_passes(&pairs.key, APPLYING_PASSES);
-        let applying = machine.rules.find_applicable(limit.zone, &pairs.key);
+        budget.charge_byte_scans(&pairs.key, APPLYING_PASSES);
+        let applying = machine.limit_store.find_applicable(limit.zone, &pairs.key);
         let mut counting = applying.iter().flatten().filter(|it| !it.is_replaced);
         let Some(own) = counting.find(|it| it.limit.name == limit.name) else {
             return Poll::Ready(());
@@ -174,7 +174,7 @@ impl HolderScan {
                 self.uncounted += u64::from(permits.is_none());
             }
             (self.visited, self.counted) = (grant.fence, self.counted.max(grant.fence));
-            ready!(budget.poll());
+            ready!(budget.yield_if_exhausted());
         }
         Poll::Ready(())
     }

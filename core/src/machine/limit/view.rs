@@ -3,7 +3,7 @@
 use super::Limit;
 use crate::base::ids::ZoneId;
 use crate::base::limits::HOLDERS_SHOWN_MAX;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::Lock;
 use crate::protocol::answer::{Blocker, Refusal};
@@ -39,11 +39,11 @@ pub struct LimitView {
 impl LimitView {
     /// The key after which the next page of a list begins.
     pub fn cursor(&self) -> Key {
-        Key::for_counter(&self.name, self.group.raw_pairs())
+        Key::for_limit_counter(&self.name, self.group.raw_pairs())
     }
 
     /// A limit whose use is not counted yet.
-    pub(crate) fn unused(limit: &Limit) -> Self {
+    pub(crate) fn with_zero_usage(limit: &Limit) -> Self {
         Self {
             name: limit.name.to_string(),
             group: limit.group.clone(),
@@ -64,12 +64,14 @@ impl Machine {
         zone: ZoneId,
         from: Bound<&str>,
     ) -> impl Iterator<Item = &'a Limit> + use<'a> {
-        self.rules.iter_from(zone, from).map(|(_, limit)| limit)
+        self.limit_store
+            .iter_from(zone, from)
+            .map(|(_, limit)| limit)
     }
 
     /// The limit or override with this name.
     pub(crate) fn find_limit(&self, zone: ZoneId, name: &str) -> Option<&Limit> {
-        self.rules.get(zone, name)
+        self.limit_store.get(zone, name)
     }
 
     /// The limits that apply to a claim with these pairs, each before its overrides.
@@ -79,11 +81,11 @@ impl Machine {
         pairs: &Key,
     ) -> Result<Vec<LimitView>, Refusal> {
         let applying = self
-            .rules
+            .limit_store
             .find_applicable(zone, pairs.as_bytes())?
             .into_iter();
         let views = applying.map(|it| {
-            let mut view = LimitView::unused(it.limit);
+            let mut view = LimitView::with_zero_usage(it.limit);
             view.is_replaced = it.is_replaced;
             if let Some(at) = self.locks.find(zone, it.counter.as_bytes()) {
                 self.add_counter_usage(&mut view, at);
@@ -100,6 +102,6 @@ impl Machine {
 
     pub(super) fn add_counter_usage(&self, view: &mut LimitView, counter: Ref<Lock>) {
         view.used += self.locks.permits_taken(counter);
-        view.waiting += u64::from(self.queue_len(self.locks.at(counter)));
+        view.waiting += u64::from(self.wait_queue_len(self.locks.at(counter)));
     }
 }

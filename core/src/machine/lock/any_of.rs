@@ -9,13 +9,13 @@
 //! The client names the lock to begin with, because the log draws no random numbers. Permits cannot
 //! be claimed in this way, since a lock with another capacity would end the whole claim.
 
-use super::grant::WantedLock;
+use super::grant::ClaimedLock;
 use crate::base::ids::ZoneId;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::Machine;
-use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::queue_order::QueueKey;
 use crate::machine::store::records::{Lock, QueueEntry, Ticket, TicketAction};
-use crate::machine::view::history::LockEventKind;
+use crate::machine::view::lock_events::LockEventKind;
 use crate::protocol::answer::Refusal;
 use crate::protocol::command::Acquire;
 use crate::protocol::lock_set::{LockSet, Part};
@@ -24,8 +24,8 @@ use alloc::vec::Vec;
 use core::mem::take;
 
 impl Ticket {
-    fn set_wants_any(&mut self, is_any_of: bool) {
-        if let TicketAction::Take(options) = &mut self.action {
+    fn set_any_of_claim(&mut self, is_any_of: bool) {
+        if let TicketAction::Acquire(options) = &mut self.action {
             options.any = is_any_of;
         }
     }
@@ -46,7 +46,9 @@ impl Machine {
         let allowance = self.user_allowance(zone, user);
         let check = |parts: &LockSet| {
             self.check_taints(zone, parts, &acquire.tolerates)?;
-            allowance.as_ref().map_or(Ok(()), |of| of.check(parts, 1))
+            allowance
+                .as_ref()
+                .map_or(Ok(()), |of| of.check_lock_quota(parts, 1))
         };
         let mut choice = acquire.clone();
         if let Err(refusal) = check(&acquire.parts) {
@@ -76,7 +78,9 @@ impl Machine {
         let parts: Vec<(&Part, &Option<Ref<Lock>>)> = acquire.parts.iter().zip(found).collect();
         let mut round = parts.iter().cycle().skip(from % count).take(count);
         let free = round.find(|(part, lock)| {
-            lock.is_none_or(|lock| self.can_take_now(queue_key, WantedLock::new(lock, part.mode)))
+            lock.is_none_or(|lock| {
+                self.can_take_lock_now(queue_key, ClaimedLock::new(lock, part.mode))
+            })
         });
         free.map(|(part, _)| LockSet::one(part.key.clone(), part.mode))
     }
@@ -84,23 +88,23 @@ impl Machine {
     /// Lets a claim for any leave all queues except that of the first lock that it can get.
     pub(in crate::machine) fn choose_first_free_lock(&mut self, at: Ref<Ticket>) {
         let ticket = self.tickets.at(at);
-        if ticket.wants_any() {
+        if ticket.is_any_of_claim() {
             let queue_key = ticket.queue_key();
-            let is_free = |claimed: &WantedLock| self.can_take_now(queue_key, *claimed);
-            let Some(free) = self.wanted_locks(ticket).find(is_free) else {
+            let is_free = |claimed: &ClaimedLock| self.can_take_lock_now(queue_key, *claimed);
+            let Some(free) = self.claimed_locks(ticket).find(is_free) else {
                 panic!("a claim for any is served when one of its locks is free");
             };
-            self.narrow_to_lock(at, free.lock);
+            self.narrow_ticket_to_lock(at, free.lock);
         }
     }
 
     /// Lets a claim for any wait for one of its locks only. The caller must then call
     /// [`Self::serve_marked_locks`].
-    pub(in crate::machine) fn narrow_to_lock(&mut self, at: Ref<Ticket>, lock: Ref<Lock>) {
-        self.record_ticket_event_for(at, LockEventKind::Left, |other| other != lock);
+    pub(in crate::machine) fn narrow_ticket_to_lock(&mut self, at: Ref<Ticket>, lock: Ref<Lock>) {
+        self.record_ticket_event_filtered(at, LockEventKind::Left, |other| other != lock);
         let ticket = self.tickets.at(at);
         let zone = ticket.zone;
-        let others = ticket.callers.is_some().then(|| {
+        let others = ticket.presence.is_some().then(|| {
             let chosen = &*self.locks.at(lock).key;
             let parts = self.requested_lock_set(ticket);
             let others = parts.iter().filter(|part| part.key.as_bytes() != chosen);
@@ -112,7 +116,7 @@ impl Machine {
             entries.map(|(at, entry)| (at, is_of(entry))).collect();
         for (entry, is_chosen) in entries {
             if is_chosen {
-                self.queues.set_next_of_claim(entry, None);
+                self.queues.set_next_claim_entry(entry, None);
                 self.tickets
                     .update(at, |ticket| ticket.entries = Some(entry));
             } else {
@@ -120,9 +124,9 @@ impl Machine {
             }
         }
         self.tickets
-            .update(at, |ticket| ticket.set_wants_any(false));
+            .update(at, |ticket| ticket.set_any_of_claim(false));
         if let Some(callers) = self.tickets.presence_mut(at) {
-            callers.others = others.unwrap_or_default();
+            callers.other_locks = others.unwrap_or_default();
         }
     }
 
@@ -132,36 +136,39 @@ impl Machine {
     pub(in crate::machine) fn rejoin_other_queues(&mut self, at: Ref<Ticket>) {
         let zone = self.tickets.at(at).zone;
         let callers = self.tickets.presence_mut(at).as_mut();
-        let others = callers.map_or_else(Vec::new, |callers| take(&mut callers.others));
+        let others = callers.map_or_else(Vec::new, |callers| take(&mut callers.other_locks));
         let before = self.queues.entries_of(self.tickets.at(at));
         let mut entries: Vec<Ref<QueueEntry>> = before.map(|(at, _)| at).collect();
         let old_len = entries.len();
         for part in others {
             let found = self.locks.find(zone, part.key.as_bytes());
-            let is_open = found.is_none_or(|lock| self.check_sharing(lock, part.mode).is_ok());
+            let is_open = found.is_none_or(|lock| self.check_sharing_kind(lock, part.mode).is_ok());
             if is_open && self.exceeded_zone_limit(zone, 1, false).is_none() {
-                let lock = self.ensure_lock(zone, found, &part);
-                entries.push(self.add_queue_entry(at, WantedLock::new(lock, part.mode), None));
+                let lock = self.ensure_lock_record(zone, found, &part);
+                entries.push(self.add_queue_entry(at, ClaimedLock::new(lock, part.mode), None));
             }
         }
         if entries.len() == old_len {
             return;
         }
         let lock_at = |at: Ref<QueueEntry>| self.queues.at(self.queues.entry(at).queue).lock;
-        let queues_again: Vec<Ref<Lock>> =
-            entries.iter().skip(old_len).map(|at| lock_at(*at)).collect();
+        let queues_again: Vec<Ref<Lock>> = entries
+            .iter()
+            .skip(old_len)
+            .map(|at| lock_at(*at))
+            .collect();
         let key = |at: &Ref<QueueEntry>| &self.locks.at(lock_at(*at)).key;
         entries.sort_by(|one, other| key(one).cmp(key(other)));
         let mut next = None;
         for entry in entries.into_iter().rev() {
-            self.queues.set_next_of_claim(entry, next);
+            self.queues.set_next_claim_entry(entry, next);
             next = Some(entry);
         }
         self.tickets.update(at, |ticket| {
             ticket.entries = next;
-            ticket.set_wants_any(true);
+            ticket.set_any_of_claim(true);
         });
-        self.record_ticket_event_for(at, LockEventKind::Waits, |lock| {
+        self.record_ticket_event_filtered(at, LockEventKind::Waits, |lock| {
             queues_again.contains(&lock)
         });
     }

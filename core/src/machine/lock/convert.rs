@@ -11,18 +11,18 @@
 //! The second conversion is refused.
 
 use super::deadlock::NewClaim;
-use super::grant::{GrantTerms, WantedLock};
+use super::grant::{ClaimedLock, GrantTerms};
 use crate::base::ids::ZoneId;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::config::Access;
 use crate::machine::delivery::dedup::RequestSource;
-use crate::machine::store::holder_counts::{PackedMode, are_compatible, covers};
-use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::holder_counts::{PackedMode, are_compatible, mode_covers};
+use crate::machine::store::queue_order::QueueKey;
 use crate::machine::store::records::{
     Grant, GrantOptions, KeyedRequest, QueueEntry, RequestOutcome, Session, Ticket, TicketAction,
     WaitQueue,
 };
-use crate::machine::view::history::LockEventKind;
+use crate::machine::view::lock_events::LockEventKind;
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Blocker, Event, Refusal};
 use crate::protocol::command::Convert;
@@ -35,10 +35,10 @@ const CONVERSIONS_SEARCHED_MAX: usize = 64;
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(in crate::machine) enum ConversionStep {
     /// The grant gets less, or as much, and keeps its fence.
-    Less,
+    Downgrade,
     /// The grant gets more at once.
-    More,
-    Waits,
+    Upgrade,
+    Wait,
 }
 
 impl Machine {
@@ -58,17 +58,17 @@ impl Machine {
         self.spend_deadlock_visits(visits);
         let (grant, changes, course) = plan?;
         Ok(match course {
-            ConversionStep::Less => (self.downgrade_grant(grant, &changes, events), None),
-            ConversionStep::More => {
-                let grant = self.upgrade_grant(grant, &changes, from.request(), events);
+            ConversionStep::Downgrade => (self.downgrade_grant(grant, &changes, events), None),
+            ConversionStep::Upgrade => {
+                let grant = self.upgrade_grant(grant, &changes, from.keyed_request(), events);
                 let granted = self.granted_answer(grant, self.held_lock_set(grant));
-                self.budget.allow_one_key();
+                self.budget.allow_at_least_one_lock();
                 self.serve_marked_locks(false, events);
                 granted
             }
-            ConversionStep::Waits => {
+            ConversionStep::Wait => {
                 let (ticket, action) = ((origin.ticket_id(), zone), TicketAction::Convert(grant));
-                self.enqueue(&changes, ticket, convert.wait_ms, action, from)
+                self.enqueue_claim(&changes, ticket, convert.wait_ms, action, from)
             }
         })
     }
@@ -81,10 +81,10 @@ impl Machine {
         queue_key: QueueKey,
         session: Option<Ref<Session>>,
         visits: &mut usize,
-    ) -> Result<(Ref<Grant>, Vec<WantedLock>, ConversionStep), Refusal> {
+    ) -> Result<(Ref<Grant>, Vec<ClaimedLock>, ConversionStep), Refusal> {
         let (grant, changes) = self.conversion_changes(zone, convert)?;
-        if changes.iter().all(WantedLock::is_covered) {
-            return Ok((grant, changes, ConversionStep::Less));
+        if changes.iter().all(ClaimedLock::is_covered_by_held_mode) {
+            return Ok((grant, changes, ConversionStep::Downgrade));
         }
         if self.grants.at(grant).revoked_until().is_some() {
             return Err(Refusal::Revoked);
@@ -92,11 +92,14 @@ impl Machine {
         if self.shared.access(zone) == Access::Frozen {
             return Err(Refusal::ZoneClosed);
         }
-        if changes.iter().all(|it| self.can_take_now(queue_key, *it)) {
-            return Ok((grant, changes, ConversionStep::More));
+        if changes
+            .iter()
+            .all(|it| self.can_take_lock_now(queue_key, *it))
+        {
+            return Ok((grant, changes, ConversionStep::Upgrade));
         }
         if convert.wait_ms == 0 {
-            let by = self.blockers(queue_key, Some(grant), changes.iter().copied());
+            let by = self.blocking_holders(queue_key, Some(grant), changes.iter().copied());
             return Err(Refusal::Held { by });
         }
         if let Some(by) = changes
@@ -112,12 +115,12 @@ impl Machine {
             queue_key,
             session,
             name: self.holder_name(self.grants.at(grant)),
-            wanted: &changes,
+            claimed: &changes,
             reentrant: false,
             converts: Some(grant),
         };
         self.check_deadlock(new_claim, visits)?;
-        Ok((grant, changes, ConversionStep::Waits))
+        Ok((grant, changes, ConversionStep::Wait))
     }
 
     /// Ends an earlier conversion of the same grant whose wait is over, so that it does not block
@@ -136,7 +139,7 @@ impl Machine {
         &self,
         zone: ZoneId,
         convert: &Convert,
-    ) -> Result<(Ref<Grant>, Vec<WantedLock>), Refusal> {
+    ) -> Result<(Ref<Grant>, Vec<ClaimedLock>), Refusal> {
         let grant = self.require_live_grant(zone, &convert.parts.first().key, convert.fence)?;
         if self.is_being_converted(grant) {
             return Err(Refusal::Converting);
@@ -151,14 +154,14 @@ impl Machine {
             let lock = lock.ok_or(Refusal::NotHeld)?;
             let old = self.grants.packed_mode_of(grant, lock);
             let old = old.ok_or(Refusal::NotHeld)?;
-            self.check_sharing(lock, part.mode)?;
-            changes.push(WantedLock {
+            self.check_sharing_kind(lock, part.mode)?;
+            changes.push(ClaimedLock {
                 lock,
                 packed_mode: PackedMode::from_mode(part.mode),
-                old: Some(old),
+                held_mode: Some(old),
             });
         }
-        changes.retain(|change| Some(change.packed_mode) != change.old);
+        changes.retain(|change| Some(change.packed_mode) != change.held_mode);
         Ok((grant, changes))
     }
 
@@ -171,23 +174,23 @@ impl Machine {
     fn downgrade_grant(
         &mut self,
         at: Ref<Grant>,
-        changes: &[WantedLock],
+        changes: &[ClaimedLock],
         events: &mut Vec<Event>,
     ) -> Answer {
         let is_changed = |lock| changes.iter().any(|claimed| claimed.lock == lock);
         let mut next = self.grants.at(at).holds;
         while let Some(hold_at) = next {
-            let hold = self.grants.hold(hold_at);
+            let hold = self.grants.hold_at(hold_at);
             let lock = hold.lock;
             next = hold.next;
             if let Some(change) = changes.iter().find(|claimed| claimed.lock == lock) {
                 self.grants
-                    .set_mode(hold_at, change.packed_mode, &mut self.locks);
-                self.woken.push_back(lock);
+                    .set_hold_mode(hold_at, change.packed_mode, &mut self.locks);
+                self.marked_locks.push_back(lock);
             }
         }
-        self.record_grant_event_for(at, LockEventKind::Converted, None, is_changed);
-        self.budget.allow_one_key();
+        self.record_grant_event_filtered(at, LockEventKind::Converted, None, is_changed);
+        self.budget.allow_at_least_one_lock();
         self.serve_marked_locks(false, events);
         let fence = self.grants.at(at).fence;
         Answer::Converted { fence }
@@ -198,24 +201,24 @@ impl Machine {
     pub(in crate::machine) fn upgrade_grant(
         &mut self,
         old: Ref<Grant>,
-        changes: &[WantedLock],
+        changes: &[ClaimedLock],
         request: Option<Ref<KeyedRequest>>,
         events: &mut Vec<Event>,
     ) -> Ref<Grant> {
         let grant = self.grants.at(old);
         let claimed = self.grants.holds_of(grant).map(|(_, hold)| {
             let change = changes.iter().find(|claimed| claimed.lock == hold.lock);
-            WantedLock {
+            ClaimedLock {
                 lock: hold.lock,
                 packed_mode: change.map_or(hold.packed_mode, |claimed| claimed.packed_mode),
-                old: None,
+                held_mode: None,
             }
         });
-        let claimed: Vec<WantedLock> = claimed.collect();
+        let claimed: Vec<ClaimedLock> = claimed.collect();
         let terms = GrantTerms {
             zone: grant.zone,
             options: GrantOptions {
-                life: grant.life(),
+                lifetime: grant.lifetime(),
                 holder: grant.holder.clone(),
                 reentrant: grant.entered > 0,
                 delay_ms: grant.delay_ms,
@@ -225,7 +228,7 @@ impl Machine {
             deadline: Some(grant.deadline()),
             session: grant.session(),
             request,
-            told: Vec::new(), // it was told of the old grant
+            answered: Vec::new(), // it was told of the old grant
             is_reserved: true,
         };
         self.record_grant_event(old, LockEventKind::Replaced, None);
@@ -235,28 +238,28 @@ impl Machine {
 
     /// The waiting conversion that needs what this new one holds. The new one would have to wait
     /// behind it and keep that.
-    fn conflicting_conversion(&self, claimed: WantedLock) -> Option<Vec<Blocker>> {
-        let (lock, old) = (self.locks.at(claimed.lock), claimed.old?);
+    fn conflicting_conversion(&self, claimed: ClaimedLock) -> Option<Vec<Blocker>> {
+        let (lock, old) = (self.locks.at(claimed.lock), claimed.held_mode?);
         let queue = self.queues.at(lock.queue?);
         let front = self.queues.entry(self.first_waiting_conversion(queue)?);
         if let Some(n) = old.permits() {
             let is_stuck = self.is_conversion_stuck(front, n.into());
-            return is_stuck.then(|| self.converter_as_blockers(front));
+            return is_stuck.then(|| self.converting_grant_as_blockers(front));
         }
-        if !queue.conversions.is_waiting_for(old) {
+        if !queue.conversions.is_blocked_by_mode(old) {
             return None;
         }
-        let waits = self.entries_from(self.first_waiting_conversion(queue));
+        let waits = self.waiters_from_entry(self.first_waiting_conversion(queue));
         let waits = waits.take(CONVERSIONS_SEARCHED_MAX).map(|(_, entry)| entry);
-        let mut waits = waits.take_while(|entry| entry.old.is_some());
+        let mut waits = waits.take_while(|entry| entry.held_mode.is_some());
         let conflict = waits.find(|entry| !are_compatible(entry.packed_mode, old));
-        Some(self.converter_as_blockers(conflict.unwrap_or(front)))
+        Some(self.converting_grant_as_blockers(conflict.unwrap_or(front)))
     }
 
     /// The first waiting conversion in a queue, except those that are being offered their locks.
     fn first_waiting_conversion(&self, queue: &WaitQueue) -> Option<Ref<QueueEntry>> {
         let front = self.queues.next_to_serve(queue);
-        front.filter(|at| self.queues.entry(*at).old.is_some())
+        front.filter(|at| self.queues.entry(*at).held_mode.is_some())
     }
 
     /// Whether the first waiting conversion could never get its permits. It cannot if they are not
@@ -267,7 +270,7 @@ impl Machine {
         let capacity = self.locks.capacity(self.locks.at(queue.lock));
         let of = |packed_mode: PackedMode| packed_mode.permits().map(u64::from);
         let known = of(front.packed_mode)
-            .zip(front.old.and_then(of))
+            .zip(front.held_mode.and_then(of))
             .zip(capacity);
         known.is_some_and(|((n, own), capacity)| {
             n > own && n + queue.conversions.permits_of_others(own) + more > u64::from(capacity)
@@ -289,33 +292,33 @@ impl Machine {
             }
             let behind = self.queues.next_entry(at);
             let behind = behind.map(|at| self.queues.entry(at));
-            let behind = behind.filter(|entry| entry.old.is_some());
-            Some(self.converter_as_blockers(behind.unwrap_or(entry)))
+            let behind = behind.filter(|entry| entry.held_mode.is_some());
+            Some(self.converting_grant_as_blockers(behind.unwrap_or(entry)))
         })
     }
 
     /// A claim that converts, described by the grant that it has.
-    fn converter_as_blockers(&self, entry: &QueueEntry) -> Vec<Blocker> {
+    fn converting_grant_as_blockers(&self, entry: &QueueEntry) -> Vec<Blocker> {
         let lock = self.queues.at(entry.queue).lock;
         let held = self
             .tickets
             .at(entry.ticket)
             .converted_grant()
-            .zip(entry.old);
+            .zip(entry.held_mode);
         let blockers = held.map(|(at, old)| self.holder_as_blocker(self.grants.at(at), lock, old));
         blockers.into_iter().collect()
     }
 }
 
-impl WantedLock {
+impl ClaimedLock {
     /// Whether the old mode or permits already include the new ones.
-    fn is_covered(&self) -> bool {
-        let Some(old) = self.old else {
+    fn is_covered_by_held_mode(&self) -> bool {
+        let Some(old) = self.held_mode else {
             return false;
         };
         match (old.permits(), self.packed_mode.permits()) {
             (Some(old), Some(new)) => new <= old,
-            (None, None) => covers(old, self.packed_mode),
+            (None, None) => mode_covers(old, self.packed_mode),
             (Some(_), None) | (None, Some(_)) => false,
         }
     }

@@ -22,13 +22,13 @@
 //! The new claim is refused, instead of a waiting one that is chosen as victim, because it has lost
 //! nothing. The search is part of `apply`, so every server refuses the same claim.
 
-use super::grant::WantedLock;
-use crate::base::level::Level;
+use super::grant::ClaimedLock;
+use crate::base::feature_level::Level;
 use crate::base::limits::{CHOICES_PASSED_MAX, CYCLE_SHOWN_MAX};
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::holder_counts::are_compatible;
-use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::queue_order::QueueKey;
 use crate::machine::store::queue_tree;
 use crate::machine::store::records::{Grant, QueueEntry, Session, Ticket};
 use crate::protocol::answer::{Blocker, Refusal};
@@ -49,9 +49,9 @@ enum WaitTarget {
 struct SearchStep {
     target: WaitTarget,
     /// How it is shown in a refusal.
-    shown: Blocker,
+    blocker: Blocker,
     /// The step before this one. `None` if it is the claim that is being checked.
-    from: Option<usize>,
+    parent: Option<usize>,
 }
 
 /// A breadth-first search, so the cycle that it finds is the shortest.
@@ -59,7 +59,7 @@ struct SearchStep {
 struct DeadlockSearch<'a> {
     new_claim: NewClaim<'a>,
     /// The new claim's session, if it has one thread. A path that leads there is a cycle.
-    own: Option<Ref<Session>>,
+    own_session: Option<Ref<Session>>,
     steps: Vec<SearchStep>,
     seen: BTreeSet<(bool, u32)>,
     visits_left: usize,
@@ -88,27 +88,27 @@ impl DeadlockSearch<'_> {
     }
 
     /// What the new claim wants of a lock, if it would go before this waiting claim.
-    fn overtaking_request(&self, edge: &WaitEdge) -> Option<WantedLock> {
+    fn overtaking_lock(&self, edge: &WaitEdge) -> Option<ClaimedLock> {
         let new_claim = &self.new_claim;
         let lets_in =
-            new_claim.reentrant && edge.passed.is_some() && edge.passed == new_claim.session;
+            new_claim.reentrant && edge.passable.is_some() && edge.passable == new_claim.session;
         if new_claim.queue_key >= edge.queue_key || lets_in {
             return None;
         }
-        let mut claimed = new_claim.wanted.iter().copied();
-        claimed.find(|claimed| claimed.lock == edge.wanted.lock)
+        let mut claimed = new_claim.claimed.iter().copied();
+        claimed.find(|claimed| claimed.lock == edge.claimed.lock)
     }
 
     /// The path to the last step. Of a long one only the beginning and the end are kept.
-    fn cycle(&self) -> Vec<Blocker> {
+    fn cycle_path(&self) -> Vec<Blocker> {
         let mut cycle = Vec::new();
         let mut at = self.steps.last();
         while let Some(step) = at {
             if cycle.len() == CYCLE_SHOWN_MAX {
                 cycle.remove(1);
             }
-            cycle.push(step.shown.clone());
-            at = step.from.and_then(|from| self.steps.get(from));
+            cycle.push(step.blocker.clone());
+            at = step.parent.and_then(|from| self.steps.get(from));
         }
         cycle.reverse();
         cycle
@@ -123,7 +123,7 @@ pub(in crate::machine) struct NewClaim<'a> {
     /// The name to show in a refusal.
     pub(in crate::machine) name: &'a [u8],
     /// Its locks that are held or waited for, with the requested modes.
-    pub(in crate::machine) wanted: &'a [WantedLock],
+    pub(in crate::machine) claimed: &'a [ClaimedLock],
     pub(in crate::machine) reentrant: bool,
     pub(in crate::machine) converts: Option<Ref<Grant>>,
 }
@@ -132,15 +132,14 @@ pub(in crate::machine) struct NewClaim<'a> {
 #[derive(Clone, Copy, Debug)]
 struct WaitEdge {
     queue_key: QueueKey,
-    wanted: WantedLock,
-    /// The claim before it in the queue.
-    before: Option<Ref<QueueEntry>>,
+    claimed: ClaimedLock,
+    predecessor: Option<Ref<QueueEntry>>,
     /// The session whose re-entrant claims it may pass.
-    passed: Option<Ref<Session>>,
+    passable: Option<Ref<Session>>,
     /// The grant that it converts.
     converts: Option<Ref<Grant>>,
     /// The step that leads to it.
-    from: Option<usize>,
+    parent: Option<usize>,
 }
 
 impl Machine {
@@ -153,7 +152,7 @@ impl Machine {
     ) -> Result<(), Refusal> {
         // If the client has several threads, another one may release the lock.
         let own = new_claim.session;
-        let own = own.filter(|at| !self.sessions.at(*at).threads);
+        let own = own.filter(|at| !self.sessions.at(*at).multithreaded);
         let has_anything = own.map(|at| self.sessions.at(at));
         let has_anything =
             has_anything.is_some_and(|own| own.grants.is_some() || own.tickets.is_some());
@@ -162,40 +161,40 @@ impl Machine {
         }
         let mut search = DeadlockSearch {
             new_claim,
-            own,
+            own_session: own,
             steps: Vec::new(),
             seen: BTreeSet::new(),
             visits_left: *visits,
             choices_left: CHOICES_PASSED_MAX,
         };
-        let found = self.search_cycle(&mut search);
+        let found = self.search_wait_cycle(&mut search);
         *visits = search.visits_left;
         found
     }
 
-    fn search_cycle(&self, search: &mut DeadlockSearch<'_>) -> Result<(), Refusal> {
+    fn search_wait_cycle(&self, search: &mut DeadlockSearch<'_>) -> Result<(), Refusal> {
         let new_claim = search.new_claim;
-        for claimed in new_claim.wanted.iter().copied() {
+        for claimed in new_claim.claimed.iter().copied() {
             let edge = WaitEdge {
                 queue_key: new_claim.queue_key,
-                wanted: claimed,
-                before: self.last_entry_before(new_claim.queue_key, claimed),
-                passed: new_claim.session.filter(|_| new_claim.reentrant),
+                claimed,
+                predecessor: self.queue_predecessor(new_claim.queue_key, claimed),
+                passable: new_claim.session.filter(|_| new_claim.reentrant),
                 converts: new_claim.converts,
-                from: None,
+                parent: None,
             };
-            self.follow_edge(edge, search)?;
+            self.follow_wait_edge(edge, search)?;
         }
         let mut next = 0;
         while let Some(step) = search.steps.get(next) {
             match step.target {
-                WaitTarget::Session(at) if Some(at) != search.own => {
-                    self.follow_session(at, next, search)?
+                WaitTarget::Session(at) if Some(at) != search.own_session => {
+                    self.follow_session_waits(at, next, search)?
                 }
-                WaitTarget::Ticket(at) => self.follow_ticket(at, next, search)?,
+                WaitTarget::Ticket(at) => self.follow_ticket_waits(at, next, search)?,
                 WaitTarget::Session(_) | WaitTarget::NewClaim => {
                     search.steps.truncate(next + 1);
-                    let by = search.cycle();
+                    let by = search.cycle_path();
                     return Err(Refusal::Deadlock { by });
                 }
             }
@@ -204,27 +203,27 @@ impl Machine {
         Ok(())
     }
 
-    fn follow_session(
+    fn follow_session_waits(
         &self,
         at: Ref<Session>,
         from: usize,
         search: &mut DeadlockSearch<'_>,
     ) -> Result<(), Refusal> {
         let session = self.sessions.at(at);
-        let first = session.tickets.filter(|_| !session.threads);
+        let first = session.tickets.filter(|_| !session.multithreaded);
         let mut next = first;
         while let Some(at) = next {
             if self.level >= Level::IN_TIME {
                 search.count_visit()?; // this also counts tickets that lead nowhere
             }
-            self.follow_ticket(at, from, search)?;
+            self.follow_ticket_waits(at, from, search)?;
             let beside = self.tickets.at(at).next_in_session();
             next = beside.filter(|beside| Some(*beside) != first);
         }
         Ok(())
     }
 
-    fn follow_ticket(
+    fn follow_ticket_waits(
         &self,
         at: Ref<Ticket>,
         from: usize,
@@ -237,25 +236,33 @@ impl Machine {
         for ((at, _), claimed) in self
             .queues
             .entries_of(ticket)
-            .zip(self.wanted_locks(ticket))
+            .zip(self.claimed_locks(ticket))
         {
             let edge = WaitEdge {
                 queue_key: ticket.queue_key(),
-                wanted: claimed,
-                before: self.queues.previous_entry(at),
-                passed: ticket.session().filter(|_| ticket.is_reentrant()),
+                claimed,
+                predecessor: self.queues.previous_entry(at),
+                passable: ticket.session().filter(|_| ticket.is_reentrant()),
                 converts: ticket.converted_grant(),
-                from: Some(from),
+                parent: Some(from),
             };
-            self.follow_edge(edge, search)?;
+            self.follow_wait_edge(edge, search)?;
         }
         Ok(())
     }
 
     /// Follows the waits of one lock of a claim: for its holders, and for the nearest claim before
     /// it.
-    fn follow_edge(&self, edge: WaitEdge, search: &mut DeadlockSearch<'_>) -> Result<(), Refusal> {
-        let WaitEdge { wanted: claimed, from, .. } = edge;
+    fn follow_wait_edge(
+        &self,
+        edge: WaitEdge,
+        search: &mut DeadlockSearch<'_>,
+    ) -> Result<(), Refusal> {
+        let WaitEdge {
+            claimed,
+            parent: from,
+            ..
+        } = edge;
         if claimed.packed_mode.permits().is_some() {
             return Ok(());
         }
@@ -266,41 +273,50 @@ impl Machine {
                 && Some(hold.grant) != edge.converts
                 && self.is_grant_alive(grant);
             let session = grant.session().filter(|_| stands);
-            let Some(session) = session.filter(|at| self.is_worth_following(*at, search)) else {
+            let Some(session) = session.filter(|at| self.can_session_lead_to_cycle(*at, search))
+            else {
                 continue;
             };
             search.push_step(SearchStep {
                 target: WaitTarget::Session(session),
-                shown: self.holder_as_blocker(grant, claimed.lock, hold.packed_mode),
-                from,
+                blocker: self.holder_as_blocker(grant, claimed.lock, hold.packed_mode),
+                parent: from,
             });
         }
-        self.follow_queue(edge, search)
+        self.follow_queue_predecessor(edge, search)
     }
 
     /// Whether a session waits for anything, or is the one that the search looks for.
-    fn is_worth_following(&self, at: Ref<Session>, search: &DeadlockSearch<'_>) -> bool {
+    fn can_session_lead_to_cycle(&self, at: Ref<Session>, search: &DeadlockSearch<'_>) -> bool {
         let session = self.sessions.at(at);
-        search.own == Some(at) || session.tickets.is_some() && !session.threads
+        search.own_session == Some(at) || session.tickets.is_some() && !session.multithreaded
     }
 
     /// Follows the wait for the nearest live claim before this one in the queue.
-    fn follow_queue(&self, edge: WaitEdge, search: &mut DeadlockSearch<'_>) -> Result<(), Refusal> {
-        let WaitEdge { wanted: claimed, from, .. } = edge;
-        let new_claim = search.overtaking_request(&edge);
-        let mut nearest = edge.before;
+    fn follow_queue_predecessor(
+        &self,
+        edge: WaitEdge,
+        search: &mut DeadlockSearch<'_>,
+    ) -> Result<(), Refusal> {
+        let WaitEdge {
+            claimed,
+            parent: from,
+            ..
+        } = edge;
+        let new_claim = search.overtaking_lock(&edge);
+        let mut nearest = edge.predecessor;
         loop {
             search.count_visit()?;
             let entry = nearest.map(|at| self.queues.entry(at));
             if let Some(new_claim) = new_claim
-                && nearest.is_none_or(|at| self.queue_key_at(at) < search.new_claim.queue_key)
+                && nearest.is_none_or(|at| self.queue_key_of_entry(at) < search.new_claim.queue_key)
             {
                 // The new claim would go directly before this one.
                 let name = search.new_claim.name;
                 search.push_step(SearchStep {
                     target: WaitTarget::NewClaim,
-                    shown: self.waiter_as_blocker(name, new_claim.lock, new_claim.packed_mode),
-                    from,
+                    blocker: self.waiter_as_blocker(name, new_claim.lock, new_claim.packed_mode),
+                    parent: from,
                 });
                 return Ok(());
             }
@@ -309,26 +325,26 @@ impl Machine {
             };
             let ticket = self.tickets.at(entry.ticket);
             let session = ticket.session();
-            let is_passed = session.is_some() && session == edge.passed && ticket.is_reentrant();
+            let is_passed = session.is_some() && session == edge.passable && ticket.is_reentrant();
             // A claim for any of several locks may leave this queue, so the claims before it are
             // waited for all the same.
-            if self.is_ticket_alive(ticket) && !is_passed && !ticket.wants_any() {
+            if self.is_ticket_alive(ticket) && !is_passed && !ticket.is_any_of_claim() {
                 // When that claim is served, its session holds the lock, and may do nothing while
                 // it waits elsewhere.
                 let stays = !are_compatible(entry.packed_mode, claimed.packed_mode);
-                let blocks = session.filter(|at| stays && !self.sessions.at(*at).threads);
+                let blocks = session.filter(|at| stays && !self.sessions.at(*at).multithreaded);
                 search.push_step(SearchStep {
                     target: blocks.map_or(WaitTarget::Ticket(entry.ticket), WaitTarget::Session),
-                    shown: self.waiter_as_blocker(
+                    blocker: self.waiter_as_blocker(
                         self.waiter_name(ticket),
                         claimed.lock,
                         entry.packed_mode,
                     ),
-                    from,
+                    parent: from,
                 });
                 return Ok(());
             }
-            if ticket.wants_any() {
+            if ticket.is_any_of_claim() {
                 // Behind very many of them a cycle may be missed. That is better than refusing
                 // every new claim.
                 let Some(left) = search.choices_left.checked_sub(1) else {
@@ -342,20 +358,20 @@ impl Machine {
 
     /// Whether a claim already waits that would go behind the new one.
     fn overtakes_waiters(&self, new_claim: &NewClaim<'_>) -> bool {
-        new_claim.wanted.iter().any(|claimed| {
+        new_claim.claimed.iter().any(|claimed| {
             let last = self.queues.last(self.locks.at(claimed.lock));
-            last.is_some_and(|last| new_claim.queue_key < self.queue_key_at(last))
+            last.is_some_and(|last| new_claim.queue_key < self.queue_key_of_entry(last))
         })
     }
 
     /// The last claim in the queue that would go before the new one.
-    pub(in crate::machine) fn last_entry_before(
+    pub(in crate::machine) fn queue_predecessor(
         &self,
         queue_key: QueueKey,
-        claimed: WantedLock,
+        claimed: ClaimedLock,
     ) -> Option<Ref<QueueEntry>> {
         let queue = self.queues.at(self.locks.at(claimed.lock).queue?);
         let is_before = |entry: &QueueEntry| self.tickets.at(entry.ticket).queue_key() < queue_key;
-        queue_tree::last_where(self.queues.entries(), queue.entries, is_before)
+        queue_tree::last_matching(self.queues.entries(), queue.entries, is_before)
     }
 }

@@ -1,22 +1,22 @@
 //! Locks, and the grants that hold them.
 
+use crate::base::feature_level::Level;
 use crate::base::ids::{Fence, ZoneId};
-use crate::base::level::Level;
 use crate::base::limits::{BLOCKERS_SHOWN_MAX, BLOCKERS_SOUGHT_MAX, HOLDER_BYTES_MAX};
 use crate::base::time::ClusterTime;
-use crate::collections::ring::RingLinks;
-use crate::collections::table::Ref;
+use crate::collections::circular_list::RingLinks;
+use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::holder_counts::PackedMode;
-use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::queue_order::QueueKey;
 use crate::machine::store::records::{
     Expiry, Grant, GrantDelivery, GrantOptions, GrantState, Hold, KeyedRequest, Lease, Lock,
     Session, Ticket, TicketAction,
 };
-use crate::machine::view::history::LockEventKind;
+use crate::machine::view::lock_events::LockEventKind;
 use crate::protocol::answer::{self, Blocker, Event, Refusal};
 use crate::protocol::command::{CommandId, Lifetime, Mode};
-use crate::protocol::key::{Key, is_counter};
+use crate::protocol::key::{Key, is_limit_counter};
 use crate::protocol::lock_set::LockSet;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -33,7 +33,7 @@ pub(in crate::machine) struct GrantTerms {
     pub(in crate::machine) session: Option<Ref<Session>>,
     pub(in crate::machine) request: Option<Ref<KeyedRequest>>,
     /// The requests that are answered with a static grant, if its client can ask again.
-    pub(in crate::machine) told: Vec<CommandId>,
+    pub(in crate::machine) answered: Vec<CommandId>,
     /// Whether the locks were already offered to the claim, or held by it. It then keeps its
     /// permits even if the lock's capacity was reduced since.
     pub(in crate::machine) is_reserved: bool,
@@ -41,20 +41,20 @@ pub(in crate::machine) struct GrantTerms {
 
 /// One lock of a claim, with the requested mode.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::machine) struct WantedLock {
+pub(in crate::machine) struct ClaimedLock {
     pub(in crate::machine) lock: Ref<Lock>,
     pub(in crate::machine) packed_mode: PackedMode,
     /// The present mode, if a grant is being converted.
-    pub(in crate::machine) old: Option<PackedMode>,
+    pub(in crate::machine) held_mode: Option<PackedMode>,
 }
 
-impl WantedLock {
+impl ClaimedLock {
     /// A lock that a claim does not hold yet.
     pub(in crate::machine) fn new(lock: Ref<Lock>, mode: Mode) -> Self {
         Self {
             lock,
             packed_mode: PackedMode::from_mode(mode),
-            old: None,
+            held_mode: None,
         }
     }
 }
@@ -128,21 +128,21 @@ impl Machine {
     /// Makes a grant of locks that are free for it. `claimed` is in the order of their keys.
     pub(in crate::machine) fn create_grant(
         &mut self,
-        claimed: &[WantedLock],
+        claimed: &[ClaimedLock],
         terms: GrantTerms,
     ) -> Ref<Grant> {
         let zone_state = self.zones.entry(terms.zone).or_default();
         zone_state.fence = zone_state.fence.next();
         let fence = zone_state.fence;
         let at = self.grants.next_free_ref();
-        let (expiry, requests) = (self.initial_expiry(&terms, at), terms.told);
+        let (expiry, requests) = (self.initial_expiry(&terms, at), terms.answered);
         let grant = Grant {
             fence,
             since: self.stamp,
             state: if requests.is_empty() {
                 GrantState::Held(expiry)
             } else {
-                GrantState::Told(Box::new(GrantDelivery { expiry, requests }))
+                GrantState::Answered(Box::new(GrantDelivery { expiry, requests }))
             },
             holder: terms.options.holder,
             zone: terms.zone,
@@ -157,7 +157,7 @@ impl Machine {
         for (lock, packed_mode) in claimed.iter().rev().map(|it| (it.lock, it.packed_mode)) {
             let is_its_own = terms.is_reserved && packed_mode.permits().is_some();
             assert!(
-                is_its_own || self.can_admit(self.locks.at(lock), packed_mode, None),
+                is_its_own || self.can_lock_admit_mode(self.locks.at(lock), packed_mode, None),
                 "no two incompatible grants exist"
             );
             self.grants
@@ -165,9 +165,10 @@ impl Machine {
         }
         let user = terms.options.user;
         if user.is_some() {
-            self.users.add_locks(user, self.grant_quota_count(at));
+            self.users
+                .add_to_lock_count(user, self.grant_quota_count(at));
         }
-        self.begin_attempt(at);
+        self.begin_item_attempt(at);
         self.record_grant_event(at, LockEventKind::Granted, None);
         if let Some(value) = terms.options.value {
             self.write_claim_value(at, value);
@@ -176,7 +177,7 @@ impl Machine {
     }
 
     fn initial_expiry(&self, terms: &GrantTerms, at: Ref<Grant>) -> Expiry {
-        match (terms.options.life, terms.session) {
+        match (terms.options.lifetime, terms.session) {
             (Lifetime::Lease { ttl_ms }, _) => Expiry::Lease(Lease {
                 deadline: terms
                     .deadline
@@ -192,7 +193,7 @@ impl Machine {
             },
             (Lifetime::Session, Some(session)) => Expiry::Session {
                 session,
-                beside: RingLinks::unlinked(at),
+                links: RingLinks::unlinked(at),
             },
             (Lifetime::Session, None) => panic!("a session lock is asked for by its session"),
         }
@@ -201,19 +202,20 @@ impl Machine {
     /// Ends a grant and its conversion, and marks its locks for [`Self::serve_marked_locks`], which
     /// the caller must then call.
     pub(in crate::machine) fn end_grant(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
-        self.return_item(at, false);
-        self.reopen_groups_of(at);
-        self.detach_from_holder(at, events);
+        self.return_item_to_channel(at, false);
+        self.reopen_groups_of_grant(at);
+        self.detach_grant_from_holder(at, events);
         let user = self.grants.at(at).user;
         if user.is_some() {
-            self.users.subtract_locks(user, self.grant_quota_count(at));
+            self.users
+                .subtract_from_lock_count(user, self.grant_quota_count(at));
         }
-        let freed = |lock| self.woken.push_back(lock);
+        let freed = |lock| self.marked_locks.push_back(lock);
         self.grants.remove(at, &mut self.locks, freed);
     }
 
     /// Takes a grant from its holder, although its locks are not free yet. Its conversion ends.
-    pub(in crate::machine) fn detach_from_holder(
+    pub(in crate::machine) fn detach_grant_from_holder(
         &mut self,
         at: Ref<Grant>,
         events: &mut Vec<Event>,
@@ -221,15 +223,15 @@ impl Machine {
         if let Some(ticket) = self.tickets.conversion_of(at) {
             self.refuse_ticket(ticket, Refusal::NotHeld, events);
         }
-        self.grants.leave_session(at, &mut self.sessions);
+        self.grants.remove_from_session(at, &mut self.sessions);
         if let Some(request) = self.grants.at(at).request {
             self.start_request_expiry(request);
         }
     }
 
     /// Subtracts the keys of a claim from what this entry may still do.
-    pub(in crate::machine) const fn spend_key_budget(&mut self, keys: usize) {
-        self.budget.spend_keys(keys);
+    pub(in crate::machine) const fn spend_lock_budget(&mut self, keys: usize) {
+        self.budget.spend_on_locks(keys);
     }
 
     /// Serves the queues of all marked locks, whose holders or waiters have changed. Each claim
@@ -240,7 +242,7 @@ impl Machine {
         dead_are_free: bool,
         events: &mut Vec<Event>,
     ) {
-        while let Some(lock_at) = self.woken.pop_front() {
+        while let Some(lock_at) = self.marked_locks.pop_front() {
             // The lock may have been removed since. If another one has its slot, that is served
             // without need.
             let Some(lock) = self.locks.try_at(lock_at) else {
@@ -260,14 +262,14 @@ impl Machine {
 
     /// Some of the holders that block a claim, except the grant that it converts. Locks that the
     /// claim could get at once are left out.
-    pub(in crate::machine) fn blockers(
+    pub(in crate::machine) fn blocking_holders(
         &self,
         queue_key: QueueKey,
         converts: Option<Ref<Grant>>,
-        claimed: impl Iterator<Item = WantedLock>,
+        claimed: impl Iterator<Item = ClaimedLock>,
     ) -> Vec<Blocker> {
         let mut blockers: Vec<Blocker> = Vec::new();
-        let held = claimed.filter(|claimed| !self.can_take_now(queue_key, *claimed));
+        let held = claimed.filter(|claimed| !self.can_take_lock_now(queue_key, *claimed));
         let sought = held.flat_map(|claimed| self.grants.holders(self.locks.at(claimed.lock)));
         let others = sought.filter(|(_, hold)| Some(hold.grant) != converts);
         for (grant, hold) in others.take(BLOCKERS_SOUGHT_MAX) {
@@ -322,33 +324,43 @@ impl Machine {
 
     /// Whether no claim waits for this lock before `queue_key`, which belongs to a new or a waiting
     /// claim.
-    pub(in crate::machine) fn is_in_front(&self, queue_key: QueueKey, lock: Ref<Lock>) -> bool {
+    pub(in crate::machine) fn is_first_in_queue(
+        &self,
+        queue_key: QueueKey,
+        lock: Ref<Lock>,
+    ) -> bool {
         let queue = self.queues.for_lock(self.locks.at(lock));
         let front = queue.and_then(|queue| self.queues.next_to_serve(queue));
-        front.is_none_or(|front| queue_key <= self.queue_key_at(front))
+        front.is_none_or(|front| queue_key <= self.queue_key_of_entry(front))
     }
 
     /// Whether a new or a waiting claim could get this lock at once.
-    pub(in crate::machine) fn can_take_now(&self, queue_key: QueueKey, claimed: WantedLock) -> bool {
+    pub(in crate::machine) fn can_take_lock_now(
+        &self,
+        queue_key: QueueKey,
+        claimed: ClaimedLock,
+    ) -> bool {
         let lock = self.locks.at(claimed.lock);
-        self.is_in_front(queue_key, claimed.lock)
-            && self.can_admit(lock, claimed.packed_mode, claimed.old)
+        self.is_first_in_queue(queue_key, claimed.lock)
+            && self.can_lock_admit_mode(lock, claimed.packed_mode, claimed.held_mode)
     }
 
     /// The holder's name to show.
     pub(in crate::machine) fn holder_name<'a>(&'a self, grant: &'a Grant) -> &'a [u8] {
-        self.display_name(&grant.holder, grant.session())
+        self.holder_or_session_name(&grant.holder, grant.session())
     }
 
     /// The waiting client's name to show.
     pub(in crate::machine) fn waiter_name<'a>(&'a self, ticket: &'a Ticket) -> &'a [u8] {
         match &ticket.action {
-            TicketAction::Take(options) => self.display_name(&options.holder, ticket.session()),
+            TicketAction::Acquire(options) => {
+                self.holder_or_session_name(&options.holder, ticket.session())
+            }
             TicketAction::Convert(grant) => self.holder_name(self.grants.at(*grant)),
         }
     }
 
-    pub(in crate::machine) fn display_name<'a>(
+    pub(in crate::machine) fn holder_or_session_name<'a>(
         &'a self,
         holder: &'a [u8],
         session: Option<Ref<Session>>,
@@ -363,8 +375,10 @@ impl Machine {
     /// The locks of a grant, with their modes, without the counters of limits.
     pub(in crate::machine) fn held_lock_set(&self, at: Ref<Grant>) -> LockSet {
         let held = self.grants.holds_of(self.grants.at(at));
-        let held = held.filter(|(_, hold)| !is_counter(&self.locks.at(hold.lock).key));
-        LockSet::from_sorted(held.map(|(_, hold)| self.locks.part(hold.lock, hold.packed_mode)))
+        let held = held.filter(|(_, hold)| !is_limit_counter(&self.locks.at(hold.lock).key));
+        LockSet::from_sorted(
+            held.map(|(_, hold)| self.locks.to_lock_part(hold.lock, hold.packed_mode)),
+        )
     }
 
     /// A grant as its holder is told about it.
@@ -379,7 +393,7 @@ impl Machine {
             zone: grant.zone,
             parts,
             fence: grant.fence,
-            life: grant.life(),
+            life: grant.lifetime(),
             session: grant.session().map(|session| self.sessions.at(session).id),
             holder: Bytes::copy_from_slice(self.holder_name(grant)),
             remaining_ms: self

@@ -12,12 +12,12 @@
 //! expensive. It cannot be ended early. Otherwise operators would do so out of habit, and it would
 //! protect nothing.
 
-use crate::base::level::Level;
+use crate::base::feature_level::Level;
 use crate::base::time::ClusterTime;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::{Grant, GrantState, Session, SessionEnding};
-use crate::machine::view::history::LockEventKind;
+use crate::machine::view::lock_events::LockEventKind;
 use crate::machine::work_queue::FailureReport;
 use crate::protocol::answer::{Event, Loss};
 use crate::protocol::key::Key;
@@ -28,7 +28,11 @@ impl Machine {
     /// Ends a grant without a request of its holder, or the lock delay of a grant that was lost
     /// earlier. If the client closed the session, it counts as a release. The caller must then call
     /// [`Self::serve_marked_locks`].
-    pub(in crate::machine) fn lose_grant(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
+    pub(in crate::machine) fn end_grant_as_lost(
+        &mut self,
+        at: Ref<Grant>,
+        events: &mut Vec<Event>,
+    ) {
         let grant = self.grants.at(at);
         if grant.is_lost() {
             self.record_grant_event(at, LockEventKind::Freed, None);
@@ -39,14 +43,16 @@ impl Machine {
                 self.record_grant_event(at, LockEventKind::Released, None);
                 self.end_grant(at, events);
             }
-            Some(SessionEnding::Killed) => self.take_from_holder(at, Loss::Killed, events),
-            Some(SessionEnding::Expired) | None => self.take_from_holder(at, Loss::Expired, events),
+            Some(SessionEnding::Killed) => self.take_grant_from_holder(at, Loss::Killed, events),
+            Some(SessionEnding::Expired) | None => {
+                self.take_grant_from_holder(at, Loss::Expired, events)
+            }
         }
     }
 
     /// Ends the revoked grants of a session whose time is over before the session's. They are lost,
     /// whatever happens to the session afterwards.
-    pub(in crate::machine) fn lose_overdue_grants(
+    pub(in crate::machine) fn end_overdue_revoked_grants(
         &mut self,
         session: Ref<Session>,
         events: &mut Vec<Event>,
@@ -60,14 +66,14 @@ impl Machine {
         let overdue = revoked.filter(|at| !self.is_grant_alive(self.grants.at(*at)));
         let overdue: Vec<Ref<Grant>> = overdue.collect();
         for grant in overdue {
-            self.lose_grant(grant, events);
+            self.end_grant_as_lost(grant, events);
         }
         self.serve_marked_locks(false, events);
     }
 
     /// Takes a grant from its holder. Its locks are free at once, or after the lock delay. The
     /// caller must then call [`Self::serve_marked_locks`].
-    pub(in crate::machine) fn take_from_holder(
+    pub(in crate::machine) fn take_grant_from_holder(
         &mut self,
         at: Ref<Grant>,
         loss: Loss,
@@ -78,19 +84,19 @@ impl Machine {
             Loss::Expired => self.record_grant_event(at, LockEventKind::Expired, None),
             Loss::Forced(cause) => self.record_grant_event(at, LockEventKind::Forced, Some(cause)),
             Loss::Killed => {
-                let cause = self.killed_by(self.grants.at(at));
+                let cause = self.session_kill_cause(self.grants.at(at));
                 self.record_grant_event(at, LockEventKind::Killed, cause.as_ref());
             }
         }
         self.emit_grant_lost(at, loss, events);
-        self.return_item(at, true);
+        self.return_item_to_channel(at, true);
         let grant = self.grants.at(at);
         if grant.delay_ms == 0 {
             return self.end_grant(at, events);
         }
         let until = self.stamp.plus(lock_delay_of(grant));
         let holder = self.holder_name(grant).into();
-        self.detach_from_holder(at, events);
+        self.detach_grant_from_holder(at, events);
         self.grants.update(at, |grant| {
             (grant.state, grant.holder) = (GrantState::Lost { until }, holder);
             (grant.request, grant.entered) = (None, 0);
@@ -102,7 +108,7 @@ impl Machine {
         let session = grant.session().map(|session| self.sessions.at(session));
         events.push(Event::Lost {
             zone: grant.zone,
-            keys: self.grant_keys(grant),
+            keys: self.grant_lock_keys(grant),
             fence: grant.fence,
             session: session.map(|session| session.id),
             loss,
@@ -110,8 +116,10 @@ impl Machine {
     }
 
     /// The keys of a grant, in canonical order.
-    pub(in crate::machine) fn grant_keys(&self, grant: &Grant) -> Vec<Key> {
-        self.visible_keys_held(grant).map(Key::copied).collect()
+    pub(in crate::machine) fn grant_lock_keys(&self, grant: &Grant) -> Vec<Key> {
+        self.visible_grant_lock_keys(grant)
+            .map(Key::copied)
+            .collect()
     }
 
     fn session_ending_of(&self, grant: &Grant) -> Option<SessionEnding> {

@@ -8,9 +8,9 @@
 //! which claims are refused, and claims that already wait stay.
 
 use crate::base::ids::{Fence, Version, ZoneId};
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::store::records::{Grant, LockMetadata};
-use crate::machine::view::history::LockEventKind;
+use crate::machine::view::lock_events::LockEventKind;
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
 use crate::protocol::command::{Command, Write};
@@ -45,7 +45,7 @@ pub struct MetadataView {
 impl LockMetadata {
     /// The size that counts towards the zone's limit. It is zero if there is neither data nor a
     /// gate, so that nothing needs to be stored.
-    pub(in crate::machine) fn size(&self) -> usize {
+    pub(in crate::machine) fn quota_bytes(&self) -> usize {
         if self.is_blank() && self.gate == Fence::default() {
             return 0;
         }
@@ -72,8 +72,7 @@ impl LockMetadata {
         self.value.is_empty() && self.labels.is_empty() && self.taints.is_empty()
     }
 
-    /// The record after a write.
-    fn with_write(mut self, write: &Write) -> Self {
+    fn with_write_applied(mut self, write: &Write) -> Self {
         let texts = [
             (&mut self.labels, &write.labels),
             (&mut self.taints, &write.taints),
@@ -136,7 +135,7 @@ impl Machine {
             ..old
         }) {
             self.metadata.put(new);
-            self.record_grant_event_for(at, LockEventKind::Written, None, |held| held == lock);
+            self.record_grant_event_filtered(at, LockEventKind::Written, None, |held| held == lock);
         }
     }
 
@@ -167,23 +166,22 @@ impl Machine {
         write: &Write,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let new = self.plan_write(origin, command.zone, write)?;
+        let new = self.plan_metadata_write(origin, command.zone, write)?;
         let old = self.metadata.get(new.zone, &new.key).map(|old| old.version);
         let version = new.version;
         self.metadata.put(new);
         if old.unwrap_or_default().max(version) > Version::default() {
-            self.record_write_event(command, write);
+            self.record_metadata_write_event(command, write);
         }
         if write.taints.is_some() {
             self.items
-                .forget_verdicts(command.zone, write.key.as_bytes());
+                .clear_worker_verdicts(command.zone, write.key.as_bytes());
         }
-        self.serve_workers_of(command.zone, &write.key, events);
+        self.serve_workers_of_channel(command.zone, &write.key, events);
         Ok(Answer::Written { version })
     }
 
-    /// Computes the effect of a write without applying it.
-    pub(in crate::machine) fn plan_write(
+    pub(in crate::machine) fn plan_metadata_write(
         &self,
         origin: LogPosition,
         zone: ZoneId,
@@ -198,13 +196,16 @@ impl Machine {
         if write.expect.is_some_and(|expect| expect != now) {
             return Err(Refusal::VersionMoved { now });
         }
-        let metadata = metadata.with_write(write);
+        let metadata = metadata.with_write_applied(write);
         let version = if metadata.is_blank() {
             Version::default()
         } else {
             origin.version()
         };
-        self.check_metadata_quota(LockMetadata { version, ..metadata })
+        self.check_metadata_quota(LockMetadata {
+            version,
+            ..metadata
+        })
     }
 
     /// A copy of the data on a lock, to be changed.

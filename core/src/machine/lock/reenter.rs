@@ -9,10 +9,10 @@
 //! threads could share a lock by mistake. A release that only undoes one entry must have a session
 //! request number or a request key. Otherwise a retry would undo two.
 
-use crate::base::level::Level;
-use crate::collections::table::Ref;
+use crate::base::feature_level::Level;
+use crate::collections::record_table::Ref;
 use crate::machine::Machine;
-use crate::machine::store::holder_counts::{PackedMode, covers};
+use crate::machine::store::holder_counts::{PackedMode, mode_covers};
 use crate::machine::store::records::{Grant, Hold, Lock, Session, Ticket};
 use crate::protocol::answer::{Blocker, Event, Refusal, Table as Limited};
 use crate::protocol::command::Acquire;
@@ -51,12 +51,13 @@ impl Machine {
     ) -> Option<Reentry> {
         let held = |lock: Option<Ref<Lock>>| {
             let entry = self.reentrant_hold(session, lock?)?;
-            Some(self.grants.hold(entry))
+            Some(self.grants.hold_at(entry))
         };
         let grant = claimed.iter().find_map(|(lock, _)| held(*lock))?.grant;
         let has_all = claimed.iter().all(|(lock, packed_mode)| {
-            held(*lock)
-                .is_some_and(|hold| hold.grant == grant && covers(hold.packed_mode, *packed_mode))
+            held(*lock).is_some_and(|hold| {
+                hold.grant == grant && mode_covers(hold.packed_mode, *packed_mode)
+            })
         });
         Some(if has_all {
             Reentry::Covered(grant)
@@ -87,10 +88,10 @@ impl Machine {
     /// session holds by now.
     pub(in crate::machine) fn find_reentry_for_ticket(&self, ticket: &Ticket) -> Option<Reentry> {
         let session = ticket.session().filter(|_| ticket.is_reentrant())?;
-        let claimed: Vec<_> = self.wanted_locks(ticket).collect();
+        let claimed: Vec<_> = self.claimed_locks(ticket).collect();
         let queue_key = ticket.queue_key();
         let mut locks = claimed.iter().map(|claimed| claimed.lock);
-        if !locks.all(|lock| self.is_in_front(queue_key, lock)) {
+        if !locks.all(|lock| self.is_first_in_queue(queue_key, lock)) {
             return None;
         }
         let keys = claimed.iter().map(|it| (Some(it.lock), it.packed_mode));
@@ -101,14 +102,14 @@ impl Machine {
     /// Called when a claim got the lock before another claim of the same session. If that one is
     /// now first in the queue, it can enter the new grant, or it would wait for its own session.
     /// The next entry ends it, so that its event comes after the grant's.
-    pub(in crate::machine) fn defer_if_next_reenters(&mut self, lock: Ref<Lock>) {
+    pub(in crate::machine) fn defer_queue_if_next_reenters(&mut self, lock: Ref<Lock>) {
         let queue_at = self.locks.at(lock).queue;
         let front = queue_at.and_then(|at| self.queues.next_to_serve(self.queues.at(at)));
-        let front = front.map(|at| self.ticket_at(at));
+        let front = front.map(|at| self.ticket_of_queue_entry(at));
         let comes_again =
             front.is_some_and(|ticket| self.find_reentry_for_ticket(ticket).is_some());
         if let Some(queue) = queue_at.filter(|_| comes_again) {
-            self.defer_queue(queue);
+            self.defer_serving_queue(queue);
         }
     }
 
@@ -121,7 +122,7 @@ impl Machine {
         events: &mut Vec<Event>,
     ) {
         let ticket = self.tickets.at(at);
-        let (requested, delay_ms) = (self.requested_lock_set(ticket), ticket.delay_ms());
+        let (requested, delay_ms) = (self.requested_lock_set(ticket), ticket.lock_delay_ms());
         match self.check_reentry(again, &requested) {
             Ok(grant) => {
                 self.reenter_grant(grant, delay_ms);
@@ -164,7 +165,11 @@ impl Machine {
     }
 
     /// Describes a grant in a refusal, with the mode of the first requested key that it holds.
-    pub(in crate::machine) fn grant_as_blocker(&self, at: Ref<Grant>, requested: &LockSet) -> Blocker {
+    pub(in crate::machine) fn grant_as_blocker(
+        &self,
+        at: Ref<Grant>,
+        requested: &LockSet,
+    ) -> Blocker {
         let grant = self.grants.at(at);
         let held = self.held_lock_set(at);
         let matching = requested.iter().find_map(|part| held.of(&part.key));

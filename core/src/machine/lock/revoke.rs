@@ -9,13 +9,13 @@
 //! A static lock cannot be revoked: its holder sends no renewals, so it would lose the lock without
 //! warning.
 
-use super::force::authenticated_cause;
+use super::force_release::authenticated_cause;
 use super::grant::millis_rounded_down;
 use crate::base::time::ClusterTime;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::{Expiry, Grant, GrantState, Revocation, Session};
-use crate::machine::view::history::LockEventKind;
+use crate::machine::view::lock_events::LockEventKind;
 use crate::protocol::answer::{Answer, Event, Refusal, TakenGrant};
 use crate::protocol::command::{Command, Force};
 use alloc::boxed::Box;
@@ -54,7 +54,7 @@ impl Machine {
         let grant = self.grants.at(at);
         events.push(Event::Revoked {
             zone: grant.zone,
-            keys: self.grant_keys(grant),
+            keys: self.grant_lock_keys(grant),
             fence: grant.fence,
             until,
             cause,
@@ -67,7 +67,7 @@ impl Machine {
         };
         if let Some(ticket) = self.tickets.conversion_of(at) {
             self.refuse_ticket(ticket, Refusal::Revoked, events);
-            self.budget.allow_one_key();
+            self.budget.allow_at_least_one_lock();
             self.serve_marked_locks(false, events);
         }
         answer
@@ -75,7 +75,7 @@ impl Machine {
 
     /// Whether the list of grants taken from this session is full, so that this one could not be
     /// added.
-    pub(in crate::machine) fn is_taken_list_full(&self, at: Ref<Grant>) -> bool {
+    pub(in crate::machine) fn is_taken_grant_list_full(&self, at: Ref<Grant>) -> bool {
         let grant = self.grants.at(at);
         let session = grant.session().map(|at| self.sessions.at(at));
         session.is_some_and(|session| {
@@ -86,24 +86,24 @@ impl Machine {
 
     /// Records in the grant's session that the grant was taken or revoked. Each keep-alive reports
     /// it. For a grant without a session, the renewal reports it.
-    pub(in crate::machine) fn add_to_taken_list(&mut self, at: Ref<Grant>) {
+    pub(in crate::machine) fn record_taken_grant(&mut self, at: Ref<Grant>) {
         let grant = self.grants.at(at);
         let (fence, session) = (grant.fence, grant.session());
         let Some(session) = session else {
             return;
         };
-        let taken = self.sessions.taken_mut(session);
+        let taken = self.sessions.taken_grants_mut(session);
         if !taken.contains(&fence) {
             taken.push(fence);
         }
     }
 
     /// Removes a revoked grant from its session's list, because its holder gives it back.
-    pub(in crate::machine) fn remove_from_taken_list(&mut self, at: Ref<Grant>) {
+    pub(in crate::machine) fn remove_taken_grant_record(&mut self, at: Ref<Grant>) {
         let grant = self.grants.at(at);
         let fence = grant.fence;
         if let (Some(session), Some(_)) = (grant.session(), grant.revoked_until()) {
-            let taken = self.sessions.taken_mut(session);
+            let taken = self.sessions.taken_grants_mut(session);
             taken.retain(|taken| *taken != fence);
         }
     }
@@ -132,7 +132,7 @@ impl Grant {
     fn revoke(&mut self, until: ClusterTime) {
         let expiry = match core::mem::replace(&mut self.state, GrantState::Lost { until }) {
             GrantState::Held(expiry) => expiry,
-            GrantState::Told(delivery) => delivery.expiry,
+            GrantState::Answered(delivery) => delivery.expiry,
             GrantState::Revoked(revoked) => revoked.expiry,
             GrantState::Lost { .. } => return,
         };

@@ -8,13 +8,13 @@
 //! Only a waiting ticket can be chosen. A session that does not wait would hold a lock that it does
 //! not know of.
 
-use super::grant::WantedLock;
+use super::grant::ClaimedLock;
 use crate::base::ids::{Fence, TicketId, ZoneId};
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::config::Access;
 use crate::machine::Machine;
 use crate::machine::store::records::{Grant, Ticket};
-use crate::machine::view::history::LockEventKind;
+use crate::machine::view::lock_events::LockEventKind;
 use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::key::Key;
 use alloc::vec::Vec;
@@ -29,7 +29,7 @@ impl Machine {
         to: TicketId,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        self.refresh_lock(zone, key, events);
+        self.refresh_and_find_lock(zone, key, events);
         let (grant, ticket) = self.plan_transfer(zone, key, fence, to)?;
         self.narrow_to_transferred_lock(ticket, grant);
         self.record_grant_event(grant, LockEventKind::Released, None);
@@ -41,7 +41,7 @@ impl Machine {
         } else {
             events.push(Event::Offered { ticket: to });
         }
-        self.budget.allow_one_key();
+        self.budget.allow_at_least_one_lock();
         self.serve_marked_locks(false, events);
         Ok(Answer::Transferred { fence, to })
     }
@@ -74,12 +74,12 @@ impl Machine {
             self.is_ticket_alive(ticket) && !ticket.offered && ticket.converted_grant().is_none();
         let waits = waits && ticket.requested_locks().is_none(); // its limits would not be checked
         let waits = waits && !self.has_lost_right(ticket);
-        let passed = |claimed: WantedLock| WantedLock {
-            old: self.grants.packed_mode_of(grant, claimed.lock),
+        let passed = |claimed: ClaimedLock| ClaimedLock {
+            held_mode: self.grants.packed_mode_of(grant, claimed.lock),
             ..claimed
         };
-        let claimed: Vec<WantedLock> = self.wanted_locks(ticket).map(passed).collect();
-        if !waits || claimed.iter().all(|claimed| claimed.old.is_none()) {
+        let claimed: Vec<ClaimedLock> = self.claimed_locks(ticket).map(passed).collect();
+        if !waits || claimed.iter().all(|claimed| claimed.held_mode.is_none()) {
             return Err(Refusal::NoSuchTicket);
         }
         if let Some(own) = self.other_reentrant_grant(ticket, grant) {
@@ -87,13 +87,17 @@ impl Machine {
             return Err(Refusal::Held { by });
         }
         let queue_key = ticket.queue_key();
-        let is_free = |claimed: &WantedLock| match claimed.old {
+        let is_free = |claimed: &ClaimedLock| match claimed.held_mode {
             // It takes the grant's place, before all waiting claims.
-            Some(_) => self.can_admit(self.locks.at(claimed.lock), claimed.packed_mode, claimed.old),
-            None => self.can_take_now(queue_key, *claimed),
+            Some(_) => self.can_lock_admit_mode(
+                self.locks.at(claimed.lock),
+                claimed.packed_mode,
+                claimed.held_mode,
+            ),
+            None => self.can_take_lock_now(queue_key, *claimed),
         };
-        let mut passed = claimed.iter().filter(|claimed| claimed.old.is_some());
-        let is_next = if ticket.wants_any() {
+        let mut passed = claimed.iter().filter(|claimed| claimed.held_mode.is_some());
+        let is_next = if ticket.is_any_of_claim() {
             passed.any(is_free)
         } else {
             claimed.iter().all(is_free)
@@ -102,7 +106,7 @@ impl Machine {
             return Ok((grant, ticket_at));
         }
         let held = claimed.iter().copied().filter(|claimed| !is_free(claimed));
-        let by = self.blockers(queue_key, Some(grant), held);
+        let by = self.blocking_holders(queue_key, Some(grant), held);
         Err(Refusal::Held { by })
     }
 
@@ -110,12 +114,13 @@ impl Machine {
     /// that is compatible with the other holders.
     fn narrow_to_transferred_lock(&mut self, at: Ref<Ticket>, grant: Ref<Grant>) {
         let ticket = self.tickets.at(at);
-        let passed = self.wanted_locks(ticket).find(|claimed| {
+        let passed = self.claimed_locks(ticket).find(|claimed| {
             let old = self.grants.packed_mode_of(grant, claimed.lock);
-            old.is_some() && self.can_admit(self.locks.at(claimed.lock), claimed.packed_mode, old)
+            old.is_some()
+                && self.can_lock_admit_mode(self.locks.at(claimed.lock), claimed.packed_mode, old)
         });
-        if let Some(passed) = passed.filter(|_| ticket.wants_any()) {
-            self.narrow_to_lock(at, passed.lock);
+        if let Some(passed) = passed.filter(|_| ticket.is_any_of_claim()) {
+            self.narrow_ticket_to_lock(at, passed.lock);
         }
     }
 
@@ -123,10 +128,10 @@ impl Machine {
     /// claim will enter that grant when its turn comes, and must not get a new one.
     fn other_reentrant_grant(&self, ticket: &Ticket, grant: Ref<Grant>) -> Option<Ref<Grant>> {
         let session = ticket.session().filter(|_| ticket.is_reentrant())?;
-        let mut claimed = self.wanted_locks(ticket);
+        let mut claimed = self.claimed_locks(ticket);
         claimed.find_map(|claimed| {
             let entry = self.reentrant_hold(session, claimed.lock)?;
-            Some(self.grants.hold(entry).grant).filter(|own| *own != grant)
+            Some(self.grants.hold_at(entry).grant).filter(|own| *own != grant)
         })
     }
 }

@@ -1,24 +1,24 @@
 //! The wait queue of a lock. Claims are served in order of arrival, except for priorities
-//! (`store/queue_key.rs`), and a claim that does not fit blocks those behind it. Holders that convert
+//! (`store/queue_order.rs`), and a claim that does not fit blocks those behind it. Holders that convert
 //! their grant go before all others, since those may wait for them.
 //!
 //! A claim for several locks has an entry in each of their queues, and is served when it is first
 //! in all of them and fits. The oldest waiting claim is first everywhere. So there is always a
 //! claim that waits only for holders, and claims cannot block each other in a cycle.
 
-use super::grant::{GrantTerms, WantedLock};
+use super::grant::{ClaimedLock, GrantTerms};
 use crate::base::ids::{TicketId, ZoneId};
-use crate::collections::ring::RingLinks;
-use crate::collections::table::Ref;
+use crate::collections::circular_list::RingLinks;
+use crate::collections::record_table::Ref;
 use crate::config::Access;
 use crate::machine::Machine;
 use crate::machine::delivery::dedup::RequestSource;
-use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::queue_order::QueueKey;
 use crate::machine::store::records::{
     DeferredTask, Grant, Lock, QueueEntry, RequestOutcome, Requester, SessionEnding, Ticket,
     TicketAction, WaitQueue,
 };
-use crate::machine::view::history::LockEventKind;
+use crate::machine::view::lock_events::LockEventKind;
 use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::command::Lifetime;
 use crate::protocol::lock_set::LockSet;
@@ -29,7 +29,10 @@ use core::time::Duration;
 /// The position of a claim with this many claims before it in each of its queues. A claim that is
 /// ahead in two queues counts twice. For a claim for any of several locks only the shortest queue
 /// matters.
-pub(in crate::machine) fn position_behind(before: impl Iterator<Item = u64>, any: bool) -> u64 {
+pub(in crate::machine) fn position_from_counts_ahead(
+    before: impl Iterator<Item = u64>,
+    any: bool,
+) -> u64 {
     1 + if any {
         before.min().unwrap_or(0)
     } else {
@@ -42,25 +45,27 @@ impl Machine {
     pub(in crate::machine) fn is_ticket_alive(&self, ticket: &Ticket) -> bool {
         ticket.deadline > self.stamp
             && ticket.session().is_none_or(|at| self.is_session_alive(at))
-            && self.is_convertible(ticket)
+            && self.is_converted_grant_valid(ticket)
     }
 
     /// Whether the grant that the claim converts still holds. True for other claims.
-    fn is_convertible(&self, ticket: &Ticket) -> bool {
+    fn is_converted_grant_valid(&self, ticket: &Ticket) -> bool {
         let grant = ticket.converted_grant().map(|at| self.grants.at(at));
         grant.is_none_or(|grant| self.is_grant_alive(grant))
     }
 
     /// The locks that a claim waits for, in the order of keys.
-    pub(in crate::machine) fn wanted_locks(
+    pub(in crate::machine) fn claimed_locks(
         &self,
         ticket: &Ticket,
-    ) -> impl Iterator<Item = WantedLock> {
-        self.queues.entries_of(ticket).map(|(_, entry)| WantedLock {
-            lock: self.queues.at(entry.queue).lock,
-            packed_mode: entry.packed_mode,
-            old: entry.old,
-        })
+    ) -> impl Iterator<Item = ClaimedLock> {
+        self.queues
+            .entries_of(ticket)
+            .map(|(_, entry)| ClaimedLock {
+                lock: self.queues.at(entry.queue).lock,
+                packed_mode: entry.packed_mode,
+                held_mode: entry.held_mode,
+            })
     }
 
     /// The keys and modes that a waiting claim named.
@@ -68,38 +73,38 @@ impl Machine {
         if let Some(requested) = ticket.requested_locks() {
             return requested.clone();
         }
-        let claimed = self.wanted_locks(ticket);
-        LockSet::from_sorted(claimed.map(|claimed| self.locks.part(claimed.lock, claimed.packed_mode)))
+        let claimed = self.claimed_locks(ticket);
+        LockSet::from_sorted(
+            claimed.map(|claimed| self.locks.to_lock_part(claimed.lock, claimed.packed_mode)),
+        )
     }
 
-    /// The position of a waiting claim.
-    pub(in crate::machine) fn ticket_position(&self, ticket: &Ticket) -> u64 {
+    pub(in crate::machine) fn ticket_queue_position(&self, ticket: &Ticket) -> u64 {
         let entries = self.queues.entries_of(ticket);
         let before = entries.map(|(at, _)| u64::from(self.queues.rank(at)));
-        position_behind(before, ticket.wants_any())
+        position_from_counts_ahead(before, ticket.is_any_of_claim())
     }
 
     /// The answer to a claim that waits.
     pub(in crate::machine) fn queued_answer(&self, ticket: &Ticket) -> Answer {
-        let (ticket, position) = (ticket.id, self.ticket_position(ticket));
+        let (ticket, position) = (ticket.id, self.ticket_queue_position(ticket));
         Answer::Queued { ticket, position }
     }
 
-    /// The claim that this queue entry belongs to.
-    pub(in crate::machine) fn ticket_at(&self, at: Ref<QueueEntry>) -> &Ticket {
+    pub(in crate::machine) fn ticket_of_queue_entry(&self, at: Ref<QueueEntry>) -> &Ticket {
         self.tickets.at(self.queues.entry(at).ticket)
     }
 
     /// The turn of the claim at this entry, which orders the queue.
-    pub(in crate::machine) fn queue_key_at(&self, at: Ref<QueueEntry>) -> QueueKey {
-        self.ticket_at(at).queue_key()
+    pub(in crate::machine) fn queue_key_of_entry(&self, at: Ref<QueueEntry>) -> QueueKey {
+        self.ticket_of_queue_entry(at).queue_key()
     }
 
     /// Adds a claim to the queues of its locks, and answers with its position. `claimed` is in the
     /// order of keys.
-    pub(in crate::machine) fn enqueue(
+    pub(in crate::machine) fn enqueue_claim(
         &mut self,
-        claimed: &[WantedLock],
+        claimed: &[ClaimedLock],
         (id, zone): (TicketId, ZoneId),
         wait_ms: u64,
         action: TicketAction,
@@ -112,7 +117,7 @@ impl Machine {
             RequestSource::Session(session, seq) => Requester::Session {
                 session,
                 seq,
-                beside: RingLinks::unlinked(at),
+                links: RingLinks::unlinked(at),
             },
         };
         let ticket = Ticket {
@@ -123,7 +128,7 @@ impl Machine {
             since: self.stamp,
             deadline: self.stamp.plus(Duration::from_millis(wait_ms)),
             offered: false,
-            callers: None,
+            presence: None,
             requester,
         };
         self.tickets.insert(ticket, &mut self.sessions);
@@ -134,11 +139,11 @@ impl Machine {
         self.tickets.update(at, |ticket| ticket.entries = next);
         let ticket = self.tickets.at(at);
         self.users
-            .add_locks(ticket.user(), self.ticket_quota_count(ticket));
+            .add_to_lock_count(ticket.user(), self.ticket_quota_count(ticket));
         self.record_ticket_event(at, LockEventKind::Waits);
         (
             self.queued_answer(self.tickets.at(at)),
-            Some(RequestOutcome::Waits(at)),
+            Some(RequestOutcome::Waiting(at)),
         )
     }
 
@@ -146,7 +151,7 @@ impl Machine {
     pub(in crate::machine) fn add_queue_entry(
         &mut self,
         ticket: Ref<Ticket>,
-        claimed: WantedLock,
+        claimed: ClaimedLock,
         next: Option<Ref<QueueEntry>>,
     ) -> Ref<QueueEntry> {
         self.queues
@@ -156,8 +161,8 @@ impl Machine {
     /// Removes an entry from its queue, and marks the lock for [`Self::serve_marked_locks`].
     fn unlink_queue_entry(&mut self, at: Ref<QueueEntry>, offered: bool) {
         let lock_at = self.queues.unlink_entry(at, offered, &mut self.locks);
-        self.reopen_groups_at(lock_at);
-        self.woken.push_back(lock_at);
+        self.reopen_groups_at_lock(lock_at);
+        self.marked_locks.push_back(lock_at);
     }
 
     /// Serves the first claim of a queue if it is first in all of its queues and fits, or if its
@@ -172,25 +177,25 @@ impl Machine {
             return;
         };
         let at = self.queues.entry(front).ticket;
-        self.recheck_early(at);
-        let alive = self.is_ticket_alive(self.tickets.at(at)) || self.extend_wait(at);
+        self.recheck_claim_rights(at);
+        let alive = self.is_ticket_alive(self.tickets.at(at)) || self.extend_worker_wait(at);
         let ticket = self.tickets.at(at);
         if alive && ticket.is_passed_over() {
             return; // and so is each claim behind it
         }
         if let Some(requested) = ticket.requested_locks().filter(|_| alive).cloned() {
-            return self.serve_indirect(queue_at, (at, &requested), events);
+            return self.serve_indirect_claim(queue_at, (at, &requested), events);
         }
-        let beyond = self.exceeded_capacity(ticket);
+        let beyond = self.capacity_exceeded_by_claim(ticket);
         let again = self.find_reentry_for_ticket(ticket);
         let stuck = self.stuck_conversion_blockers(ticket);
         let is_due =
-            beyond.is_some() || again.is_some() || stuck.is_some() || self.can_be_served(ticket);
+            beyond.is_some() || again.is_some() || stuck.is_some() || self.can_serve_ticket(ticket);
         if alive && !is_due {
             return;
         }
-        if !self.try_spend_on_ticket(at, dead_are_free && !alive) {
-            self.defer_queue(queue_at);
+        if !self.try_spend_budget_on_ticket(at, dead_are_free && !alive) {
+            self.defer_serving_queue(queue_at);
             return;
         }
         if !alive {
@@ -216,8 +221,8 @@ impl Machine {
 
     /// The capacity of a lock that was reduced below what this claim waits for. The claim would
     /// wait forever.
-    fn exceeded_capacity(&self, ticket: &Ticket) -> Option<u32> {
-        self.wanted_locks(ticket).find_map(|claimed| {
+    fn capacity_exceeded_by_claim(&self, ticket: &Ticket) -> Option<u32> {
+        self.claimed_locks(ticket).find_map(|claimed| {
             let n = claimed.packed_mode.permits()?;
             let capacity = self.locks.capacity(self.locks.at(claimed.lock))?;
             (n > capacity).then_some(capacity)
@@ -226,33 +231,32 @@ impl Machine {
 
     /// Whether a claim is first in all of its queues and fits. For a claim for any of several
     /// locks, one queue is enough.
-    pub(in crate::machine) fn can_be_served(&self, ticket: &Ticket) -> bool {
+    pub(in crate::machine) fn can_serve_ticket(&self, ticket: &Ticket) -> bool {
         let queue_key = ticket.queue_key();
-        let mut claimed = self.wanted_locks(ticket);
-        let is_first = |claimed| self.can_take_now(queue_key, claimed);
-        if ticket.wants_any() {
+        let mut claimed = self.claimed_locks(ticket);
+        let is_first = |claimed| self.can_take_lock_now(queue_key, claimed);
+        if ticket.is_any_of_claim() {
             claimed.any(is_first)
         } else {
             claimed.all(is_first)
         }
     }
 
-    /// The number of locks that a claim waits for.
-    pub(in crate::machine) fn wanted_key_count(&self, at: Ref<Ticket>) -> usize {
+    pub(in crate::machine) fn claimed_lock_count(&self, at: Ref<Ticket>) -> usize {
         self.queues.entries_of(self.tickets.at(at)).count()
     }
 
     /// The number of locks to process when a claim is served. A conversion grants all locks of its
     /// grant again.
-    pub(in crate::machine) fn touched_key_count(&self, at: Ref<Ticket>) -> usize {
+    pub(in crate::machine) fn lock_count_to_serve(&self, at: Ref<Ticket>) -> usize {
         let converts = self.tickets.at(at).converted_grant();
         converts.map_or_else(
-            || self.wanted_key_count(at),
-            |grant| self.grants.key_count(grant),
+            || self.claimed_lock_count(at),
+            |grant| self.grants.lock_count_of(grant),
         )
     }
 
-    pub(in crate::machine) fn defer_queue(&mut self, queue_at: Ref<WaitQueue>) {
+    pub(in crate::machine) fn defer_serving_queue(&mut self, queue_at: Ref<WaitQueue>) {
         if !self.queues.set_deferred(queue_at, true) {
             self.defer_work(DeferredTask::Queue(queue_at));
         }
@@ -269,7 +273,7 @@ impl Machine {
             let at = self.queues.entry(first).ticket;
             let ticket = self.tickets.at(at);
             let is_due = ticket.offered && !self.is_ticket_alive(ticket);
-            if !is_due || !self.try_spend_on_ticket(at, true) {
+            if !is_due || !self.try_spend_budget_on_ticket(at, true) {
                 return;
             }
             self.expire_ticket(at, events);
@@ -282,12 +286,12 @@ impl Machine {
         let ticket = self.tickets.at(at);
         assert!(!ticket.offered, "locks are offered once to the same caller");
         let until = ticket.offer_deadline(self.stamp);
-        self.rejoin_queue(at, |ticket| ticket.mark_offered(until));
+        self.update_and_requeue_ticket(at, |ticket| ticket.mark_offered(until));
     }
 
     /// Removes a claim from its queues, changes it, and adds it again at its new position. Marks
     /// its locks for [`Self::serve_marked_locks`].
-    pub(in crate::machine) fn rejoin_queue(
+    pub(in crate::machine) fn update_and_requeue_ticket(
         &mut self,
         at: Ref<Ticket>,
         change: impl FnOnce(&mut Ticket),
@@ -314,18 +318,18 @@ impl Machine {
     ) -> Answer {
         let has_callers = self.prune_and_check_callers(at);
         let ticket = self.tickets.at(at);
-        let claimed: Vec<WantedLock> = self.wanted_locks(ticket).collect();
+        let claimed: Vec<ClaimedLock> = self.claimed_locks(ticket).collect();
         let ticket = self.remove_ticket(at);
         let (session, request, answered) = (
             ticket.session(),
-            ticket.request(),
+            ticket.keyed_request(),
             ticket.requests_to_answer(),
         );
         let grant = match ticket.action {
             TicketAction::Convert(old) => self.upgrade_grant(old, &claimed, request, events),
-            TicketAction::Take(mut options) => {
+            TicketAction::Acquire(mut options) => {
                 if !has_callers && session.is_some() {
-                    options.life = Lifetime::Session;
+                    options.lifetime = Lifetime::Session;
                 }
                 let terms = GrantTerms {
                     zone: ticket.zone,
@@ -333,7 +337,7 @@ impl Machine {
                     deadline: None,
                     session,
                     request,
-                    told: answered,
+                    answered,
                     is_reserved: ticket.offered,
                 };
                 self.create_grant(&claimed, terms)
@@ -363,11 +367,11 @@ impl Machine {
     /// left the cluster, the claim is passed over. A worker stays until its search is finished. The
     /// caller must then call [`Self::serve_marked_locks`].
     pub(in crate::machine) fn expire_ticket(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
-        if self.extend_wait(at) {
+        if self.extend_worker_wait(at) {
             return;
         }
-        self.mark_servers_silent(at);
-        if self.outlives_deadline(self.tickets.at(at)) {
+        self.mark_servers_unresponsive(at);
+        if self.waits_past_deadline(self.tickets.at(at)) {
             return self.on_caller_missing(at, events);
         }
         let refusal = self.wait_end_refusal(self.tickets.at(at));
@@ -383,16 +387,16 @@ impl Machine {
             (true, Some(SessionEnding::Closed)) => Refusal::Cancelled,
             (true, Some(SessionEnding::Killed)) => Refusal::SessionKilled,
             (true, Some(SessionEnding::Expired) | None) => Refusal::SessionGone,
-            (false, _) if !self.is_convertible(ticket) => Refusal::NotHeld,
-            (false, _) if self.is_expired_by_absence(ticket) => Refusal::Cancelled,
+            (false, _) if !self.is_converted_grant_valid(ticket) => Refusal::NotHeld,
+            (false, _) if self.is_expired_by_client_absence(ticket) => Refusal::Cancelled,
             (false, _) if ticket.requested_locks().is_some_and(LockSet::is_for_item) => {
                 Refusal::NoItem
             }
             (false, _) => Refusal::WaitTimeout {
-                by: self.blockers(
+                by: self.blocking_holders(
                     ticket.queue_key(),
                     ticket.converted_grant(),
-                    self.wanted_locks(ticket),
+                    self.claimed_locks(ticket),
                 ),
             },
         }
@@ -409,9 +413,9 @@ impl Machine {
         let answer = Answer::Refused(refusal);
         self.set_final_outcome(
             &ticket.requester,
-            RequestOutcome::Said(Box::new(answer.clone())),
+            RequestOutcome::Final(Box::new(answer.clone())),
         );
-        if let Some(request) = ticket.request() {
+        if let Some(request) = ticket.keyed_request() {
             self.start_request_expiry(request);
         }
         events.push(Event::Ended {
@@ -425,7 +429,7 @@ impl Machine {
         self.record_ticket_event(at, LockEventKind::Left);
         let ticket = self.tickets.at(at);
         self.users
-            .subtract_locks(ticket.user(), self.ticket_quota_count(ticket));
+            .subtract_from_lock_count(ticket.user(), self.ticket_quota_count(ticket));
         let ticket = self.tickets.remove(at, &mut self.sessions);
         let mut next = ticket.entries;
         while let Some(at) = next {
@@ -446,28 +450,28 @@ impl Machine {
     }
 
     /// The entries of a queue, in order.
-    pub(in crate::machine) fn entries_in(
+    pub(in crate::machine) fn waiters_in_queue(
         &self,
         queue: &WaitQueue,
     ) -> impl Iterator<Item = (&Ticket, &QueueEntry)> {
-        self.entries_from(self.queues.first(queue))
+        self.waiters_from_entry(self.queues.first(queue))
     }
 
     /// The claims that wait for a lock, in order.
-    pub(in crate::machine) fn waiters(
+    pub(in crate::machine) fn waiters_of_lock(
         &self,
         lock: &Lock,
     ) -> impl Iterator<Item = (&Ticket, &QueueEntry)> {
         let queue = self.queues.for_lock(lock);
-        self.entries_from(queue.and_then(|queue| self.queues.first(queue)))
+        self.waiters_from_entry(queue.and_then(|queue| self.queues.first(queue)))
     }
 
     /// This entry and those behind it.
-    pub(in crate::machine) fn entries_from(
+    pub(in crate::machine) fn waiters_from_entry(
         &self,
         first: Option<Ref<QueueEntry>>,
     ) -> impl Iterator<Item = (&Ticket, &QueueEntry)> {
         let all = core::iter::successors(first, |at| self.queues.next_entry(*at));
-        all.map(|at| (self.ticket_at(at), self.queues.entry(at)))
+        all.map(|at| (self.ticket_of_queue_entry(at), self.queues.entry(at)))
     }
 }

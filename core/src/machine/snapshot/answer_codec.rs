@@ -5,7 +5,7 @@
 
 use super::limits_and_items::FULL_NAME_BYTES_MAX;
 use super::primitives::{ReadResult, StateReader, StateWriter};
-use super::records::{read_key, read_mode, read_tags, write_mode};
+use super::records::{read_lock_key, read_mode, read_tags, write_mode};
 use crate::base::ids::{Fence, ItemId, SessionId, TicketId, Version};
 use crate::base::limits::{
     BLOCKERS_SHOWN_MAX, CYCLE_SHOWN_MAX, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX,
@@ -54,14 +54,14 @@ macro_rules! kept {
                         $enum::$variant $shape
                     })*)+
                     $($take_others)*
-                    other => return $from.invalid(1, $expected, other.into()),
+                    other => return $from.invalid_value_error(1, $expected, other.into()),
                 })
             }
 
             fn add_to_digest(&self, $digest: &mut DigestInput<'_>) {
                 match self {
                     $($($enum::$variant $shape => {
-                        $digest.write_kind($number);
+                        $digest.write_kind_tag($number);
                         $($field.add_to_digest($digest);)*
                     })*)+
                     $($hash_others)*
@@ -110,19 +110,19 @@ schema! { kept [kept!] {
             identifier,
             remaining_ms,
         } => {
-            to.write_kind(16);
+            to.write_kind_tag(16);
             session.add_to_digest(to);
             remaining_ms.add_to_digest(to);
             to.write_bytes(identifier);
         }
         Self::Granted(grant) => to.write_grant(grant),
         Self::Queued { ticket, position } => {
-            to.write_kind(2);
+            to.write_kind_tag(2);
             ticket.add_to_digest(to);
             position.add_to_digest(to);
         }
         Self::Offered { ticket } => {
-            to.write_kind(3);
+            to.write_kind_tag(3);
             ticket.add_to_digest(to);
         }
         Self::Released {
@@ -130,7 +130,7 @@ schema! { kept [kept!] {
             already,
             entered,
         } => {
-            to.write_kind(4);
+            to.write_kind_tag(4);
             fence.add_to_digest(to);
             already.add_to_digest(to);
             entered.add_to_digest(to);
@@ -142,28 +142,28 @@ schema! { kept [kept!] {
             renewal,
             remaining_ms,
         } => {
-            to.write_kind(5);
+            to.write_kind_tag(5);
             fence.add_to_digest(to);
             ttl_ms.add_to_digest(to);
-            to.write_extension(1, *revoked_ms);
-            to.write_extension(2, renewal.map(u64::from));
-            to.write_extension(3, *remaining_ms);
+            to.write_tagged_if_present(1, *revoked_ms);
+            to.write_tagged_if_present(2, renewal.map(u64::from));
+            to.write_tagged_if_present(3, *remaining_ms);
         }
         Self::KeptAlive {
             session,
             ttl_ms,
             taken,
         } => {
-            to.write_kind(8);
+            to.write_kind_tag(8);
             session.add_to_digest(to);
             ttl_ms.add_to_digest(to);
             for taken in taken {
                 taken.fence.add_to_digest(to);
-                to.write_extension(1, Some(taken.remaining_ms).filter(|left| *left > 0));
+                to.write_tagged_if_present(1, Some(taken.remaining_ms).filter(|left| *left > 0));
             }
         }
         Self::Configured { mark } => {
-            to.write_kind(11);
+            to.write_kind_tag(11);
             to.write_config_version(*mark);
         }
     }
@@ -220,17 +220,17 @@ kept! {
     take(from) {}
     hash(to) {
         // The text does not count, because a later version may improve it.
-        Self::Invalid { .. } => to.write_kind(13),
+        Self::Invalid { .. } => to.write_kind_tag(13),
         Self::ConfigMoved { now } => {
-            to.write_kind(14);
+            to.write_kind_tag(14);
             to.write_config_version(*now);
         }
         Self::ConfigUnfit { why } => {
-            to.write_kind(15);
-            to.write_kind(conflict_code(*why));
+            to.write_kind_tag(15);
+            to.write_kind_tag(conflict_code(*why));
         }
-        Self::Over => to.write_kind(38),
-        Self::Outdated => to.write_kind(39),
+        Self::Over => to.write_kind_tag(38),
+        Self::Outdated => to.write_kind_tag(39),
     }
 }
 
@@ -279,11 +279,11 @@ impl SnapshotField for SessionId {
 
 impl SnapshotField for Option<u64> {
     fn write_to(&self, to: &mut StateWriter<'_>) {
-        to.option(*self);
+        to.optional_u64(*self);
     }
 
     fn read_from(from: &mut StateReader<'_>) -> ReadResult<Self> {
-        from.option()
+        from.optional_u64()
     }
 
     fn add_to_digest(&self, to: &mut DigestInput<'_>) {
@@ -323,15 +323,15 @@ impl SnapshotField for Tags {
 
 impl SnapshotField for Table {
     fn write_to(&self, to: &mut StateWriter<'_>) {
-        to.u8(self.number());
+        to.u8(self.stored_code());
     }
 
     fn read_from(from: &mut StateReader<'_>) -> ReadResult<Self> {
-        from.one_of(&Self::ALL, Self::number, "a table, 1 to 14")
+        from.enum_variant(&Self::ALL, Self::stored_code, "a table, 1 to 14")
     }
 
     fn add_to_digest(&self, to: &mut DigestInput<'_>) {
-        to.write_kind(self.number());
+        to.write_kind_tag(self.stored_code());
     }
 }
 
@@ -367,7 +367,7 @@ impl SnapshotField for bool {
     }
 
     fn add_to_digest(&self, to: &mut DigestInput<'_>) {
-        to.write_kind((*self).into());
+        to.write_kind_tag((*self).into());
     }
 }
 
@@ -395,7 +395,7 @@ impl SnapshotField for Box<LimitFull> {
 
     fn read_from(from: &mut StateReader<'_>) -> ReadResult<Self> {
         Ok(Self::new(LimitFull {
-            counter: Key::copied(read_key(from)?),
+            counter: Key::copied(read_lock_key(from)?),
             max: SnapshotField::read_from(from)?,
             used: SnapshotField::read_from(from)?,
         }))
@@ -412,7 +412,7 @@ pub(super) fn read_text(from: &mut StateReader<'_>, len_max: usize) -> ReadResul
     let bytes = from.short_string(len_max)?;
     match core::str::from_utf8(bytes) {
         Ok(text) => Ok(text.into()),
-        Err(_) => from.invalid(bytes.len(), "a text", 0),
+        Err(_) => from.invalid_value_error(bytes.len(), "a text", 0),
     }
 }
 
@@ -433,7 +433,7 @@ impl SnapshotField for Vec<Blocker> {
     fn read_from(from: &mut StateReader<'_>) -> ReadResult<Self> {
         let count = from.u8()?;
         if usize::from(count) > BLOCKERS_SHOWN_MAX.max(CYCLE_SHOWN_MAX) {
-            return from.invalid(1, "as many blockers as are shown", count.into());
+            return from.invalid_value_error(1, "as many blockers as are shown", count.into());
         }
         let blocker = |_| {
             Ok(Blocker {
@@ -450,7 +450,7 @@ impl SnapshotField for Vec<Blocker> {
         for blocker in self {
             blocker.holder.add_to_digest(to);
             blocker.fence.add_to_digest(to);
-            to.write_extension(9, blocker.delay_ms);
+            to.write_tagged_if_present(9, blocker.delay_ms);
             to.write_mode(blocker.mode);
         }
     }

@@ -10,9 +10,9 @@
 //! A cluster that is founded again without a backup has the same token key, and begins at the first
 //! slot. Its fences follow the clock too, and its sessions are named after its first fence.
 
+use crate::base::feature_level::Level;
 use crate::base::hash::{hash64, hash64_seeded};
 use crate::base::ids::{ClusterId, Fence, SessionId, Slot};
-use crate::base::level::Level;
 use crate::config::SharedConfig;
 use crate::entry::LeadershipStart;
 use crate::machine::execute::level_upgrade::UpgradeProgress;
@@ -98,7 +98,7 @@ impl Machine {
     /// The ID of the session that the command at `origin` opens. Its upper half is the floor of the
     /// fences, which no earlier cluster had, so that neither the ID nor its secret repeats. The
     /// programs of levels 1 and 2 founded clusters at whole seconds, and those keep their short IDs.
-    pub(in crate::machine) fn session_id(&self, origin: LogPosition) -> SessionId {
+    pub(in crate::machine) fn session_id_for_position(&self, origin: LogPosition) -> SessionId {
         let floor = self.fence_floor.get();
         let has_fraction = floor.trailing_zeros() < FRACTION_BITS;
         let is_named = self.level >= Level::SENDER_TIME && has_fraction;
@@ -120,7 +120,7 @@ impl Machine {
         times: RestoreTimes,
     ) -> Result<Self, RestoreClockError> {
         assert!(
-            self.form == StateScope::Full,
+            self.scope == StateScope::Full,
             "a backup has the whole state"
         );
         self.end_waits_and_sessions();
@@ -137,10 +137,10 @@ impl Machine {
         self.applied = slot;
         self.shared = self.shared.inherited_by(genesis, slot, self.stamp);
         // Ballots and servers are numbered anew.
-        self.started = LeadershipStart::default();
-        self.command_ids.clear();
+        self.leader_start = LeadershipStart::default();
+        self.applied_commands.clear();
         self.upgrade = UpgradeProgress::default();
-        self.forget_answered_requests();
+        self.mark_static_grants_delivered();
         Ok(self)
     }
 

@@ -3,21 +3,23 @@
 
 use super::answer_codec::read_text;
 use super::primitives::{ReadResult, StateReader, StateWriter};
-use super::records::{SnapshotRecord, read_key, read_parts, read_priority, write_parts};
-use super::search_state::{read_extension, write_extension};
-use super::validate::{Restorable, ValidationResult, check_zone, ensure};
+use super::records::{
+    SnapshotRecord, read_lock_key, read_lock_parts, read_priority, write_lock_parts,
+};
+use super::search_state::{read_item_search_state, write_item_search_state};
+use super::validate::{Restorable, ValidationResult, check_zone_exists, ensure};
 use crate::base::ids::{ItemId, ZoneId};
 use crate::base::limits::{
     HOLDER_BYTES_MAX, ITEM_BYTES_MAX, LIMIT_NAME_BYTES_MAX, REASON_BYTES_MAX, SELECTORS_MAX,
 };
 use crate::base::time::ClusterTime;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::limit::Limit;
 use crate::machine::store::RoundRobinCursor;
 use crate::machine::work_queue::{Item, ItemFailure, ItemState};
 use crate::machine::{Machine, len_to_u64};
-use crate::protocol::command::check_limit;
-use crate::protocol::key::{Key, check_name};
+use crate::protocol::command::check_limit_definition;
+use crate::protocol::key::{Key, check_limit_or_queue_name};
 use crate::protocol::limit_group::Group;
 use crate::protocol::lock_set::{LockSet, Part};
 use alloc::boxed::Box;
@@ -32,7 +34,7 @@ impl SnapshotRecord for Limit {
         to.u32(self.zone.get());
         to.short_string(self.name.as_bytes());
         to.string(self.group.as_key().as_bytes());
-        to.option(self.max.map(u64::from));
+        to.optional_u64(self.max.map(u64::from));
     }
 
     fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
@@ -40,16 +42,16 @@ impl SnapshotRecord for Limit {
         Ok(Self {
             zone: ZoneId::new(from.u32()?),
             name: read_text(from, FULL_NAME_BYTES_MAX)?.into(),
-            group: Group::from_key(Key::copied(read_key(from)?)),
-            max: from.option()?.map(narrow),
+            group: Group::from_key(Key::copied(read_lock_key(from)?)),
+            max: from.optional_u64()?.map(narrow),
         })
     }
 }
 
 impl Restorable for Limit {
     fn check_references(&self, machine: &Machine) -> ValidationResult {
-        check_zone(machine, self.zone)?;
-        let is_valid = check_limit(&self.name, &self.group, self.max).is_ok();
+        check_zone_exists(machine, self.zone)?;
+        let is_valid = check_limit_definition(&self.name, &self.group, self.max).is_ok();
         ensure(is_valid, "a valid limit")
     }
 }
@@ -60,8 +62,8 @@ impl SnapshotRecord for Item {
         to.u32(self.zone.get());
         to.stamp(self.since);
         to.u64(self.turn);
-        write_extension(to, self);
-        write_failure(to, self.failure.as_deref());
+        write_item_search_state(to, self);
+        write_item_failure(to, self.failure.as_deref());
         to.u8(self.state.number());
         to.stamp(self.until);
         to.u8(self.priority);
@@ -77,7 +79,7 @@ impl SnapshotRecord for Item {
         let expected = "the state of an item, 1 to 5";
         let (id, zone) = (ItemId::new(from.u64()?), ZoneId::new(from.u32()?));
         let (since, turn) = (from.stamp()?, from.u64()?);
-        let (resumed, marks) = read_extension(from)?;
+        let (resumed, marks) = read_item_search_state(from)?;
         Ok(Self {
             id,
             zone,
@@ -85,15 +87,15 @@ impl SnapshotRecord for Item {
             turn,
             resumed,
             marks,
-            failure: read_failure(from)?,
-            state: from.one_of(&ItemState::ALL, ItemState::number, expected)?,
+            failure: read_item_failure(from)?,
+            state: from.enum_variant(&ItemState::ALL, ItemState::number, expected)?,
             until: from.stamp()?,
             priority: read_priority(from)?,
             attempts: from.u32()?,
             attempts_max: from.u32()?,
             retries_last: from.bool()?,
             is_replaced: from.bool()?,
-            channel: Key::copied(read_key(from)?),
+            channel: Key::copied(read_lock_key(from)?),
             data: Bytes::copy_from_slice(from.string(ITEM_BYTES_MAX)?),
         })
     }
@@ -102,7 +104,7 @@ impl SnapshotRecord for Item {
 /// Stands before the state of an item with a failed attempt.
 const FAILURE: u8 = 10;
 
-fn write_failure(to: &mut StateWriter<'_>, failure: Option<&ItemFailure>) {
+fn write_item_failure(to: &mut StateWriter<'_>, failure: Option<&ItemFailure>) {
     if let Some(failure) = failure {
         to.u8(FAILURE);
         to.short_string(&failure.worker);
@@ -114,7 +116,7 @@ fn write_failure(to: &mut StateWriter<'_>, failure: Option<&ItemFailure>) {
     }
 }
 
-fn read_failure(from: &mut StateReader<'_>) -> ReadResult<Option<Box<ItemFailure>>> {
+fn read_item_failure(from: &mut StateReader<'_>) -> ReadResult<Option<Box<ItemFailure>>> {
     let start = from.offset();
     if from.u8()? != FAILURE || from.version < 13 {
         from.rewind_to(start);
@@ -129,8 +131,8 @@ fn read_failure(from: &mut StateReader<'_>) -> ReadResult<Option<Box<ItemFailure
 
 impl Restorable for Item {
     fn check_references(&self, machine: &Machine) -> ValidationResult {
-        check_zone(machine, self.zone)?;
-        ensure(self.channel.check_channel().is_ok(), "a valid channel")?;
+        check_zone_exists(machine, self.zone)?;
+        ensure(self.channel.check_is_channel().is_ok(), "a valid channel")?;
         let has_end = self.until > ClusterTime::ZERO;
         ensure(has_end == self.state.is_timed(), "an end of a timed state")?;
         let may_be_replaced = self.state == ItemState::Taken;
@@ -145,7 +147,7 @@ impl SnapshotRecord for RoundRobinCursor {
     fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
         to.short_string(self.queue.as_bytes());
-        to.count(self.last.len());
+        to.list_len(self.last.len());
         for (workers, channel) in &self.last {
             to.u64(*workers);
             to.u64(*channel);
@@ -155,7 +157,7 @@ impl SnapshotRecord for RoundRobinCursor {
     fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         let zone = ZoneId::new(from.u32()?);
         let queue = read_text(from, LIMIT_NAME_BYTES_MAX)?.into();
-        let count = from.count(len_to_u64(SELECTORS_MAX), "at most 256 round robins")?;
+        let count = from.list_len(len_to_u64(SELECTORS_MAX), "at most 256 round robins")?;
         let last = (0..count).map(|_| Ok((from.u64()?, from.u64()?)));
         let last = last.collect::<ReadResult<_>>()?;
         Ok(Self { zone, queue, last })
@@ -164,8 +166,11 @@ impl SnapshotRecord for RoundRobinCursor {
 
 impl Restorable for RoundRobinCursor {
     fn check_references(&self, machine: &Machine) -> ValidationResult {
-        check_zone(machine, self.zone)?;
-        ensure(check_name(&self.queue).is_ok(), "the name of a queue")
+        check_zone_exists(machine, self.zone)?;
+        ensure(
+            check_limit_or_queue_name(&self.queue).is_ok(),
+            "the name of a queue",
+        )
     }
 }
 
@@ -177,7 +182,7 @@ pub(super) fn write_requested_locks(to: &mut StateWriter<'_>, requested: Option<
         to.u8(INDIRECT);
         let mut parts: Vec<&Part> = requested.iter().collect();
         parts.sort_by_key(|part| &part.key);
-        write_parts(to, parts.len(), parts.into_iter());
+        write_lock_parts(to, parts.len(), parts.into_iter());
     }
 }
 
@@ -189,8 +194,8 @@ pub(super) fn read_requested_locks(
     if kind != INDIRECT || from.version < 11 {
         return Ok((None, kind));
     }
-    match LockSet::new(read_parts(from)?) {
+    match LockSet::new(read_lock_parts(from)?) {
         Ok(requested) => Ok((Some(Box::new(requested)), from.u8()?)),
-        Err(_) => from.invalid(0, "the keys of one claim", 0),
+        Err(_) => from.invalid_value_error(0, "the keys of one claim", 0),
     }
 }

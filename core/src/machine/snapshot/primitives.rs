@@ -3,7 +3,7 @@
 
 use crate::base::ids::{Boot, NodeId};
 use crate::base::time::ClusterTime;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::len_to_u64;
 use crate::protocol::command::CommandId;
 use alloc::vec::Vec;
@@ -12,15 +12,15 @@ use alloc::vec::Vec;
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(in crate::machine) enum SnapshotReadError {
     /// The bytes end too early. More may follow.
-    Ends,
-    /// The bytes are not valid.
-    Bad {
-        at: usize,
+    Truncated,
+    Invalid {
+        offset: usize,
         expected: &'static str,
         found: u64,
     },
-    /// The bytes have an unknown version.
-    Version { found: u16 },
+    UnknownVersion {
+        found: u16,
+    },
 }
 
 pub(in crate::machine) type ReadResult<T> = Result<T, SnapshotReadError>;
@@ -53,7 +53,7 @@ impl StateWriter<'_> {
         self.u8(u8::from(yes));
     }
 
-    pub(super) fn option(&mut self, number: Option<u64>) {
+    pub(super) fn optional_u64(&mut self, number: Option<u64>) {
         self.bool(number.is_some());
         self.u64(number.unwrap_or_default());
     }
@@ -68,7 +68,7 @@ impl StateWriter<'_> {
         self.u64(id.seq);
     }
 
-    pub(super) fn count(&mut self, count: usize) {
+    pub(super) fn list_len(&mut self, count: usize) {
         let Ok(count) = u32::try_from(count) else {
             panic!("a table holds fewer than 2^32 records: its limits say so");
         };
@@ -94,7 +94,7 @@ impl StateWriter<'_> {
 
     /// Writes a string that its limits keep below 4 GiB.
     pub(super) fn long_string(&mut self, bytes: &[u8]) {
-        self.count(bytes.len());
+        self.list_len(bytes.len());
         self.0.extend_from_slice(bytes);
     }
 
@@ -112,7 +112,7 @@ impl StateWriter<'_> {
 #[derive(Debug)]
 pub(in crate::machine) struct StateReader<'a> {
     bytes: &'a [u8],
-    at: usize,
+    offset: usize,
     /// The version of the content; zero until it has been read.
     pub(super) version: u16,
 }
@@ -121,71 +121,71 @@ impl<'a> StateReader<'a> {
     pub(super) const fn new(bytes: &'a [u8], version: u16) -> Self {
         Self {
             bytes,
-            at: 0,
+            offset: 0,
             version,
         }
     }
 
     /// The number of bytes that were read.
     pub(super) const fn offset(&self) -> usize {
-        self.at
+        self.offset
     }
 
     /// The number of bytes that are left.
     pub(super) const fn remaining(&self) -> usize {
-        self.bytes.len() - self.at
+        self.bytes.len() - self.offset
     }
 
     /// Goes back to the position `at`.
     pub(super) fn rewind_to(&mut self, at: usize) {
-        assert!(at <= self.at, "only what was taken is given back");
-        self.at = at;
+        assert!(at <= self.offset, "only what was taken is given back");
+        self.offset = at;
     }
 
     pub(super) const fn skip_rest(&mut self) {
-        self.at = self.bytes.len();
+        self.offset = self.bytes.len();
     }
 
     /// Reports that the last `len` bytes are not valid.
-    pub(super) fn invalid<T>(
+    pub(super) fn invalid_value_error<T>(
         &self,
         len: usize,
         expected: &'static str,
         found: u64,
     ) -> ReadResult<T> {
-        let at = self.at.saturating_sub(len);
-        Err(SnapshotReadError::Bad {
-            at,
+        let at = self.offset.saturating_sub(len);
+        Err(SnapshotReadError::Invalid {
+            offset: at,
             expected,
             found,
         })
     }
 
     fn slice(&mut self, len: usize) -> ReadResult<&'a [u8]> {
-        let rest = self.bytes.get(self.at..).unwrap_or_default();
-        let taken = rest.get(..len).ok_or(SnapshotReadError::Ends)?;
-        self.at += len;
+        let rest = self.bytes.get(self.offset..).unwrap_or_default();
+        let taken = rest.get(..len).ok_or(SnapshotReadError::Truncated)?;
+        self.offset += len;
         Ok(taken)
     }
 
     fn array<const N: usize>(&mut self) -> ReadResult<[u8; N]> {
         let taken = self.slice(N)?;
-        taken.try_into().map_err(|_| SnapshotReadError::Ends)
+        taken.try_into().map_err(|_| SnapshotReadError::Truncated)
     }
 
     pub(super) fn bool(&mut self) -> ReadResult<bool> {
         match self.u8()? {
             0 => Ok(false),
             1 => Ok(true),
-            other => self.invalid(1, "0 or 1", other.into()),
+            other => self.invalid_value_error(1, "0 or 1", other.into()),
         }
     }
 
-    pub(super) fn option(&mut self) -> ReadResult<Option<u64>> {
+    pub(super) fn optional_u64(&mut self) -> ReadResult<Option<u64>> {
         let is_some = self.bool()?;
         let number = self.u64()?;
         if !is_some && number != 0 {
-            return self.invalid(8, "zero, for there is none", number);
+            return self.invalid_value_error(8, "zero, for there is none", number);
         }
         Ok(is_some.then_some(number))
     }
@@ -205,20 +205,20 @@ impl<'a> StateReader<'a> {
         if number >> 63 == 0 {
             Ok(number)
         } else {
-            self.invalid(8, "a counter below 2^63", number)
+            self.invalid_value_error(8, "a counter below 2^63", number)
         }
     }
 
     /// Reads the number of items in a list that has at most `max`.
-    pub(super) fn count(&mut self, max: u64, expected: &'static str) -> ReadResult<u32> {
+    pub(super) fn list_len(&mut self, max: u64, expected: &'static str) -> ReadResult<u32> {
         match self.u32()? {
             count if u64::from(count) <= max => Ok(count),
-            count => self.invalid(4, expected, count.into()),
+            count => self.invalid_value_error(4, expected, count.into()),
         }
     }
 
     /// Reads a byte, and returns the one of `all` that has it as its number.
-    pub(super) fn one_of<T: Copy>(
+    pub(super) fn enum_variant<T: Copy>(
         &mut self,
         all: &[T],
         number_of: fn(T) -> u8,
@@ -226,7 +226,7 @@ impl<'a> StateReader<'a> {
     ) -> ReadResult<T> {
         let number = self.u8()?;
         let found = all.iter().copied().find(|one| number_of(*one) == number);
-        found.map_or_else(|| self.invalid(1, expected, number.into()), Ok)
+        found.map_or_else(|| self.invalid_value_error(1, expected, number.into()), Ok)
     }
 
     pub(super) fn optional_ref<T>(&mut self) -> ReadResult<Option<Ref<T>>> {
@@ -236,7 +236,7 @@ impl<'a> StateReader<'a> {
     pub(super) fn record_ref<T>(&mut self) -> ReadResult<Ref<T>> {
         match self.optional_ref()? {
             Some(at) => Ok(at),
-            None => self.invalid(4, "the name of a record", 0),
+            None => self.invalid_value_error(4, "the name of a record", 0),
         }
     }
 
@@ -263,7 +263,11 @@ impl<'a> StateReader<'a> {
         len_max: usize,
     ) -> ReadResult<&'a [u8]> {
         if len > len_max {
-            return self.invalid(len_bytes, "a length within its limit", len_to_u64(len));
+            return self.invalid_value_error(
+                len_bytes,
+                "a length within its limit",
+                len_to_u64(len),
+            );
         }
         self.slice(len)
     }

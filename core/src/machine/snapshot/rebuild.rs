@@ -7,7 +7,7 @@ use alloc::collections::BTreeSet;
 
 impl Machine {
     /// A part comes after those that it adds itself to.
-    pub(super) fn rebuild_derived(&mut self) -> Result<(), Violation> {
+    pub(super) fn rebuild_derived_data(&mut self) -> Result<(), Violation> {
         self.locks.rebuild()?;
         self.metadata.rebuild()?;
         self.requests.rebuild()?;
@@ -17,17 +17,17 @@ impl Machine {
             .rebuild(&mut self.locks, &self.queues, &mut self.sessions)?;
         self.queues
             .rebuild(&mut self.tickets, &mut self.locks, &self.grants)?;
-        self.users.rebuild(self.locks_by_user())?;
-        self.rules.rebuild()?;
+        self.users.rebuild(self.quota_counts_by_claim())?;
+        self.limit_store.rebuild()?;
         self.items.rebuild()?;
-        self.workers = self.waiting_workers();
+        self.workers = self.collect_waiting_workers();
 
-        self.rebuild_work()
+        self.rebuild_deferred_work()
     }
 
-    fn rebuild_work(&mut self) -> Result<(), Violation> {
+    fn rebuild_deferred_work(&mut self) -> Result<(), Violation> {
         let mut over = BTreeSet::new();
-        for work in self.work.iter() {
+        for work in self.deferred.iter() {
             let is_due_once = match work {
                 DeferredTask::Queue(at) => {
                     self.queues.try_at(*at).is_some() && !self.queues.set_deferred(*at, true)

@@ -5,15 +5,15 @@
 
 use super::limits_and_items::{read_requested_locks, write_requested_locks};
 use super::primitives::{ReadResult, StateReader, StateWriter};
-use super::users::{read_user, write_user};
+use super::users::{read_user_ref, write_user_ref};
 use crate::base::ids::{Fence, RequestId, RequestSeq, TicketId, Version, ZoneId};
 use crate::base::limits::{
     ANSWERED_MAX, CLAIM_KEYS_MAX, HOLDER_BYTES_MAX, KEY_BYTES_MAX, LOCK_DELAY_MS_MAX, PERMITS_MAX,
     PRIORITY_MAX, TAGS_BYTES_MAX, VALUE_BYTES_MAX,
 };
 use crate::base::time::ClusterTime;
-use crate::collections::ring::RingLinks;
-use crate::collections::table::Ref;
+use crate::collections::circular_list::RingLinks;
+use crate::collections::record_table::Ref;
 use crate::machine::delivery::waiter_presence::{PresenceState, SERVERS_MAX, WaiterPresence};
 use crate::machine::len_to_u64;
 use crate::machine::store::holder_counts::{HolderCounts, PackedMode};
@@ -52,7 +52,7 @@ impl SnapshotRecord for HolderCounts {
         match from.u32()? {
             0 => Ok(Self::for_modes(false)),
             capacity if capacity <= PERMITS_MAX => Ok(Self::for_permits(capacity)),
-            other => from.invalid(4, "a capacity up to 2^30", other.into()),
+            other => from.invalid_value_error(4, "a capacity up to 2^30", other.into()),
         }
     }
 }
@@ -68,7 +68,7 @@ impl SnapshotRecord for Lock {
         let zone = ZoneId::new(from.u32()?);
         let counts = from.optional_ref()?;
         Ok(Self {
-            key: read_key(from)?.into(),
+            key: read_lock_key(from)?.into(),
             zone,
             holders: None,
             queue: None,
@@ -103,7 +103,7 @@ impl SnapshotRecord for LockMetadata {
             version: Version::new(from.u64()?),
             fence: Fence::new(from.u64()?),
             gate: Fence::new(from.counter()?),
-            key: read_key(from)?.into(),
+            key: read_lock_key(from)?.into(),
             value: from.string(VALUE_BYTES_MAX)?.into(),
             labels: read_tags(from)?.into(),
             taints: read_tags(from)?.into(),
@@ -116,16 +116,16 @@ pub(super) fn read_tags<'a>(from: &mut StateReader<'a>) -> ReadResult<&'a [u8]> 
     let tags = from.string(TAGS_BYTES_MAX)?;
     if Tags::check(tags).is_err() {
         let len = len_to_u64(tags.len());
-        return from.invalid(tags.len(), "canonical pairs of this many bytes", len);
+        return from.invalid_value_error(tags.len(), "canonical pairs of this many bytes", len);
     }
     Ok(tags)
 }
 
-pub(super) fn read_key<'a>(from: &mut StateReader<'a>) -> ReadResult<&'a [u8]> {
+pub(super) fn read_lock_key<'a>(from: &mut StateReader<'a>) -> ReadResult<&'a [u8]> {
     let key = from.string(KEY_BYTES_MAX)?;
     if Key::check(key).is_err() {
         let len = len_to_u64(key.len());
-        return from.invalid(key.len(), "a canonical key of this many bytes", len);
+        return from.invalid_value_error(key.len(), "a canonical key of this many bytes", len);
     }
     Ok(key)
 }
@@ -159,16 +159,16 @@ impl SnapshotRecord for Grant {
         to.u32(self.entered.into());
         to.u16(self.delay_ms);
         to.short_string(&self.holder);
-        write_user(to, self.user);
+        write_user_ref(to, self.user);
         write_grant_state(to, &self.state);
     }
 
     fn read_from(from: &mut StateReader<'_>, at: Ref<Self>) -> ReadResult<Self> {
         let (fence, since) = (Fence::new(from.u64()?), from.stamp()?);
         let (zone, request) = (ZoneId::new(from.u32()?), from.optional_ref()?);
-        let (entered, delay_ms) = (read_reentry_count(from)?, read_delay(from)?);
+        let (entered, delay_ms) = (read_reentry_count(from)?, read_lock_delay(from)?);
         let holder = from.short_string(HOLDER_BYTES_MAX)?.into();
-        let (user, number) = read_user(from)?;
+        let (user, number) = read_user_ref(from)?;
         Ok(Self {
             fence,
             since,
@@ -187,7 +187,7 @@ impl SnapshotRecord for Grant {
 fn write_grant_state(to: &mut StateWriter<'_>, state: &GrantState) {
     match state {
         GrantState::Held(expiry) => write_expiry(to, expiry),
-        GrantState::Told(delivery) => {
+        GrantState::Answered(delivery) => {
             to.u8(8);
             write_command_ids(to, &delivery.requests);
             write_expiry(to, &delivery.expiry);
@@ -242,7 +242,7 @@ fn read_grant_state(
             let number = from.u8()?;
             let expiry = read_expiry(number, from, at)?;
             if matches!(expiry, Expiry::Static { .. }) {
-                return from.invalid(
+                return from.invalid_value_error(
                     1,
                     "the term of a lease or session, 1, 2 or 9",
                     number.into(),
@@ -255,9 +255,13 @@ fn read_grant_state(
             let number = from.u8()?;
             let expiry = read_expiry(number, from, at)?;
             if !matches!(expiry, Expiry::Static { .. }) {
-                return from.invalid(1, "the term of a static grant, 3 or 6", number.into());
+                return from.invalid_value_error(
+                    1,
+                    "the term of a static grant, 3 or 6",
+                    number.into(),
+                );
             }
-            GrantState::Told(Box::new(GrantDelivery { expiry, requests }))
+            GrantState::Answered(Box::new(GrantDelivery { expiry, requests }))
         }
         number => GrantState::Held(read_expiry(number, from, at)?),
     })
@@ -272,29 +276,33 @@ fn read_expiry(number: u8, from: &mut StateReader<'_>, at: Ref<Grant>) -> ReadRe
         }),
         2 => Expiry::Session {
             session: from.record_ref()?,
-            beside: RingLinks::unlinked(at),
+            links: RingLinks::unlinked(at),
         },
         3 => Expiry::Static {
             until: ClusterTime::MAX,
         },
         6 => match from.stamp()? {
-            ClusterTime::MAX => return from.invalid(8, "the end of a lock that has one", u64::MAX),
+            ClusterTime::MAX => {
+                return from.invalid_value_error(8, "the end of a lock that has one", u64::MAX);
+            }
             until => Expiry::Static { until },
         },
-        other => return from.invalid(1, "a grant's term, 1 to 6, 8 or 9", other.into()),
+        other => {
+            return from.invalid_value_error(1, "a grant's term, 1 to 6, 8 or 9", other.into());
+        }
     })
 }
 
 fn read_reentry_count(from: &mut StateReader<'_>) -> ReadResult<u16> {
     let entered = from.u32()?;
     u16::try_from(entered)
-        .or_else(|_| from.invalid(4, "as often as a grant is entered", entered.into()))
+        .or_else(|_| from.invalid_value_error(4, "as often as a grant is entered", entered.into()))
 }
 
-fn read_delay(from: &mut StateReader<'_>) -> ReadResult<u16> {
+fn read_lock_delay(from: &mut StateReader<'_>) -> ReadResult<u16> {
     let delay_ms = from.u16()?;
     if u64::from(delay_ms) > LOCK_DELAY_MS_MAX {
-        return from.invalid(2, "a lock delay of at most 60 s", delay_ms.into());
+        return from.invalid_value_error(2, "a lock delay of at most 60 s", delay_ms.into());
     }
     Ok(delay_ms)
 }
@@ -302,7 +310,7 @@ fn read_delay(from: &mut StateReader<'_>) -> ReadResult<u16> {
 pub(super) fn read_priority(from: &mut StateReader<'_>) -> ReadResult<u8> {
     match from.u8()? {
         priority if priority <= PRIORITY_MAX => Ok(priority),
-        other => from.invalid(1, "a priority, 0 to 9", other.into()),
+        other => from.invalid_value_error(1, "a priority, 0 to 9", other.into()),
     }
 }
 
@@ -317,7 +325,7 @@ impl SnapshotRecord for Hold {
         Ok(Self {
             grant: from.record_ref()?,
             lock: from.record_ref()?,
-            beside: RingLinks::unlinked(at),
+            links: RingLinks::unlinked(at),
             next: None,
             packed_mode: read_packed_mode(from)?,
         })
@@ -338,7 +346,7 @@ impl SnapshotRecord for QueueEntry {
             node: TreeLinks::unlinked(),
             next: None,
             packed_mode: read_packed_mode(from)?,
-            old: None,
+            held_mode: None,
         })
     }
 }
@@ -349,7 +357,7 @@ impl SnapshotRecord for Ticket {
         to.u32(self.zone.get());
         let plain = GrantOptions::plain();
         let options = self.options().unwrap_or(&plain);
-        write_lifetime(to, options.life);
+        write_lifetime(to, options.lifetime);
         to.short_string(&options.holder);
         to.stamp(self.since);
         to.stamp(self.deadline);
@@ -359,11 +367,11 @@ impl SnapshotRecord for Ticket {
         to.u8(options.priority);
         to.bool(options.any);
         to.optional_ref(self.converted_grant());
-        write_user(to, self.user());
+        write_user_ref(to, self.user());
         write_requested_locks(to, self.requested_locks());
-        write_value(to, options.value.as_deref());
+        write_claim_value(to, options.value.as_deref());
         // Claims of the first level have no `callers`, and keep their old format.
-        let known = if self.callers.is_some() { 3 } else { 0 };
+        let known = if self.presence.is_some() { 3 } else { 0 };
         match &self.requester {
             Requester::Anonymous => to.u8(1 + known),
             Requester::Key(request) => {
@@ -376,8 +384,8 @@ impl SnapshotRecord for Ticket {
                 to.u64(seq.get());
             }
         }
-        if let Some(callers) = &self.callers {
-            write_presence(to, callers);
+        if let Some(callers) = &self.presence {
+            write_waiter_presence(to, callers);
         }
     }
 
@@ -386,24 +394,28 @@ impl SnapshotRecord for Ticket {
         let (life, holder) = (read_lifetime(from)?, from.short_string(HOLDER_BYTES_MAX)?);
         let (since, deadline) = (from.stamp()?, from.stamp()?);
         let (offered, reentrant) = (from.bool()?, from.bool()?);
-        let (delay_ms, priority) = (read_delay(from)?, read_priority(from)?);
+        let (delay_ms, priority) = (read_lock_delay(from)?, read_priority(from)?);
         let (any, converts) = (from.bool()?, from.optional_ref()?);
-        let (user, requester) = read_user(from)?;
+        let (user, requester) = read_user_ref(from)?;
         let (requested, requester) = read_requested_locks(from, requester)?;
-        let (value, requester) = read_value(from, requester)?;
+        let (value, requester) = read_claim_value(from, requester)?;
         let options = GrantOptions {
-            life,
+            lifetime: life,
             holder: holder.into(),
             reentrant,
             delay_ms,
             priority,
             any,
-            asked: requested,
+            requested,
             value,
             user,
         };
         if converts.is_some() && options != GrantOptions::plain() {
-            return from.invalid(4, "none, since a conversion has the values of its grant", 1);
+            return from.invalid_value_error(
+                4,
+                "none, since a conversion has the values of its grant",
+                1,
+            );
         }
         let is_known = from.version >= 11 && matches!(requester, 4..=6);
         let requester = match if is_known { requester - 3 } else { requester } {
@@ -412,11 +424,11 @@ impl SnapshotRecord for Ticket {
             3 => Requester::Session {
                 session: from.record_ref()?,
                 seq: RequestSeq::new(from.u64()?),
-                beside: RingLinks::unlinked(at),
+                links: RingLinks::unlinked(at),
             },
-            other => return from.invalid(1, "whose ticket, 1 to 6", other.into()),
+            other => return from.invalid_value_error(1, "whose ticket, 1 to 6", other.into()),
         };
-        let callers = is_known.then(|| read_presence(from)).transpose()?;
+        let callers = is_known.then(|| read_waiter_presence(from)).transpose()?;
         Ok(Self {
             id,
             zone,
@@ -424,8 +436,8 @@ impl SnapshotRecord for Ticket {
             since,
             deadline,
             offered,
-            action: converts.map_or(TicketAction::Take(options), TicketAction::Convert),
-            callers: callers.map(Box::new),
+            action: converts.map_or(TicketAction::Acquire(options), TicketAction::Convert),
+            presence: callers.map(Box::new),
             requester,
         })
     }
@@ -434,7 +446,7 @@ impl SnapshotRecord for Ticket {
 /// Stands before the kind of a ticket whose claim has a value.
 const WITH_VALUE: u8 = 11;
 
-fn write_value(to: &mut StateWriter<'_>, value: Option<&[u8]>) {
+fn write_claim_value(to: &mut StateWriter<'_>, value: Option<&[u8]>) {
     if let Some(value) = value {
         to.u8(WITH_VALUE);
         to.string(value);
@@ -442,55 +454,55 @@ fn write_value(to: &mut StateWriter<'_>, value: Option<&[u8]>) {
 }
 
 /// The value of a claim, if `kind` announces one, and the kind that follows.
-fn read_value(from: &mut StateReader<'_>, kind: u8) -> ReadResult<(Option<Box<[u8]>>, u8)> {
+fn read_claim_value(from: &mut StateReader<'_>, kind: u8) -> ReadResult<(Option<Box<[u8]>>, u8)> {
     if kind != WITH_VALUE || from.version < 13 {
         return Ok((None, kind));
     }
     match from.string(VALUE_BYTES_MAX)? {
-        [] => from.invalid(0, "a value", 0),
+        [] => from.invalid_value_error(0, "a value", 0),
         value => Ok((Some(value.into()), from.u8()?)),
     }
 }
 
-fn write_presence(to: &mut StateWriter<'_>, callers: &WaiterPresence) {
+fn write_waiter_presence(to: &mut StateWriter<'_>, callers: &WaiterPresence) {
     to.stamp(callers.until);
-    to.u8(callers.state.number());
-    to.bool(callers.returns);
+    to.u8(callers.state.snapshot_code());
+    to.bool(callers.is_polling);
     write_command_ids(to, &callers.servers);
-    write_parts(to, callers.others.len(), callers.others.iter());
+    write_lock_parts(to, callers.other_locks.len(), callers.other_locks.iter());
 }
 
-pub(super) fn write_parts<'a>(
+pub(super) fn write_lock_parts<'a>(
     to: &mut StateWriter<'_>,
     count: usize,
     parts: impl Iterator<Item = &'a Part>,
 ) {
-    to.count(count);
+    to.list_len(count);
     for part in parts {
         write_mode(to, part.mode);
         to.string(part.key.as_bytes());
     }
 }
 
-fn read_presence(from: &mut StateReader<'_>) -> ReadResult<WaiterPresence> {
+fn read_waiter_presence(from: &mut StateReader<'_>) -> ReadResult<WaiterPresence> {
     let until = from.stamp()?;
     let expected = "the presence of a caller, 0 to 2";
-    let state = from.one_of(&PresenceState::ALL, PresenceState::number, expected)?;
+    let state = from.enum_variant(&PresenceState::ALL, PresenceState::snapshot_code, expected)?;
     let (returns, servers) = (from.bool()?, read_command_ids(from, SERVERS_MAX)?);
     if !servers.is_sorted_by(|one, next| one.node < next.node) {
-        return from.invalid(0, "each server once", 0);
+        return from.invalid_value_error(0, "each server once", 0);
     }
     Ok(WaiterPresence {
         servers,
         until,
         state,
-        returns,
-        others: read_parts(from)?,
+        is_polling: returns,
+        other_locks: read_lock_parts(from)?,
     })
 }
 
 fn write_command_ids(to: &mut StateWriter<'_>, command_ids: &[CommandId]) {
-    to.count(command_ids.len());
+    to.list_len(command_ids.len());
     for command_id in command_ids {
         to.command_id(*command_id);
     }
@@ -502,22 +514,30 @@ fn read_command_ids(from: &mut StateReader<'_>, most: usize) -> ReadResult<Vec<C
     for _ in 0..count {
         let command_id = from.command_id()?;
         if command_ids.last().is_some_and(|last| *last >= command_id) || command_ids.len() >= most {
-            return from.invalid(24, "a few requests in their order", command_id.node.get());
+            return from.invalid_value_error(
+                24,
+                "a few requests in their order",
+                command_id.node.get(),
+            );
         }
         command_ids.push(command_id);
     }
     Ok(command_ids)
 }
 
-pub(super) fn read_parts(from: &mut StateReader<'_>) -> ReadResult<Vec<Part>> {
+pub(super) fn read_lock_parts(from: &mut StateReader<'_>) -> ReadResult<Vec<Part>> {
     let count = from.u32()?;
     let mut others: Vec<Part> = Vec::new();
     for _ in 0..count {
         let mode = read_mode(from)?;
-        let key = Key::copied(read_key(from)?);
+        let key = Key::copied(read_lock_key(from)?);
         let is_next = others.last().is_none_or(|last| last.key < key);
         if !is_next || others.len() >= CLAIM_KEYS_MAX {
-            return from.invalid(4, "the keys of one claim, in their order", count.into());
+            return from.invalid_value_error(
+                4,
+                "the keys of one claim, in their order",
+                count.into(),
+            );
         }
         others.push(Part { key, mode });
     }
@@ -525,7 +545,7 @@ pub(super) fn read_parts(from: &mut StateReader<'_>) -> ReadResult<Vec<Part>> {
 }
 
 pub(super) fn write_mode(to: &mut StateWriter<'_>, mode: Mode) {
-    to.u8(mode.to_numbers().0 + 1);
+    to.u8(mode.to_hash_fields().0 + 1);
     if let Mode::Permits { n, capacity } = mode {
         to.u32(n);
         to.u32(capacity);
@@ -536,7 +556,7 @@ fn read_packed_mode(from: &mut StateReader<'_>) -> ReadResult<PackedMode> {
     let raw = from.u32()?;
     match PackedMode::from_raw(raw) {
         Some(packed_mode) => Ok(packed_mode),
-        None => from.invalid(4, "a mode, or few permits", raw.into()),
+        None => from.invalid_value_error(4, "a mode, or few permits", raw.into()),
     }
 }
 
@@ -552,7 +572,7 @@ pub(super) fn read_mode(from: &mut StateReader<'_>) -> ReadResult<Mode> {
             n: from.u32()?,
             capacity: from.u32()?,
         }),
-        other => from.invalid(1, "a mode, 1 to 7", other.into()),
+        other => from.invalid_value_error(1, "a mode, 1 to 7", other.into()),
     }
 }
 
@@ -579,6 +599,6 @@ fn read_lifetime(from: &mut StateReader<'_>) -> ReadResult<Lifetime> {
         2 => Ok(Lifetime::Static),
         3 => Ok(Lifetime::Session),
         4 => Ok(Lifetime::Fixed { ms: from.u64()? }),
-        other => from.invalid(1, "a life, 1 to 4", other.into()),
+        other => from.invalid_value_error(1, "a life, 1 to 4", other.into()),
     }
 }

@@ -8,12 +8,12 @@
 
 use super::primitives::{ReadResult, SnapshotReadError, StateReader};
 use super::sections::{Section, TableSection};
-use super::{hash_chunk, head};
+use super::{global_state, hash_chunk};
 use crate::base::hash::StreamHasher;
 use crate::base::ids::{Seed, Slot, SnapshotId};
-use crate::collections::table::GROUP;
+use crate::collections::record_table::GROUP;
 use crate::machine::integrity::audit::Violation;
-use crate::machine::view::history::ZoneHistories;
+use crate::machine::view::lock_events::ZoneEventLogs;
 use crate::machine::{Limits, Machine, StateScope, len_to_u64};
 use alloc::vec::Vec;
 
@@ -80,11 +80,11 @@ pub struct SnapshotRestorer {
     section: Section,
     /// The number of records or groups that are left in the section. `None` until their count has
     /// been read.
-    left: Option<u32>,
+    remaining: Option<u32>,
     /// The group that is being read. `mask` has the slots that are left in it.
     group: usize,
     mask: u64,
-    fault: Option<RestoreError>,
+    error: Option<RestoreError>,
 }
 
 impl SnapshotRestorer {
@@ -97,11 +97,11 @@ impl SnapshotRestorer {
             carry: Vec::new(),
             version: 0,
             consumed: 0,
-            section: Section::Numbers,
-            left: None,
+            section: Section::Globals,
+            remaining: None,
             group: 0,
             mask: 0,
-            fault: None,
+            error: None,
         }
     }
 
@@ -109,22 +109,22 @@ impl SnapshotRestorer {
     #[must_use]
     pub fn with_scope(mut self, form: StateScope) -> Self {
         assert!(!self.has_begun(), "a machine keeps the same from the first");
-        self.machine.form = form;
+        self.machine.scope = form;
         self
     }
 
     /// Whether any chunk has been read.
     pub const fn has_begun(&self) -> bool {
-        self.consumed > 0 || !self.carry.is_empty() || self.fault.is_some()
+        self.consumed > 0 || !self.carry.is_empty() || self.error.is_some()
     }
 
     /// Reads the next chunk. After an error, every further call returns the same error.
     pub fn read_chunk(&mut self, bytes: &[u8]) -> Result<(), RestoreError> {
-        if let Some(fault) = &self.fault {
+        if let Some(fault) = &self.error {
             return Err(fault.clone());
         }
         hash_chunk(&mut self.hash, bytes);
-        if self.has_enough() {
+        if self.can_skip_remaining_content() {
             self.consumed = self.consumed.saturating_add(len_to_u64(bytes.len()));
             return Ok(());
         }
@@ -135,12 +135,12 @@ impl SnapshotRestorer {
         let whole = reader.offset();
         self.version = reader.version;
         if let Err(error) = read {
-            self.fault = Some(error.clone());
+            self.error = Some(error.clone());
             return Err(error);
         }
         self.consumed = self.consumed.saturating_add(len_to_u64(whole));
         carry.drain(..whole);
-        if self.has_enough() {
+        if self.can_skip_remaining_content() {
             carry = Vec::new();
         }
         self.carry = carry;
@@ -149,10 +149,10 @@ impl SnapshotRestorer {
 
     /// Returns the machine after the last chunk. [`Machine::audit_restored`] finds no error in it.
     pub fn finish(self) -> Result<Machine, RestoreError> {
-        if let Some(fault) = self.fault {
+        if let Some(fault) = self.error {
             return Err(fault);
         }
-        if !self.section.is_end() && !self.has_enough() {
+        if !self.section.is_end() && !self.can_skip_remaining_content() {
             let offset = self.consumed.saturating_add(len_to_u64(self.carry.len()));
             return Err(RestoreError::Ends { offset });
         }
@@ -165,31 +165,30 @@ impl SnapshotRestorer {
             return Err(RestoreError::Slot { found, expected });
         }
         let mut machine = self.machine;
-        if machine.form == StateScope::Witness {
+        if machine.scope == StateScope::Witness {
             machine.digest = 0;
             machine.zones.clear();
         }
-        machine.histories = ZoneHistories::starting_at(machine.applied);
-        machine.rebuild_derived()?;
-        machine.audit_stored()?;
+        machine.event_logs = ZoneEventLogs::starting_at(machine.applied);
+        machine.rebuild_derived_data()?;
+        machine.audit_stored_state()?;
         Ok(machine)
     }
 
-    /// Whether this machine does not need the rest of the content.
-    fn has_enough(&self) -> bool {
+    fn can_skip_remaining_content(&self) -> bool {
         let is_read = match self.section {
-            Section::Numbers | Section::Zones | Section::AppliedCommands => false,
-            Section::Work | Section::Table(..) | Section::End => true,
+            Section::Globals | Section::Zones | Section::AppliedCommands => false,
+            Section::DeferredWork | Section::Table(..) | Section::End => true,
         };
-        is_read && self.machine.form == StateScope::Witness
+        is_read && self.machine.scope == StateScope::Witness
     }
 
     /// Reads all records that are complete.
     fn read_records(&mut self, from: &mut StateReader<'_>) -> Result<(), RestoreError> {
         loop {
             let start = from.offset();
-            match self.read_item(from) {
-                Ok(()) if self.has_enough() => {
+            match self.read_next_element(from) {
+                Ok(()) if self.can_skip_remaining_content() => {
                     from.skip_rest();
                     return Ok(());
                 }
@@ -197,26 +196,26 @@ impl SnapshotRestorer {
                 Ok(()) if from.remaining() == 0 => return Ok(()),
                 Ok(()) => {
                     let left = len_to_u64(from.remaining());
-                    return Err(self.invalid(from.offset(), "the end", left));
+                    return Err(self.invalid_content_error(from.offset(), "the end", left));
                 }
-                Err(SnapshotReadError::Ends) => {
+                Err(SnapshotReadError::Truncated) => {
                     from.rewind_to(start);
                     return Ok(());
                 }
-                Err(SnapshotReadError::Bad {
-                    at,
+                Err(SnapshotReadError::Invalid {
+                    offset: at,
                     expected,
                     found,
-                }) => return Err(self.invalid(at, expected, found)),
-                Err(SnapshotReadError::Version { found }) => {
-                    let expected = head::VERSION;
+                }) => return Err(self.invalid_content_error(at, expected, found)),
+                Err(SnapshotReadError::UnknownVersion { found }) => {
+                    let expected = global_state::VERSION;
                     return Err(RestoreError::Version { found, expected });
                 }
             }
         }
     }
 
-    fn invalid(&self, at: usize, expected: &'static str, found: u64) -> RestoreError {
+    fn invalid_content_error(&self, at: usize, expected: &'static str, found: u64) -> RestoreError {
         RestoreError::Bad {
             offset: self.consumed.saturating_add(len_to_u64(at)),
             expected,
@@ -225,22 +224,24 @@ impl SnapshotRestorer {
     }
 
     /// Reads one item: the count of a section, the mask of a group, or a record.
-    fn read_item(&mut self, from: &mut StateReader<'_>) -> ReadResult<()> {
+    fn read_next_element(&mut self, from: &mut StateReader<'_>) -> ReadResult<()> {
         match self.section {
-            Section::Numbers => {
-                head::read_numbers(from, &mut self.machine)?;
+            Section::Globals => {
+                global_state::read_version_and_globals(from, &mut self.machine)?;
                 self.section = self.section.next(from.version);
                 Ok(())
             }
-            Section::Zones => self.read_list_item(from, head::read_zone),
-            Section::AppliedCommands => self.read_list_item(from, head::read_command_window),
-            Section::Work => self.read_list_item(from, head::read_work),
+            Section::Zones => self.read_list_element(from, global_state::read_zone),
+            Section::AppliedCommands => {
+                self.read_list_element(from, global_state::read_applied_commands)
+            }
+            Section::DeferredWork => self.read_list_element(from, global_state::read_deferred_task),
             Section::Table(table, _) => self.read_record(from, table),
             Section::End => Ok(()),
         }
     }
 
-    fn read_list_item(
+    fn read_list_element(
         &mut self,
         from: &mut StateReader<'_>,
         take: fn(&mut StateReader<'_>, &mut Machine) -> ReadResult<()>,
@@ -249,7 +250,7 @@ impl SnapshotRestorer {
             return Ok(());
         };
         take(from, &mut self.machine)?;
-        self.left = Some(left);
+        self.remaining = Some(left);
         Ok(())
     }
 
@@ -258,7 +259,7 @@ impl SnapshotRestorer {
             return self.read_group_mask(from);
         }
         let slot = self.group * GROUP + usize::try_from(self.mask.trailing_zeros()).unwrap_or(0);
-        (table.take)(&mut self.machine, from, slot)?;
+        (table.read_record)(&mut self.machine, from, slot)?;
         self.mask &= self.mask - 1;
         if self.mask == 0 {
             self.group += 1;
@@ -274,23 +275,23 @@ impl SnapshotRestorer {
         };
         let mask = from.u64()?;
         if mask == 0 && left == 0 {
-            return from.invalid(8, "a record in the last group", 0);
+            return from.invalid_value_error(8, "a record in the last group", 0);
         }
         if mask == 0 {
             self.group += 1;
         }
         self.mask = mask;
-        self.left = Some(left);
+        self.remaining = Some(left);
         Ok(())
     }
 
     /// Returns how many items follow the next one. `None` if it read the count instead, or if the
     /// section has ended.
     fn remaining_or_read_count(&mut self, from: &mut StateReader<'_>) -> ReadResult<Option<u32>> {
-        match self.left {
-            None => self.left = Some(from.u32()?),
+        match self.remaining {
+            None => self.remaining = Some(from.u32()?),
             Some(0) => {
-                self.left = None;
+                self.remaining = None;
                 self.section = self.section.next(from.version);
             }
             Some(left) => return Ok(Some(left - 1)),

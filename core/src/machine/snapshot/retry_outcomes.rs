@@ -11,12 +11,12 @@ use alloc::vec::Vec;
 impl RequestOutcome {
     pub(super) fn write_to(&self, to: &mut StateWriter<'_>) {
         match self {
-            Self::Open => panic!("a request is decided within its entry"),
+            Self::Undecided => panic!("a request is decided within its entry"),
             Self::Granted { fence } => {
                 to.u8(1);
                 to.u64(fence.get());
             }
-            Self::Waits(ticket) => {
+            Self::Waiting(ticket) => {
                 to.u8(2);
                 to.record_ref(*ticket);
             }
@@ -30,7 +30,7 @@ impl RequestOutcome {
                 to.bool(*already);
                 to.u32(*entered);
             }
-            Self::Said(answer) => {
+            Self::Final(answer) => {
                 to.u8(4);
                 answer.write_to(to);
             }
@@ -42,21 +42,20 @@ impl RequestOutcome {
             1 => Self::Granted {
                 fence: Fence::new(from.u64()?),
             },
-            2 => Self::Waits(from.record_ref()?),
+            2 => Self::Waiting(from.record_ref()?),
             3 => Self::Released {
                 fence: Fence::new(from.u64()?),
                 already: from.bool()?,
                 entered: from.u32()?,
             },
-            4 => Self::Said(Box::new(SnapshotField::read_from(from)?)),
-            other => return from.invalid(1, "an outcome, 1 to 4", other.into()),
+            4 => Self::Final(Box::new(SnapshotField::read_from(from)?)),
+            other => return from.invalid_value_error(1, "an outcome, 1 to 4", other.into()),
         })
     }
 }
 
-/// Writes the stored answers of a session.
-pub(super) fn write_answers(to: &mut StateWriter<'_>, answers: &[NumberedOutcome]) {
-    to.count(answers.len());
+pub(super) fn write_session_answers(to: &mut StateWriter<'_>, answers: &[NumberedOutcome]) {
+    to.list_len(answers.len());
     for answer in answers {
         to.u64(answer.seq.get());
         to.u64(answer.hash);
@@ -64,8 +63,8 @@ pub(super) fn write_answers(to: &mut StateWriter<'_>, answers: &[NumberedOutcome
     }
 }
 
-pub(super) fn read_answers(from: &mut StateReader<'_>) -> ReadResult<Vec<NumberedOutcome>> {
-    let count = from.count(SESSION_WINDOW, "as many answers as a session's window")?;
+pub(super) fn read_session_answers(from: &mut StateReader<'_>) -> ReadResult<Vec<NumberedOutcome>> {
+    let count = from.list_len(SESSION_WINDOW, "as many answers as a session's window")?;
     let answer = |_| {
         Ok(NumberedOutcome {
             seq: RequestSeq::new(from.u64()?),

@@ -4,16 +4,16 @@
 use super::answer_codec::read_text;
 use super::limits_and_items::FULL_NAME_BYTES_MAX;
 use super::primitives::{ReadResult, StateReader, StateWriter};
-use super::records::{SnapshotRecord, read_key};
-use super::validate::{Restorable, ValidationResult, check_zone};
+use super::records::{SnapshotRecord, read_lock_key};
+use super::validate::{Restorable, ValidationResult, check_zone_exists};
 use crate::base::ids::{TicketId, ZoneId};
 use crate::base::limits::{LIMIT_NAME_BYTES_MAX, WORKER_KINDS_MAX};
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::limit::LimitReview;
-use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::queue_order::QueueKey;
 use crate::machine::store::records::DeferredTask;
 use crate::machine::store::{
-    ChannelGroup, KindBits, LockAvailability, ReopenScope, Reopening, SearchMarks, WorkerKind,
+    ChannelGroup, GroupReopening, KindBits, LockAvailability, ReopenScope, SearchMarks, WorkerKind,
     WorkerKindId, WorkerKinds, WorkerVerdicts,
 };
 use crate::machine::work_queue::Item;
@@ -24,7 +24,7 @@ use crate::protocol::key::Key;
 const EXTENDED: u8 = 9;
 
 /// Writes the fields of an item that the second level lacks, unless they are empty.
-pub(super) fn write_extension(to: &mut StateWriter<'_>, item: &Item) {
+pub(super) fn write_item_search_state(to: &mut StateWriter<'_>, item: &Item) {
     if item.resumed > 0 || item.marks != SearchMarks::default() {
         to.u8(EXTENDED);
         to.u64(item.resumed);
@@ -37,8 +37,8 @@ pub(super) fn write_extension(to: &mut StateWriter<'_>, item: &Item) {
     }
 }
 
-/// Reads what [`write_extension`] wrote.
-pub(super) fn read_extension(from: &mut StateReader<'_>) -> ReadResult<(u64, SearchMarks)> {
+/// Reads what [`write_item_search_state`] wrote.
+pub(super) fn read_item_search_state(from: &mut StateReader<'_>) -> ReadResult<(u64, SearchMarks)> {
     let start = from.offset();
     if from.u8()? != EXTENDED || from.version < 13 {
         from.rewind_to(start);
@@ -51,7 +51,7 @@ pub(super) fn read_extension(from: &mut StateReader<'_>) -> ReadResult<(u64, Sea
             *word = from.u64()?;
         }
     } else if resumed == 0 && group.is_none() {
-        return from.invalid(8, "a turn or a mark of an item", 0);
+        return from.invalid_value_error(8, "a turn or a mark of an item", 0);
     }
     let verdicts = WorkerVerdicts::new(newest, accepting);
     Ok((resumed, SearchMarks { group, verdicts }))
@@ -68,7 +68,11 @@ fn read_queue_key(from: &mut StateReader<'_>) -> ReadResult<QueueKey> {
     Ok(QueueKey::from_numbers(arrival, ticket))
 }
 
-pub(super) fn write_review(to: &mut StateWriter<'_>, machine: &Machine, limit: (ZoneId, u64)) {
+pub(super) fn write_limit_review(
+    to: &mut StateWriter<'_>,
+    machine: &Machine,
+    limit: (ZoneId, u64),
+) {
     let Some(review) = machine.reviews.get(limit) else {
         panic!("a review in the work list is unfinished");
     };
@@ -78,7 +82,7 @@ pub(super) fn write_review(to: &mut StateWriter<'_>, machine: &Machine, limit: (
 }
 
 /// Reads a review into the machine, and returns the work for it.
-pub(super) fn read_review(
+pub(super) fn read_limit_review(
     from: &mut StateReader<'_>,
     machine: &mut Machine,
 ) -> ReadResult<DeferredTask> {
@@ -86,7 +90,10 @@ pub(super) fn read_review(
     let name = read_text(from, FULL_NAME_BYTES_MAX)?.into();
     let after = read_queue_key(from)?;
     let work = machine.reviews.insert(zone, LimitReview { name, after });
-    work.map_or_else(|| from.invalid(0, "one review of a limit", 0), Ok)
+    work.map_or_else(
+        || from.invalid_value_error(0, "one review of a limit", 0),
+        Ok,
+    )
 }
 
 impl SnapshotRecord for ChannelGroup {
@@ -94,7 +101,7 @@ impl SnapshotRecord for ChannelGroup {
         to.u32(self.zone.get());
         to.short_string(self.queue.as_bytes());
         to.string(self.blocker.as_bytes());
-        match self.room {
+        match self.availability {
             LockAvailability::None => to.u8(1),
             LockAvailability::Before(claim) => {
                 to.u8(2);
@@ -108,12 +115,14 @@ impl SnapshotRecord for ChannelGroup {
         Ok(Self {
             zone: ZoneId::new(from.u32()?),
             queue: read_text(from, LIMIT_NAME_BYTES_MAX)?.into(),
-            blocker: Key::copied(read_key(from)?),
-            room: match from.u8()? {
+            blocker: Key::copied(read_lock_key(from)?),
+            availability: match from.u8()? {
                 1 => LockAvailability::None,
                 2 => LockAvailability::Before(read_queue_key(from)?),
                 3 => LockAvailability::All,
-                other => return from.invalid(1, "the room of a lock, 1 to 3", other.into()),
+                other => {
+                    return from.invalid_value_error(1, "the room of a lock, 1 to 3", other.into());
+                }
             },
         })
     }
@@ -121,11 +130,11 @@ impl SnapshotRecord for ChannelGroup {
 
 impl Restorable for ChannelGroup {
     fn check_references(&self, machine: &Machine) -> ValidationResult {
-        check_zone(machine, self.zone)
+        check_zone_exists(machine, self.zone)
     }
 }
 
-impl SnapshotRecord for Reopening {
+impl SnapshotRecord for GroupReopening {
     fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
         to.u64(self.limit);
@@ -147,32 +156,34 @@ impl SnapshotRecord for Reopening {
                 1 => ReopenScope::Dissolve,
                 2 => ReopenScope::Limit,
                 3 => ReopenScope::Lock(from.u64()?),
-                other => return from.invalid(1, "the groups to open, 1 to 3", other.into()),
+                other => {
+                    return from.invalid_value_error(1, "the groups to open, 1 to 3", other.into());
+                }
             },
         })
     }
 }
 
-impl Restorable for Reopening {
+impl Restorable for GroupReopening {
     fn check_references(&self, machine: &Machine) -> ValidationResult {
-        check_zone(machine, self.zone)
+        check_zone_exists(machine, self.zone)
     }
 }
 
 impl SnapshotRecord for WorkerKinds {
     fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
-        to.count(self.all.len());
+        to.list_len(self.all.len());
         for kind in &self.all {
             to.u64(kind.id.number);
-            to.count(kind.id.bit);
+            to.list_len(kind.id.bit);
             to.string(kind.workers.as_bytes());
         }
     }
 
     fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         let zone = ZoneId::new(from.u32()?);
-        let count = from.count(len_to_u64(WORKER_KINDS_MAX), "as many as are remembered")?;
+        let count = from.list_len(len_to_u64(WORKER_KINDS_MAX), "as many as are remembered")?;
         let all = (0..count).map(|_| read_worker_kind(from));
         let all = all.collect::<ReadResult<_>>()?;
         Ok(Self { zone, all })
@@ -182,13 +193,13 @@ impl SnapshotRecord for WorkerKinds {
 fn read_worker_kind(from: &mut StateReader<'_>) -> ReadResult<WorkerKind> {
     let number = from.counter()?;
     let bit = usize::try_from(from.u32()?).unwrap_or(usize::MAX);
-    let workers = Key::copied(read_key(from)?);
+    let workers = Key::copied(read_lock_key(from)?);
     let kind = WorkerKind::new(WorkerKindId { number, bit }, workers);
-    kind.map_or_else(|| from.invalid(0, "the key of workers", 0), Ok)
+    kind.map_or_else(|| from.invalid_value_error(0, "the key of workers", 0), Ok)
 }
 
 impl Restorable for WorkerKinds {
     fn check_references(&self, machine: &Machine) -> ValidationResult {
-        check_zone(machine, self.zone)
+        check_zone_exists(machine, self.zone)
     }
 }

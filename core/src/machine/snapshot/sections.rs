@@ -2,13 +2,13 @@
 
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::validate::Restorable;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::limit::Limit;
 use crate::machine::store::holder_counts::HolderCounts;
 use crate::machine::store::records::{
     Grant, Hold, KeyedRequest, Lock, LockMetadata, QueueEntry, Session, Ticket, User, WaitQueue,
 };
-use crate::machine::store::{ChannelGroup, Reopening, RoundRobinCursor, WorkerKinds};
+use crate::machine::store::{ChannelGroup, GroupReopening, RoundRobinCursor, WorkerKinds};
 use crate::machine::work_queue::Item;
 use crate::machine::{Machine, len_to_u64};
 use alloc::vec::Vec;
@@ -30,7 +30,7 @@ pub(super) const TABLES: &[TableSection] = &[
     TableSection::new::<Item>(12),
     TableSection::new::<RoundRobinCursor>(12),
     TableSection::new::<ChannelGroup>(13),
-    TableSection::new::<Reopening>(13),
+    TableSection::new::<GroupReopening>(13),
     TableSection::new::<WorkerKinds>(13),
 ];
 
@@ -39,28 +39,27 @@ pub(super) const TABLES: &[TableSection] = &[
 pub(super) struct TableSection {
     pub(super) since: u16,
     /// Starts a sweep, and returns the number of groups.
-    pub(super) open: fn(&mut Machine) -> usize,
+    pub(super) begin_sweep: fn(&mut Machine) -> usize,
     /// Writes one group and returns its number of records. `None` at the end of the table.
-    pub(super) sweep: fn(&mut Machine, &mut Vec<u8>) -> Option<usize>,
-    /// Writes the whole table at once.
-    pub(super) put: fn(&Machine, &mut StateWriter<'_>),
+    pub(super) write_group: fn(&mut Machine, &mut Vec<u8>) -> Option<usize>,
+    pub(super) write_table: fn(&Machine, &mut StateWriter<'_>),
     /// Reads the record for a slot, checks it, and adds it.
-    pub(super) take: fn(&mut Machine, &mut StateReader<'_>, usize) -> ReadResult<()>,
+    pub(super) read_record: fn(&mut Machine, &mut StateReader<'_>, usize) -> ReadResult<()>,
 }
 
 impl TableSection {
     const fn new<T: Restorable>(since: u16) -> Self {
         Self {
             since,
-            open: |machine| T::table_mut(machine).begin_sweep(),
-            sweep: write_group::<T>,
-            put: write_table::<T>,
-            take: read_record::<T>,
+            begin_sweep: |machine| T::table_mut(machine).begin_sweep(),
+            write_group: write_record_group::<T>,
+            write_table: write_table::<T>,
+            read_record: read_record::<T>,
         }
     }
 }
 
-fn write_group<T: Restorable>(machine: &mut Machine, out: &mut Vec<u8>) -> Option<usize> {
+fn write_record_group<T: Restorable>(machine: &mut Machine, out: &mut Vec<u8>) -> Option<usize> {
     let start = out.len();
     let mut to = StateWriter(out);
     to.u64(0);
@@ -76,7 +75,7 @@ fn write_group<T: Restorable>(machine: &mut Machine, out: &mut Vec<u8>) -> Optio
 }
 
 fn write_table<T: Restorable>(machine: &Machine, to: &mut StateWriter<'_>) {
-    to.count(T::table(machine).len());
+    to.list_len(T::table(machine).len());
     for (at, record) in T::table(machine).iter() {
         to.record_ref(at);
         record.write_to(to);
@@ -89,11 +88,11 @@ fn read_record<T: Restorable>(
     slot: usize,
 ) -> ReadResult<()> {
     let Some(at) = u32::try_from(slot + 1).ok().and_then(Ref::from_raw) else {
-        return from.invalid(0, "a slot below 2^32 - 1", len_to_u64(slot));
+        return from.invalid_value_error(0, "a slot below 2^32 - 1", len_to_u64(slot));
     };
     let record = T::read_from(from, at)?;
     if let Err(expected) = record.check_references(machine) {
-        return from.invalid(0, expected, at.raw().into());
+        return from.invalid_value_error(0, expected, at.raw().into());
     }
     T::table_mut(machine).insert_at(at, record);
     T::link(machine, at);
@@ -103,10 +102,10 @@ fn read_record<T: Restorable>(
 /// A part of the content.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Section {
-    Numbers,
+    Globals,
     Zones,
     AppliedCommands,
-    Work,
+    DeferredWork,
     /// A table, and those after it.
     Table(&'static TableSection, &'static [TableSection]),
     End,
@@ -116,10 +115,10 @@ impl Section {
     /// The next section in a content of this version.
     pub(super) fn next(self, version: u16) -> Self {
         let tables = match self {
-            Self::Numbers => return Self::Zones,
+            Self::Globals => return Self::Zones,
             Self::Zones => return Self::AppliedCommands,
-            Self::AppliedCommands => return Self::Work,
-            Self::Work => TABLES,
+            Self::AppliedCommands => return Self::DeferredWork,
+            Self::DeferredWork => TABLES,
             Self::Table(_, later) => later,
             Self::End => &[],
         };

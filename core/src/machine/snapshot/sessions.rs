@@ -2,10 +2,10 @@
 
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::records::SnapshotRecord;
-use super::retry_outcomes::{read_answers, write_answers};
+use super::retry_outcomes::{read_session_answers, write_session_answers};
 use crate::base::ids::{Fence, RequestSeq, SessionId, ZoneId};
 use crate::base::limits::{IDENTIFIER_BYTES_MAX, SESSION_SERVERS_MAX, TAKEN_MAX};
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::delivery::session_connections::{ServerSupport, SessionConnections};
 use crate::machine::len_to_u64;
 use crate::machine::store::records::{Session, SessionEnding};
@@ -32,7 +32,7 @@ impl SnapshotRecord for Session {
             Some(SessionEnding::Closed) => 2,
             Some(SessionEnding::Killed) => 3,
         };
-        let threads = if self.threads { THREADS } else { 0 };
+        let threads = if self.multithreaded { THREADS } else { 0 };
         let connected = self.connections.as_ref().map_or(0, |_| CONNECTED);
         let owned = if self.owner > 0 { OWNED } else { 0 };
         to.u8(ending | threads | connected | owned);
@@ -43,9 +43,9 @@ impl SnapshotRecord for Session {
             write_connections(to, connections);
         }
         to.string(&self.identifier);
-        to.count(self.taken.len());
+        to.list_len(self.taken.len());
         self.taken.iter().for_each(|fence| to.u64(fence.get()));
-        write_answers(to, &self.answers);
+        write_session_answers(to, &self.answers);
     }
 
     fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
@@ -62,7 +62,13 @@ impl SnapshotRecord for Session {
             1 => Some(SessionEnding::Expired),
             2 => Some(SessionEnding::Closed),
             3 => Some(SessionEnding::Killed),
-            _ => return from.invalid(1, "a session's end, 0 to 3, and 4, 8 and 16", state.into()),
+            _ => {
+                return from.invalid_value_error(
+                    1,
+                    "a session's end, 0 to 3, and 4, 8 and 16",
+                    state.into(),
+                );
+            }
         };
         Ok(Self {
             id,
@@ -73,12 +79,12 @@ impl SnapshotRecord for Session {
             ending,
             late_joins: 0,
             kept_alive: None,
-            threads: state & THREADS != 0,
-            owner: if is_owned { read_owner(from)? } else { 0 },
+            multithreaded: state & THREADS != 0,
+            owner: if is_owned { read_owner_hash(from)? } else { 0 },
             connections: is_connected.then(|| read_connections(from)).transpose()?,
             identifier: from.string(IDENTIFIER_BYTES_MAX)?.into(),
             taken: read_taken_grants(from)?,
-            answers: read_answers(from)?,
+            answers: read_session_answers(from)?,
             grants: None,
             tickets: None,
         })
@@ -86,16 +92,16 @@ impl SnapshotRecord for Session {
 }
 
 /// Reads the hash of the user that opened a session. Without a user there is none.
-fn read_owner(from: &mut StateReader<'_>) -> ReadResult<u64> {
+fn read_owner_hash(from: &mut StateReader<'_>) -> ReadResult<u64> {
     match from.u64()? {
-        0 => from.invalid(8, "the hash of a user", 0),
+        0 => from.invalid_value_error(8, "the hash of a user", 0),
         owner => Ok(owner),
     }
 }
 
 fn write_connections(to: &mut StateWriter<'_>, connections: &SessionConnections) {
     to.u32(connections.grace_ms);
-    to.count(connections.servers.len());
+    to.list_len(connections.servers.len());
     for support in &connections.servers {
         to.command_id(support.report);
         to.stamp(support.until);
@@ -105,7 +111,7 @@ fn write_connections(to: &mut StateWriter<'_>, connections: &SessionConnections)
 /// Reads which servers support a session. They are ordered by server number.
 fn read_connections(from: &mut StateReader<'_>) -> ReadResult<Box<SessionConnections>> {
     let grace_ms = from.u32()?;
-    let count = from.count(
+    let count = from.list_len(
         len_to_u64(SESSION_SERVERS_MAX),
         "as many as hold up one session",
     )?;
@@ -113,7 +119,11 @@ fn read_connections(from: &mut StateReader<'_>) -> ReadResult<Box<SessionConnect
     for _ in 0..count {
         let report = from.command_id()?;
         if servers.last().map(|last| last.report.node) >= Some(report.node) {
-            return from.invalid(24, "a server after the one before", report.node.get());
+            return from.invalid_value_error(
+                24,
+                "a server after the one before",
+                report.node.get(),
+            );
         }
         let until = from.stamp()?;
         servers.push(ServerSupport { report, until });
@@ -123,7 +133,7 @@ fn read_connections(from: &mut StateReader<'_>) -> ReadResult<Box<SessionConnect
 
 /// Reads the grants that operators took from a session or revoked.
 fn read_taken_grants(from: &mut StateReader<'_>) -> ReadResult<Vec<Fence>> {
-    let count = from.count(
+    let count = from.list_len(
         len_to_u64(TAKEN_MAX),
         "as many as are taken from one session",
     )?;

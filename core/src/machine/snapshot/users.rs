@@ -4,7 +4,7 @@ use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::records::SnapshotRecord;
 use crate::base::ids::ZoneId;
 use crate::base::limits::PRINCIPAL_BYTES_MAX;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::store::records::User;
 
 impl SnapshotRecord for User {
@@ -25,7 +25,7 @@ impl SnapshotRecord for User {
 /// Stands before the kind of a grant or ticket that belongs to a user.
 const OF_USER: u8 = 7;
 
-pub(super) fn write_user(to: &mut StateWriter<'_>, user: Option<Ref<User>>) {
+pub(super) fn write_user_ref(to: &mut StateWriter<'_>, user: Option<Ref<User>>) {
     if let Some(user) = user {
         to.u8(OF_USER);
         to.record_ref(user);
@@ -33,7 +33,7 @@ pub(super) fn write_user(to: &mut StateWriter<'_>, user: Option<Ref<User>>) {
 }
 
 /// The user, if any, and the kind that follows.
-pub(super) fn read_user(from: &mut StateReader<'_>) -> ReadResult<(Option<Ref<User>>, u8)> {
+pub(super) fn read_user_ref(from: &mut StateReader<'_>) -> ReadResult<(Option<Ref<User>>, u8)> {
     match from.u8()? {
         OF_USER if from.version >= 11 => Ok((Some(from.record_ref()?), from.u8()?)),
         kind => Ok((None, kind)),

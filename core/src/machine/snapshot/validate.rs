@@ -2,7 +2,7 @@
 
 use super::records::SnapshotRecord;
 use crate::base::ids::{Fence, Version, ZoneId};
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::TableRecord;
 use crate::machine::store::holder_counts::{HolderCounts, PackedMode};
@@ -26,12 +26,11 @@ pub(super) fn ensure(is_there: bool, expected: &'static str) -> ValidationResult
     if is_there { Ok(()) } else { Err(expected) }
 }
 
-pub(super) fn check_zone(machine: &Machine, zone: ZoneId) -> ValidationResult {
+pub(super) fn check_zone_exists(machine: &Machine, zone: ZoneId) -> ValidationResult {
     ensure(machine.zones.contains_key(&zone), "a zone that is listed")
 }
 
-/// Checks that a reference, if there is one, leads to a record.
-fn check_ref<T: TableRecord>(
+fn check_ref_exists<T: TableRecord>(
     machine: &Machine,
     at: Option<Ref<T>>,
     expected: &'static str,
@@ -48,7 +47,7 @@ impl Restorable for HolderCounts {
 
 impl Restorable for LockMetadata {
     fn check_references(&self, machine: &Machine) -> ValidationResult {
-        check_zone(machine, self.zone)?;
+        check_zone_exists(machine, self.zone)?;
         let is_blank = self.is_blank();
         let has_version = self.version > Version::default();
         ensure(is_blank != has_version, "a version of what is written")?;
@@ -83,8 +82,8 @@ fn check_sharing(
 
 impl Restorable for Lock {
     fn check_references(&self, machine: &Machine) -> ValidationResult {
-        check_ref(machine, self.counts, "an existing count of holders")?;
-        check_zone(machine, self.zone)
+        check_ref_exists(machine, self.counts, "an existing count of holders")?;
+        check_zone_exists(machine, self.zone)
     }
 }
 
@@ -104,7 +103,7 @@ impl Restorable for WaitQueue {
 
 impl Restorable for Session {
     fn check_references(&self, machine: &Machine) -> ValidationResult {
-        check_zone(machine, self.zone)?;
+        check_zone_exists(machine, self.zone)?;
         let connections = self.connections.as_ref();
         ensure(
             connections.is_none_or(|connections| connections.deadline() == self.deadline),
@@ -115,29 +114,29 @@ impl Restorable for Session {
 
 impl Restorable for KeyedRequest {
     fn check_references(&self, machine: &Machine) -> ValidationResult {
-        check_zone(machine, self.zone)
+        check_zone_exists(machine, self.zone)
     }
 }
 
 impl Restorable for User {
     fn check_references(&self, machine: &Machine) -> ValidationResult {
-        check_zone(machine, self.zone)
+        check_zone_exists(machine, self.zone)
     }
 }
 
 impl Restorable for Grant {
     fn check_references(&self, machine: &Machine) -> ValidationResult {
-        check_zone(machine, self.zone)?;
-        check_ref(machine, self.session(), "an existing session")?;
-        check_ref(machine, self.user, "an existing user")?;
-        check_ref(machine, self.request, "an existing request")
+        check_zone_exists(machine, self.zone)?;
+        check_ref_exists(machine, self.session(), "an existing session")?;
+        check_ref_exists(machine, self.user, "an existing user")?;
+        check_ref_exists(machine, self.request, "an existing request")
     }
 }
 
 impl Restorable for Hold {
     fn check_references(&self, machine: &Machine) -> ValidationResult {
-        check_ref(machine, Some(self.grant), "an existing grant")?;
-        check_ref(machine, Some(self.lock), "an existing lock")?;
+        check_ref_exists(machine, Some(self.grant), "an existing grant")?;
+        check_ref_exists(machine, Some(self.lock), "an existing lock")?;
         check_sharing(machine, self.lock, self.packed_mode, true)
     }
 }
@@ -155,10 +154,10 @@ impl Restorable for QueueEntry {
 
 impl Restorable for Ticket {
     fn check_references(&self, machine: &Machine) -> ValidationResult {
-        check_zone(machine, self.zone)?;
-        check_ref(machine, self.session(), "an existing session")?;
-        check_ref(machine, self.user(), "an existing user")?;
-        check_ref(machine, self.converted_grant(), "an existing grant")?;
-        check_ref(machine, self.request(), "an existing request")
+        check_zone_exists(machine, self.zone)?;
+        check_ref_exists(machine, self.session(), "an existing session")?;
+        check_ref_exists(machine, self.user(), "an existing user")?;
+        check_ref_exists(machine, self.converted_grant(), "an existing grant")?;
+        check_ref_exists(machine, self.keyed_request(), "an existing request")
     }
 }

@@ -1,14 +1,14 @@
 //! Grants, and their holds of locks.
 
-use super::per_zone::ZoneCounts;
-use super::{Locks, Queues, Sessions};
+use super::zone_counts::ZoneCounts;
+use super::{Locks, Sessions, WaitQueues};
 use crate::base::hash::hash64;
 use crate::base::ids::{Fence, ZoneId};
 use crate::base::time::ClusterTime;
+use crate::collections::circular_list::{self, RingLinks};
 use crate::collections::hash_index::{HashIndex, NameHasher};
 use crate::collections::named_table::NamedTable;
-use crate::collections::ring::{self, RingLinks};
-use crate::collections::table::{Ref, Table};
+use crate::collections::record_table::{Ref, Table};
 use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::store::holder_counts::PackedMode;
 use crate::machine::store::records::{Expiry, Grant, Hold, Lock, Session};
@@ -28,26 +28,26 @@ pub(in crate::machine) struct Grants {
 
 tables!(Grants in grants: NamedTable<Grant> { Grant in table, Hold in holds });
 
-fn reentry_hash(session: Ref<Session>, lock: Ref<Lock>) -> u64 {
+fn session_and_lock_hash(session: Ref<Session>, lock: Ref<Lock>) -> u64 {
     let name = u64::from(session.raw()) << 32 | u64::from(lock.raw());
     hash64(&name.to_le_bytes())
 }
 
 /// The hash under which a hold is in the index of re-entrant holds. `None` if it is not.
-fn reentry_hash_of(grants: &NamedTable<Grant>, hold: &Hold) -> Option<u64> {
+fn reentry_index_hash(grants: &NamedTable<Grant>, hold: &Hold) -> Option<u64> {
     let grant = grants.at(hold.grant);
     let session = grant.session().filter(|_| grant.entered > 0);
-    session.map(|session| reentry_hash(session, hold.lock))
+    session.map(|session| session_and_lock_hash(session, hold.lock))
 }
 
 /// The ring of the holds of one lock.
-fn lock_ring(hold: &mut Hold) -> &mut RingLinks<Hold> {
-    &mut hold.beside
+fn lock_list_links(hold: &mut Hold) -> &mut RingLinks<Hold> {
+    &mut hold.links
 }
 
 /// The ring of the grants of one session.
-fn session_ring(grant: &mut Grant) -> &mut RingLinks<Grant> {
-    let Some(Expiry::Session { beside, .. }) = grant.expiry_mut() else {
+fn session_list_links(grant: &mut Grant) -> &mut RingLinks<Grant> {
+    let Some(Expiry::Session { links: beside, .. }) = grant.expiry_mut() else {
         panic!("only a session's grants are in its ring")
     };
     beside
@@ -65,12 +65,11 @@ impl Grants {
         self.table.reserve(grants);
     }
 
-    /// The number of locks that the grants of a zone hold.
-    pub(crate) fn held_count_in(&self, zone: ZoneId) -> usize {
+    pub(crate) fn held_lock_count_in(&self, zone: ZoneId) -> usize {
         self.held.get(zone)
     }
 
-    pub(crate) fn hold(&self, at: Ref<Hold>) -> &Hold {
+    pub(crate) fn hold_at(&self, at: Ref<Hold>) -> &Hold {
         self.holds.at(at)
     }
 
@@ -81,8 +80,7 @@ impl Grants {
         successors(first, move |(_, hold)| hold.next.map(and_record))
     }
 
-    /// The number of locks of a grant.
-    pub(crate) fn key_count(&self, at: Ref<Grant>) -> usize {
+    pub(crate) fn lock_count_of(&self, at: Ref<Grant>) -> usize {
         self.holds_of(self.table.at(at)).count()
     }
 
@@ -95,7 +93,8 @@ impl Grants {
 
     /// The holders of a lock, in the order of their fences. Some may be expired.
     pub(crate) fn holders(&self, lock: &Lock) -> impl Iterator<Item = (&Grant, &Hold)> {
-        let ring = ring::members(lock.holders, |at| Some(self.holds.at(at).beside.next));
+        let ring =
+            circular_list::iter_records(lock.holders, |at| Some(self.holds.at(at).links.next));
         let holds = ring.map(|at| self.holds.at(at));
         holds.map(|hold| (self.table.at(hold.grant), hold))
     }
@@ -108,7 +107,7 @@ impl Grants {
     ) -> impl Iterator<Item = (&Grant, &Hold)> {
         let first = lock.holders;
         let next = move |at: &Ref<Hold>| {
-            Some(self.holds.at(*at).beside.next).filter(|at| Some(*at) != first)
+            Some(self.holds.at(*at).links.next).filter(|at| Some(*at) != first)
         };
         let last = self.table.get(lock.zone, &last).and_then(|grant| {
             let mut holds = self.holds_of(grant);
@@ -126,7 +125,7 @@ impl Grants {
         first: Option<Ref<Grant>>,
     ) -> impl Iterator<Item = &Grant> {
         let before = move |at: Ref<Grant>| match self.table.at(at).expiry()? {
-            Expiry::Session { beside, .. } => Some(beside.prev),
+            Expiry::Session { links: beside, .. } => Some(beside.prev),
             Expiry::Lease(_) | Expiry::Static { .. } => None,
         };
         let oldest = session.grants;
@@ -149,7 +148,9 @@ impl Grants {
     ) -> impl Iterator<Item = Ref<Grant>> {
         let first = session.grants;
         let next = move |at: &Ref<Grant>| match self.table.at(*at).expiry()? {
-            Expiry::Session { beside, .. } => Some(beside.next).filter(|at| Some(*at) != first),
+            Expiry::Session { links: beside, .. } => {
+                Some(beside.next).filter(|at| Some(*at) != first)
+            }
             Expiry::Lease(_) | Expiry::Static { .. } => None,
         };
         successors(last.as_ref().map_or(first, next), next)
@@ -162,30 +163,31 @@ impl Grants {
         lock: Ref<Lock>,
         is_meant: impl Fn(&Grant) -> bool,
     ) -> Option<Ref<Hold>> {
-        self.reentrant.find(reentry_hash(session, lock), |at| {
-            let hold = self.holds.at(at);
-            let grant = self.table.at(hold.grant);
-            hold.lock == lock && grant.session() == Some(session) && is_meant(grant)
-        })
+        self.reentrant
+            .find(session_and_lock_hash(session, lock), |at| {
+                let hold = self.holds.at(at);
+                let grant = self.table.at(hold.grant);
+                hold.lock == lock && grant.session() == Some(session) && is_meant(grant)
+            })
     }
 
     /// Adds a grant without locks.
     pub(crate) fn insert(&mut self, grant: Grant, sessions: &mut Sessions) -> Ref<Grant> {
         let at = self.table.insert(grant);
-        self.set_timer(at);
+        self.set_expiry_timer(at);
         self.link_into_session(at, sessions);
         at
     }
 
     /// Changes a grant, and moves its timer to its deadline. If the grant gets a session or loses
-    /// it, [`Self::join_session`] must follow, or [`Self::leave_session`] must precede.
+    /// it, [`Self::add_to_session`] must follow, or [`Self::remove_from_session`] must precede.
     pub(crate) fn update<T>(&mut self, at: Ref<Grant>, change: impl FnOnce(&mut Grant) -> T) -> T {
         let result = change(self.table.at_mut(at));
-        self.set_timer(at);
+        self.set_expiry_timer(at);
         result
     }
 
-    fn set_timer(&mut self, at: Ref<Grant>) {
+    fn set_expiry_timer(&mut self, at: Ref<Grant>) {
         if self.table.at(at).deadline() < ClusterTime::MAX {
             self.table.set_timer(at);
         } else {
@@ -195,7 +197,7 @@ impl Grants {
 
     /// Adds a grant to the ring of its session, if it has one. The search for its position begins at
     /// the end, where a new grant belongs.
-    pub(crate) fn join_session(&mut self, at: Ref<Grant>, sessions: &mut Sessions) {
+    pub(crate) fn add_to_session(&mut self, at: Ref<Grant>, sessions: &mut Sessions) {
         if let Some(session) = self.table.at(at).session() {
             sessions.at_mut(session).late_joins += 1;
         }
@@ -214,7 +216,7 @@ impl Grants {
         };
         let mut next = first;
         loop {
-            let before = session_ring(self.table.at_mut(next)).prev;
+            let before = session_list_links(self.table.at_mut(next)).prev;
             if self.table.at(before).fence <= fence {
                 break;
             }
@@ -224,11 +226,11 @@ impl Grants {
                 break;
             }
         }
-        ring::push_back(&mut self.table, Some(next), at, session_ring);
+        circular_list::push_back(&mut self.table, Some(next), at, session_list_links);
     }
 
     /// Takes a grant from its session, if it has one: the session neither lists nor enters it.
-    pub(crate) fn leave_session(&mut self, at: Ref<Grant>, sessions: &mut Sessions) {
+    pub(crate) fn remove_from_session(&mut self, at: Ref<Grant>, sessions: &mut Sessions) {
         let grant = self.table.at(at);
         let Some(session) = grant.session() else {
             return;
@@ -236,11 +238,12 @@ impl Grants {
         let mut next = grant.holds.filter(|_| grant.entered > 0);
         while let Some(at) = next {
             let hold = self.holds.at(at);
-            self.reentrant.remove(reentry_hash(session, hold.lock), at);
+            self.reentrant
+                .remove(session_and_lock_hash(session, hold.lock), at);
             next = hold.next;
         }
         let ring = &mut sessions.at_mut(session).grants;
-        *ring = ring::unlink(&mut self.table, *ring, at, session_ring);
+        *ring = circular_list::unlink(&mut self.table, *ring, at, session_list_links);
     }
 
     /// Gives a lock to the newest grant. Its locks are added from the last key to the first.
@@ -249,7 +252,7 @@ impl Grants {
         grant: Ref<Grant>,
         (lock, packed_mode): (Ref<Lock>, PackedMode),
         locks: &mut Locks,
-        queues: &Queues,
+        queues: &WaitQueues,
     ) {
         let at = self.holds.next_free_ref();
         self.holds.insert_at(
@@ -257,40 +260,38 @@ impl Grants {
             Hold {
                 grant,
                 lock,
-                beside: RingLinks::unlinked(at),
+                links: RingLinks::unlinked(at),
                 next: self.table.at_mut(grant).holds.replace(at),
                 packed_mode,
             },
         );
-        self.join_holders(at, locks, queues);
+        self.append_to_lock_holders(at, locks, queues);
     }
 
-    /// Adds a hold to the end of the holders of its lock.
-    fn join_holders(&mut self, at: Ref<Hold>, locks: &mut Locks, queues: &Queues) {
+    fn append_to_lock_holders(&mut self, at: Ref<Hold>, locks: &mut Locks, queues: &WaitQueues) {
         let hold = self.holds.at(at);
-        locks.count_holder(hold.lock, hold.packed_mode, queues);
-        if let Some(hash) = reentry_hash_of(&self.table, hold) {
-            let rehash = |at| reentry_hash_of(&self.table, self.holds.at(at)).unwrap_or(0);
+        locks.add_to_holder_counts(hold.lock, hold.packed_mode, queues);
+        if let Some(hash) = reentry_index_hash(&self.table, hold) {
+            let rehash = |at| reentry_index_hash(&self.table, self.holds.at(at)).unwrap_or(0);
             self.reentrant.insert(hash, at, rehash);
         }
         let lock = locks.at_mut(hold.lock);
-        lock.holders = Some(ring::push_back(
+        lock.holders = Some(circular_list::push_back(
             &mut self.holds,
             lock.holders,
             at,
-            lock_ring,
+            lock_list_links,
         ));
         self.held.add(lock.zone, 1);
     }
 
-    /// Changes the mode in which a lock is held.
-    pub(crate) fn set_mode(&mut self, at: Ref<Hold>, new: PackedMode, locks: &mut Locks) {
+    pub(crate) fn set_hold_mode(&mut self, at: Ref<Hold>, new: PackedMode, locks: &mut Locks) {
         let hold = self.holds.at_mut(at);
         locks.change_holder_mode(hold.lock, hold.packed_mode, new);
         hold.packed_mode = new;
     }
 
-    /// Removes a grant after [`Self::leave_session`], and passes each of its locks to `freed`.
+    /// Removes a grant after [`Self::remove_from_session`], and passes each of its locks to `freed`.
     pub(crate) fn remove(
         &mut self,
         at: Ref<Grant>,
@@ -300,10 +301,11 @@ impl Grants {
         let mut next = self.table.remove(at).holds;
         while let Some(at) = next {
             let hold = self.holds.at(at);
-            locks.uncount_holder(hold.lock, hold.packed_mode);
+            locks.subtract_from_holder_counts(hold.lock, hold.packed_mode);
             freed(hold.lock);
             let lock = locks.at_mut(hold.lock);
-            lock.holders = ring::unlink(&mut self.holds, lock.holders, at, lock_ring);
+            lock.holders =
+                circular_list::unlink(&mut self.holds, lock.holders, at, lock_list_links);
             self.held.subtract(lock.zone, 1);
             next = self.holds.remove(at).next;
         }
@@ -314,7 +316,7 @@ impl Grants {
     pub(crate) fn rebuild(
         &mut self,
         locks: &mut Locks,
-        queues: &Queues,
+        queues: &WaitQueues,
         sessions: &mut Sessions,
     ) -> AuditResult {
         ensure(self.table.rebuild_index(), "a grant is found by its fence")?;
@@ -322,7 +324,7 @@ impl Grants {
         let mut grants: Vec<(Fence, Ref<Grant>)> = grants.collect();
         grants.sort_unstable_by_key(|(fence, at)| (*fence, at.raw()));
         for (_, at) in grants {
-            self.set_timer(at);
+            self.set_expiry_timer(at);
             self.link_into_session(at, sessions);
         }
         let holds = self.holds.iter();
@@ -333,7 +335,7 @@ impl Grants {
             hold.next = self.table.at_mut(hold.grant).holds.replace(*at);
         }
         for at in holds {
-            self.join_holders(at, locks, queues);
+            self.append_to_lock_holders(at, locks, queues);
         }
         Ok(())
     }

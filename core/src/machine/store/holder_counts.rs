@@ -87,7 +87,7 @@ impl PackedMode {
         }
     }
 
-    fn table_index(self) -> usize {
+    fn compatibility_index(self) -> usize {
         usize::try_from(self.0).unwrap_or(MODES)
     }
 }
@@ -99,8 +99,8 @@ const COMPATIBLE_MODES: [u8; MODES] = [
 
 /// Whether two modes may be held together. Permits may, within the capacity.
 pub(in crate::machine) fn are_compatible(a: PackedMode, b: PackedMode) -> bool {
-    match (COMPATIBLE_MODES.get(a.table_index()), b.permits()) {
-        (Some(beside), None) => beside >> b.table_index() & 1 == 1,
+    match (COMPATIBLE_MODES.get(a.compatibility_index()), b.permits()) {
+        (Some(beside), None) => beside >> b.compatibility_index() & 1 == 1,
         (None, Some(_)) => true,
         (Some(_), Some(_)) | (None, None) => false,
     }
@@ -109,10 +109,10 @@ pub(in crate::machine) fn are_compatible(a: PackedMode, b: PackedMode) -> bool {
 /// Whether a holder in one mode also has the rights of the other. That is so if every mode that is
 /// compatible with the first is compatible with the second. Permits cover nothing, because each
 /// claim takes its own.
-pub(in crate::machine) fn covers(held: PackedMode, requested: PackedMode) -> bool {
+pub(in crate::machine) fn mode_covers(held: PackedMode, requested: PackedMode) -> bool {
     match (
-        COMPATIBLE_MODES.get(held.table_index()),
-        COMPATIBLE_MODES.get(requested.table_index()),
+        COMPATIBLE_MODES.get(held.compatibility_index()),
+        COMPATIBLE_MODES.get(requested.compatibility_index()),
     ) {
         (Some(held), Some(requested)) => held & !requested == 0,
         (Some(_) | None, Some(_) | None) => false,
@@ -142,7 +142,7 @@ impl Mode {
         let both = [self, other].map(PackedMode::from_mode);
         let covered = |mode: &Self| {
             both.iter()
-                .all(|one| covers(*one, PackedMode::from_mode(*mode)))
+                .all(|one| mode_covers(*one, PackedMode::from_mode(*mode)))
         };
         BY_STRENGTH.into_iter().find(covered).unwrap_or(self)
     }
@@ -194,15 +194,15 @@ impl HolderCounts {
         }
     }
 
-    fn adjust(&mut self, packed_mode: PackedMode, change: impl Fn(u64) -> Option<u64>) {
+    fn adjust_for_mode(&mut self, packed_mode: PackedMode, change: impl Fn(u64) -> Option<u64>) {
         let changed = match (&mut *self, packed_mode.permits()) {
-            (Self::Modes(counts), None) => {
-                counts.get_mut(packed_mode.table_index()).and_then(|count| {
+            (Self::Modes(counts), None) => counts
+                .get_mut(packed_mode.compatibility_index())
+                .and_then(|count| {
                     let changed = change(u64::from(*count))?;
                     *count = u32::try_from(changed).ok()?;
                     Some(())
-                })
-            }
+                }),
             (Self::Permits { taken, .. }, Some(_)) => change(*taken).map(|changed| {
                 *taken = changed;
             }),
@@ -216,13 +216,13 @@ impl HolderCounts {
 
     pub(in crate::machine) fn add(&mut self, packed_mode: PackedMode) {
         let n = u64::from(packed_mode.permits().unwrap_or(1));
-        self.adjust(packed_mode, |count| count.checked_add(n));
+        self.adjust_for_mode(packed_mode, |count| count.checked_add(n));
     }
 
     /// Returns true if the record is no longer needed.
     pub(in crate::machine) fn remove(&mut self, packed_mode: PackedMode) -> bool {
         let n = u64::from(packed_mode.permits().unwrap_or(1));
-        self.adjust(packed_mode, |count| count.checked_sub(n));
+        self.adjust_for_mode(packed_mode, |count| count.checked_sub(n));
         match self {
             Self::Modes([shared @ .., _]) => shared.iter().all(|count| *count == 0),
             Self::Permits { .. } => false,
@@ -258,17 +258,20 @@ impl ConversionCounts {
     ) {
         let counted = match old.permits() {
             Some(n) => change(self.held, n.into()).map(|held| self.held = held),
-            None => self.targets.get_mut(new.table_index()).and_then(|count| {
-                let changed = change(u64::from(*count), 1)?;
-                *count = u32::try_from(changed).ok()?;
-                Some(())
-            }),
+            None => self
+                .targets
+                .get_mut(new.compatibility_index())
+                .and_then(|count| {
+                    let changed = change(u64::from(*count), 1)?;
+                    *count = u32::try_from(changed).ok()?;
+                    Some(())
+                }),
         };
         assert!(counted.is_some(), "a conversion is counted once");
     }
 
     /// Whether a conversion waits for holders in this mode.
-    pub(in crate::machine) fn is_waiting_for(&self, held: PackedMode) -> bool {
+    pub(in crate::machine) fn is_blocked_by_mode(&self, held: PackedMode) -> bool {
         let mut targets = (0..).zip(&self.targets);
         targets.any(|(mode, count)| *count > 0 && !are_compatible(PackedMode(mode), held))
     }
@@ -282,7 +285,7 @@ impl ConversionCounts {
 impl Machine {
     /// Whether the first claim of a queue could get the lock, or a holder `packed_mode` instead of its
     /// `old` one.
-    pub(in crate::machine) fn can_admit(
+    pub(in crate::machine) fn can_lock_admit_mode(
         &self,
         lock: &Lock,
         packed_mode: PackedMode,
@@ -291,7 +294,7 @@ impl Machine {
         match self.locks.holder_counts(lock) {
             Some(counts) => counts.can_admit(packed_mode, old),
             None => {
-                let is_its_own = old.is_some() || !self.queues.is_taken(lock);
+                let is_its_own = old.is_some() || !self.queues.is_held_or_offered(lock);
                 is_its_own || are_compatible(PackedMode::EXCLUSIVE, packed_mode)
             }
         }

@@ -4,14 +4,14 @@
 //! have items, and are derived from those. Their slots differ between servers, so no order depends on
 //! them.
 
-use super::per_zone::ZoneCounts;
+use super::zone_counts::ZoneCounts;
 use crate::base::hash::hash64;
 use crate::base::ids::{ItemId, ZoneId};
 use crate::base::limits::SELECTORS_MAX;
 use crate::base::time::ClusterTime;
 use crate::collections::hash_index::NameHasher;
 use crate::collections::named_table::NamedTable;
-use crate::collections::table::{Ref, Table};
+use crate::collections::record_table::{Ref, Table};
 use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::work_queue::{Item, ItemState};
 use crate::protocol::key::Key;
@@ -30,7 +30,7 @@ mod ready_channels;
 mod worker_verdicts;
 
 pub(in crate::machine) use blocked_channels::{
-    ChannelGroup, LockAvailability, ReopenScope, Reopening,
+    ChannelGroup, GroupReopening, LockAvailability, ReopenScope,
 };
 pub(in crate::machine) use ready_channels::{ChannelWalk, WalkPosition};
 pub(in crate::machine) use worker_verdicts::{
@@ -75,7 +75,7 @@ pub(in crate::machine) struct WorkQueue {
     /// The groups by the key of their lock.
     groups: BTreeMap<Key, Ref<ChannelGroup>>,
     /// The slots of the groups.
-    groups_by_room: BTreeSet<(LockAvailability, u32)>,
+    by_availability: BTreeSet<(LockAvailability, u32)>,
 }
 
 /// What a queue contains.
@@ -117,33 +117,33 @@ pub(in crate::machine) struct Items {
     /// The channels of each group, by its slot.
     parked: BTreeMap<u32, ReadyChannels>,
     group_index: BTreeSet<GroupEntry>,
-    reopenings: Table<Reopening>,
-    pending: BTreeMap<Reopening, Ref<Reopening>>,
+    reopenings: Table<GroupReopening>,
+    reopening_index: BTreeMap<GroupReopening, Ref<GroupReopening>>,
     kinds: Table<WorkerKinds>,
     kinds_by_zone: BTreeMap<ZoneId, Ref<WorkerKinds>>,
 }
 
 tables!(Items in items: NamedTable<Item> {
-    Item in table, RoundRobinCursor in cursors, ChannelGroup in groups, Reopening in reopenings,
+    Item in table, RoundRobinCursor in cursors, ChannelGroup in groups, GroupReopening in reopenings,
     WorkerKinds in kinds; channels, queues
 });
 
 impl ItemCounts {
     fn adjust(&mut self, item: &Item, change: fn(usize, usize) -> usize) {
         self.items = change(self.items, 1);
-        self.bytes = change(self.bytes, item.size());
+        self.bytes = change(self.bytes, item.quota_bytes());
         self.taken = change(self.taken, (item.state == ItemState::Taken).into());
         self.failed = change(self.failed, (item.state == ItemState::Failed).into());
     }
 }
 
 impl WorkQueue {
-    pub(crate) const fn counts(&self) -> ItemCounts {
+    pub(crate) const fn item_counts(&self) -> ItemCounts {
         self.counts
     }
 
     /// The number of channels whose next item waits for a worker.
-    pub(crate) const fn ready_count(&self) -> usize {
+    pub(crate) const fn ready_channel_count(&self) -> usize {
         self.ready
     }
 
@@ -209,7 +209,7 @@ impl Items {
     }
 
     /// The next items of the ready channels of a queue that are in none of its groups, or in one of these.
-    pub(crate) fn walk_ready<'a>(
+    pub(crate) fn walk_ready_channels<'a>(
         &'a self,
         queue: &'a WorkQueue,
         groups: &[Ref<ChannelGroup>],
@@ -236,10 +236,10 @@ impl Items {
     }
 
     /// Where a walk comes to an item. `None` unless it is the next one of a ready channel.
-    pub(crate) fn position_in(&self, walk: ChannelWalk, item: &Item) -> Option<WalkPosition> {
+    pub(crate) fn position_in_walk(&self, walk: ChannelWalk, item: &Item) -> Option<WalkPosition> {
         let channel = item.channel.as_bytes();
-        let next = self.next_item(self.channels.find(item.zone, channel)?)?;
-        (next.id == item.id).then(|| next.position_in(walk, hash64(channel)))
+        let next = self.next_ready_item(self.channels.find(item.zone, channel)?)?;
+        (next.id == item.id).then(|| next.position_in_walk(walk, hash64(channel)))
     }
 
     /// The hash at which the round robin of the workers with this key continues.
@@ -290,15 +290,19 @@ impl Items {
     }
 
     /// Changes the marks of the next item of a ready channel.
-    pub(crate) fn update_marks(&mut self, at: Ref<Item>, change: impl FnOnce(&mut SearchMarks)) {
+    pub(crate) fn update_search_marks(
+        &mut self,
+        at: Ref<Item>,
+        change: impl FnOnce(&mut SearchMarks),
+    ) {
         let channel = self.ensure_channel(at);
         self.edit_channel(channel, |items| change(&mut items.table.at_mut(at).marks));
     }
 
     /// Forgets which workers accept a channel, because its taints change.
-    pub(crate) fn forget_verdicts(&mut self, zone: ZoneId, channel: &[u8]) {
+    pub(crate) fn clear_worker_verdicts(&mut self, zone: ZoneId, channel: &[u8]) {
         if let Some(first) = self.first_in_channel(zone, channel) {
-            self.update_marks(first, |marks| marks.verdicts = WorkerVerdicts::default());
+            self.update_search_marks(first, |marks| marks.verdicts = WorkerVerdicts::default());
         }
     }
 
@@ -321,7 +325,7 @@ impl Items {
             queue.all.remove(&id);
             queue.open.remove(&id);
         });
-        self.forget_kinds_if_empty(zone);
+        self.clear_unused_worker_kinds(zone);
     }
 
     /// The channel of an item. It is added if there is none, as for a failed item.
@@ -355,9 +359,9 @@ impl Items {
 
     /// Changes the items of a channel, and then its position among the ready channels.
     fn edit_channel(&mut self, at: Ref<Channel>, edit: impl FnOnce(&mut Self)) {
-        let before = self.next_item(at);
+        let before = self.next_ready_item(at);
         edit(self);
-        let after = self.next_item(at);
+        let after = self.next_ready_item(at);
         if before != after {
             self.reindex_channel(at, before.as_ref(), after.as_ref());
         }
@@ -371,7 +375,7 @@ impl Items {
         before: Option<&NextItem>,
         after: Option<&NextItem>,
     ) {
-        self.channels.count_visits(RELIST_VISITS);
+        self.channels.add_index_visits(RELIST_VISITS);
         let channel = self.channels.at(at);
         let (hash, queue) = (
             hash64(channel.key.as_bytes()),
@@ -400,7 +404,7 @@ impl Items {
     }
 
     /// `None` if the channel is not ready.
-    fn next_item(&self, channel: Ref<Channel>) -> Option<NextItem> {
+    fn next_ready_item(&self, channel: Ref<Channel>) -> Option<NextItem> {
         let (_, &at) = self.channels.at(channel).items.first_key_value()?;
         let item = self.table.at(at);
         (item.state == ItemState::Waiting).then(|| NextItem {
@@ -418,7 +422,7 @@ impl Items {
         let (item, channel) = (self.table.at(at), self.channels.at_mut(channel));
         let queue = self.queues.at_mut(channel.queue);
         queue.counts.adjust(item, |sum, own| sum + own);
-        self.bytes.add(item.zone, item.size());
+        self.bytes.add(item.zone, item.quota_bytes());
         if let Some(position) = item.channel_position() {
             channel.items.insert(position, at);
             if !was_open {
@@ -438,7 +442,7 @@ impl Items {
         let (item, channel) = (self.table.at(at), self.channels.at_mut(channel));
         let queue = self.queues.at_mut(channel.queue);
         queue.counts.adjust(item, |sum, own| sum - own);
-        self.bytes.subtract(item.zone, item.size());
+        self.bytes.subtract(item.zone, item.quota_bytes());
         let position = item.channel_position();
         position.is_some_and(|position| channel.items.remove(&position).is_some())
     }
@@ -469,23 +473,23 @@ impl Items {
         }
         for (at, item) in self.table.iter() {
             ensure(
-                self.has_valid_marks(at, item),
+                self.has_valid_search_marks(at, item),
                 "a ready channel has the marks",
             )?;
         }
         let all: Vec<Ref<Channel>> = self.channels.iter().map(|(at, _)| at).collect();
         for at in all {
-            self.reindex_channel(at, None, self.next_item(at).as_ref());
+            self.reindex_channel(at, None, self.next_ready_item(at).as_ref());
         }
         self.rebuild_groups()?;
-        self.rebuild_kinds()?;
+        self.rebuild_worker_kinds()?;
         let mut cursors = self.cursors.iter();
         let have_queues = cursors.all(|(_, it)| self.queue(it.zone, &it.queue).is_some());
         ensure(have_queues, "a queue without items has no cursor")
     }
 
     /// Whether an item has no marks, or is the next one of a ready channel in a group of its queue.
-    fn has_valid_marks(&self, at: Ref<Item>, item: &Item) -> bool {
+    fn has_valid_search_marks(&self, at: Ref<Item>, item: &Item) -> bool {
         let is_own =
             |group: &ChannelGroup| group.zone == item.zone && *group.queue == *item.channel.queue();
         let group = item.marks.group;
@@ -500,7 +504,10 @@ impl Items {
         let is_timed = |item: &Item| item.state.is_timed();
         let is_sound = self.table.is_consistent(is_timed);
         ensure(is_sound, "an item is found, and its state ends in time")?;
-        let sizes = self.table.iter().map(|(_, item)| (item.zone, item.size()));
+        let sizes = self
+            .table
+            .iter()
+            .map(|(_, item)| (item.zone, item.quota_bytes()));
         ensure(
             self.bytes.matches_sums(sizes),
             "zones count the bytes of items",
@@ -523,7 +530,8 @@ impl Items {
             other.is_some_and(|other| own.is_equivalent_to(other))
         });
         let are_indexed = self.parked.len() == again.parked.len()
-            && (&self.group_index, &self.pending) == (&again.group_index, &again.pending)
+            && (&self.group_index, &self.reopening_index)
+                == (&again.group_index, &again.reopening_index)
             && self.kinds_by_zone == again.kinds_by_zone;
         ensure(is_same && are_indexed, "a group knows its channels")?;
         let is_same = self.queues().all(|own| {
@@ -531,7 +539,7 @@ impl Items {
             other.is_some_and(|it| {
                 (it.counts, &it.open, it.ready) == (own.counts, &own.open, own.ready)
                     && (&it.all, &it.groups) == (&own.all, &own.groups)
-                    && it.groups_by_room == own.groups_by_room
+                    && it.by_availability == own.by_availability
                     && own.ungrouped.is_equivalent_to(&it.ungrouped)
             })
         });

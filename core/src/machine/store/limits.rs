@@ -5,13 +5,13 @@
 //! cost does not depend on the number of limits. A node is known by the hash of its path alone: a
 //! collision costs a needless step, and changes no result.
 
-use super::per_zone::ZoneCounts;
+use super::zone_counts::ZoneCounts;
 use crate::base::ids::ZoneId;
 use crate::base::limits::CLAIM_LIMITS_MAX;
-use crate::base::name_pairs::RawPair;
+use crate::base::raw_key_pairs::RawPair;
 use crate::collections::hash_index::{HashIndex, NameHasher};
 use crate::collections::named_table::NamedTable;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::limit::Limit;
 use crate::protocol::answer::{Refusal, Table};
@@ -26,22 +26,22 @@ const USUAL_LIMITS: usize = 16;
 
 /// The limits and overrides of all zones.
 #[derive(Debug, Default)]
-pub(in crate::machine) struct LimitRules {
+pub(in crate::machine) struct LimitStore {
     table: NamedTable<Limit>,
     /// The limits by the path of their group.
     by_path: HashIndex<Limit>,
     /// The hashes of the nodes with further steps, each with the number of limits below it.
-    inner: HashTable<(u64, u32)>,
+    inner_nodes: HashTable<(u64, u32)>,
     /// The slots of the overrides of each limit that has some, by the slot of the limit.
     overrides: BTreeMap<u32, BTreeSet<u32>>,
     counts: ZoneCounts,
 }
 
-tables!(LimitRules in rules: NamedTable<Limit> { Limit in table });
+tables!(LimitStore in limit_store: NamedTable<Limit> { Limit in table });
 
 /// The path of the root of a trie: that of the overrides of a limit, or that of all limits. No name of
 /// a pair begins with the byte ff.
-fn root_path(overridden: Option<&str>) -> Vec<u8> {
+fn trie_root_path(overridden: Option<&str>) -> Vec<u8> {
     let mut path = Vec::with_capacity(128);
     if let Some(limit) = overridden {
         path.push(0xff);
@@ -52,8 +52,8 @@ fn root_path(overridden: Option<&str>) -> Vec<u8> {
 }
 
 /// The hashes of the nodes between the root and a limit, and that of its own node.
-fn path_hashes(hasher: NameHasher, limit: &Limit) -> (Vec<u64>, u64) {
-    let (mut path, mut before) = (root_path(limit.overridden_name()), Vec::new());
+fn trie_path_hashes(hasher: NameHasher, limit: &Limit) -> (Vec<u64>, u64) {
+    let (mut path, mut before) = (trie_root_path(limit.overridden_name()), Vec::new());
     for pair in limit.group.raw_pairs() {
         pair.encode(&mut path);
         before.push(hasher.hash(limit.zone, &path));
@@ -71,8 +71,7 @@ pub(in crate::machine) struct ApplicableLimit<'r> {
     pub(in crate::machine) is_replaced: bool,
 }
 
-/// A search in one trie.
-struct GroupSearch<'a, 'r> {
+struct TrieSearch<'a, 'r> {
     zone: ZoneId,
     overridden: Option<&'r str>,
     /// All pairs of the claim.
@@ -85,7 +84,7 @@ struct GroupSearch<'a, 'r> {
     found: &'a mut Vec<ApplicableLimit<'r>>,
 }
 
-impl LimitRules {
+impl LimitStore {
     pub(crate) fn new(hasher: NameHasher) -> Self {
         Self {
             table: NamedTable::new(hasher),
@@ -98,11 +97,12 @@ impl LimitRules {
         self.counts.get(zone)
     }
 
-    fn is_inner_node(&self, hash: u64) -> bool {
-        self.inner.find(hash, |(node, _)| *node == hash).is_some()
+    fn is_inner_trie_node(&self, hash: u64) -> bool {
+        self.inner_nodes
+            .find(hash, |(node, _)| *node == hash)
+            .is_some()
     }
 
-    /// Whether a limit has overrides.
     pub(crate) fn has_overrides(&self, limit: &Limit) -> bool {
         let at = self.table.find(limit.zone, &limit.name);
         at.is_some_and(|at| self.overrides.contains_key(&at.raw()))
@@ -115,7 +115,7 @@ impl LimitRules {
             .map(Ref::raw)
     }
 
-    fn limit_at_node(
+    fn limit_at_trie_node(
         &self,
         hash: u64,
         zone: ZoneId,
@@ -132,9 +132,9 @@ impl LimitRules {
 
     /// The limit with the same group, or the override of the same limit with the same group.
     pub(crate) fn find_same_group(&self, limit: &Limit) -> Option<&Limit> {
-        let (_, hash) = path_hashes(self.hasher(), limit);
+        let (_, hash) = trie_path_hashes(self.hasher(), limit);
         let group = limit.group.as_key().as_bytes();
-        let found = self.limit_at_node(hash, limit.zone, limit.overridden_name(), group);
+        let found = self.limit_at_trie_node(hash, limit.zone, limit.overridden_name(), group);
         found.map(|at| self.table.at(at))
     }
 
@@ -151,7 +151,9 @@ impl LimitRules {
         }
         let table = Table::Applying;
         let are_few = found.len() <= CLAIM_LIMITS_MAX;
-        are_few.then_some(found).ok_or(Refusal::Quota { what: table })
+        are_few
+            .then_some(found)
+            .ok_or(Refusal::Quota { what: table })
     }
 
     fn search_trie<'r>(
@@ -160,8 +162,8 @@ impl LimitRules {
         pairs: &[u8],
         found: &mut Vec<ApplicableLimit<'r>>,
     ) {
-        let path = root_path(overridden);
-        let mut search = GroupSearch {
+        let path = trie_root_path(overridden);
+        let mut search = TrieSearch {
             zone,
             overridden,
             pairs,
@@ -170,11 +172,11 @@ impl LimitRules {
             matched: Vec::new(),
             found,
         };
-        self.descend(&mut search, pairs);
+        self.descend_trie(&mut search, pairs);
     }
 
     /// Tries each pair of `later` as the next step, with any value and with its own.
-    fn descend<'a, 'r>(&'r self, search: &mut GroupSearch<'a, 'r>, mut later: &'a [u8]) {
+    fn descend_trie<'a, 'r>(&'r self, search: &mut TrieSearch<'a, 'r>, mut later: &'a [u8]) {
         let len = search.path.len();
         while let Some(pair) = RawPair::take_first(&mut later)
             && search.found.len() <= CLAIM_LIMITS_MAX
@@ -185,11 +187,13 @@ impl LimitRules {
                 step.encode(&mut search.path);
                 let hash = self.hasher().hash(search.zone, &search.path);
                 let group = search.path.get(search.root..).unwrap_or_default();
-                if let Some(at) = self.limit_at_node(hash, search.zone, search.overridden, group) {
-                    self.add_found(search, at);
+                if let Some(at) =
+                    self.limit_at_trie_node(hash, search.zone, search.overridden, group)
+                {
+                    self.collect_limit_and_overrides(search, at);
                 }
-                if self.is_inner_node(hash) {
-                    self.descend(search, later);
+                if self.is_inner_trie_node(hash) {
+                    self.descend_trie(search, later);
                 }
                 search.path.truncate(len);
             }
@@ -198,11 +202,11 @@ impl LimitRules {
     }
 
     /// Adds the limit that a search has reached, and those of its overrides that apply.
-    fn add_found<'r>(&'r self, search: &mut GroupSearch<'_, 'r>, at: Ref<Limit>) {
+    fn collect_limit_and_overrides<'r>(&'r self, search: &mut TrieSearch<'_, 'r>, at: Ref<Limit>) {
         let (limit, own) = (self.table.at(at), search.found.len());
         search.found.push(ApplicableLimit {
             limit,
-            counter: Key::for_counter(&limit.name, search.matched.iter().copied()),
+            counter: Key::for_limit_counter(&limit.name, search.matched.iter().copied()),
             is_replaced: false,
         });
         if self.overrides.contains_key(&at.raw()) {
@@ -228,11 +232,13 @@ impl LimitRules {
             self.overrides.entry(limit).or_default().insert(at.raw());
         }
         let (table, hasher) = (&self.table, self.table.hasher());
-        let (before, own) = path_hashes(hasher, table.at(at));
+        let (before, own) = trie_path_hashes(hasher, table.at(at));
         self.by_path
-            .insert(own, at, |at| path_hashes(hasher, table.at(at)).1);
+            .insert(own, at, |at| trie_path_hashes(hasher, table.at(at)).1);
         for hash in before {
-            let node = self.inner.entry(hash, |node| node.0 == hash, |node| node.0);
+            let node = self
+                .inner_nodes
+                .entry(hash, |node| node.0 == hash, |node| node.0);
             node.or_insert((hash, 0)).get_mut().1 += 1;
         }
         self.counts.add(table.at(at).zone, 1);
@@ -256,10 +262,12 @@ impl LimitRules {
                 self.overrides.remove(&slot);
             }
         }
-        let (before, own) = path_hashes(self.hasher(), &limit);
+        let (before, own) = trie_path_hashes(self.hasher(), &limit);
         self.by_path.remove(own, at);
         for hash in before {
-            let node = self.inner.entry(hash, |node| node.0 == hash, |node| node.0);
+            let node = self
+                .inner_nodes
+                .entry(hash, |node| node.0 == hash, |node| node.0);
             let Entry::Occupied(mut node) = node else {
                 panic!("the nodes that lead to a limit are counted");
             };
@@ -304,7 +312,7 @@ impl LimitRules {
         let steps: usize = all()
             .map(|limit| limit.group.raw_pairs().skip(1).count())
             .sum();
-        let counted: u32 = self.inner.iter().map(|(_, count)| count).sum();
+        let counted: u32 = self.inner_nodes.iter().map(|(_, count)| count).sum();
         let are_counted = usize::try_from(counted) == Ok(steps);
         ensure(are_counted, "the nodes that lead to a limit are counted")?;
         ensure(

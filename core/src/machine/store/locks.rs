@@ -1,10 +1,10 @@
 //! The locks that are held or waited for, and how they are shared.
 
-use super::Queues;
+use super::WaitQueues;
 use crate::base::ids::ZoneId;
 use crate::collections::hash_index::NameHasher;
 use crate::collections::named_table::NamedTable;
-use crate::collections::table::{Ref, Table};
+use crate::collections::record_table::{Ref, Table};
 use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::store::holder_counts::{HolderCounts, PackedMode};
 use crate::machine::store::records::Lock;
@@ -75,7 +75,7 @@ impl Locks {
     }
 
     /// The key of a lock, with the mode of one of its holds or queue entries.
-    pub(crate) fn part(&self, at: Ref<Lock>, packed_mode: PackedMode) -> Part {
+    pub(crate) fn to_lock_part(&self, at: Ref<Lock>, packed_mode: PackedMode) -> Part {
         let lock = self.table.at(at);
         let (key, mode) = (Key::copied(&lock.key), self.mode_of(lock, packed_mode));
         Part { key, mode }
@@ -83,31 +83,36 @@ impl Locks {
 
     /// Counts a new holder, or a claim that is offered the lock. It must be called before that one
     /// is added to the holders or to the offered part of the queue.
-    pub(super) fn count_holder(&mut self, at: Ref<Lock>, packed_mode: PackedMode, queues: &Queues) {
+    pub(super) fn add_to_holder_counts(
+        &mut self,
+        at: Ref<Lock>,
+        packed_mode: PackedMode,
+        queues: &WaitQueues,
+    ) {
         let lock = self.table.at(at);
         let counts = match lock.counts {
             Some(counts) => counts,
             None if packed_mode == PackedMode::EXCLUSIVE => return,
-            None => self.attach_holder_counts(at, HolderCounts::for_modes(queues.is_taken(lock))),
+            None => self
+                .attach_holder_counts(at, HolderCounts::for_modes(queues.is_held_or_offered(lock))),
         };
         self.counts.at_mut(counts).add(packed_mode);
     }
 
     /// Removes a holder or an offer from the counts.
-    pub(super) fn uncount_holder(&mut self, at: Ref<Lock>, packed_mode: PackedMode) {
+    pub(super) fn subtract_from_holder_counts(&mut self, at: Ref<Lock>, packed_mode: PackedMode) {
         let counts = self.table.at(at).counts;
         if counts.is_some_and(|counts| self.counts.at_mut(counts).remove(packed_mode)) {
             self.remove_holder_counts(at);
         }
     }
 
-    /// Changes the mode of a holder.
     pub(super) fn change_holder_mode(&mut self, at: Ref<Lock>, old: PackedMode, new: PackedMode) {
         let counts = self.table.at(at).counts;
         let counts =
             counts.unwrap_or_else(|| self.attach_holder_counts(at, HolderCounts::for_modes(true)));
         self.counts.at_mut(counts).add(new);
-        self.uncount_holder(at, old);
+        self.subtract_from_holder_counts(at, old);
     }
 
     /// Sets the capacity of a lock that is unused or shared by permits.
@@ -137,12 +142,12 @@ impl Locks {
 
     /// Removes what is not needed any more: an empty queue, the capacity of an unused lock, and
     /// the lock itself.
-    pub(crate) fn remove_if_unused(&mut self, at: Ref<Lock>, queues: &mut Queues) {
+    pub(crate) fn remove_if_unused(&mut self, at: Ref<Lock>, queues: &mut WaitQueues) {
         let queue = self.table.at(at).queue;
         if queue.is_some_and(|queue| queues.remove_if_idle(queue)) {
             self.table.at_mut(at).queue = None;
         }
-        if !queues.is_used(self.table.at(at)) {
+        if !queues.is_held_or_awaited(self.table.at(at)) {
             self.remove_holder_counts(at);
             if self.table.at(at).queue.is_none() {
                 self.table.remove(at);

@@ -1,6 +1,6 @@
 //! The data on locks, and its size in each zone.
 
-use super::per_zone::ZoneCounts;
+use super::zone_counts::ZoneCounts;
 use crate::collections::hash_index::NameHasher;
 use crate::collections::named_table::NamedTable;
 use crate::machine::integrity::audit::{AuditResult, ensure};
@@ -24,17 +24,21 @@ impl Metadata {
     /// Whether the zone stays within `bytes_max` if `new` replaces the data on its lock. Data that
     /// does not grow always fits.
     pub(crate) fn is_within_quota(&self, new: &LockMetadata, bytes_max: usize) -> bool {
-        let old = self.get(new.zone, &new.key).map_or(0, LockMetadata::size);
-        new.size() <= old || self.bytes.get(new.zone) - old + new.size() <= bytes_max
+        let old = self
+            .get(new.zone, &new.key)
+            .map_or(0, LockMetadata::quota_bytes);
+        new.quota_bytes() <= old || self.bytes.get(new.zone) - old + new.quota_bytes() <= bytes_max
     }
 
     /// Replaces the data on a lock. Empty data has no record.
     pub(crate) fn put(&mut self, new: LockMetadata) {
         let old = self.table.find(new.zone, &new.key);
-        self.bytes.add(new.zone, new.size());
-        self.bytes
-            .subtract(new.zone, old.map_or(0, |at| self.table.at(at).size()));
-        match (old, new.size()) {
+        self.bytes.add(new.zone, new.quota_bytes());
+        self.bytes.subtract(
+            new.zone,
+            old.map_or(0, |at| self.table.at(at).quota_bytes()),
+        );
+        match (old, new.quota_bytes()) {
             (None, 0) => {}
             (None, _) => _ = self.table.insert(new),
             (Some(at), 0) => _ = self.table.remove(at),
@@ -45,7 +49,7 @@ impl Metadata {
     /// Builds index and counts, after a snapshot was read.
     pub(crate) fn rebuild(&mut self) -> AuditResult {
         for (_, data) in self.table.iter() {
-            self.bytes.add(data.zone, data.size());
+            self.bytes.add(data.zone, data.quota_bytes());
         }
         ensure(
             self.table.rebuild_index(),
@@ -55,7 +59,10 @@ impl Metadata {
 
     /// Checks index and counts.
     pub(crate) fn audit(&self) -> AuditResult {
-        let sizes = self.table.iter().map(|(_, data)| (data.zone, data.size()));
+        let sizes = self
+            .table
+            .iter()
+            .map(|(_, data)| (data.zone, data.quota_bytes()));
         ensure(
             self.bytes.matches_sums(sizes),
             "zones count what is written",

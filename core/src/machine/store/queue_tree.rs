@@ -7,7 +7,7 @@
 
 use super::records::QueueEntry;
 use crate::base::hash::hash64;
-use crate::collections::table::{Ref, Table};
+use crate::collections::record_table::{Ref, Table};
 
 type EntryTable = Table<QueueEntry>;
 type EntryRef = Ref<QueueEntry>;
@@ -15,7 +15,7 @@ type EntryRef = Ref<QueueEntry>;
 /// The links of an entry in the tree of its queue.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::machine) struct TreeLinks {
-    above: Option<EntryRef>,
+    parent: Option<EntryRef>,
     before: Option<EntryRef>,
     after: Option<EntryRef>,
     /// The size of the subtree, including this entry.
@@ -42,7 +42,7 @@ impl TreeLinks {
     /// The links of an entry that is in no queue.
     pub(in crate::machine) const fn unlinked() -> Self {
         Self {
-            above: None,
+            parent: None,
             before: None,
             after: None,
             count: 1,
@@ -100,7 +100,7 @@ pub(in crate::machine) fn rank(entries: &EntryTable, at: EntryRef) -> u32 {
     let mut node = entries.at(at).node;
     let mut before = subtree_len(entries, node.before);
     let mut here = at;
-    while let Some(above) = node.above {
+    while let Some(above) = node.parent {
         node = entries.at(above).node;
         if node.after == Some(here) {
             before += subtree_len(entries, node.before) + 1;
@@ -124,7 +124,7 @@ pub(in crate::machine) fn neighbour(
     }
     let mut here = at;
     loop {
-        let above = node.above?;
+        let above = node.parent?;
         node = entries.at(above).node;
         if node.child(side) != Some(here) {
             return Some(above);
@@ -135,7 +135,7 @@ pub(in crate::machine) fn neighbour(
 
 /// The last entry for which `is_before` is true. It must be true for all entries up to some point,
 /// and false after it.
-pub(in crate::machine) fn last_where(
+pub(in crate::machine) fn last_matching(
     entries: &EntryTable,
     root: Option<EntryRef>,
     is_before: impl Fn(&QueueEntry) -> bool,
@@ -178,7 +178,7 @@ pub(in crate::machine) fn insert(
         }
     };
     set_child(entries, at, side, Some(new));
-    while let Some(above) = entries.at(new).node.above
+    while let Some(above) = entries.at(new).node.parent
         && heap_priority(above) < heap_priority(new)
     {
         rotate_up(entries, new);
@@ -203,21 +203,21 @@ pub(in crate::machine) fn remove(
         root = root_after_rotation(entries, root, heavier);
     }
     let node = core::mem::replace(&mut entries.at_mut(at).node, TreeLinks::unlinked());
-    let above = node.above?;
+    let above = node.parent?;
     let side = side_of(entries, above, at);
     *entries.at_mut(above).node.child_mut(side) = None;
     let mut next = Some(above);
     while let Some(at) = next {
         let node = &mut entries.at_mut(at).node;
         node.count -= 1;
-        next = node.above;
+        next = node.parent;
     }
     Some(root)
 }
 
 /// The root after a rotation lifted `lifted`, which is the root itself if nothing is above it.
 fn root_after_rotation(entries: &EntryTable, root: EntryRef, lifted: EntryRef) -> EntryRef {
-    match entries.at(lifted).node.above {
+    match entries.at(lifted).node.parent {
         Some(_) => root,
         None => lifted,
     }
@@ -235,23 +235,23 @@ fn side_of(entries: &EntryTable, above: EntryRef, at: EntryRef) -> Side {
 fn set_child(entries: &mut EntryTable, above: EntryRef, side: Side, below: Option<EntryRef>) {
     *entries.at_mut(above).node.child_mut(side) = below;
     if let Some(below) = below {
-        entries.at_mut(below).node.above = Some(above);
+        entries.at_mut(below).node.parent = Some(above);
     }
 }
 
 /// Rotates an entry with its parent. The order of the queue does not change.
 fn rotate_up(entries: &mut EntryTable, at: EntryRef) {
-    let Some(above) = entries.at(at).node.above else {
+    let Some(above) = entries.at(at).node.parent else {
         return;
     };
     let (side, node) = (side_of(entries, above, at), entries.at(above).node);
     let between = entries.at(at).node.child(side.opposite());
-    match node.above {
+    match node.parent {
         Some(top) => {
             let side = side_of(entries, top, above);
             set_child(entries, top, side, Some(at));
         }
-        None => entries.at_mut(at).node.above = None,
+        None => entries.at_mut(at).node.parent = None,
     }
     set_child(entries, above, side, between);
     set_child(entries, at, side.opposite(), Some(above));
@@ -270,7 +270,7 @@ pub(in crate::machine) fn is_consistent(entries: &EntryTable, root: Option<Entry
         let node = entries.at(at).node;
         let below = [node.before, node.after].into_iter().flatten();
         let is_heavier = |below: EntryRef| {
-            entries.at(below).node.above == Some(at) && heap_priority(below) <= heap_priority(at)
+            entries.at(below).node.parent == Some(at) && heap_priority(below) <= heap_priority(at)
         };
         let counted = subtree_len(entries, node.before) + subtree_len(entries, node.after) + 1;
         if node.count != counted || !below.into_iter().all(is_heavier) {

@@ -10,8 +10,8 @@ use super::queue_tree::TreeLinks;
 use crate::base::ids::{Fence, RequestId, RequestSeq, SessionId, TicketId, Version, ZoneId};
 use crate::base::limits::{GRACE, GRACE_INTERVAL};
 use crate::base::time::ClusterTime;
-use crate::collections::ring::RingLinks;
-use crate::collections::table::Ref;
+use crate::collections::circular_list::RingLinks;
+use crate::collections::record_table::Ref;
 use crate::machine::delivery::session_connections::SessionConnections;
 use crate::machine::delivery::waiter_presence::WaiterPresence;
 use crate::protocol::answer::Answer;
@@ -77,7 +77,7 @@ pub(in crate::machine) struct Grant {
 pub(in crate::machine) struct Hold {
     pub(in crate::machine) grant: Ref<Grant>,
     pub(in crate::machine) lock: Ref<Lock>,
-    pub(in crate::machine) beside: RingLinks<Hold>,
+    pub(in crate::machine) links: RingLinks<Hold>,
     /// The hold of the grant's next key.
     pub(in crate::machine) next: Option<Ref<Hold>>,
     pub(in crate::machine) packed_mode: PackedMode,
@@ -88,7 +88,7 @@ pub(in crate::machine) struct Hold {
 pub(in crate::machine) enum GrantState {
     Held(Expiry),
     /// A static grant that its client can ask for again, with the answers that its client may have.
-    Told(Box<GrantDelivery>),
+    Answered(Box<GrantDelivery>),
     /// An operator revoked it (rule 16).
     Revoked(Box<Revocation>),
     /// It was lost and has no holder. Until then it still excludes the claims that it excluded
@@ -104,7 +104,7 @@ pub(in crate::machine) enum Expiry {
     Lease(Lease),
     Session {
         session: Ref<Session>,
-        beside: RingLinks<Grant>,
+        links: RingLinks<Grant>,
     },
     /// Usually without an end.
     Static {
@@ -122,7 +122,7 @@ pub(in crate::machine) struct Lease {
     pub(in crate::machine) renewal: Option<u32>,
 }
 
-/// A static grant, and the requests that were answered with it (`delivery/undelivered.rs`).
+/// A static grant, and the requests that were answered with it (`delivery/undelivered_grants.rs`).
 #[derive(Clone, Debug)]
 pub(in crate::machine) struct GrantDelivery {
     pub(in crate::machine) expiry: Expiry,
@@ -151,7 +151,7 @@ pub(in crate::machine) struct WaitQueue {
     pub(in crate::machine) conversions: ConversionCounts,
     /// Whether the queue is in the work list: its first claim can be served, but the entry's budget
     /// was used up.
-    pub(in crate::machine) in_work: bool,
+    pub(in crate::machine) is_deferred: bool,
 }
 
 /// A claim that waits.
@@ -169,7 +169,7 @@ pub(in crate::machine) struct Ticket {
     pub(in crate::machine) offered: bool,
     /// Which servers have its clients, if it has no session or wants a static lock. `None` for
     /// claims from before the log recorded this.
-    pub(in crate::machine) callers: Option<Box<WaiterPresence>>,
+    pub(in crate::machine) presence: Option<Box<WaiterPresence>>,
     pub(in crate::machine) requester: Requester,
 }
 
@@ -177,7 +177,7 @@ pub(in crate::machine) struct Ticket {
 #[derive(Clone, Debug)]
 pub(in crate::machine) enum TicketAction {
     /// A new grant.
-    Take(GrantOptions),
+    Acquire(GrantOptions),
     /// Another share of what this grant holds. The grant stays unchanged until then.
     Convert(Ref<Grant>),
 }
@@ -185,7 +185,7 @@ pub(in crate::machine) enum TicketAction {
 /// What a claim asks for, except its locks.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(in crate::machine) struct GrantOptions {
-    pub(in crate::machine) life: Lifetime,
+    pub(in crate::machine) lifetime: Lifetime,
     pub(in crate::machine) holder: Box<[u8]>,
     pub(in crate::machine) reentrant: bool,
     pub(in crate::machine) delay_ms: u16,
@@ -193,7 +193,7 @@ pub(in crate::machine) struct GrantOptions {
     /// One of its locks is enough. After one was chosen, it no longer waits for the others.
     pub(in crate::machine) any: bool,
     /// The locks that an indirect claim named. Its queue entries are for those that the server found.
-    pub(in crate::machine) asked: Option<Box<LockSet>>,
+    pub(in crate::machine) requested: Option<Box<LockSet>>,
     /// The value that the grant writes on its first lock.
     pub(in crate::machine) value: Option<Box<[u8]>>,
     pub(in crate::machine) user: Option<Ref<User>>,
@@ -203,13 +203,13 @@ impl GrantOptions {
     /// A static grant without any option.
     pub(in crate::machine) fn plain() -> Self {
         Self {
-            life: Lifetime::Static,
+            lifetime: Lifetime::Static,
             holder: Box::default(),
             reentrant: false,
             delay_ms: 0,
             priority: 0,
             any: false,
-            asked: None,
+            requested: None,
             value: None,
             user: None,
         }
@@ -226,7 +226,7 @@ pub(in crate::machine) struct QueueEntry {
     pub(in crate::machine) next: Option<Ref<QueueEntry>>,
     pub(in crate::machine) packed_mode: PackedMode,
     /// For a conversion: the share of the lock that its grant holds now.
-    pub(in crate::machine) old: Option<PackedMode>,
+    pub(in crate::machine) held_mode: Option<PackedMode>,
 }
 
 /// The client that made the claim.
@@ -237,7 +237,7 @@ pub(in crate::machine) enum Requester {
     Session {
         session: Ref<Session>,
         seq: RequestSeq,
-        beside: RingLinks<Ticket>,
+        links: RingLinks<Ticket>,
     },
 }
 
@@ -263,7 +263,7 @@ pub(in crate::machine) struct Session {
     /// The servers that support the session, if it depends on its client's connections.
     pub(in crate::machine) connections: Option<Box<SessionConnections>>,
     /// Whether its client has several threads. While one of them waits, another can release locks.
-    pub(in crate::machine) threads: bool,
+    pub(in crate::machine) multithreaded: bool,
     /// Set when the session has ended and what it had is being removed.
     pub(in crate::machine) ending: Option<SessionEnding>,
     /// How many grants have joined it after they were made. This is no part of the agreed state.
@@ -313,12 +313,13 @@ pub(in crate::machine) struct KeyedRequest {
 /// What a retry is answered from.
 #[derive(Clone, Debug)]
 pub(in crate::machine) enum RequestOutcome {
-    /// The request is being decided.
-    Open,
+    Undecided,
     /// A grant, which may have ended since.
-    Granted { fence: Fence },
+    Granted {
+        fence: Fence,
+    },
     /// A ticket that still waits.
-    Waits(Ref<Ticket>),
+    Waiting(Ref<Ticket>),
     /// The most common final answer, stored without a box.
     Released {
         fence: Fence,
@@ -326,7 +327,7 @@ pub(in crate::machine) enum RequestOutcome {
         entered: u32,
     },
     /// Any other final answer.
-    Said(Box<Answer>),
+    Final(Box<Answer>),
 }
 
 /// A zone, which separates the locks of one tenant from all others.
@@ -356,7 +357,7 @@ pub(in crate::machine) struct FailoverGrace {
     /// Deadlines up to this time had passed.
     pub(in crate::machine) from: ClusterTime,
     pub(in crate::machine) until: ClusterTime,
-    pub(in crate::machine) given: Option<ClusterTime>,
+    pub(in crate::machine) started_at: Option<ClusterTime>,
 }
 
 impl FailoverGrace {
@@ -373,7 +374,7 @@ impl FailoverGrace {
     /// Called when a leader started: agreed time went from `before` to `now`.
     pub(in crate::machine) fn on_leader_started(&mut self, before: ClusterTime, now: ClusterTime) {
         if self
-            .given
+            .started_at
             .is_some_and(|started_at| now.since(started_at) < GRACE_INTERVAL)
         {
             return;
@@ -387,7 +388,7 @@ impl FailoverGrace {
         *self = Self {
             from,
             until: now.plus(GRACE),
-            given: Some(now),
+            started_at: Some(now),
         };
     }
 }
@@ -408,7 +409,7 @@ impl Grant {
     pub(in crate::machine) fn expiry(&self) -> Option<&Expiry> {
         match &self.state {
             GrantState::Held(expiry) => Some(expiry),
-            GrantState::Told(delivery) => Some(&delivery.expiry),
+            GrantState::Answered(delivery) => Some(&delivery.expiry),
             GrantState::Revoked(revoked) => Some(&revoked.expiry),
             GrantState::Lost { .. } => None,
         }
@@ -417,7 +418,7 @@ impl Grant {
     pub(in crate::machine) fn expiry_mut(&mut self) -> Option<&mut Expiry> {
         match &mut self.state {
             GrantState::Held(expiry) => Some(expiry),
-            GrantState::Told(delivery) => Some(&mut delivery.expiry),
+            GrantState::Answered(delivery) => Some(&mut delivery.expiry),
             GrantState::Revoked(revoked) => Some(&mut revoked.expiry),
             GrantState::Lost { .. } => None,
         }
@@ -427,12 +428,12 @@ impl Grant {
     pub(in crate::machine) fn revoked_until(&self) -> Option<ClusterTime> {
         match &self.state {
             GrantState::Revoked(revoked) => Some(revoked.until),
-            GrantState::Held(_) | GrantState::Told(_) | GrantState::Lost { .. } => None,
+            GrantState::Held(_) | GrantState::Answered(_) | GrantState::Lost { .. } => None,
         }
     }
 
     /// How long it lasts, as the client requested.
-    pub(in crate::machine) fn life(&self) -> Lifetime {
+    pub(in crate::machine) fn lifetime(&self) -> Lifetime {
         match self.expiry() {
             Some(Expiry::Lease(Lease { ttl_ms, .. })) => Lifetime::Lease {
                 ttl_ms: u64::from(*ttl_ms),
@@ -448,7 +449,7 @@ impl Grant {
     pub(in crate::machine) fn deadline(&self) -> ClusterTime {
         match &self.state {
             GrantState::Held(expiry) => expiry.deadline(),
-            GrantState::Told(delivery) => delivery.expiry.deadline(),
+            GrantState::Answered(delivery) => delivery.expiry.deadline(),
             GrantState::Revoked(revoked) => revoked.until.min(revoked.expiry.deadline()),
             GrantState::Lost { until } => *until,
         }
@@ -472,7 +473,7 @@ impl Ticket {
     /// The grant that the ticket converts.
     pub(in crate::machine) const fn converted_grant(&self) -> Option<Ref<Grant>> {
         match self.action {
-            TicketAction::Take(_) => None,
+            TicketAction::Acquire(_) => None,
             TicketAction::Convert(grant) => Some(grant),
         }
     }
@@ -480,13 +481,13 @@ impl Ticket {
     /// What the claim asks for. `None` for a conversion.
     pub(in crate::machine) const fn options(&self) -> Option<&GrantOptions> {
         match &self.action {
-            TicketAction::Take(options) => Some(options),
+            TicketAction::Acquire(options) => Some(options),
             TicketAction::Convert(_) => None,
         }
     }
 
     /// The key of the claim's request, if it has one.
-    pub(in crate::machine) const fn request(&self) -> Option<Ref<KeyedRequest>> {
+    pub(in crate::machine) const fn keyed_request(&self) -> Option<Ref<KeyedRequest>> {
         match self.requester {
             Requester::Key(request) => Some(request),
             Requester::Anonymous | Requester::Session { .. } => None,
@@ -504,7 +505,7 @@ impl Ticket {
     }
 
     /// The lock delay of the claim. A conversion uses that of its grant.
-    pub(in crate::machine) fn delay_ms(&self) -> u16 {
+    pub(in crate::machine) fn lock_delay_ms(&self) -> u16 {
         self.options().map_or(0, |options| options.delay_ms)
     }
 
@@ -514,24 +515,24 @@ impl Ticket {
     }
 
     /// Whether one of its locks is enough.
-    pub(in crate::machine) fn wants_any(&self) -> bool {
+    pub(in crate::machine) fn is_any_of_claim(&self) -> bool {
         self.options().is_some_and(|options| options.any)
     }
 
     /// The locks that the claim named, if it is an indirect one.
     pub(in crate::machine) fn requested_locks(&self) -> Option<&LockSet> {
-        self.options()?.asked.as_deref()
+        self.options()?.requested.as_deref()
     }
 
     /// Whether the claim may come to wait for other locks than its present ones.
     pub(in crate::machine) fn can_switch_locks(&self) -> bool {
-        self.wants_any() || self.requested_locks().is_some()
+        self.is_any_of_claim() || self.requested_locks().is_some()
     }
 
     /// The next ticket in the ring of its session.
     pub(in crate::machine) const fn next_in_session(&self) -> Option<Ref<Self>> {
         match &self.requester {
-            Requester::Session { beside, .. } => Some(beside.next),
+            Requester::Session { links: beside, .. } => Some(beside.next),
             Requester::Anonymous | Requester::Key(_) => None,
         }
     }

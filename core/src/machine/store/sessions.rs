@@ -1,10 +1,10 @@
 //! Sessions, found by number and by identifier.
 
-use super::per_zone::ZoneCounts;
+use super::zone_counts::ZoneCounts;
 use crate::base::ids::{Fence, RequestSeq, ZoneId};
 use crate::collections::hash_index::{HashIndex, NameHasher};
 use crate::collections::named_table::NamedTable;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::integrity::audit::{AuditResult, Violation, ensure};
 use crate::machine::store::records::{NumberedOutcome, Session, SessionEnding};
 use alloc::vec::Vec;
@@ -94,7 +94,7 @@ impl Sessions {
     }
 
     /// The fences of the grants that operators took from a session or revoked.
-    pub(crate) fn taken_mut(&mut self, at: Ref<Session>) -> &mut Vec<Fence> {
+    pub(crate) fn taken_grants_mut(&mut self, at: Ref<Session>) -> &mut Vec<Fence> {
         &mut self.table.at_mut(at).taken
     }
 
@@ -104,7 +104,7 @@ impl Sessions {
             self.identifiers.remove(hash, at);
         }
         self.table.stop_timer(at);
-        self.table.unindex(at);
+        self.table.remove_from_indexes(at);
         let session = self.table.at_mut(at);
         assert!(session.ending.is_none(), "a session ends once");
         (session.ending, session.answers) = (Some(ending), Vec::new());
@@ -116,7 +116,7 @@ impl Sessions {
         self.table.remove(at)
     }
 
-    fn not_ended(&self) -> impl Iterator<Item = (Ref<Session>, &Session)> {
+    fn open_sessions(&self) -> impl Iterator<Item = (Ref<Session>, &Session)> {
         self.table
             .iter()
             .filter(|(_, session)| session.ending.is_none())
@@ -134,19 +134,19 @@ impl Sessions {
             |a, b| (a.zone, a.owner, &a.identifier) == (b.zone, b.owner, &b.identifier),
         );
         self.identifiers = index.ok_or(Violation("a session is found by what it calls itself"))?;
-        let open: Vec<Ref<Session>> = self.not_ended().map(|(at, _)| at).collect();
+        let open: Vec<Ref<Session>> = self.open_sessions().map(|(at, _)| at).collect();
         open.into_iter().for_each(|at| self.index_session(at));
         Ok(())
     }
 
     /// Checks indexes, timers and counts.
     pub(crate) fn audit(&self) -> AuditResult {
-        for (at, session) in self.not_ended() {
+        for (at, session) in self.open_sessions() {
             let found = self.find_by_identifier((session.zone, session.owner), &session.identifier);
             let is_found = found == Some(at).filter(|_| !session.identifier.is_empty());
             ensure(is_found, "a session is found by what it calls itself")?;
         }
-        let zones = self.not_ended().map(|(_, session)| (session.zone, 1));
+        let zones = self.open_sessions().map(|(_, session)| (session.zone, 1));
         ensure(self.open.matches_sums(zones), "zones count their sessions")?;
         let is_sound = self.table.is_consistent(|session| session.ending.is_none());
         ensure(

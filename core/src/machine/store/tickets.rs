@@ -3,10 +3,10 @@
 use super::Sessions;
 use crate::base::hash::hash64;
 use crate::base::ids::TicketId;
+use crate::collections::circular_list::{self, RingLinks};
 use crate::collections::hash_index::HashIndex;
 use crate::collections::named_table::NamedTable;
-use crate::collections::ring::{self, RingLinks};
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::delivery::waiter_presence::WaiterPresence;
 use crate::machine::integrity::audit::{AuditResult, Violation, ensure};
 use crate::machine::store::records::{Grant, Requester, Session, Ticket};
@@ -24,13 +24,13 @@ pub(in crate::machine) struct Tickets {
 
 tables!(Tickets in tickets: NamedTable<Ticket> { Ticket in table });
 
-fn conversion_hash(grant: Ref<Grant>) -> u64 {
+fn converted_grant_hash(grant: Ref<Grant>) -> u64 {
     hash64(&grant.raw().to_le_bytes())
 }
 
 /// The ring of the tickets of one session.
-fn session_ring(ticket: &mut Ticket) -> &mut RingLinks<Ticket> {
-    let Requester::Session { beside, .. } = &mut ticket.requester else {
+fn session_list_links(ticket: &mut Ticket) -> &mut RingLinks<Ticket> {
+    let Requester::Session { links: beside, .. } = &mut ticket.requester else {
         panic!("only a session's tickets are in its ring")
     };
     beside
@@ -40,12 +40,13 @@ impl Tickets {
     /// The ticket that converts a grant, even if its wait is over.
     pub(crate) fn conversion_of(&self, grant: Ref<Grant>) -> Option<Ref<Ticket>> {
         let is_it = |at| self.table.at(at).converted_grant() == Some(grant);
-        self.conversions.find(conversion_hash(grant), is_it)
+        self.conversions.find(converted_grant_hash(grant), is_it)
     }
 
     /// The tickets of a session, oldest first.
     pub(crate) fn in_session(&self, session: &Session) -> impl Iterator<Item = &Ticket> {
-        let ring = ring::members(session.tickets, |at| self.table.at(at).next_in_session());
+        let ring =
+            circular_list::iter_records(session.tickets, |at| self.table.at(at).next_in_session());
         ring.map(|at| self.table.at(at))
     }
 
@@ -58,9 +59,10 @@ impl Tickets {
                 self.table
                     .at(at)
                     .converted_grant()
-                    .map_or(0, conversion_hash)
+                    .map_or(0, converted_grant_hash)
             };
-            self.conversions.insert(conversion_hash(grant), at, rehash);
+            self.conversions
+                .insert(converted_grant_hash(grant), at, rehash);
         }
         self.index_ticket(at, sessions);
         at
@@ -71,12 +73,17 @@ impl Tickets {
         self.table.set_timer(at);
         if let Some(session) = self.table.at(at).session() {
             let ring = &mut sessions.at_mut(session).tickets;
-            *ring = Some(ring::push_back(&mut self.table, *ring, at, session_ring));
+            *ring = Some(circular_list::push_back(
+                &mut self.table,
+                *ring,
+                at,
+                session_list_links,
+            ));
         }
     }
 
     /// Changes a ticket, and moves its timer to its deadline. A change of its position needs
-    /// `Machine::rejoin_queue`.
+    /// `Machine::update_and_requeue_ticket`.
     pub(crate) fn update<T>(
         &mut self,
         at: Ref<Ticket>,
@@ -89,18 +96,18 @@ impl Tickets {
 
     /// The servers that have clients of a claim.
     pub(crate) fn presence_mut(&mut self, at: Ref<Ticket>) -> &mut Option<Box<WaiterPresence>> {
-        &mut self.table.at_mut(at).callers
+        &mut self.table.at_mut(at).presence
     }
 
     /// Removes a ticket. Its queue entries stay.
     pub(crate) fn remove(&mut self, at: Ref<Ticket>, sessions: &mut Sessions) -> Ticket {
         let ticket = self.table.at(at);
         if let Some(grant) = ticket.converted_grant() {
-            self.conversions.remove(conversion_hash(grant), at);
+            self.conversions.remove(converted_grant_hash(grant), at);
         }
         if let Some(session) = ticket.session() {
             let ring = &mut sessions.at_mut(session).tickets;
-            *ring = ring::unlink(&mut self.table, *ring, at, session_ring);
+            *ring = circular_list::unlink(&mut self.table, *ring, at, session_list_links);
         }
         self.table.remove(at)
     }
@@ -111,7 +118,7 @@ impl Tickets {
             self.table.rebuild_index(),
             "a ticket is found by its number",
         )?;
-        let hash = |ticket: &Ticket| ticket.converted_grant().map(conversion_hash);
+        let hash = |ticket: &Ticket| ticket.converted_grant().map(converted_grant_hash);
         let index = HashIndex::from_table(&self.table, hash, |a, b| {
             a.converted_grant() == b.converted_grant()
         });

@@ -3,7 +3,7 @@
 use crate::base::ids::ZoneId;
 use crate::collections::hash_index::NameHasher;
 use crate::collections::named_table::NamedTable;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::store::records::User;
 use alloc::vec::Vec;
@@ -33,8 +33,7 @@ impl Users {
         })
     }
 
-    /// Adds to the number of locks that a user holds or waits for.
-    pub(crate) fn add_locks(&mut self, user: Option<Ref<User>>, locks: usize) {
+    pub(crate) fn add_to_lock_count(&mut self, user: Option<Ref<User>>, locks: usize) {
         if let Some(user) = user {
             self.table.at_mut(user).locks += locks;
         }
@@ -42,7 +41,7 @@ impl Users {
 
     /// Subtracts from the number of locks that a user holds or waits for. The record stays until
     /// [`Self::remove_idle`], because a claim that ends may become a grant.
-    pub(crate) fn subtract_locks(&mut self, user: Option<Ref<User>>, locks: usize) {
+    pub(crate) fn subtract_from_lock_count(&mut self, user: Option<Ref<User>>, locks: usize) {
         let Some(at) = user else { return };
         let user = self.table.at_mut(at);
         user.locks -= locks;
@@ -65,7 +64,7 @@ impl Users {
     pub(crate) fn rebuild(&mut self, claims: Vec<(Option<Ref<User>>, usize)>) -> AuditResult {
         claims
             .into_iter()
-            .for_each(|(user, locks)| self.add_locks(user, locks));
+            .for_each(|(user, locks)| self.add_to_lock_count(user, locks));
         ensure(self.table.rebuild_index(), "a user is found by name")
     }
 }

@@ -4,19 +4,19 @@ use crate::machine::Machine;
 
 impl Machine {
     /// How often records and events were visited, by commands, queries and snapshots.
-    pub(crate) fn total_visits(&self) -> u64 {
-        self.table_visits() + self.histories.visits()
+    pub(crate) fn total_record_visits(&self) -> u64 {
+        self.table_record_visits() + self.event_logs.event_visit_count()
     }
 
     /// The result of `read`, and how many records it visited.
-    pub(crate) fn measure_visits<T>(&self, read: impl FnOnce() -> T) -> (T, usize) {
-        let before = self.table_visits();
+    pub(crate) fn measure_record_visits<T>(&self, read: impl FnOnce() -> T) -> (T, usize) {
+        let before = self.table_record_visits();
         let result = read();
-        let visits = usize::try_from(self.table_visits() - before);
+        let visits = usize::try_from(self.table_record_visits() - before);
         (result, visits.unwrap_or(usize::MAX))
     }
 
-    fn table_visits(&self) -> u64 {
+    fn table_record_visits(&self) -> u64 {
         self.locks.visits()
             + self.grants.visits()
             + self.queues.visits()
@@ -25,7 +25,7 @@ impl Machine {
             + self.requests.visits()
             + self.metadata.visits()
             + self.users.visits()
-            + self.rules.visits()
+            + self.limit_store.visits()
             + self.items.visits()
     }
 }

@@ -172,14 +172,14 @@ fn left_over_work_goes_to_its_zone_when_the_level_rises() {
     let mut world = World::at_level(Level::IN_TIME, Limits::default());
     world.zone = 1;
     backlog_of_closed_session(&mut world);
-    let zones = |world: &World| world.machine.work.zones().collect::<Vec<_>>();
+    let zones = |world: &World| world.machine.deferred.zones().collect::<Vec<_>>();
     assert_eq!(zones(&world), [ZoneId::default()]);
     let level = Level::SENDER_TIME.get();
     world
         .machine
-        .on_notice(&log_codec::encode_notice(log_codec::LevelNotice::Rise {
-            level,
-        }));
+        .on_level_notice(&log_codec::encode_level_notice(
+            log_codec::LevelNotice::Raise { level },
+        ));
     assert_eq!(zones(&world), [ZoneId::new(1)]);
 }
 
@@ -188,12 +188,12 @@ fn left_over_work_goes_to_its_zone_when_the_level_rises() {
 fn searches_of_one_turn_leave_the_next_one_its_share() {
     let mut budget = WorkBudget::new(8, 0, 8);
     let share = budget.share_per_turn(2);
-    budget.begin_turn(share);
-    budget.spend_keys(4);
-    budget.spend_channels(1000);
-    assert!(budget.is_used_up() && !budget.can_skip_channels());
-    budget.begin_turn(share);
-    assert!(!budget.is_used_up() && budget.can_skip_channels());
-    budget.end_turn();
-    assert!(!budget.can_skip_channels());
+    budget.begin_zone_turn(share);
+    budget.spend_on_locks(4);
+    budget.spend_channel_steps(1000);
+    assert!(budget.is_used_up() && !budget.has_channel_steps_left());
+    budget.begin_zone_turn(share);
+    assert!(!budget.is_used_up() && budget.has_channel_steps_left());
+    budget.end_zone_turn();
+    assert!(!budget.has_channel_steps_left());
 }

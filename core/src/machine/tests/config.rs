@@ -108,7 +108,10 @@ fn what_makes_no_sense_changes_nothing() {
     let before = world.machine.shared_config().clone();
     let answer = world.execute(RetryIdentity::None, configure(before.version(), policy(4)));
     let conflict = ChangeConflict::MembersMin;
-    assert_eq!(answer, Answer::Refused(Refusal::ConfigUnfit { why: conflict }));
+    assert_eq!(
+        answer,
+        Answer::Refused(Refusal::ConfigUnfit { why: conflict })
+    );
     assert_eq!(*world.machine.shared_config(), before);
 }
 
@@ -396,7 +399,7 @@ fn a_change_that_older_rights_allowed_is_not_made() {
     let checked = Some(world.machine.shared_config().version().change);
     let guessed = apply_change(&mut world, Change::Enforce(Enforcement::Warn));
     let validity = Validity {
-        checked,
+        checked_config: checked,
         ..Validity::ALWAYS
     };
     let answer =

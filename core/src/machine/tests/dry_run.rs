@@ -94,7 +94,7 @@ fn matches_prediction(
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::config_with_cases(600))]
+    #![proptest_config(crate::base::test_case_counts::proptest_config(600))]
 
     #[test]
     fn a_dry_run_predicts_what_happens(

@@ -5,7 +5,7 @@
 use super::snapshots::WrittenSnapshot;
 use super::workload::{Workload, entries, limits};
 use super::*;
-use crate::collections::table::Table;
+use crate::collections::record_table::Table;
 use crate::machine::store::TableRecord;
 use crate::machine::store::records::{
     self, Expiry, Grant, GrantState, Hold, KeyedRequest, QueueEntry, Session, SessionEnding, Ticket,
@@ -146,13 +146,13 @@ fn corrupt_ticket(machine: &mut Machine, change: Change) -> Option<()> {
             let ticket = Ticket::table_mut(machine).at_mut(ticket);
             ticket.offered = !ticket.offered;
         }
-        _ => drop(machine.work.pop(ZoneId::default())),
+        _ => drop(machine.deferred.pop(ZoneId::default())),
     }
     Some(())
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::config_with_cases(150))]
+    #![proptest_config(crate::base::test_case_counts::proptest_config(150))]
 
     #[test]
     fn what_is_believed_is_sound(

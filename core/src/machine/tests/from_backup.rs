@@ -204,7 +204,7 @@ fn the_new_cluster_has_the_limits_and_the_items() {
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::config_with_cases(64))]
+    #![proptest_config(crate::base::test_case_counts::proptest_config(64))]
 
     #[test]
     fn every_state_has_a_successor_that_grants_nothing_by_itself(

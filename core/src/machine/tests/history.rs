@@ -14,7 +14,7 @@ pub(super) struct Follower {
 }
 
 fn event_page(machine: &Machine, zone: ZoneId, after: EventId) -> EventPage {
-    machine.event_page(zone, Some(after), 7, |_| true)
+    machine.lock_event_page(zone, Some(after), 7, |_| true)
 }
 
 impl Follower {
@@ -53,7 +53,7 @@ impl Follower {
         let tickets = machine.tickets.iter().map(|(_, ticket)| ticket);
         for ticket in tickets.filter(|ticket| ticket.zone == zone) {
             let claim = Claim::Ticket(ticket.id);
-            let requested = machine.wanted_locks(ticket);
+            let requested = machine.claimed_locks(ticket);
             claims.extend(requested.map(|requested| (key(requested.lock), claim)));
         }
         claims.sort();
@@ -90,7 +90,7 @@ fn last_events_of(world: &World, name: &str) -> Vec<LockEvent> {
     let (name, zone) = (path(name), ZoneId::new(world.zone));
     let past = world
         .machine
-        .event_page(zone, None, 100, |key| key == name.as_bytes());
+        .lock_event_page(zone, None, 100, |key| key == name.as_bytes());
     past.transitions
 }
 
@@ -226,7 +226,12 @@ fn what_has_no_room_is_forgotten_and_that_is_told() {
     assert!(!rest.is_cut);
     assert_eq!(rest.transitions, seen.transitions[2..]);
     assert_eq!(rest.upto, EventId::end_of(last.slot));
-    let last = |limit| world.machine.event_page(zone, None, limit, |_| true).is_cut;
+    let last = |limit| {
+        world
+            .machine
+            .lock_event_page(zone, None, limit, |_| true)
+            .is_cut
+    };
     assert!(
         last(10),
         "the answer tells that earlier transitions are missing"
@@ -282,7 +287,10 @@ fn long_keys_take_no_more_room_than_short_ones() {
         };
         world.execute(RetryIdentity::None, give);
     }
-    let history = world.machine.history(ZoneId::new(0)).unwrap();
+    let history = world.machine.zone_event_log(ZoneId::new(0)).unwrap();
     let retained = history.events_after(begun).count();
-    assert!((most - a_page..=most).contains(&retained), "{retained} of {most}");
+    assert!(
+        (most - a_page..=most).contains(&retained),
+        "{retained} of {most}"
+    );
 }

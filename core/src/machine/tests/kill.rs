@@ -133,7 +133,11 @@ fn only_the_last_few_killed_sessions_name_their_operator() {
         world.execute_with_events(RetryIdentity::None, kill(session));
         sessions.push(session);
     }
-    let mut keep_alive = |session| world.execute(RetryIdentity::None, Operation::KeepAlive { session });
-    assert_eq!(keep_alive(sessions[0]), Answer::Refused(Refusal::SessionGone));
+    let mut keep_alive =
+        |session| world.execute(RetryIdentity::None, Operation::KeepAlive { session });
+    assert_eq!(
+        keep_alive(sessions[0]),
+        Answer::Refused(Refusal::SessionGone)
+    );
     assert_eq!(keep_alive(sessions[1]), refused_as_killed());
 }

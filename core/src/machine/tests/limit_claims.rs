@@ -98,8 +98,8 @@ impl World {
     }
 
     fn limit_view(&self, name: &str) -> LimitView {
-        let limit = self.machine.rules.get(ZoneId::new(0), name).unwrap();
-        let views = alloc::vec![LimitView::unused(limit)];
+        let limit = self.machine.limit_store.get(ZoneId::new(0), name).unwrap();
+        let views = alloc::vec![LimitView::with_zero_usage(limit)];
         let mut count = limit::LimitUsageScan::new(ZoneId::new(0), views, Some(name));
         ReadBudget::run_to_completion(|budget| count.resume(&self.machine, budget)).remove(0)
     }

@@ -32,7 +32,10 @@ fn what_passed_keeps_out_all_that_came_before() {
     let behind = Refusal::FenceBehind { gate: late };
     assert_eq!(pass_gate(&mut world, Some(early)), Answer::Refused(behind));
     let metadata = world.inspect("a").card.unwrap();
-    assert_eq!((metadata.gate, metadata.version), (late, Version::default()));
+    assert_eq!(
+        (metadata.gate, metadata.version),
+        (late, Version::default())
+    );
     // A fence that was never granted would keep out every holder.
     let never = Answer::Refused(Refusal::NotHeld);
     assert_eq!(pass_gate(&mut world, Some(late.next())), never);
@@ -67,7 +70,10 @@ fn a_gate_is_no_state_of_what_is_written() {
     pass_gate(&mut world, Some(fence));
     world.execute(RetryIdentity::None, write("", version));
     let metadata = world.inspect("a").card.unwrap();
-    assert_eq!((metadata.gate, metadata.version), (fence, Version::default()));
+    assert_eq!(
+        (metadata.gate, metadata.version),
+        (fence, Version::default())
+    );
 }
 
 #[test]

@@ -83,7 +83,7 @@ fn a_refused_claim_stays_refused_when_the_user_has_room_again() {
     world.execute(RetryIdentity::None, release("a", held));
     world.ms += 5_000;
     assert!(is_full(&world.execute(key(1), lease("b"))));
-    assert!(world.machine.is_known_request(ZoneId::new(0), key(1)));
+    assert!(world.machine.is_retried_request(ZoneId::new(0), key(1)));
     world.granted(key(2), lease("b"));
 }
 

@@ -52,15 +52,15 @@ fn world_with_many_waiters(level: Level) -> World {
 /// The most visits of an entry, from that of `change` on until no work is left.
 fn longest_entry(world: &mut World, change: impl FnOnce(&mut World)) -> u64 {
     world.audits = false;
-    let mut before = world.machine.total_visits();
+    let mut before = world.machine.total_record_visits();
     change(world);
     let mut longest = 0;
     loop {
-        longest = longest.max(world.machine.total_visits() - before);
+        longest = longest.max(world.machine.total_record_visits() - before);
         if world.machine.next_deadline() != Some(world.machine.stamp()) {
             return longest;
         }
-        before = world.machine.total_visits();
+        before = world.machine.total_record_visits();
         world.advance(0);
     }
 }

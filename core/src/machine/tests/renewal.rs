@@ -78,7 +78,7 @@ fn a_lease_from_before_the_rise_of_the_level_cannot_be_named_by_its_grant() {
     let level = Level::SENDER_TIME.get();
     world.apply_entry(
         EntryKind::Batch,
-        &[log_codec::encode_notice(LevelNotice::Rise { level })],
+        &[log_codec::encode_level_notice(LevelNotice::Raise { level })],
     );
     let late = world.renew_after(fence, Some(500), Some(0));
     assert_eq!(late, (Some(1), Some(60_000), 60_000));
@@ -107,7 +107,7 @@ fn the_named_renewal_has_a_format_of_its_own_in_the_log() {
             until: ClusterTime::from_nanos(9),
             follows: None,
             renewal: Some(2),
-            checked: checked.map(crate::base::ids::ChangeId::new),
+            checked_config: checked.map(crate::base::ids::ChangeId::new),
             checked_fence: None,
         };
         let operation = renew("a", Fence::new(3), Some(500));

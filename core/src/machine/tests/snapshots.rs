@@ -4,7 +4,7 @@ use super::snapshot::{RestoreError, SnapshotRestorer, SnapshotSlice};
 use super::workload::{Choice, Workload, entries, limits};
 use super::*;
 use crate::base::ids::SnapshotId;
-use crate::base::test_cases::sample_cases;
+use crate::base::test_case_counts::sample_cases;
 use alloc::vec;
 use proptest::prelude::*;
 
@@ -145,7 +145,7 @@ fn check_restored_continues(
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::config_with_cases(60))]
+    #![proptest_config(crate::base::test_case_counts::proptest_config(60))]
 
     #[test]
     fn a_restored_machine_goes_on_as_the_one_that_wrote_it(
@@ -183,7 +183,7 @@ fn the_bytes_are_the_golden_ones() {
     ];
     for (level, name) in levels {
         let mut machine = one_of_each_at(level);
-        assert_eq!(machine.work.len(), 2, "there is work of both kinds");
+        assert_eq!(machine.deferred.len(), 2, "there is work of both kinds");
         let written = WrittenSnapshot::from_machine(&mut machine);
         let hex: std::string::String = written
             .bytes()
@@ -353,13 +353,13 @@ fn a_snapshot_is_due_after_so_many_bytes() {
         snapshot_entry_bytes_min: 20,
         ..Limits::default()
     });
-    let mut bytes = world.machine.snapshots.log_bytes();
+    let mut bytes = world.machine.snapshots.log_bytes_since_due();
     assert!(bytes > 0, "the first entry is counted");
     let mut due = 0;
     for step in 0..300 {
         world.batch(&[(RetryIdentity::None, acquire("a", Shared, LEASE, 0))][..step % 2]);
         let before = bytes;
-        bytes = world.machine.snapshots.log_bytes();
+        bytes = world.machine.snapshots.log_bytes_since_due();
         if let Some(slot) = world.machine.snapshot_due() {
             assert_eq!(slot, world.machine.applied());
             assert!(before > 900 && bytes == 0, "{before} then {bytes}");

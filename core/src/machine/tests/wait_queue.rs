@@ -297,7 +297,7 @@ fn a_claim_with_an_offer_has_position_zero() {
     let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     let waits = acquire("a", Exclusive, LEASE, 60_000);
     let (ticket, position) = world.queued(key(1), waits);
-    let stands = |world: &World| world.machine.position_by_id(ZoneId::new(0), ticket);
+    let stands = |world: &World| world.machine.queue_position_by_id(ZoneId::new(0), ticket);
     assert_eq!((stands(&world), position), (Some(1), 1));
     world.execute_with_events(RetryIdentity::None, release("a", fence));
     assert_eq!(stands(&world), Some(0), "it is offered");

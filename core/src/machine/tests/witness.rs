@@ -133,13 +133,16 @@ fn check_same_config(full: &Machine, witness: &Machine) -> Result<(), TestCaseEr
     prop_assert_eq!(full.shared_config(), witness.shared_config());
     prop_assert_eq!(full.applied(), witness.applied());
     prop_assert_eq!(full.stamp(), witness.stamp());
-    prop_assert_eq!(full.snapshots.log_bytes(), witness.snapshots.log_bytes());
+    prop_assert_eq!(
+        full.snapshots.log_bytes_since_due(),
+        witness.snapshots.log_bytes_since_due()
+    );
     prop_assert_eq!(full.grace, witness.grace);
     prop_assert_eq!(full.last_leader_start(), witness.last_leader_start());
     prop_assert_eq!(full.fence_floor, witness.fence_floor);
-    prop_assert_eq!(full.unreadable, witness.unreadable);
+    prop_assert_eq!(full.unreadable_count, witness.unreadable_count);
     let seen = |machine: &Machine| -> Vec<_> {
-        let command_ids = machine.command_ids.iter();
+        let command_ids = machine.applied_commands.iter();
         command_ids
             .map(|(node, command_id)| {
                 (
@@ -175,7 +178,7 @@ fn config_answers(events: &[Event]) -> Vec<&Event> {
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::config_with_cases(100))]
+    #![proptest_config(crate::base::test_case_counts::proptest_config(100))]
 
     #[test]
     fn all_that_it_keeps_is_what_the_others_have(
@@ -190,7 +193,7 @@ proptest! {
                 0 => Entry::leader_start(
                     Ballot::epoch_floor(full.shared_config().epoch()).next_for(NodeId::new(1 + step % 3)),
                     ClusterTime::ZERO.plus(Duration::from_millis(ms)),
-                    &log_codec::encode_start(Fence::new(1 << 20), Level::LATEST),
+                    &log_codec::encode_leader_start(Fence::new(1 << 20), Level::LATEST),
                 ),
                 1 => stop(&full).unwrap_or_else(|| entry(&full, ms, choices, &mut sent)),
                 _ => entry(&full, ms, choices, &mut sent),

@@ -397,7 +397,10 @@ fn a_full_queue_refuses_a_push_and_still_takes_a_replacement() {
     world.queued(RetryIdentity::None, wait(""));
     world.queued(RetryIdentity::None, wait(""));
     let table = Table::Selectors;
-    assert_eq!(world.refusal_of(wait("a=any")), Refusal::Quota { what: table });
+    assert_eq!(
+        world.refusal_of(wait("a=any")),
+        Refusal::Quota { what: table }
+    );
 }
 
 #[test]
@@ -537,7 +540,7 @@ fn a_snapshot_with_a_wrong_byte_is_refused_or_is_a_possible_state() {
     );
     let bytes = snapshots::WrittenSnapshot::from_machine(&mut world.machine).bytes();
     assert_eq!(snapshots::restore_forged(&bytes), None);
-    for at in crate::base::test_cases::sample_cases(2..bytes.len()) {
+    for at in crate::base::test_case_counts::sample_cases(2..bytes.len()) {
         let mut changed = bytes.clone();
         changed[at] ^= 1;
         snapshots::restore_forged(&changed);

@@ -254,7 +254,9 @@ impl Workload {
         let now = self.machine.stamp();
         let view = self.machine.lock_view(ZoneId::new(0), &key, now);
         let holder = view.holders.first().filter(|_| b % 4 == 1);
-        let version = view.card.map_or(Version::default(), |metadata| metadata.version);
+        let version = view
+            .card
+            .map_or(Version::default(), |metadata| metadata.version);
         let change = |bit: u8, to| (c >> bit & 1 == 0).then(|| tags(to));
         Operation::Write(Write {
             key,
@@ -400,7 +402,7 @@ impl Workload {
                 true => Level::FIRST,
                 false => self.machine.level(),
             };
-            let note = log_codec::encode_start(floor, level);
+            let note = log_codec::encode_leader_start(floor, level);
             Entry::leader_start(Ballot::ZERO, stamp, &note)
         } else {
             let commands = choices.iter().map(|choice| self.command(*choice));
@@ -447,7 +449,7 @@ impl Workload {
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::config_with_cases(100))]
+    #![proptest_config(crate::base::test_case_counts::proptest_config(100))]
 
     /// Whatever bytes are in the log, every server treats them alike, and the machine stays sound.
     #[test]

@@ -30,7 +30,7 @@ impl Machine {
     /// only a part of them is checked.
     pub fn most_contended(&self, count: usize) -> Vec<ContendedLock> {
         let mut longest: Vec<(u32, &WaitQueue)> = Vec::with_capacity(count + 1);
-        for (_, queue) in self.queues.iter_in(0..QUEUES_SCANNED_MAX) {
+        for (_, queue) in self.queues.iter_slot_range(0..QUEUES_SCANNED_MAX) {
             let waiting = queue_tree::subtree_len(self.queues.entries(), queue.entries);
             let before = longest.partition_point(|(other, _)| *other >= waiting);
             if before < count {
@@ -48,7 +48,7 @@ impl Machine {
     pub fn largest_queues(&self, count: usize, now: ClusterTime) -> Vec<(ZoneId, QueueView)> {
         let mut largest: Vec<(usize, ZoneId, &str)> = Vec::with_capacity(count + 1);
         for queue in self.items.queues().take(QUEUES_SCANNED_MAX) {
-            let items = queue.counts().items;
+            let items = queue.item_counts().items;
             let before = largest.partition_point(|(other, _, _)| *other >= items);
             if before < count {
                 largest.insert(before, (items, queue.zone, &queue.name));

@@ -1,9 +1,9 @@
 //! Records how grants end and how long they were held, for metrics. This is not part of the agreed
 //! state.
 
-use super::history::LockEventKind;
+use super::lock_events::LockEventKind;
 use crate::base::ids::ZoneId;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::Grant;
 use core::time::Duration;
@@ -40,12 +40,16 @@ impl Machine {
         if kind.is_grant_end() {
             let grant = self.grants.at(at);
             let (zone, held) = (grant.zone, self.stamp.since(grant.since));
-            self.ended.push(EndedGrant { zone, what: kind, held });
+            self.ended_grants.push(EndedGrant {
+                zone,
+                what: kind,
+                held,
+            });
         }
     }
 
     /// The grants that the last entry ended.
     pub(crate) fn ended_grants(&self) -> &[EndedGrant] {
-        &self.ended
+        &self.ended_grants
     }
 }

@@ -3,7 +3,7 @@
 
 use crate::base::ids::{Fence, ZoneId};
 use crate::base::limits::HOLDERS_SHOWN_MAX;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::store::records::{Grant, Hold, Lock};
 use crate::machine::{Machine, ReadBudget};
 use alloc::collections::BTreeMap;
@@ -52,7 +52,7 @@ impl Machine {
                 search.live.push(grant.fence);
             } else {
                 budget.charge_record();
-                (has_skipped, result) = (true, budget.poll());
+                (has_skipped, result) = (true, budget.yield_if_exhausted());
             }
         }
         if has_skipped {

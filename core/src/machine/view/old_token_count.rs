@@ -11,7 +11,7 @@ const SLICE_SLOTS: usize = if cfg!(test) { 1 } else { 8 << 10 };
 /// ended. It may include some that end while it runs.
 #[derive(Debug)]
 pub struct OldTokenCount {
-    than: (Slot, ClusterTime),
+    cutoff: (Slot, ClusterTime),
     /// The first slot that was not visited. A record keeps its slot.
     next: usize,
     count: usize,
@@ -21,18 +21,22 @@ impl OldTokenCount {
     /// Begins to count.
     pub const fn new(than: (Slot, ClusterTime)) -> Self {
         let (next, count) = (0, 0);
-        Self { than, next, count }
+        Self {
+            cutoff: than,
+            next,
+            count,
+        }
     }
 
     /// Does one slice. After the last one it returns the count.
     pub fn resume(&mut self, machine: &Machine) -> Option<usize> {
-        let ((slot, stamp), slots) = (self.than, self.next..self.next + SLICE_SLOTS);
+        let ((slot, stamp), slots) = (self.cutoff, self.next..self.next + SLICE_SLOTS);
         self.next = slots.end;
-        let first_newer = machine.session_id(LogPosition::first_after(slot));
-        let sessions = machine.sessions.iter_in(slots.clone());
+        let first_newer = machine.session_id_for_position(LogPosition::first_after(slot));
+        let sessions = machine.sessions.iter_slot_range(slots.clone());
         let sessions =
             sessions.filter(|(at, it)| it.id < first_newer && machine.is_session_alive(*at));
-        let grants = machine.grants.iter_in(slots);
+        let grants = machine.grants.iter_slot_range(slots);
         let grants = grants.filter(|(_, it)| it.since <= stamp && machine.is_grant_alive(it));
         self.count += sessions.count() + grants.count();
         let end = machine

@@ -14,13 +14,16 @@ const ROW_WORK: usize = 16;
 /// progress.
 #[derive(Debug)]
 pub(crate) struct ReadBudget {
-    most: usize,
+    max: usize,
     spent: usize,
 }
 
 impl ReadBudget {
     pub(crate) const fn new(most: usize) -> Self {
-        Self { most, spent: 0 }
+        Self {
+            max: most,
+            spent: 0,
+        }
     }
 
     /// Repeats a search without a limit until it has its result.
@@ -37,8 +40,8 @@ impl ReadBudget {
     }
 
     /// `Pending` if the slice must end.
-    pub(crate) const fn poll(&self) -> Poll<()> {
-        if self.spent < self.most {
+    pub(crate) const fn yield_if_exhausted(&self) -> Poll<()> {
+        if self.spent < self.max {
             Poll::Ready(())
         } else {
             Poll::Pending
@@ -61,7 +64,7 @@ impl ReadBudget {
     }
 
     /// Counts that these bytes are read several times, such as once for each term of a selector.
-    pub(crate) const fn charge_passes(&mut self, bytes: &[u8], passes: usize) {
+    pub(crate) const fn charge_byte_scans(&mut self, bytes: &[u8], passes: usize) {
         self.charge((1 + bytes.len() / 32) * passes);
     }
 

@@ -4,7 +4,7 @@ use super::WaiterView;
 use crate::base::ids::{Fence, RequestSeq, SessionId, TicketId, ZoneId};
 use crate::base::limits::SESSION_SHOWN_MAX;
 use crate::base::time::ClusterTime;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::lock::grant::millis_rounded_down;
 use crate::machine::store::records::{Grant, Session};
@@ -58,14 +58,14 @@ impl Machine {
     }
 
     /// The keys that a claim named. `None` if it does not wait.
-    pub(crate) fn keys_of_ticket(
+    pub(crate) fn lock_keys_of_ticket(
         &self,
         zone: ZoneId,
         id: TicketId,
     ) -> Option<impl Iterator<Item = &[u8]>> {
         let ticket = self.tickets.get(zone, &id)?;
         self.is_ticket_alive(ticket)
-            .then(|| self.keys_requested(ticket))
+            .then(|| self.requested_lock_keys(ticket))
     }
 
     /// Returns one waiting claim, with times counted from `now`.
@@ -121,19 +121,19 @@ impl Machine {
     }
 
     /// The fences and keys of those grants.
-    pub(crate) fn session_keys_after(
+    pub(crate) fn session_held_locks_after(
         &self,
         session: (ZoneId, SessionId),
         last: Fence,
     ) -> impl Iterator<Item = (Fence, impl Iterator<Item = &[u8]>)> {
         let grants = self.session_grants_after(session, last);
         let grants = grants.map(|at| self.grants.at(at));
-        grants.map(|grant| (grant.fence, self.visible_keys_held(grant)))
+        grants.map(|grant| (grant.fence, self.visible_grant_lock_keys(grant)))
     }
 
     /// The fences and keys of the grants of a session, from the one with the fence `first` down to the
     /// oldest. If it has no such grant, from the newest.
-    pub(crate) fn session_keys_descending(
+    pub(crate) fn session_held_locks_descending(
         &self,
         (zone, id): (ZoneId, SessionId),
         first: Option<Fence>,
@@ -143,18 +143,18 @@ impl Machine {
         let first = first.filter(|at| self.grants.at(*at).session() == session);
         let session = session.map(|at| self.sessions.at(at)).into_iter();
         let grants = session.flat_map(move |of| self.grants.in_session_descending(of, first));
-        grants.map(|grant| (grant.fence, self.visible_keys_held(grant)))
+        grants.map(|grant| (grant.fence, self.visible_grant_lock_keys(grant)))
     }
 
     /// A number that changes when a session gets a grant that may be older than its others. A restored
     /// machine counts anew.
-    pub(crate) fn late_join_count(&self, (zone, id): (ZoneId, SessionId)) -> u64 {
+    pub(crate) fn late_attached_grant_count(&self, (zone, id): (ZoneId, SessionId)) -> u64 {
         let session = self.sessions.get(zone, &id);
         session.map_or(0, |session| session.late_joins)
     }
 
     /// The keys that the waiting claims of a session named.
-    pub(crate) fn session_keys_requested(
+    pub(crate) fn session_requested_locks(
         &self,
         (zone, id): (ZoneId, SessionId),
     ) -> impl Iterator<Item = &[u8]> {
@@ -164,7 +164,7 @@ impl Machine {
         let tickets = session
             .into_iter()
             .flat_map(|of| self.tickets.in_session(of));
-        tickets.flat_map(|ticket| self.keys_requested(ticket))
+        tickets.flat_map(|ticket| self.requested_lock_keys(ticket))
     }
 
     /// Returns one session, with its remaining time counted from `now`.
@@ -175,7 +175,7 @@ impl Machine {
         now: ClusterTime,
     ) -> Option<SessionView> {
         let session = self.sessions.at(self.find_live_session(zone, id)?);
-        let named = |grant| self.visible_keys_held(grant).next().map(Key::copied);
+        let named = |grant| self.visible_grant_lock_keys(grant).next().map(Key::copied);
         let grants = self.session_grants(session).take(SESSION_SHOWN_MAX);
         let tickets = self.tickets.in_session(session).take(SESSION_SHOWN_MAX);
         Some(SessionView {
@@ -245,7 +245,6 @@ impl Machine {
         alive.filter_map(move |ticket| self.waiting_view(zone, ticket.id, now))
     }
 
-    /// The grants of a session.
     pub(in crate::machine) fn session_grants(
         &self,
         session: &Session,

@@ -5,10 +5,10 @@
 //! slice that visits it.
 
 use super::ChannelSearch;
-use super::search::FreeChannel;
+use super::channel_search::FreeChannel;
 use crate::base::ids::{ItemId, ZoneId};
 use crate::base::limits::SEARCH_STEPS_MAX;
-use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::queue_order::QueueKey;
 use crate::machine::store::{ChannelWalk, WalkPosition};
 use crate::machine::{DryRun, LogPosition, Machine, ReadBudget};
 use crate::protocol::answer::Refusal;
@@ -27,7 +27,7 @@ const CHANNEL_PASSES: usize = 16;
 /// How far the items of a queue were visited for a worker.
 #[derive(Debug)]
 pub(crate) struct ChannelScan {
-    take: WorkerRequest,
+    request: WorkerRequest,
     walk: ChannelWalk,
     /// The most channels to keep.
     choices: usize,
@@ -41,7 +41,7 @@ impl ChannelScan {
         let take = WorkerRequest::from_key(workers)?;
         let (walk, choices) = machine.plan_channel_walk((zone, workers), take.order);
         Some(Self {
-            take,
+            request: take,
             walk,
             choices,
             from: Bound::Unbounded,
@@ -57,28 +57,33 @@ impl ChannelScan {
         queue_key: QueueKey,
         budget: &mut ReadBudget,
     ) -> Poll<Vec<FreeChannel>> {
-        let passes = CHANNEL_PASSES + self.take.selector.as_ref().map_or(0, Selector::term_count);
+        let passes = CHANNEL_PASSES
+            + self
+                .request
+                .selector
+                .as_ref()
+                .map_or(0, Selector::term_count);
         for item in machine.items_from((zone, workers.queue()), self.from) {
             let channel = &item.channel;
-            budget.charge_passes(channel.as_bytes(), passes);
-            if let Some(position) = machine.items.position_in(self.walk, item)
-                && self.would_keep(position)
-                && machine.worker_accepts_channel(zone, &self.take, channel.as_bytes())
-                && let Ok(parts) = machine.locks_of_channel((zone, channel), queue_key)
+            budget.charge_byte_scans(channel.as_bytes(), passes);
+            if let Some(position) = machine.items.position_in_walk(self.walk, item)
+                && self.is_among_best_positions(position)
+                && machine.worker_accepts_channel(zone, &self.request, channel.as_bytes())
+                && let Ok(parts) = machine.channel_locks_or_blocker((zone, channel), queue_key)
             {
-                budget.charge_passes(channel.as_bytes(), CHANNEL_PASSES * parts.len());
+                budget.charge_byte_scans(channel.as_bytes(), CHANNEL_PASSES * parts.len());
                 self.free.insert(position, (channel.clone(), parts));
                 if self.free.len() > self.choices {
                     self.free.pop_last();
                 }
             }
             self.from = Bound::Excluded(item.id);
-            ready!(budget.poll());
+            ready!(budget.yield_if_exhausted());
         }
         Poll::Ready(core::mem::take(&mut self.free).into_values().collect())
     }
 
-    fn would_keep(&self, position: WalkPosition) -> bool {
+    fn is_among_best_positions(&self, position: WalkPosition) -> bool {
         self.free.len() < self.choices || self.free.keys().next_back() > Some(&position)
     }
 }
@@ -110,9 +115,10 @@ impl Machine {
         };
         let ticket = LogPosition::first_after(self.applied).ticket_id();
         let queue_key = QueueKey::for_claim(self.stamp, acquire.priority, ticket);
-        let search =
-            ChannelSearch::after_scan(ready!(begun.resume(self, workers, queue_key, budget)));
-        let outcome = self.dry_run_indirect((command, acquire), queue_key, search);
+        let search = ChannelSearch::from_scan_results(ready!(
+            begun.resume(self, workers, queue_key, budget)
+        ));
+        let outcome = self.dry_run_indirect_claim((command, acquire), queue_key, search);
         Poll::Ready(outcome.unwrap_or_else(DryRun::Fail))
     }
 }

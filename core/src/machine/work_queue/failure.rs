@@ -55,7 +55,7 @@ impl<'a> FailureReport<'a> {
     }
 
     /// The reason in the event of the release, by which it differs from that of a done item.
-    pub(in crate::machine) fn cause(self) -> Cause {
+    pub(in crate::machine) fn release_cause(self) -> Cause {
         let mut reason = match self.exit_status {
             Some(status) => format!("the attempt failed with exit status {status}"),
             None => "the attempt failed".into(),

@@ -8,8 +8,8 @@
 //! ```
 
 use super::ItemFailure;
+use crate::base::feature_level::Level;
 use crate::base::ids::{ItemId, ZoneId};
-use crate::base::level::Level;
 use crate::base::limits::{FAILED_ITEM_RETENTION, RETRY_FIRST, RETRY_MAX};
 use crate::base::time::ClusterTime;
 use crate::machine::store::SearchMarks;
@@ -106,7 +106,7 @@ pub(crate) struct Item {
 
 impl Item {
     /// The size that counts towards the bounds of its queue and its zone.
-    pub(in crate::machine) fn size(&self) -> usize {
+    pub(in crate::machine) fn quota_bytes(&self) -> usize {
         ITEM_BYTES + self.channel.as_bytes().len() + self.data.len()
     }
 
@@ -125,7 +125,7 @@ impl Item {
     }
 
     /// Ends a delay, a pause between attempts or a failure. `turn` is the present position in the log.
-    pub(super) fn resume(&mut self, turn: u64, level: Level) {
+    pub(super) fn return_to_waiting(&mut self, turn: u64, level: Level) {
         if matches!(self.state, ItemState::Delayed | ItemState::Failed) {
             self.turn = turn;
         } else if self.state == ItemState::Retrying && level >= Level::SENDER_TIME {
@@ -134,8 +134,7 @@ impl Item {
         self.set_untimed_state(ItemState::Waiting);
     }
 
-    /// Ends a failed attempt.
-    pub(super) fn fail(&mut self, now: ClusterTime) {
+    pub(super) fn end_failed_attempt(&mut self, now: ClusterTime) {
         let factor = 2_u32.saturating_pow(self.attempts.saturating_sub(1));
         let pause = RETRY_FIRST.saturating_mul(factor).min(RETRY_MAX);
         (self.state, self.until) = if (1..=self.attempts).contains(&self.attempts_max) {

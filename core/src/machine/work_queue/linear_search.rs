@@ -3,13 +3,13 @@
 
 use crate::base::hash::hash64_seeded;
 use crate::base::ids::ZoneId;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::execute::indirect_claims::ResolvedLocks;
-use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::queue_order::QueueKey;
 use crate::machine::store::records::Lock;
 use crate::machine::store::{ChannelWalk, RoundRobinTurn};
-use crate::protocol::key::{Key, is_counter};
+use crate::protocol::key::{Key, is_limit_counter};
 use crate::protocol::lock_set::Part;
 use crate::protocol::worker_request::{ChannelOrder, WorkerRequest};
 use alloc::vec::Vec;
@@ -19,7 +19,7 @@ const SHUFFLED: usize = 32;
 
 impl Machine {
     /// The channel that a worker gets, with the counters of its limits. `passed` counts the work.
-    pub(super) fn walk_channels(
+    pub(super) fn find_channel_linearly(
         &self,
         (zone, workers): (ZoneId, &Key),
         queue_key: QueueKey,
@@ -27,7 +27,7 @@ impl Machine {
     ) -> Option<ResolvedLocks> {
         let queue = self.items.queue(zone, workers.queue());
         let (queue, take) = (
-            queue.filter(|it| it.ready_count() > 0)?,
+            queue.filter(|it| it.ready_channel_count() > 0)?,
             WorkerRequest::from_key(workers)?,
         );
         let fence = self.zones.get(&zone).map_or(0, |zone| zone.fence.get());
@@ -35,9 +35,15 @@ impl Machine {
         let takes_turns = take.order == ChannelOrder::RoundRobin;
         let next = takes_turns.then(|| self.items.round_robin_cursor(zone, workers));
         let (order, first, kind) = (take.order, next.unwrap_or(random), None);
-        let ready = self
-            .items
-            .walk_ready(queue, &[], ChannelWalk { order, first, kind });
+        let ready = self.items.walk_ready_channels(
+            queue,
+            &[],
+            ChannelWalk {
+                order,
+                start_hash: first,
+                kind,
+            },
+        );
         let ready = ready.inspect(|_| *passed += 1);
         let ready = ready.map(|at| &self.items.at(at).channel);
         let mut ready =
@@ -48,13 +54,13 @@ impl Machine {
             first.sort_by_cached_key(|channel| hash64_seeded(random, channel.as_bytes()));
         }
         for channel in first.into_iter().chain(ready) {
-            match self.locks_of_channel((zone, channel), queue_key) {
+            match self.channel_locks_or_blocker((zone, channel), queue_key) {
                 Ok(parts) => {
                     let turn = takes_turns.then(|| RoundRobinTurn {
                         workers: workers.clone(),
                         channel: channel.clone(),
                     });
-                    return Some(ResolvedLocks::free(parts, turn));
+                    return Some(ResolvedLocks::from_free_parts(parts, turn));
                 }
                 Err(lock) if self.is_queue_wide_counter(zone, &lock) => return None,
                 Err(_) => {}
@@ -65,22 +71,24 @@ impl Machine {
 
     /// The lock of a worker that came before a claim for these locks and can get a channel, as far as the
     /// entry's budget lets it be found.
-    pub(super) fn walk_for_earlier_worker(
+    pub(super) fn find_earlier_worker_linearly(
         &mut self,
         (zone, turn): (ZoneId, QueueKey),
         parts: &[Part],
     ) -> Option<Ref<Lock>> {
         let keys = parts.iter().map(|part| part.key.as_bytes());
-        let counters: Vec<&[u8]> = keys.filter(|key| is_counter(key)).collect();
+        let counters: Vec<&[u8]> = keys.filter(|key| is_limit_counter(key)).collect();
         if counters.is_empty() {
             return None;
         }
-        for lock in self.workers_for_counters(zone, &counters, None) {
-            let front = self.first_queue_key_at(lock).filter(|front| *front < turn);
-            let front = front.filter(|_| self.budget.can_skip_channels())?;
+        for lock in self.workers_to_wake_for_counters(zone, &counters, None) {
+            let front = self
+                .first_waiter_queue_key(lock)
+                .filter(|front| *front < turn);
+            let front = front.filter(|_| self.budget.has_channel_steps_left())?;
             let (key, mut passed) = (Key::copied(&self.locks.at(lock).key), 0);
-            let channel = self.walk_channels((zone, &key), front, &mut passed);
-            self.budget.spend_channels(passed);
+            let channel = self.find_channel_linearly((zone, &key), front, &mut passed);
+            self.budget.spend_channel_steps(passed);
             if channel.is_some() {
                 return Some(lock);
             }

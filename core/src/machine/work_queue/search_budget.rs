@@ -1,9 +1,9 @@
 //! How much the searches for channels may do in one entry, and the claims that wait for the next one.
 
 use crate::base::ids::ZoneId;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::Machine;
-use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::queue_order::QueueKey;
 use crate::machine::store::records::{Ticket, WaitQueue};
 use crate::protocol::answer::{Event, Refusal};
 use crate::protocol::key::KeyKind;
@@ -71,7 +71,7 @@ impl SearchBudget {
     }
 
     /// Whether a waiting claim of the zone depends on an unfinished search.
-    pub(super) fn has_unfinished_in(&self, zone: ZoneId) -> bool {
+    pub(super) fn has_unfinished_search_in(&self, zone: ZoneId) -> bool {
         self.unfinished.contains(&zone)
     }
 }
@@ -82,7 +82,7 @@ impl Machine {
         self.searches.unfinished.insert(zone);
         let lock = self.queues.at(queue).lock;
         let is_claim = KeyKind::of(&self.locks.at(lock).key) != KeyKind::Workers;
-        if let Some(turn) = self.first_queue_key_at(lock).filter(|_| is_claim) {
+        if let Some(turn) = self.first_waiter_queue_key(lock).filter(|_| is_claim) {
             let first = self.searches.first_claims.entry(zone).or_insert(turn);
             *first = turn.min(*first);
         }
@@ -99,14 +99,14 @@ impl Machine {
     ) {
         self.queues.set_deferred(queue, false);
         self.searches.resumed = Some(queue);
-        self.woken.push_back(self.queues.at(queue).lock);
-        self.searches.is_resumed = self.woken.len() == 1;
+        self.marked_locks.push_back(self.queues.at(queue).lock);
+        self.searches.is_resumed = self.marked_locks.len() == 1;
         self.serve_marked_locks(false, events);
         self.searches.resumed = None;
     }
 
-    /// Whether a claim is that of a worker whose wait [`Self::extend_wait`] may extend.
-    pub(in crate::machine) fn can_extend_wait(&self, ticket: &Ticket) -> bool {
+    /// Whether a claim is that of a worker whose wait [`Self::extend_worker_wait`] may extend.
+    pub(in crate::machine) fn can_extend_worker_wait(&self, ticket: &Ticket) -> bool {
         self.has_search_cache()
             && ticket.requested_locks().is_some_and(LockSet::is_for_item)
             && !(ticket.offered || ticket.is_passed_over())
@@ -114,20 +114,21 @@ impl Machine {
 
     /// Extends the wait of a worker whose time is over, if it is still unknown whether there is an item
     /// for it. Returns whether it did.
-    pub(in crate::machine) fn extend_wait(&mut self, at: Ref<Ticket>) -> bool {
+    pub(in crate::machine) fn extend_worker_wait(&mut self, at: Ref<Ticket>) -> bool {
         let ticket = self.tickets.at(at);
-        let is_left = |queue| self.queues.at(queue).in_work || self.searches.resumed == Some(queue);
+        let is_left =
+            |queue| self.queues.at(queue).is_deferred || self.searches.resumed == Some(queue);
         let entries = || self.queues.entries_of(ticket);
-        let is_undecided = self.can_extend_wait(ticket)
+        let is_undecided = self.can_extend_worker_wait(ticket)
             && (entries().any(|(_, entry)| is_left(entry.queue))
-                || self.reviews.has_any_in(ticket.zone))
+                || self.reviews.has_review_in_zone(ticket.zone))
             && self.wait_end_refusal(ticket) == Refusal::NoItem
             && self.is_ticket_allowed(ticket);
         if is_undecided {
             let until = self.stamp.plus(WAIT_EXTENSION);
             self.tickets.update(at, |ticket| {
                 ticket.deadline = until;
-                ticket.callers.iter_mut().for_each(|it| it.until = until);
+                ticket.presence.iter_mut().for_each(|it| it.until = until);
             });
         }
         is_undecided
@@ -135,12 +136,12 @@ impl Machine {
 
     /// Ends the searches of an entry. The earliest claim gets the steps of the next one first, because
     /// later ones would undo its work.
-    pub(in crate::machine) fn end_searches(&mut self) {
+    pub(in crate::machine) fn end_entry_searches(&mut self) {
         let mut queues = core::mem::take(&mut self.searches).postponed;
-        queues.sort_by_cached_key(|at| self.first_queue_key_at(self.queues.at(*at).lock));
+        queues.sort_by_cached_key(|at| self.first_waiter_queue_key(self.queues.at(*at).lock));
         for queue in queues {
             self.queues.set_deferred(queue, false);
-            self.defer_queue(queue);
+            self.defer_serving_queue(queue);
         }
     }
 }

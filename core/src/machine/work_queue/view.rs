@@ -2,7 +2,7 @@
 
 use super::{Item, ItemFailure, ItemState};
 use crate::base::ids::{Fence, ItemId, ZoneId};
-use crate::base::name_pairs::RawPair;
+use crate::base::raw_key_pairs::RawPair;
 use crate::base::time::ClusterTime;
 use crate::machine::lock::grant::millis_rounded_down;
 use crate::machine::store::WorkQueue;
@@ -73,11 +73,11 @@ pub struct QueueView {
 impl QueueView {
     /// The key after which the next page of a list begins.
     pub fn cursor(&self) -> Key {
-        Self::pairs_of(&self.name)
+        Self::key_for_queue_name(&self.name)
     }
 
     /// The pairs of the queue with this name.
-    pub(crate) fn pairs_of(name: &str) -> Key {
+    pub(crate) fn key_for_queue_name(name: &str) -> Key {
         let name = RawPair::from_text(QUEUE_NAME, name.as_bytes());
         Key::from_raw_pairs([name].into_iter()).unwrap_or_else(|| panic!("a pair makes a key"))
     }
@@ -100,7 +100,7 @@ impl Machine {
     }
 
     /// The names of the work queues of a zone from one on, in order.
-    pub(crate) fn queue_names<'a>(
+    pub(crate) fn work_queue_names_from<'a>(
         &'a self,
         zone: ZoneId,
         from: Bound<&str>,
@@ -115,7 +115,7 @@ impl Machine {
         name: &str,
         now: ClusterTime,
     ) -> Option<QueueView> {
-        Some(self.queue_view(self.items.queue(zone, name)?, now))
+        Some(self.build_work_queue_view(self.items.queue(zone, name)?, now))
     }
 
     /// Describes an item, with times counted from `now`.
@@ -146,23 +146,23 @@ impl Machine {
     /// The item that the grant with this fence has. `None` if it has none, or has ended.
     pub fn item_view_by_fence(&self, zone: ZoneId, fence: Fence) -> Option<ItemView> {
         let grant = self.grants.at(self.grant_by_fence(zone, fence)?);
-        Some(self.item_view(self.items.at(self.item_of(grant)?), self.stamp))
+        Some(self.item_view(self.items.at(self.item_taken_by_grant(grant)?), self.stamp))
     }
 
     /// The work queues of all zones, in no particular order, with times counted from `now`.
     pub fn work_queue_views(&self, now: ClusterTime) -> impl Iterator<Item = (ZoneId, QueueView)> {
         let all = self.items.queues();
-        all.map(move |queue| (queue.zone, self.queue_view(queue, now)))
+        all.map(move |queue| (queue.zone, self.build_work_queue_view(queue, now)))
     }
 
-    fn queue_view(&self, queue: &WorkQueue, now: ClusterTime) -> QueueView {
-        let counts = queue.counts();
+    fn build_work_queue_view(&self, queue: &WorkQueue, now: ClusterTime) -> QueueView {
+        let counts = queue.item_counts();
         let workers = self.workers.of_queue(queue.zone, &queue.name);
         let workers = workers.map(|(key, _)| self.waiter_count(queue.zone, key.as_bytes()));
         QueueView {
             name: queue.name.to_string(),
             depth: len_to_u64(counts.items - counts.taken - counts.failed),
-            ready: len_to_u64(queue.ready_count()),
+            ready: len_to_u64(queue.ready_channel_count()),
             taken: len_to_u64(counts.taken),
             failed: len_to_u64(counts.failed),
             bytes: len_to_u64(counts.bytes),

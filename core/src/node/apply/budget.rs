@@ -2,7 +2,7 @@
 //! between them (rule 52).
 //!
 //! A round applies entries until it has done `QueueLimits::apply_work`. The leader keeps each entry
-//! short (`machine/execute/cost.rs`), and the machine what an entry causes (rule 42).
+//! short (`machine/execute/cost_estimate.rs`), and the machine what an entry causes (rule 42).
 
 use crate::base::ids::Slot;
 use crate::base::time::HostTime;
@@ -40,7 +40,7 @@ impl ApplyProgress {
         self.spent = 0;
     }
 
-    pub(in crate::node) fn on_loaded(&mut self, first: Slot, entries: Vec<Entry>) {
+    pub(in crate::node) fn on_entries_loaded(&mut self, first: Slot, entries: Vec<Entry>) {
         let slots = successors(Some(first), |slot| Some(slot.next()));
         self.loaded = slots.zip(entries).collect();
     }
@@ -58,11 +58,11 @@ impl Node {
     pub(in crate::node) fn apply_decided(&mut self) {
         let before = self.machine.applied();
         while self.machine.applied() < self.replica.decided()
-            && self.applying.resume_at.is_none()
+            && self.apply_progress.resume_at.is_none()
             && !self.halted
         {
             let slot = self.machine.applied().next();
-            let loaded = self.applying.loaded_entry(slot);
+            let loaded = self.apply_progress.loaded_entry(slot);
             let Some(entry) = loaded.or(self.replica.decided_entry(slot)).cloned() else {
                 self.load_local_log(slot);
                 break;
@@ -77,15 +77,21 @@ impl Node {
         self.apply_entry(slot, entry);
         let commands = entry.commands().count();
         let own = (1 + commands) * COMMAND_WORK + entry.bytes().len() / BYTES_A_UNIT;
-        self.applying.spent += self.total_work() - before + u64::try_from(own).unwrap_or_default();
-        if self.applying.spent >= self.limits.queues.apply_work {
-            self.applying.resume_at = Some(self.now.plus(ROUND_PAUSE));
+        self.apply_progress.spent +=
+            self.total_work() - before + u64::try_from(own).unwrap_or_default();
+        if self.apply_progress.spent >= self.limits.queues.apply_work {
+            self.apply_progress.resume_at = Some(self.now.plus(ROUND_PAUSE));
         }
     }
 
-    pub(in crate::node) fn tick_applying(&mut self) {
+    pub(in crate::node) fn resume_applying_if_due(&mut self) {
         let now = self.now;
-        if self.applying.resume_at.take_if(|at| *at <= now).is_some() {
+        if self
+            .apply_progress
+            .resume_at
+            .take_if(|at| *at <= now)
+            .is_some()
+        {
             self.apply_decided();
         }
     }
@@ -95,10 +101,10 @@ impl Node {
         let machine = &self.machine;
         let is_behind = machine.applied() < self.replica.decided();
         self.replica
-            .hold_proposals(is_behind && self.applying.resume_at.is_some());
+            .set_proposals_held(is_behind && self.apply_progress.resume_at.is_some());
         self.replica.on_flush_with_lanes(
             self.now,
-            &|command| machine.lane_and_cost(command),
+            &|command| machine.command_lane_and_cost(command),
             &mut self.effects,
         );
     }

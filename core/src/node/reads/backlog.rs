@@ -37,7 +37,7 @@ impl QueryLane {
             ..
         }) = query
         {
-            machine.history(zone).is_none_or(|history| {
+            machine.zone_event_log(zone).is_none_or(|history| {
                 let mut events = history.events_after(after.unwrap_or_default());
                 events.nth(RECENT_EVENTS).is_none()
             })
@@ -51,7 +51,7 @@ impl QueryLane {
 /// A query that any state from the present one on may answer.
 #[derive(Debug)]
 pub(super) struct ReadyQuery {
-    pub(super) by: (Identity, ZoneId),
+    pub(super) requester: (Identity, ZoneId),
     pub(super) query: Query,
     /// The leader's agreed time when it was asked.
     pub(super) stamp: ClusterTime,
@@ -63,8 +63,8 @@ pub(super) struct ReadyQuery {
 impl ReadyQuery {
     const fn queue_position(&self, tag: Tag) -> QueryPosition {
         QueryPosition {
-            caller: (tag.conn, self.by.0.principal),
-            zone: self.by.1,
+            caller: (tag.conn, self.requester.0.principal),
+            zone: self.requester.1,
             arrival: self.arrival,
         }
     }
@@ -72,7 +72,7 @@ impl ReadyQuery {
 
 #[derive(Debug, Default)]
 struct LaneState {
-    turns: QueryScheduler,
+    scheduler: QueryScheduler,
     /// The work of all rounds. It wraps around.
     work: usize,
     /// That work when this round began.
@@ -112,8 +112,10 @@ impl QueryBacklog {
     }
 
     /// Whether a query waits only for a budget.
-    pub(super) fn has_ready(&self) -> bool {
-        self.lanes.iter().any(|lane| lane.turns.has_ready())
+    pub(super) fn has_runnable_query(&self) -> bool {
+        self.lanes
+            .iter()
+            .any(|lane| lane.scheduler.has_runnable_query())
     }
 
     const fn lane_mut(&mut self, lane: QueryLane) -> &mut LaneState {
@@ -136,7 +138,7 @@ impl QueryBacklog {
         self.remove(tag);
         self.arrivals += 1;
         let ready = ReadyQuery {
-            by,
+            requester: by,
             query,
             stamp,
             progress: None,
@@ -147,20 +149,22 @@ impl QueryBacklog {
 
     fn insert(&mut self, tag: Tag, lane: QueryLane, query: Box<ReadyQuery>) {
         let is_congested = self.congested.contains(&tag.conn);
-        let turns = &mut self.lane_mut(lane).turns;
+        let turns = &mut self.lane_mut(lane).scheduler;
         turns.insert(query.queue_position(tag), tag, is_congested);
         self.queries.insert(tag, (lane, query));
-        self.update_connection_count(tag.conn, |count| count + 1);
+        self.update_conn_query_count(tag.conn, |count| count + 1);
     }
 
     pub(super) fn remove(&mut self, tag: Tag) -> Option<Box<ReadyQuery>> {
         let (lane, query) = self.queries.remove(&tag)?;
-        self.lane_mut(lane).turns.remove(query.queue_position(tag));
-        self.update_connection_count(tag.conn, |count| count - 1);
+        self.lane_mut(lane)
+            .scheduler
+            .remove(query.queue_position(tag));
+        self.update_conn_query_count(tag.conn, |count| count - 1);
         Some(query)
     }
 
-    fn update_connection_count(&mut self, conn: u64, change: fn(usize) -> usize) {
+    fn update_conn_query_count(&mut self, conn: u64, change: fn(usize) -> usize) {
         let old = self.counts.remove(&conn).unwrap_or_default();
         self.by_count.remove(&(old, conn));
         if change(old) > 0 {
@@ -171,7 +175,7 @@ impl QueryBacklog {
 
     /// Beyond `most` queries, removes the newest one of the connection with the most. So a client
     /// that does not read its answers takes no room from others.
-    pub(super) fn remove_excess(&mut self, most: usize) -> Option<Tag> {
+    pub(super) fn evict_excess_query(&mut self, most: usize) -> Option<Tag> {
         let &(_, conn) = self.by_count.last().filter(|_| self.len() > most)?;
         let request = u64::MAX;
         let (&tag, _) = self.queries.range(..=Tag { conn, request }).next_back()?;
@@ -179,8 +183,8 @@ impl QueryBacklog {
     }
 
     /// Takes the next query of a lane, unless the lane has done `budget` work in this round.
-    /// [`Self::end_turn`] must follow.
-    pub(super) fn begin_turn(
+    /// [`Self::charge_and_requeue`] must follow.
+    pub(super) fn take_query_within_budget(
         &mut self,
         lane: QueryLane,
         budget: usize,
@@ -189,12 +193,12 @@ impl QueryBacklog {
         if state.is_resting || state.has_spent_budget(budget) {
             return None;
         }
-        let tag = state.turns.next_query()?;
+        let tag = state.scheduler.next_query()?;
         Some((tag, self.remove(tag)?))
     }
 
     /// Counts the work of a turn, and takes its query back if that is `unfinished`.
-    pub(super) fn end_turn(
+    pub(super) fn charge_and_requeue(
         &mut self,
         lane: QueryLane,
         work: usize,
@@ -203,7 +207,7 @@ impl QueryBacklog {
         let state = self.lane_mut(lane);
         state.work = state.work.wrapping_add(work);
         if lane != QueryLane::Scan || unfinished.is_none() {
-            state.turns.rotate_caller();
+            state.scheduler.rotate_caller();
         }
         if let Some((tag, mut query)) = unfinished {
             query.progress = query.progress.take().filter(|_| lane == QueryLane::Scan);
@@ -220,8 +224,8 @@ impl QueryBacklog {
 
     pub(super) fn end_round(&mut self, budget: usize) {
         for lane in &mut self.lanes {
-            lane.is_resting =
-                (lane.is_resting || lane.has_spent_budget(budget)) && lane.turns.has_ready();
+            lane.is_resting = (lane.is_resting || lane.has_spent_budget(budget))
+                && lane.scheduler.has_runnable_query();
             lane.work_before = lane.work;
         }
     }
@@ -233,7 +237,7 @@ impl QueryBacklog {
             self.congested.remove(&conn);
         }
         for lane in &mut self.lanes {
-            lane.turns.set_congested(conn, is_congested);
+            lane.scheduler.set_congested(conn, is_congested);
         }
     }
 }
@@ -241,7 +245,7 @@ impl QueryBacklog {
 #[cfg(test)]
 impl crate::node::Node {
     /// The work of all rounds, in the order of [`QueryLane::ALL`].
-    pub(in crate::node) fn read_work(&self) -> [usize; 3] {
+    pub(in crate::node) fn read_work_by_lane(&self) -> [usize; 3] {
         self.reads.backlog.lanes.each_ref().map(|lane| lane.work)
     }
 }

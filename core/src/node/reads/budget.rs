@@ -25,7 +25,7 @@ impl Node {
         query: Query,
         stamp: ClusterTime,
     ) {
-        if matches!(query, Query::Snapshot) && self.await_snapshot(tag) {
+        if matches!(query, Query::Snapshot) && self.queue_backup_request(tag) {
             return;
         }
         let lane = QueryLane::for_query(&query, by.1, &self.machine);
@@ -34,7 +34,7 @@ impl Node {
         self.serve_backlog();
         // A watcher has its own place, also while its events are searched.
         let most = self.limits.queues.reads + self.watches.len();
-        if let Some(tag) = self.reads.backlog.remove_excess(most) {
+        if let Some(tag) = self.reads.backlog.evict_excess_query(most) {
             self.watches.remove(tag);
             self.reply_failure(tag, Failure::Busy);
         }
@@ -42,8 +42,8 @@ impl Node {
 
     /// Whether this server is answering a request from its own state, for which it needs no leader.
     /// That includes a watcher before its first search.
-    pub fn is_answering(&self, tag: Tag) -> bool {
-        self.reads.backlog.contains(tag) || self.watches.is_new(tag)
+    pub fn is_answering_locally(&self, tag: Tag) -> bool {
+        self.reads.backlog.contains(tag) || self.watches.awaits_first_search(tag)
     }
 
     /// A connection has stopped or begun to take answers.
@@ -69,7 +69,7 @@ impl Node {
     }
 
     fn schedule_backlog(&mut self) {
-        if self.reads.backlog.has_ready() {
+        if self.reads.backlog.has_runnable_query() {
             self.reads
                 .resume_at
                 .get_or_insert(self.now.plus(READ_PAUSE));
@@ -79,10 +79,12 @@ impl Node {
     fn serve_backlog(&mut self) {
         let most = self.limits.queues.read_work;
         for lane in QueryLane::ALL {
-            while let Some((tag, mut ready)) = self.reads.backlog.begin_turn(lane, most) {
+            while let Some((tag, mut ready)) =
+                self.reads.backlog.take_query_within_budget(lane, most)
+            {
                 let mut budget = ReadBudget::new(most);
                 let slice = || self.resume_query(&mut ready, &mut budget);
-                let (result, visits) = self.machine.measure_visits(slice);
+                let (result, visits) = self.machine.measure_record_visits(slice);
                 self.reads.work += u64::try_from(budget.spent()).unwrap_or_default();
                 let unfinished = match result {
                     Poll::Ready(reply) => {
@@ -92,7 +94,9 @@ impl Node {
                     Poll::Pending => Some((tag, ready)),
                 };
                 let work = budget.spent().max(visits);
-                self.reads.backlog.end_turn(lane, work, unfinished);
+                self.reads
+                    .backlog
+                    .charge_and_requeue(lane, work, unfinished);
             }
         }
         self.schedule_backlog();
@@ -104,7 +108,7 @@ impl Node {
         }
         if let (Query::Verify(verify), Reply::Failed(Failure::BadProof)) = (ready.query, &reply) {
             let (key, fence) = (verify.key, verify.fence);
-            self.report_bad_proof(ready.by.1, BadProofTarget::Grant { key, fence });
+            self.report_bad_proof(ready.requester.1, BadProofTarget::Grant { key, fence });
         }
         self.reply(tag, reply);
     }

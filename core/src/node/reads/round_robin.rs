@@ -33,7 +33,7 @@ pub(super) struct QueryScheduler {
 }
 
 impl QueryScheduler {
-    pub(super) fn has_ready(&self) -> bool {
+    pub(super) fn has_runnable_query(&self) -> bool {
         !self.ready.is_empty()
     }
 
@@ -46,7 +46,10 @@ impl QueryScheduler {
 
     pub(super) fn remove(&mut self, position: QueryPosition) {
         self.queued.remove(&position);
-        if self.first_query_of(position.zone, position.caller).is_none() {
+        if self
+            .first_query_of(position.zone, position.caller)
+            .is_none()
+        {
             self.ready.remove(&(position.zone, position.caller));
         }
     }
@@ -94,8 +97,12 @@ impl QueryScheduler {
             ..QueryPosition::default()
         }));
         let arrival = u64::MAX;
-        let next =
-            |position: &QueryPosition| first_from(Excluded(QueryPosition { arrival, ..*position }));
+        let next = |position: &QueryPosition| {
+            first_from(Excluded(QueryPosition {
+                arrival,
+                ..*position
+            }))
+        };
         for QueryPosition { caller, zone, .. } in successors(first, next) {
             if is_congested {
                 self.ready.remove(&(zone, caller));

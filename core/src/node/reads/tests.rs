@@ -11,9 +11,9 @@ fn at(ms: u64) -> HostTime {
 fn send(reads: &mut PendingReads, nonce: u64, ms: u64) {
     let (conn, request) = (1, nonce);
     let batch = ReadBatch {
-        asked: alloc::vec![(Tag { conn, request }, nonce)],
+        queries: alloc::vec![(Tag { conn, request }, nonce)],
         sent_at: at(ms),
-        at: None,
+        read_index: None,
     };
     reads.batches.insert(nonce, batch);
 }
@@ -32,9 +32,9 @@ fn each_try_has_twice_the_time_until_one_is_answered() {
     assert!(!is_retried(3, 250, 749) && is_retried(4, 250, 750));
     send(&mut reads, 5, 750);
     reads.on_read_index(5, (Slot::new(1), ClusterTime::ZERO), at(1_150));
-    assert_eq!(reads.patience, Duration::from_millis(800));
+    assert_eq!(reads.retry_timeout, Duration::from_millis(800));
     reads.on_read_index(5, (Slot::new(1), ClusterTime::ZERO), at(751));
-    assert_eq!(reads.patience, FORWARD_RETRY);
+    assert_eq!(reads.retry_timeout, FORWARD_RETRY);
 }
 
 #[test]

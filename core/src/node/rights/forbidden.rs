@@ -1,7 +1,7 @@
 //! The refusal for a client without the right. It names the user, the operation, and the command
 //! that gives the right.
 
-use crate::config::{Verb, grant_command_hint, service_of};
+use crate::config::{Verb, delegating_service_of, grant_command_hint};
 use crate::protocol::key::{Key, KeyKind, format_pattern};
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -43,7 +43,7 @@ impl fmt::Display for Forbidden {
         let (user, verb, zone) = (&self.user, &self.verb, self.zone.as_str());
         let name = verb.name();
         // A right without limits for users of a service would lift those of the service.
-        let is_served = *verb == Verb::Lock && service_of(user) != user;
+        let is_served = *verb == Verb::Lock && delegating_service_of(user) != user;
         let limit = if is_served { " --max-locks N" } else { "" };
         let may_not = |detail: &str| format!("may not {name} {detail} in zone {zone}");
         let any_locks = format!("{name} *");

@@ -72,7 +72,8 @@ impl Node {
             .chain(of_zone.map(|rate| (Bytes::new(), rate)));
         let rates: Vec<RateLimit> = rates.collect();
         let mut is_retry = || {
-            self.machine.is_known_request(zone, client) || self.pending.has_request(zone, client)
+            self.machine.is_retried_request(zone, client)
+                || self.pending.has_command_from_client(zone, client)
         };
         if rates.is_empty() || is_retry() {
             return Vec::new();
@@ -117,7 +118,7 @@ impl Node {
         else {
             return None;
         };
-        let limits = rights.user_limits(&String::from_utf8_lossy(user), zone);
+        let limits = rights.user_quota_rules(&String::from_utf8_lossy(user), zone);
         if named.is_empty() {
             return limits.quota_for(None).rate;
         }

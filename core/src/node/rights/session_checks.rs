@@ -4,14 +4,14 @@
 //! request waits here, and is then handled like a new one.
 
 use super::effective_user;
+use crate::base::feature_level::Level;
 use crate::base::ids::{Fence, SessionId, Tag, ZoneId};
-use crate::base::level::Level;
 use crate::config::{PermittedLocks, User, Verb};
 use crate::machine::{LockOwnerRef, Machine};
 use crate::node::Node;
+use crate::node::admission::RejectReason;
 use crate::node::input::{ClientRequest, Request};
 use crate::node::output::Failure;
-use crate::node::request::RejectReason;
 use crate::protocol::command::{Command, Operation};
 use crate::protocol::key::Key;
 use alloc::boxed::Box;
@@ -41,8 +41,8 @@ type CheckKey = (SessionKey, u64);
 struct SessionCheck {
     /// All grants up to this fence are.
     upto: Fence,
-    walk: Option<CheckedRange>,
-    /// The check is valid while this equals [`Machine::late_join_count`].
+    range: Option<CheckedRange>,
+    /// The check is valid while this equals [`Machine::late_attached_grant_count`].
     late_joins: u64,
 }
 
@@ -55,15 +55,15 @@ struct CheckedRange {
 
 impl SessionCheck {
     /// Checks further grants, the newest first. Stops at a lock outside of `reach`, and returns it.
-    fn resume(
+    fn check_next_grants(
         &mut self,
         (machine, session): (&Machine, SessionKey),
         reach: &PermittedLocks<'_>,
         budget: &mut usize,
     ) -> Poll<Option<Key>> {
         loop {
-            let (walk, upto) = (self.walk.take(), self.upto);
-            let grants = machine.session_keys_descending(session, walk.map(|walk| walk.next));
+            let (walk, upto) = (self.range.take(), self.upto);
+            let grants = machine.session_held_locks_descending(session, walk.map(|walk| walk.next));
             let mut grants = grants.take_while(|(fence, _)| *fence > upto).peekable();
             let Some(&(first, _)) = grants.peek() else {
                 return Poll::Ready(None);
@@ -72,7 +72,7 @@ impl SessionCheck {
             let walk = walk.filter(|walk| walk.next == first);
             let top = walk.map_or(first, |walk| walk.top);
             for (next, keys) in grants {
-                self.walk = Some(CheckedRange { top, next });
+                self.range = Some(CheckedRange { top, next });
                 if *budget == 0 {
                     return Poll::Pending;
                 }
@@ -83,7 +83,7 @@ impl SessionCheck {
                     }
                 }
             }
-            (self.upto, self.walk) = (top, None);
+            (self.upto, self.range) = (top, None);
         }
     }
 }
@@ -101,7 +101,7 @@ pub(in crate::node) struct CheckedSessions {
 impl CheckedSessions {
     fn get(&self, machine: &Machine, key: CheckKey) -> Option<SessionCheck> {
         let check = self.recent.get(&key).or_else(|| self.older.get(&key))?;
-        (check.late_joins == machine.late_join_count(key.0)).then_some(*check)
+        (check.late_joins == machine.late_attached_grant_count(key.0)).then_some(*check)
     }
 
     fn insert(&mut self, key: CheckKey, check: SessionCheck) {
@@ -117,11 +117,11 @@ impl CheckedSessions {
         self.older.clear();
     }
 
-    pub(in crate::node) fn remove_caller(&mut self, tag: Tag) {
+    pub(in crate::node) fn remove_waiting_request(&mut self, tag: Tag) {
         self.waiting.remove(&tag);
     }
 
-    pub(super) fn has_requests(&self) -> bool {
+    pub(super) fn has_waiting_requests(&self) -> bool {
         !self.waiting.is_empty()
     }
 
@@ -157,7 +157,7 @@ impl Node {
     }
 
     /// Lets such a request wait.
-    pub(in crate::node) fn await_session_check(&mut self, tag: Tag, mut request: Box<Request>) {
+    pub(in crate::node) fn queue_for_session_check(&mut self, tag: Tag, mut request: Box<Request>) {
         if self.checked_sessions.waiting.len() >= self.limits.queues.reads {
             return self.reply_failure(tag, Failure::Busy);
         }
@@ -171,7 +171,7 @@ impl Node {
         while budget > 0
             && let Some((tag, request)) = self.checked_sessions.pop_request()
         {
-            if let Err(failure) = self.check_arrival(&request) {
+            if let Err(failure) = self.check_request_age(&request) {
                 self.reply_failure(tag, failure);
             } else if self.resume_session_check(&request, &mut budget).is_ready() {
                 self.on_request(tag, request);
@@ -202,9 +202,9 @@ impl Node {
         let key = (session, reach.fingerprint());
         let known = self.checked_sessions.get(machine, key);
         let (mut check, before) = (known.unwrap_or_default(), *budget);
-        let result = check.resume((machine, session), &reach, budget);
+        let result = check.check_next_grants((machine, session), &reach, budget);
         if known.is_some() || before - *budget >= KEYS_AT_ONCE {
-            check.late_joins = machine.late_join_count(session);
+            check.late_joins = machine.late_attached_grant_count(session);
             self.checked_sessions.insert(key, check);
         }
         result.map(drop)
@@ -220,7 +220,7 @@ impl Node {
     }
 
     /// For the kill of a large session, the fence up to which the log need not check its grants again.
-    pub(in crate::node) fn checked_fence(&self, command: &Command) -> Option<Fence> {
+    pub(in crate::node) fn rights_checked_fence(&self, command: &Command) -> Option<Fence> {
         let Operation::Kill(kill) = &command.operation else {
             return None;
         };
@@ -248,10 +248,12 @@ impl Node {
         let mut check = self
             .cached_session_check(session, reach)
             .unwrap_or_default();
-        if let Poll::Ready(Some(key)) = check.resume((&self.machine, session), reach, &mut budget) {
+        if let Poll::Ready(Some(key)) =
+            check.check_next_grants((&self.machine, session), reach, &mut budget)
+        {
             return Some(key);
         }
-        let requested = self.machine.session_keys_requested(session);
+        let requested = self.machine.session_requested_locks(session);
         let mut requested = requested.take_while(|_| found == LockOwnerRef::Session(id));
         requested.find(|key| !reach.contains(key)).map(Key::copied)
     }

@@ -9,7 +9,7 @@ use crate::config::{
 };
 use crate::machine::LockOwnerRef;
 use crate::node::Node;
-use crate::node::input::{Query, Watched};
+use crate::node::input::{Query, WatchTarget};
 use crate::node::output::{Failure, Reply};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -56,7 +56,7 @@ impl Node {
     pub(in crate::node) fn check_watcher_rights(
         &self,
         by: (&Identity, ZoneId),
-        target: &Watched,
+        target: &WatchTarget,
         sight: Result<&PermittedLocks<'_>, &Unauthenticated>,
     ) -> Result<(), Failure> {
         self.check_read_right(by, &right_for_watch(target), sight)

@@ -29,8 +29,8 @@ impl PendingBackups {
 impl Node {
     /// Lets a request wait for the next snapshot. Returns false if [`Self::backup_reply`] has its
     /// answer.
-    pub(in crate::node) fn await_snapshot(&mut self, tag: Tag) -> bool {
-        let waits = self.current_snapshot().is_none()
+    pub(in crate::node) fn queue_backup_request(&mut self, tag: Tag) -> bool {
+        let waits = self.up_to_date_snapshot().is_none()
             && self.machine.scope() == StateScope::Full
             && self.backups.0.len() < BACKUPS_MAX;
         if waits {
@@ -41,12 +41,12 @@ impl Node {
 
     /// The answer to a request that does not wait.
     pub(in crate::node) fn backup_reply(&self) -> Reply {
-        let current = self.current_snapshot();
+        let current = self.up_to_date_snapshot();
         current.map_or(Reply::Failed(Failure::Busy), |id| Reply::Snapshot { id })
     }
 
     /// The newest snapshot, if no entry was applied after it.
-    fn current_snapshot(&self) -> Option<SnapshotId> {
+    fn up_to_date_snapshot(&self) -> Option<SnapshotId> {
         let newest = self.snapshots.newest();
         newest.filter(|id| id.slot >= self.machine.applied())
     }

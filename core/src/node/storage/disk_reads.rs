@@ -18,7 +18,7 @@ use core::time::Duration;
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum ReadRequester {
     /// This server itself, which applies its own log after a restart.
-    Own,
+    Local,
     /// A follower that catches up.
     Peer(NodeId),
 }
@@ -89,8 +89,8 @@ pub(in crate::node) struct DiskReads {
     reading: Option<(ReadRequester, Slot)>,
     /// The chunk that is being read, and the peer that asked for it.
     chunk: Option<(NodeId, SnapshotId, u32)>,
-    own: Option<Slot>,
-    settled: ChosenPrefix,
+    local_from: Option<Slot>,
+    chosen: ChosenPrefix,
     /// Requests of peers in the order of their arrival. Each peer has at most one for entries, and
     /// a window of chunks.
     requests: VecDeque<(NodeId, CatchUpRequest)>,
@@ -101,7 +101,7 @@ impl DiskReads {
         Self {
             budget,
             spent_at: now,
-            settled: ChosenPrefix {
+            chosen: ChosenPrefix {
                 upto: decided,
                 next: None,
             },
@@ -161,7 +161,7 @@ impl DiskReads {
     }
 
     /// The next request that can start now, because no read of the same kind is in progress.
-    fn next_request(&mut self) -> Option<(NodeId, CatchUpRequest)> {
+    fn take_startable_request(&mut self) -> Option<(NodeId, CatchUpRequest)> {
         let mut requests = self.requests.iter();
         let at = requests.position(|(_, request)| self.can_start(request))?;
         self.requests.remove(at)
@@ -195,24 +195,27 @@ const NANOS: u128 = 1_000_000_000;
 impl Node {
     /// Reads this server's own log from `from` on, before all requests of peers.
     pub(in crate::node) fn load_local_log(&mut self, from: Slot) {
-        if !matches!(self.disk_reads.reading, Some((ReadRequester::Own, _))) {
-            self.disk_reads.own = Some(from);
+        if !matches!(self.disk_reads.reading, Some((ReadRequester::Local, _))) {
+            self.disk_reads.local_from = Some(from);
         }
     }
 
     /// Starts the reads that may start now.
     pub(in crate::node) fn start_disk_reads(&mut self) {
-        let (decided, records) = (self.replica.decided(), self.replica.record_progress());
-        self.disk_reads.settled.advance(decided, records);
-        let settled = self.disk_reads.settled.upto;
+        let (decided, records) = (
+            self.replica.decided(),
+            self.replica.appended_and_durable_records(),
+        );
+        self.disk_reads.chosen.advance(decided, records);
+        let settled = self.disk_reads.chosen.upto;
         if self.disk_reads.reading.is_none()
-            && let Some(from) = self.disk_reads.own.take_if(|from| *from <= settled)
+            && let Some(from) = self.disk_reads.local_from.take_if(|from| *from <= settled)
         {
-            self.read_log(ReadRequester::Own, from);
+            self.read_log(ReadRequester::Local, from);
         }
         while !self.disk_reads.requests.is_empty()
             && self.disk_reads.has_budget(self.now)
-            && let Some((peer, request)) = self.disk_reads.next_request()
+            && let Some((peer, request)) = self.disk_reads.take_startable_request()
         {
             match request {
                 CatchUpRequest::Entries(from) => self.serve_catch_up(peer, from),
@@ -226,20 +229,20 @@ impl Node {
 
     fn read_log(&mut self, reader: ReadRequester, from: Slot) {
         self.disk_reads.reading = Some((reader, from));
-        self.replica.on_read_begun(self.now);
-        let upto = self.disk_reads.settled.upto;
+        self.replica.on_log_read_begun(self.now);
+        let upto = self.disk_reads.chosen.upto;
         self.out.push(Output::Load { from, upto });
     }
 
     /// Sends decided entries to a peer from memory, or reads them from the log, or offers a
     /// snapshot instead.
     fn serve_catch_up(&mut self, peer: NodeId, from: Slot) {
-        let entries = self.replica.decided_from(from);
+        let entries = self.replica.decided_entries_from(from);
         if !entries.is_empty() {
             self.send_entries(peer, from, entries);
         } else if from <= self.snapshots.log_floor() {
             self.replica.offer_snapshot(peer, from, &mut self.effects);
-        } else if from <= self.disk_reads.settled.upto {
+        } else if from <= self.disk_reads.chosen.upto {
             self.read_log(ReadRequester::Peer(peer), from);
         }
     }
@@ -256,7 +259,7 @@ impl Node {
             return;
         };
         assert!(first == from, "the log answers what it was asked");
-        self.replica.on_read_ended();
+        self.replica.on_log_read_ended();
         match reader {
             ReadRequester::Peer(peer) => {
                 // A snapshot may have been installed meanwhile. The log below it is not reliable
@@ -267,7 +270,7 @@ impl Node {
                     self.send_entries(peer, first, entries);
                 }
             }
-            ReadRequester::Own => self.on_local_entries_loaded(first, entries),
+            ReadRequester::Local => self.on_local_entries_loaded(first, entries),
         }
     }
 
@@ -278,7 +281,7 @@ impl Node {
         if entries.is_empty() {
             return self.halt(HaltReason::Unreadable { slot: first });
         }
-        self.applying.on_loaded(first, entries);
+        self.apply_progress.on_entries_loaded(first, entries);
     }
 
     pub(in crate::node) fn on_chunk_loaded(

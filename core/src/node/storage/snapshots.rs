@@ -46,9 +46,9 @@ pub struct RestoredSnapshot {
 #[derive(Debug, Default)]
 enum SnapshotActivity {
     #[default]
-    Nothing,
+    Idle,
     /// A sweep over this server's own machine writes it.
-    Own(SweepProgress),
+    Local(SweepProgress),
     /// A peer sends it.
     Received(SnapshotId),
     /// It is complete, and the disk makes it durable.
@@ -62,7 +62,7 @@ struct SweepProgress {
     chunks: u32,
     stored: u32,
     /// When to produce the next slice.
-    at: HostTime,
+    next_slice_at: HostTime,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -75,7 +75,7 @@ struct StoringSnapshot {
 
 #[derive(Debug, Default)]
 pub(in crate::node) struct Snapshots {
-    making: SnapshotActivity,
+    activity: SnapshotActivity,
     /// The newest durable snapshot.
     newest: Option<SnapshotId>,
     /// The log up to here is not reliable. An installed snapshot replaced it, and its values may
@@ -83,14 +83,14 @@ pub(in crate::node) struct Snapshots {
     /// this is the slot of the newest one.
     floor: Slot,
     /// Set if this server's last own snapshot was not stored.
-    missed: Option<SnapshotRetry>,
+    retry: Option<SnapshotRetry>,
 }
 
 /// One of this server's own snapshots that the disk did not store.
 #[derive(Clone, Copy, Debug)]
 struct SnapshotRetry {
     /// When to try again.
-    again_at: HostTime,
+    retry_at: HostTime,
     /// How long to wait if the next attempt fails, too.
     next_wait: Duration,
 }
@@ -125,41 +125,48 @@ impl Snapshots {
     /// When to produce the next slice, or to try again. None while the disk is busy with earlier
     /// chunks.
     pub(in crate::node) fn wake_at(&self) -> Option<HostTime> {
-        match &self.making {
-            SnapshotActivity::Own(sweep) => sweep.can_produce_chunk().then_some(sweep.at),
-            SnapshotActivity::Nothing => self.missed.map(|missed| missed.again_at),
+        match &self.activity {
+            SnapshotActivity::Local(sweep) => {
+                sweep.can_produce_chunk().then_some(sweep.next_slice_at)
+            }
+            SnapshotActivity::Idle => self.retry.map(|missed| missed.retry_at),
             SnapshotActivity::Received(_) | SnapshotActivity::Storing(_) => None,
         }
     }
 
     /// Tries again at once, because there may be space now.
     pub(in crate::node) fn retry_now(&mut self, now: HostTime) {
-        if let Some(missed) = &mut self.missed {
-            missed.again_at = now;
+        if let Some(missed) = &mut self.retry {
+            missed.retry_at = now;
         }
     }
 
     fn schedule_retry(&mut self, now: HostTime) {
-        let wait = self.missed.map_or(RETRY_DELAY, |missed| missed.next_wait);
-        self.missed = Some(SnapshotRetry {
-            again_at: now.plus(wait),
+        let wait = self.retry.map_or(RETRY_DELAY, |missed| missed.next_wait);
+        self.retry = Some(SnapshotRetry {
+            retry_at: now.plus(wait),
             next_wait: (wait * 2).min(RETRY_DELAY_MAX),
         });
     }
 
     fn is_retry_due(&self, now: HostTime) -> bool {
-        self.missed.is_some_and(|missed| missed.again_at <= now)
+        self.retry.is_some_and(|missed| missed.retry_at <= now)
     }
 
     /// Asks the disk to make a complete snapshot durable, and to `keep` those that peers fetch.
-    fn store(&mut self, storing: StoringSnapshot, keep: Vec<SnapshotId>, out: &mut Vec<Output>) {
+    fn request_durable_store(
+        &mut self,
+        storing: StoringSnapshot,
+        keep: Vec<SnapshotId>,
+        out: &mut Vec<Output>,
+    ) {
         let StoringSnapshot { id, chunks, .. } = storing;
         out.push(Output::SnapshotDone { id, chunks, keep });
-        self.making = SnapshotActivity::Storing(storing);
+        self.activity = SnapshotActivity::Storing(storing);
     }
 
     const fn is_idle(&self) -> bool {
-        matches!(self.making, SnapshotActivity::Nothing)
+        matches!(self.activity, SnapshotActivity::Idle)
     }
 }
 
@@ -173,41 +180,41 @@ impl SweepProgress {
 impl Node {
     /// After an applied entry, opens a snapshot of the current state if one is due. If one is in
     /// progress, that is enough. A witness fetches a peer's snapshot instead.
-    pub(in crate::node) fn open_snapshot_if_due(&mut self) {
+    pub(in crate::node) fn begin_snapshot_if_due(&mut self) {
         let Some(due) = self.machine.snapshot_due() else {
             return;
         };
         match self.machine.scope() {
-            StateScope::Full if self.snapshots.is_idle() => self.open_snapshot(),
+            StateScope::Full if self.snapshots.is_idle() => self.begin_local_snapshot(),
             StateScope::Full => {}
             StateScope::Witness => self.replica.request_snapshot(due),
         }
     }
 
-    fn open_snapshot(&mut self) {
+    fn begin_local_snapshot(&mut self) {
         self.machine.begin_snapshot();
-        self.levels.of_snapshot = self.machine.level();
-        self.snapshots.making = SnapshotActivity::Own(SweepProgress {
+        self.level_upgrade.snapshot_level = self.machine.level();
+        self.snapshots.activity = SnapshotActivity::Local(SweepProgress {
             slot: self.machine.applied(),
             chunks: 0,
             stored: 0,
-            at: self.now,
+            next_slice_at: self.now,
         });
     }
 
     /// Produces one slice of the sweep, if it is time.
     pub(in crate::node) fn produce_snapshot_slice(&mut self) {
         let is_due = self.snapshots.is_retry_due(self.now) || !self.backups.is_empty();
-        if self.snapshots.is_idle() && (is_due || self.needs_snapshot_of_level()) {
-            self.open_snapshot();
+        if self.snapshots.is_idle() && (is_due || self.needs_upgrade_snapshot()) {
+            self.begin_local_snapshot();
         }
-        let SnapshotActivity::Own(sweep) = &mut self.snapshots.making else {
+        let SnapshotActivity::Local(sweep) = &mut self.snapshots.activity else {
             return;
         };
-        if self.now < sweep.at || !sweep.can_produce_chunk() {
+        if self.now < sweep.next_slice_at || !sweep.can_produce_chunk() {
             return;
         }
-        sweep.at = self.now.plus(SWEEP_PAUSE);
+        sweep.next_slice_at = self.now.plus(SWEEP_PAUSE);
         match self.machine.write_snapshot_slice(SNAPSHOT_SLICE_RECORDS) {
             None | Some(SnapshotSlice::More) => {}
             Some(SnapshotSlice::Chunk { slot, index, bytes }) => {
@@ -222,8 +229,11 @@ impl Node {
             }
             Some(SnapshotSlice::Done { id, chunks }) => {
                 let (from, keep) = (None, self.replica.pin_snapshots());
-                self.snapshots
-                    .store(StoringSnapshot { id, chunks, from }, keep, &mut self.out);
+                self.snapshots.request_durable_store(
+                    StoringSnapshot { id, chunks, from },
+                    keep,
+                    &mut self.out,
+                );
             }
         }
     }
@@ -231,16 +241,16 @@ impl Node {
     /// The disk has stored a chunk, and has room for another one.
     pub(in crate::node) fn on_chunk_stored(&mut self, slot: Slot, index: u32) {
         let stored = index.saturating_add(1);
-        match &mut self.snapshots.making {
-            SnapshotActivity::Own(sweep) if sweep.slot == slot => {
+        match &mut self.snapshots.activity {
+            SnapshotActivity::Local(sweep) if sweep.slot == slot => {
                 sweep.stored = sweep.stored.max(stored)
             }
             SnapshotActivity::Received(id) if id.slot == slot => {
                 self.replica.on_chunk_stored(*id, stored, &mut self.effects);
             }
-            SnapshotActivity::Own(_)
+            SnapshotActivity::Local(_)
             | SnapshotActivity::Received(_)
-            | SnapshotActivity::Nothing
+            | SnapshotActivity::Idle
             | SnapshotActivity::Storing(_) => {}
         }
     }
@@ -251,7 +261,7 @@ impl Node {
         if index == 0 && !self.begin_receiving_snapshot(id, from) {
             return;
         }
-        if !matches!(self.snapshots.making, SnapshotActivity::Received(receiving) if receiving == id)
+        if !matches!(self.snapshots.activity, SnapshotActivity::Received(receiving) if receiving == id)
         {
             return;
         }
@@ -271,20 +281,20 @@ impl Node {
         if index + 1 == chunks {
             let (from, keep) = (Some(from), self.replica.pin_snapshots());
             self.snapshots
-                .store(StoringSnapshot { id, chunks, from }, keep, out);
+                .request_durable_store(StoringSnapshot { id, chunks, from }, keep, out);
         }
     }
 
     fn begin_receiving_snapshot(&mut self, id: SnapshotId, from: NodeId) -> bool {
         if matches!(
-            self.snapshots.making,
-            SnapshotActivity::Own(_) | SnapshotActivity::Storing(_)
+            self.snapshots.activity,
+            SnapshotActivity::Local(_) | SnapshotActivity::Storing(_)
         ) {
-            self.replica.postpone_snapshot(id); // one snapshot at a time
+            self.replica.postpone_snapshot_download(id); // one snapshot at a time
             return false;
         }
-        self.report_event(OperatorEvent::Fetching { id, from });
-        self.snapshots.making = SnapshotActivity::Received(id);
+        self.report_operator_event(OperatorEvent::Fetching { id, from });
+        self.snapshots.activity = SnapshotActivity::Received(id);
         true
     }
 
@@ -295,15 +305,15 @@ impl Node {
             .and_then(|storing| storing.from)
         {
             self.replica.reject_snapshot(id);
-            self.report_event(OperatorEvent::BadSnapshot { id, from });
+            self.report_operator_event(OperatorEvent::BadSnapshot { id, from });
         }
     }
 
     /// Abandons a peer's snapshot, because the log arrived first, or because no peer has the rest.
     pub(in crate::node) fn abandon_snapshot(&mut self, id: SnapshotId) {
-        if matches!(self.snapshots.making, SnapshotActivity::Received(receiving) if receiving == id)
+        if matches!(self.snapshots.activity, SnapshotActivity::Received(receiving) if receiving == id)
         {
-            self.snapshots.making = SnapshotActivity::Nothing;
+            self.snapshots.activity = SnapshotActivity::Idle;
             self.out.push(Output::SnapshotAbandoned);
         }
     }
@@ -322,7 +332,7 @@ impl Node {
         );
         self.replica.on_snapshot_durable(id, storing.chunks);
         let before = self.snapshots.newest.replace(id);
-        self.snapshots.missed = None;
+        self.snapshots.retry = None;
         self.answer_backups(id);
         if let Some(machine) = received {
             let membership = machine.shared_config().membership();
@@ -381,16 +391,16 @@ impl Node {
                 self.fail_backups(&Failure::DiskFull);
             }
             self.replica.reject_snapshot(id);
-            self.report_event(OperatorEvent::SnapshotFailed { id });
+            self.report_operator_event(OperatorEvent::SnapshotFailed { id });
         }
     }
 
     fn take_storing_snapshot(&mut self, id: SnapshotId) -> Option<StoringSnapshot> {
-        let SnapshotActivity::Storing(storing) = self.snapshots.making else {
+        let SnapshotActivity::Storing(storing) = self.snapshots.activity else {
             return None;
         };
         assert!(storing.id == id, "the disk keeps what it was given");
-        self.snapshots.making = SnapshotActivity::Nothing;
+        self.snapshots.activity = SnapshotActivity::Idle;
         Some(storing)
     }
 
@@ -401,19 +411,21 @@ impl Node {
             "a snapshot holds what its id says"
         );
         self.snapshots.floor = id.slot;
-        self.levels.of_snapshot = machine.level();
+        self.level_upgrade.snapshot_level = machine.level();
         let before = core::mem::replace(&mut self.machine, machine);
-        self.work
-            .on_machine_replaced(before.total_visits(), self.machine.total_visits());
+        self.work.on_machine_replaced(
+            before.total_record_visits(),
+            self.machine.total_record_visits(),
+        );
         self.checked_sessions = crate::node::CheckedSessions::default();
         self.reset_digests();
         self.out.push(Output::Retire(RetiredMachine::new(before)));
         self.notify_replica_applied();
         let (upto, snapshot) = (id.slot, id);
         self.out.push(Output::Truncate { upto, snapshot });
-        self.report_event(OperatorEvent::Installed { id });
+        self.report_operator_event(OperatorEvent::Installed { id });
         self.resolve_skipped_requests();
-        self.answer_reads();
+        self.serve_confirmed_reads();
         self.check_all_watchers();
     }
 }

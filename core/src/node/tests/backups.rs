@@ -55,7 +55,7 @@ fn a_snapshot_that_began_before_the_request_is_not_its_answer() {
         },
         node.machine.applied().before(),
     );
-    assert!(node.await_snapshot(tag));
+    assert!(node.queue_backup_request(tag));
     node.answer_backups(SnapshotId { slot: old, hash: 0 });
     assert_eq!(node.out, []);
 }
@@ -65,7 +65,7 @@ fn an_idle_cluster_makes_no_second_snapshot() {
     let mut world = world();
     let first = request_backup(&mut world, 1);
     world.run(MS * 20);
-    world.disks.get_mut(&1).unwrap().has_no_room = true;
+    world.disks.get_mut(&1).unwrap().lacks_space = true;
     let second = request_backup(&mut world, 1);
     world.run(MS * 20);
     assert_eq!(saved(&world, first), saved(&world, second));
@@ -74,7 +74,7 @@ fn an_idle_cluster_makes_no_second_snapshot() {
 #[test]
 fn a_full_disk_is_reported() {
     let mut world = world();
-    world.disks.get_mut(&1).unwrap().has_no_room = true;
+    world.disks.get_mut(&1).unwrap().lacks_space = true;
     let tag = request_backup(&mut world, 1);
     world.run(MS * 20);
     assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::DiskFull)));
@@ -89,7 +89,7 @@ fn a_server_that_is_cut_off_ends_a_backup_that_waits_for_its_disk() {
     let node = world.nodes.get_mut(&follower).unwrap();
     let (conn, request) = (9, 9);
     let tag = Tag { conn, request };
-    assert!(node.await_snapshot(tag));
+    assert!(node.queue_backup_request(tag));
     node.tick_leader_status();
     let reply = Reply::Failed(Failure::NoQuorum);
     assert_eq!(node.out, [Output::Reply { tag, reply }]);
@@ -100,9 +100,9 @@ fn only_some_requests_wait_and_one_that_left_makes_room() {
     let mut world = world();
     let node = world.nodes.get_mut(&1).unwrap();
     let tag = |request| Tag { conn: 9, request };
-    assert!((0..BACKUPS_MAX as u64).all(|number| node.await_snapshot(tag(number))));
-    assert!(!node.await_snapshot(tag(99)));
+    assert!((0..BACKUPS_MAX as u64).all(|number| node.queue_backup_request(tag(number))));
+    assert!(!node.queue_backup_request(tag(99)));
     assert_eq!(node.backup_reply(), Reply::Failed(Failure::Busy));
     node.on_caller_disconnected(tag(0), false);
-    assert!(node.await_snapshot(tag(99)));
+    assert!(node.queue_backup_request(tag(99)));
 }

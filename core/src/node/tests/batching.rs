@@ -66,7 +66,7 @@ fn only_the_follower_that_is_not_needed_syncs_in_batches_and_no_request_waits_fo
     assert!(deferred >= 65, "{deferred}");
     assert!(times.iter().all(|took| *took == SYNC + NEAR * 2));
     world.run(MS * 6);
-    let (appended, durable) = world.nodes[&3].replica.record_progress();
+    let (appended, durable) = world.nodes[&3].replica.appended_and_durable_records();
     assert_eq!(appended, durable);
 }
 

@@ -20,7 +20,7 @@ impl World {
     /// Records that waited for space are durable now.
     fn free_disk_space(&mut self, node: u64) {
         self.hung = None;
-        let through = self.nodes[&node].replica.record_progress().0;
+        let through = self.nodes[&node].replica.appended_and_durable_records().0;
         self.step(node, Input::Durable { through });
         self.report_disk_space(node, DiskSpace::Enough);
     }
@@ -126,17 +126,17 @@ fn a_full_cluster_refuses_everything_and_goes_on_when_there_is_room() {
 fn a_snapshot_that_was_given_up_is_tried_again() {
     let mut world = cluster_without_log_cache(CatchUpBudget::default());
     let leader = world.leader();
-    world.disks.get_mut(&leader).unwrap().has_no_room = true;
+    world.disks.get_mut(&leader).unwrap().lacks_space = true;
     acquire_locks(&mut world, leader, 0, 30);
-    let tried = world.disks[&leader].given_up;
+    let tried = world.disks[&leader].failed_snapshots;
     assert!(tried > 0 && world.disks[&leader].snapshots.is_empty());
     // No request comes, and no snapshot is due. Only time triggers the attempts, with growing
     // pauses.
     world.run(MS * 64_000);
-    let tries = world.disks[&leader].given_up - tried;
+    let tries = world.disks[&leader].failed_snapshots - tried;
     assert!((4..=8).contains(&tries), "in a minute: {tries}");
 
-    world.disks.get_mut(&leader).unwrap().has_no_room = false;
+    world.disks.get_mut(&leader).unwrap().lacks_space = false;
     world.report_disk_space(leader, DiskSpace::Enough);
     world.run(MS * 50);
     let newest = world.disks[&leader].snapshots.last_key_value().unwrap().0;

@@ -45,7 +45,8 @@ fn step_node(world: &mut World, input: Input) -> Vec<Output> {
 }
 
 fn count_sent(out: &[Output], test: impl Fn(&Message) -> bool) -> usize {
-    let is_match = |output: &&Output| matches!(output, Output::Send { message, .. } if test(message));
+    let is_match =
+        |output: &&Output| matches!(output, Output::Send { message, .. } if test(message));
     out.iter().filter(is_match).count()
 }
 

@@ -154,7 +154,7 @@ fn a_server_that_lags_far_behind_gets_no_pre_vote() {
     let (ballot, decided) = (view.promised.next_for(NodeId::new(3)), view.decided);
     let mut is_granted = |decided| {
         world.net.clear();
-        let (from, boot) = (NodeId::new(3), world.nodes[&3].identity().1);
+        let (from, boot) = (NodeId::new(3), world.nodes[&3].id_and_boot().1);
         let message = Message::PreVote { ballot, decided };
         let pre_vote = Input::Peer {
             from,
@@ -202,7 +202,7 @@ fn promise_to_failed_candidate(world: &mut World, candidate: u64, voter: u64) ->
         .next_for(NodeId::new(candidate));
     let prepare = Input::Peer {
         from: NodeId::new(candidate),
-        boot: world.nodes[&candidate].identity().1,
+        boot: world.nodes[&candidate].id_and_boot().1,
         message: Message::Prepare {
             ballot,
             from: Some(Slot::new(1)),
@@ -235,7 +235,8 @@ fn a_leader_that_stands_again_is_a_new_one_to_its_followers() {
     let follow_count = |world: &World| {
         let leader = Some(NodeId::new(1));
         let follow_count = world.notes.iter();
-        follow_count.filter(|(node, note)| *node == 2 && *note == OperatorEvent::Following { leader })
+        follow_count
+            .filter(|(node, note)| *node == 2 && *note == OperatorEvent::Following { leader })
             .count()
     };
     let before = follow_count(&world);

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::base::ids::SessionId;
+use crate::node::admission::token_authority::{SecondKeyRole, Secrets};
 use crate::node::input::{Proof, Token};
-use crate::node::request::proof::{SecondKeyRole, Secrets};
 
 const OLD: [u8; 32] = [7; 32];
 const NEW: [u8; 32] = [8; 32];

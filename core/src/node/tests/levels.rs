@@ -65,7 +65,7 @@ fn upgraded(note: &Bytes) -> World {
 }
 
 fn upgraded_from(level: Level) -> World {
-    upgraded(&log_codec::encode_start(Fence::new(1 << 20), level))
+    upgraded(&log_codec::encode_leader_start(Fence::new(1 << 20), level))
 }
 
 /// The level in use and the stored one, of each running server.
@@ -111,7 +111,7 @@ fn a_server_that_finds_a_level_in_its_log_stores_it() {
 
 #[test]
 fn a_server_stops_at_a_level_that_it_does_not_know() {
-    let mut note = log_codec::encode_start(Fence::new(1 << 20), Level::LATEST).to_vec();
+    let mut note = log_codec::encode_leader_start(Fence::new(1 << 20), Level::LATEST).to_vec();
     *note.last_mut().unwrap() += 1;
     let mut world = upgraded(&note.into());
     (1..=3).for_each(|node| world.step(node, Input::Tick));

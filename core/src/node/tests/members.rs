@@ -278,7 +278,7 @@ fn the_epoch_is_told_to_operators() {
 /// Power fails after each step of a change, and the servers continue it after the restart.
 #[test]
 fn a_change_survives_a_crash_anywhere() {
-    for steps in crate::base::test_cases::sample_cases(1..60) {
+    for steps in crate::base::test_case_counts::sample_cases(1..60) {
         let mut world = World::new(3);
         world.run(MS * 300);
         hold(&mut world, 1, "a");
@@ -466,7 +466,7 @@ fn a_member_change_that_is_withdrawn_while_the_leader_waits_blocks_nothing() {
         "it waits for server 2"
     );
     world.hung = None;
-    let through = world.nodes[&1].replica.record_progress().0;
+    let through = world.nodes[&1].replica.appended_and_durable_records().0;
     world.step(1, Input::Durable { through });
     world.run(MS * 100);
     assert!(

@@ -58,7 +58,10 @@ fn a_grant_that_ended_is_told_of_once_also_after_a_restart() {
         world.submit(size, RetryIdentity::None, ClientRequest::release(proof));
         world.run(MS * 15_000);
         let reported = ended(&world);
-        let how: Vec<_> = reported.iter().map(|(node, one)| (*node, one.what)).collect();
+        let how: Vec<_> = reported
+            .iter()
+            .map(|(node, one)| (*node, one.what))
+            .collect();
         assert_eq!(
             how,
             [

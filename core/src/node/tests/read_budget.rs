@@ -3,9 +3,9 @@
 use super::*;
 use crate::base::ids::{RequestSeq, SessionId, TicketId};
 use crate::base::limits::WATCH_PAUSE;
-use crate::node::input::{Verify, Watch, Watched};
+use crate::node::input::{Verify, Watch, WatchTarget};
 use crate::protocol::command::{Command, Operation, Validity};
-use crate::protocol::key::path_prefix;
+use crate::protocol::key::encode_path_prefix;
 use crate::query::{
     EventId, EventQuery, Group, ItemQuery, LimitQuery, Listing, Order, Paging, Scope, Selector,
     SessionQuery, TicketQuery,
@@ -146,11 +146,11 @@ impl LargeServer {
         }
         let (now, mut out) = (self.world.now, Vec::new());
         let node = self.node();
-        let before = node.read_work();
+        let before = node.read_work_by_lane();
         for input in inputs.into_iter().chain([Input::Tick, Input::Flush]) {
             node.step(now, input, &mut out);
         }
-        let work = core::array::from_fn(|lane| node.read_work()[lane] - before[lane]);
+        let work = core::array::from_fn(|lane| node.read_work_by_lane()[lane] - before[lane]);
         let mut replies = Vec::new();
         for output in out {
             match output {
@@ -273,7 +273,8 @@ fn each_query_keeps_to_the_budget_of_a_round_and_gets_the_same_answer() {
         large = large.with_budget(TINY);
         for (is_stale, copies) in [(true, 1), (false, 1), (true, 1_000), (false, 1_000)] {
             let reply_count = if is_scan { copies.min(3) } else { copies };
-            let (replies, rounds) = large.answers(&query.clone().ask(is_stale), (copies, reply_count));
+            let (replies, rounds) =
+                large.answers(&query.clone().into_request(is_stale), (copies, reply_count));
             for work in &rounds {
                 let is_within = work.iter().zip(ROUND_MAX).all(|(work, most)| *work <= most);
                 assert!(is_within, "{work:?} in a round, for {query:?}");
@@ -312,8 +313,8 @@ fn a_page_costs_no_more_in_a_larger_state() {
     };
     #[rustfmt::skip]
     let queries = [
-        Query::List(Listing { prefix: path_prefix("held/"), after: Some(key("held/1")), limit, ..Listing::default() }),
-        Query::List(Listing { prefix: path_prefix("none/"), limit, ..Listing::default() }),
+        Query::List(Listing { prefix: encode_path_prefix("held/"), after: Some(key("held/1")), limit, ..Listing::default() }),
+        Query::List(Listing { prefix: encode_path_prefix("none/"), limit, ..Listing::default() }),
         Query::Sessions(SessionQuery { limit, ..SessionQuery::default() }),
         Query::Waiting(TicketQuery { limit, ..TicketQuery::default() }),
         Query::Limits(LimitQuery { name: None, pairs: None, paging: paging.clone() }),
@@ -348,7 +349,7 @@ fn scans_delay_neither_one_lock_nor_a_plain_page_nor_another_connection() {
     large.round(scans);
     let mut rounds_for = |conn, request| large.rounds_for(conn, request);
     let plain = Query::List(Listing {
-        prefix: path_prefix("held/"),
+        prefix: encode_path_prefix("held/"),
         ..Listing::default()
     });
     assert_eq!(rounds_for(2, inspect()), 1);
@@ -383,13 +384,19 @@ fn a_congested_connection_gets_no_answers_and_takes_no_room_from_others() {
 #[test]
 fn a_watch_searches_past_events_in_slices_and_then_waits() {
     let mut large = LargeServer::new(ROWS).with_budget(TINY);
-    let target = Watched::Locks(EventQuery {
+    let target = WatchTarget::Locks(EventQuery {
         of: Scope::Lock(key("later")),
         after: Some(EventId::default()),
         limit: 9,
     });
     let wait_ms = 50_000;
-    let (tag, input) = large.request(2, ClientRequest::Watch(Watch { what: target, wait_ms }));
+    let (tag, input) = large.request(
+        2,
+        ClientRequest::Watch(Watch {
+            what: target,
+            wait_ms,
+        }),
+    );
     assert_eq!(large.round(vec![input]).0, []);
     assert_eq!(large.node().reads.backlog_len(), 1);
     while large.node().reads.backlog_len() > 0 {
@@ -418,7 +425,7 @@ fn the_work_of_a_node_includes_a_loop_that_counts_nothing_itself() {
 #[test]
 fn a_watcher_of_a_congested_connection_gets_its_event_later() {
     let mut large = LargeServer::new(2);
-    let target = Watched::Locks(EventQuery {
+    let target = WatchTarget::Locks(EventQuery {
         of: Scope::Lock(key("later")),
         after: None,
         limit: 9,
@@ -429,7 +436,10 @@ fn a_watcher_of_a_congested_connection_gets_its_event_later() {
     };
     let watch = |wait_ms| {
         let target = target.clone();
-        ClientRequest::Watch(Watch { what: target, wait_ms })
+        ClientRequest::Watch(Watch {
+            what: target,
+            wait_ms,
+        })
     };
     let [(short, first), (long, second)] = [5, 50_000].map(|ms| large.request(2, watch(ms)));
     large.round(vec![first, second, congestion(true)]);
@@ -461,7 +471,7 @@ fn users_of_one_connection_take_turns() {
 #[test]
 fn the_search_of_a_watcher_does_not_overtake_a_query_that_waits() {
     let mut large = LargeServer::new(2);
-    let target = Watched::Locks(EventQuery {
+    let target = WatchTarget::Locks(EventQuery {
         of: Scope::Lock(key("later")),
         after: None,
         limit: 9,
@@ -471,7 +481,13 @@ fn the_search_of_a_watcher_does_not_overtake_a_query_that_waits() {
         is_congested,
     };
     let wait_ms = 50_000;
-    let (watcher, watch) = large.request(2, ClientRequest::Watch(Watch { what: target, wait_ms }));
+    let (watcher, watch) = large.request(
+        2,
+        ClientRequest::Watch(Watch {
+            what: target,
+            wait_ms,
+        }),
+    );
     let (reader, read) = large.request(2, inspect());
     large.round(vec![watch, congestion(true), read]);
     large
@@ -501,11 +517,14 @@ fn searches_of_the_whole_history_for_one_lock_delay_no_plain_read() {
 fn a_flood_of_new_watchers_does_not_starve_a_watcher_of_many_locks() {
     let watch = |of| {
         let (after, limit, wait_ms) = (None, 9, 50_000);
-        let target = Watched::Locks(EventQuery { of, after, limit });
-        ClientRequest::Watch(Watch { what: target, wait_ms })
+        let target = WatchTarget::Locks(EventQuery { of, after, limit });
+        ClientRequest::Watch(Watch {
+            what: target,
+            wait_ms,
+        })
     };
     let mut large = LargeServer::new(2).with_budget(TINY);
-    let (prefix, selector) = (path_prefix("later"), None);
+    let (prefix, selector) = (encode_path_prefix("later"), None);
     let (tag, input) = large.request(2, watch(Scope::Locks { prefix, selector }));
     large.round(vec![input]);
     large

@@ -23,10 +23,13 @@ fn leader() -> World {
 impl World {
     /// The latest round that the leader began.
     fn last_round(&self) -> u64 {
-        let pings = self.net.iter().filter_map(|(_, _, _, message)| match message {
-            Message::Ping { round, .. } => Some(*round),
-            _ => None,
-        });
+        let pings = self
+            .net
+            .iter()
+            .filter_map(|(_, _, _, message)| match message {
+                Message::Ping { round, .. } => Some(*round),
+                _ => None,
+            });
         pings.max().expect("a round began")
     }
 

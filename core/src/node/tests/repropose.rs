@@ -21,7 +21,7 @@ fn a_command_that_was_refused_is_soon_proposed_again() {
     let (mut world, tag) = follower_in_backoff();
     let refuse = Input::Peer {
         from: NodeId::new(1),
-        boot: world.nodes[&1].identity().1,
+        boot: world.nodes[&1].id_and_boot().1,
         message: Message::Refuse {
             numbers: (1..10).collect(),
             reason: crate::replica::message::ProposalRefusal::NotLeader,

@@ -455,7 +455,8 @@ fn without_a_quorum_requests_are_soon_refused() {
         let key = Key::from_path("a").unwrap();
         ClientRequest::Read(Query::Inspect { key })
     };
-    let early = [acquire("a", 0), read()].map(|request| world.submit(3, RetryIdentity::None, request));
+    let early =
+        [acquire("a", 0), read()].map(|request| world.submit(3, RetryIdentity::None, request));
     world.run(MS * 1000);
     assert!(early.iter().all(|tag| world.reply(*tag).is_none()));
     world.run(LEADERLESS_TIMEOUT);

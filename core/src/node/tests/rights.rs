@@ -3,7 +3,7 @@
 use super::*;
 use crate::base::ids::{ChangeId, SessionId, TicketId};
 use crate::config::{Enforcement, KeyHash, Quota, Right, Role, Rule, UserQuota, Verb};
-use crate::node::input::{Admin, Proof, Token, Verify, Watch, Watched};
+use crate::node::input::{Admin, Proof, Token, Verify, Watch, WatchTarget};
 use crate::node::output::AuditReason;
 use crate::protocol::answer::Refusal;
 use crate::protocol::command::{Cause, Configure, Force, Kill, Write};
@@ -202,7 +202,12 @@ pub(super) fn samples(lock: &str) -> Vec<ClientRequest> {
         token: Token([7; 32]),
         bound: None,
     };
-    let watch = |target| ClientRequest::Watch(Watch { what: target, wait_ms: 1 });
+    let watch = |target| {
+        ClientRequest::Watch(Watch {
+            what: target,
+            wait_ms: 1,
+        })
+    };
     let position = 1;
     let requests = [
         acquire(lock, 0),
@@ -229,8 +234,8 @@ pub(super) fn samples(lock: &str) -> Vec<ClientRequest> {
         },
         ClientRequest::KeepAlive { session },
         ClientRequest::CloseSession { session },
-        watch(Watched::Locks(event_query(lock))),
-        watch(Watched::Position { ticket, position }),
+        watch(WatchTarget::Locks(event_query(lock))),
+        watch(WatchTarget::Position { ticket, position }),
         ClientRequest::Servers,
         ClientRequest::Me,
         ClientRequest::Elsewhere {
@@ -243,12 +248,14 @@ pub(super) fn samples(lock: &str) -> Vec<ClientRequest> {
         },
     ];
     let reads = queries(lock).into_iter();
-    let reads = reads.flat_map(|query| [true, false].map(|stale| query.clone().ask(stale)));
+    let reads =
+        reads.flat_map(|query| [true, false].map(|stale| query.clone().into_request(stale)));
     let requests = requests
         .into_iter()
         .chain(grantless_requests(lock))
         .chain(reads);
-    requests.chain(reserved_names::samples(&key(), &proof()))
+    requests
+        .chain(reserved_names::samples(&key(), &proof()))
         .collect()
 }
 
@@ -286,7 +293,7 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
         ClientRequest::Kill(_) => (FORCE, false),
         ClientRequest::Admin(_) | ClientRequest::Elsewhere { .. } => (ADMIN, false),
         ClientRequest::Explain { ask: request, .. } => allowing_verbs(request),
-        ClientRequest::Watch(watch) => (ANY, matches!(watch.what, Watched::Locks(_))),
+        ClientRequest::Watch(watch) => (ANY, matches!(watch.what, WatchTarget::Locks(_))),
         ClientRequest::Read(query) | ClientRequest::Stale(query) => match query {
             Query::Config | Query::Snapshot | Query::Explain(_) => (ADMIN, false),
             Query::Inspect { .. } | Query::Verify(_) | Query::Events(_) => (ANY, true),
@@ -529,7 +536,11 @@ fn a_zone_that_a_user_may_not_see_is_like_one_that_there_is_not() {
     }
     let body = Box::new(acquire("a", 0));
     let zone = "nowhere".into();
-    let admin = request_as(&mut world, "admin", ClientRequest::Elsewhere { zone, ask: body });
+    let admin = request_as(
+        &mut world,
+        "admin",
+        ClientRequest::Elsewhere { zone, ask: body },
+    );
     assert_eq!(admin, Reply::Failed(Failure::NoSuchZone));
 }
 
@@ -539,7 +550,7 @@ fn a_right_that_is_taken_back_counts_at_once() {
     let mut world = world();
     let proof = granted(&mut world, "lock", acquire("deploy/prod", 0));
     let watch = ClientRequest::Watch(Watch {
-        what: Watched::Locks(EventQuery {
+        what: WatchTarget::Locks(EventQuery {
             of: Scope::Lock(path("deploy/prod")),
             after: None,
             limit: 10,

@@ -18,7 +18,10 @@ fn started(size: u64) -> World {
 }
 
 /// Gives requests to server 1 in one round.
-fn submit_in_one_round(world: &mut World, requests: impl Iterator<Item = ClientRequest>) -> Vec<Tag> {
+fn submit_in_one_round(
+    world: &mut World,
+    requests: impl Iterator<Item = ClientRequest>,
+) -> Vec<Tag> {
     let (tags, inputs): (Vec<Tag>, Vec<Input>) = requests
         .map(|request| world.request(RetryIdentity::None, request))
         .unzip();
@@ -92,7 +95,7 @@ fn a_follower_catches_up_in_pieces() {
     let decided = leader.view().decided;
     let entries = (first.get()..=decided.get()).map(|slot| leader.decided_entry(Slot::new(slot)));
     let entries = entries.map(|entry| entry.unwrap().clone()).collect();
-    let (from, boot) = leader.identity();
+    let (from, boot) = leader.id_and_boot();
     let message = Message::Decided {
         first,
         entries,
@@ -244,7 +247,7 @@ fn renewals_that_wait_for_a_hung_disk_keep_their_leases() {
     let renewals = submit_in_one_round(&mut world, renewals.into_iter());
     world.run(MS * 1200);
     world.hung = None;
-    let (through, _) = world.nodes[&1].replica.record_progress();
+    let (through, _) = world.nodes[&1].replica.appended_and_durable_records();
     world.step(1, Input::Durable { through });
     world.run(MS);
     for tag in renewals {

@@ -3,7 +3,7 @@
 use super::*;
 use crate::base::ids::SessionId;
 use crate::base::limits::GRACE_MS_MIN;
-use crate::node::pending::restart_cleanup::OPEN_MAX;
+use crate::node::pending_commands::restart_cleanup::OPEN_MAX;
 
 const TTL_MS: u64 = 60_000;
 

@@ -21,7 +21,7 @@ impl Disk {
             } => {
                 if index == 0 {
                     self.building.clear();
-                    self.reading = received.map(|of| of.restore());
+                    self.reading = received.map(|of| of.restorer());
                     self.is_bad = false;
                 }
                 if let Some(reading) = &mut self.reading {
@@ -35,8 +35,8 @@ impl Disk {
                 self.reading = None;
                 Vec::new()
             }
-            Output::SnapshotDone { id, .. } if self.has_no_room => {
-                self.given_up += 1;
+            Output::SnapshotDone { id, .. } if self.lacks_space => {
+                self.failed_snapshots += 1;
                 vec![Input::SnapshotFailed { id }]
             }
             Output::SnapshotDone { id, chunks, keep } => {
@@ -279,7 +279,7 @@ fn catch_up_under_load(world: &mut World) -> u64 {
     world.isolate(cold);
     acquire_locks(world, leader, 0, 120);
     world.cut.clear();
-    world.given.clear();
+    world.transfers.clear();
     for number in 1_000.. {
         assert!(number < 1_400, "it gets done under load");
         let path = alloc::format!("live/{number}");
@@ -298,9 +298,14 @@ fn catch_up_under_load(world: &mut World) -> u64 {
 fn assert_within_budget(world: &World, cold: u64, budget: CatchUpBudget) {
     let rate = budget.bytes_per_second as f64;
     for source in 1..=3 {
-        let by_it = |transfers: &&(u64, u64, HostTime, usize)| transfers.0 == source && transfers.1 == cold;
-        let transfers: Vec<_> = world.given.iter().filter(by_it).collect();
-        let piece = transfers.iter().map(|transfers| transfers.3).max().unwrap_or(0);
+        let by_it =
+            |transfers: &&(u64, u64, HostTime, usize)| transfers.0 == source && transfers.1 == cold;
+        let transfers: Vec<_> = world.transfers.iter().filter(by_it).collect();
+        let piece = transfers
+            .iter()
+            .map(|transfers| transfers.3)
+            .max()
+            .unwrap_or(0);
         for (first, (_, _, begun, _)) in transfers.iter().enumerate() {
             let mut sum = 0;
             for (_, _, at, bytes) in &transfers[first..] {
@@ -407,7 +412,7 @@ fn entries_that_an_install_skipped_are_sent_to_no_peer() {
 
     world.net.clear();
     let message = Message::CatchUp { from: next };
-    let boot = world.nodes[&leader].identity().1;
+    let boot = world.nodes[&leader].id_and_boot().1;
     let from = NodeId::new(leader);
     world.step(
         cold,
@@ -496,7 +501,7 @@ fn after_a_restart_the_older_snapshot_is_given_too() {
     world.net.clear();
     for id in [newest, older] {
         let from = NodeId::new(peer);
-        let boot = world.nodes[&peer].identity().1;
+        let boot = world.nodes[&peer].id_and_boot().1;
         let message = Message::SnapshotGet { id, index: 0 };
         world.step(
             leader,

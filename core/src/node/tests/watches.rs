@@ -4,7 +4,7 @@ use super::*;
 use crate::base::ids::TicketId;
 use crate::base::limits::WATCH_PAUSE;
 use crate::machine::EventId;
-use crate::node::input::{Watch, Watched};
+use crate::node::input::{Watch, WatchTarget};
 use crate::protocol::key;
 use crate::protocol::lock_set::Part;
 use crate::query::{EventPage, EventQuery, LockEventKind, Scope};
@@ -23,7 +23,7 @@ fn all() -> Scope {
 fn watch(of: Scope, after: Option<EventId>) -> ClientRequest {
     let limit = 100;
     ClientRequest::Watch(Watch {
-        what: Watched::Locks(EventQuery { of, after, limit }),
+        what: WatchTarget::Locks(EventQuery { of, after, limit }),
         wait_ms: 5_000,
     })
 }
@@ -68,9 +68,12 @@ fn a_watcher_of_a_lock_gets_its_events_at_once_and_no_others() {
 
 /// Waits until a claim leaves `position`.
 fn watch_position(ticket: TicketId, position: u64) -> ClientRequest {
-    let target = Watched::Position { ticket, position };
+    let target = WatchTarget::Position { ticket, position };
     let wait_ms = 5_000;
-    ClientRequest::Watch(Watch { what: target, wait_ms })
+    ClientRequest::Watch(Watch {
+        what: target,
+        wait_ms,
+    })
 }
 
 fn position_of(world: &World, tag: Tag) -> Option<u64> {
@@ -155,7 +158,7 @@ fn a_watcher_of_all_locks_gets_events_soon_and_resumes_at_another_server() {
 fn a_watch_of_a_prefix_waits_until_one_of_its_locks_has_an_event() {
     let (mut world, leader, other) = world();
     let some = Scope::Locks {
-        prefix: key::path_prefix("b"),
+        prefix: key::encode_path_prefix("b"),
         selector: None,
     };
     let tag = world.submit(other, RetryIdentity::None, watch(some, None));

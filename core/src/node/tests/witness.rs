@@ -131,7 +131,7 @@ fn the_log_of_a_witness_stays_while_no_server_has_a_snapshot() {
     let leader = world.leader();
     acquire_locks(&mut world, leader, 0, 60);
     for node in (1..=3).filter(|node| *node != arbiter) {
-        world.disks.get_mut(&node).unwrap().has_no_room = true;
+        world.disks.get_mut(&node).unwrap().lacks_space = true;
     }
     let before = newest_snapshot(&world, leader).slot.next();
     acquire_locks(&mut world, leader, 60, 100);
@@ -188,8 +188,11 @@ fn a_snapshot_that_rots_there_is_fetched_once_more() {
         .unwrap()
         .snapshots
         .remove(&stored);
-    let message = Message::SnapshotGet { id: stored, index: 0 };
-    let (from, boot) = world.nodes[&leader].identity();
+    let message = Message::SnapshotGet {
+        id: stored,
+        index: 0,
+    };
+    let (from, boot) = world.nodes[&leader].id_and_boot();
     world.step(
         arbiter,
         Input::Peer {

@@ -1,7 +1,7 @@
 //! The details of a refusal because a limit or a user's quota is reached.
 
 use crate::config::grant_command_hint;
-use crate::protocol::key::{Key, LIMIT_NAME, reserved_text};
+use crate::protocol::key::{Key, LIMIT_NAME, reserved_pair_text};
 use alloc::string::{String, ToString};
 use core::fmt;
 
@@ -19,7 +19,7 @@ pub struct LimitFull {
 impl LimitFull {
     /// The name of the limit, or of the override as `LIMIT/OVERRIDE`.
     pub fn limit(&self) -> &str {
-        reserved_text(self.counter.as_bytes(), LIMIT_NAME)
+        reserved_pair_text(self.counter.as_bytes(), LIMIT_NAME)
     }
 }
 

@@ -4,15 +4,14 @@ use super::{Acquire, Mode};
 use crate::base::limits::{
     ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX, PERMITS_MAX, PRIORITY_MAX, REASON_BYTES_MAX, VALUE_BYTES_MAX,
 };
-use crate::protocol::key::{Key, KeyKind, LIMITS_NAME, check_name};
+use crate::protocol::key::{Key, KeyKind, LIMITS_NAME, check_limit_or_queue_name};
 use crate::protocol::limit_group::Group;
 use crate::protocol::worker_request::WorkerRequest;
 
 const MANAGED: &str = "only servers take the counter of a limit, or a channel of a queue";
 
 impl Acquire {
-    /// Checks the keys that belong to limits and work queues.
-    pub(crate) fn check_indirect(&self) -> Result<(), &'static str> {
+    pub(crate) fn check_limit_and_queue_keys(&self) -> Result<(), &'static str> {
         let kinds = self.parts.iter().map(|part| (part.key.kind(), part));
         let mut special = kinds.filter(|(kind, _)| *kind != KeyKind::Plain);
         let Some((kind, part)) = special.next() else {
@@ -24,13 +23,13 @@ impl Acquire {
             );
         }
         match kind {
-            KeyKind::Limited if part.key.permits().is_none() => {
+            KeyKind::Limited if part.key.limit_permits().is_none() => {
                 Err("the number of permits must be from 1 to 2^30, as a u32")
             }
             KeyKind::Limited if part.mode != Mode::Shared => {
                 Err("the pairs for limits are claimed in the mode shared")
             }
-            KeyKind::Limited => part.key.check_pairs(LIMITS_NAME),
+            KeyKind::Limited => part.key.check_reserved_pairs(LIMITS_NAME),
             KeyKind::Workers if self.parts.count() > 1 || part.mode != Mode::Exclusive => {
                 Err("a claim for an item is exclusive, and names no other lock")
             }
@@ -58,7 +57,7 @@ impl Acquire {
 }
 
 /// Checks a lock that a client converts or resizes.
-pub(crate) fn check_unmanaged(key: &Key, mode: Mode) -> Result<(), &'static str> {
+pub(crate) fn check_not_server_managed(key: &Key, mode: Mode) -> Result<(), &'static str> {
     match key.kind() {
         KeyKind::Plain => Ok(()),
         KeyKind::Limited if mode == Mode::Shared => Ok(()),
@@ -70,17 +69,21 @@ pub(crate) fn check_unmanaged(key: &Key, mode: Mode) -> Result<(), &'static str>
 
 /// Checks the name of a limit, or of an override as `LIMIT/OVERRIDE`.
 pub(crate) fn check_limit_name(name: &str) -> Result<(), &'static str> {
-    name.splitn(2, '/').try_for_each(check_name)
+    name.splitn(2, '/').try_for_each(check_limit_or_queue_name)
 }
 
-pub(crate) fn check_limit(name: &str, group: &Group, max: Option<u32>) -> Result<(), &'static str> {
+pub(crate) fn check_limit_definition(
+    name: &str,
+    group: &Group,
+    max: Option<u32>,
+) -> Result<(), &'static str> {
     if max > Some(PERMITS_MAX) {
         return Err("the maximum must be from 0 to 2^30");
     }
     check_limit_name(name).and(group.check())
 }
 
-pub(crate) fn check_push(
+pub(crate) fn check_item_push(
     channel: &Key,
     data: &[u8],
     delay_ms: u64,
@@ -95,15 +98,15 @@ pub(crate) fn check_push(
     if priority > PRIORITY_MAX {
         return Err("the priority must be from 0 to 9");
     }
-    channel.check_channel()
+    channel.check_is_channel()
 }
 
 /// Checks a key that stands for a whole queue. With further pairs, a right to one channel would do.
-pub(crate) fn check_queue(queue: &Key) -> Result<(), &'static str> {
+pub(crate) fn check_queue_key(queue: &Key) -> Result<(), &'static str> {
     if queue.own_pairs().is_some() {
         return Err("a queue is named by the pair _queue alone");
     }
-    queue.check_channel()
+    queue.check_is_channel()
 }
 
 pub(crate) const fn check_reason(reason: &str) -> Result<(), &'static str> {

@@ -3,7 +3,7 @@
 use super::reserved_pairs::{COUNT_NAME, is_standalone_name};
 use super::{KeyError, PAIR_PREFIX, PATH_NAME, Value};
 use crate::base::limits::{KEY_BYTES_MAX, KEY_PAIRS_MAX, NAME_BYTES_MAX, VALUE_BYTES_MAX};
-use crate::base::name_pairs::{BYTES, RawPair, STRING, first_zero, value_width};
+use crate::base::raw_key_pairs::{BYTES, RawPair, STRING, find_zero_byte, value_width};
 use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -99,7 +99,8 @@ fn write_bytes_value(out: &mut Vec<u8>, tag: u8, value: &[u8]) -> Result<(), Key
 
 /// Writes `bytes` with each zero as `00 ff`.
 pub(super) fn write_escaped(out: &mut impl BufMut, mut bytes: &[u8]) {
-    while let Some((piece, rest)) = first_zero(bytes).and_then(|at| bytes.split_at_checked(at + 1))
+    while let Some((piece, rest)) =
+        find_zero_byte(bytes).and_then(|at| bytes.split_at_checked(at + 1))
     {
         out.put_slice(piece);
         out.put_u8(0xff);
@@ -149,7 +150,7 @@ const fn f64_from_sortable(sortable: u64) -> f64 {
 }
 
 /// Checks whether `bytes` are a key in canonical form. Allocates nothing.
-pub(super) fn check(bytes: &[u8]) -> Result<(), KeyError> {
+pub(super) fn check_canonical(bytes: &[u8]) -> Result<(), KeyError> {
     if bytes.is_empty() {
         return Err(KeyError::Empty);
     }
@@ -167,7 +168,7 @@ pub(super) fn check(bytes: &[u8]) -> Result<(), KeyError> {
             return Err(KeyError::TooManyPairs { count });
         }
         if before >= Some(pair.name) {
-            return Err(not_canonical(start, "a name after the one before"));
+            return Err(not_canonical_error(start, "a name after the one before"));
         }
         before = Some(pair.name);
         if is_standalone_name(pair.name) || pair.name == COUNT_NAME.as_bytes() {
@@ -192,7 +193,8 @@ fn check_path(escaped: &[u8]) -> Result<(), KeyError> {
 }
 
 fn check_name_len(escaped: &[u8]) -> Result<(), KeyError> {
-    len_if_above(escaped, NAME_BYTES_MAX).map_or(Ok(()), |len| Err(KeyError::NameTooLong { len }))
+    unescaped_len_if_above(escaped, NAME_BYTES_MAX)
+        .map_or(Ok(()), |len| Err(KeyError::NameTooLong { len }))
 }
 
 /// The pairs of a key that was checked before.
@@ -224,7 +226,7 @@ impl<'a> PairReader<'a> {
         let start = self.at;
         let name = self.read_escaped(true)?;
         if name.is_empty() {
-            return Err(not_canonical(start, "a name"));
+            return Err(not_canonical_error(start, "a name"));
         }
         check_name_len(name)?;
         let tag_at = self.at;
@@ -234,10 +236,11 @@ impl<'a> PairReader<'a> {
             F32 => self.read_float(4)?,
             F64 => self.read_float(8)?,
             STRING | BYTES => self.read_escaped(tag == STRING)?,
-            _ => self
-                .read_fixed(value_width(tag).ok_or(not_canonical(tag_at, "the tag of a type"))?)?,
+            _ => self.read_fixed(
+                value_width(tag).ok_or(not_canonical_error(tag_at, "the tag of a type"))?,
+            )?,
         };
-        if len_if_above(value, VALUE_BYTES_MAX).is_some() {
+        if unescaped_len_if_above(value, VALUE_BYTES_MAX).is_some() {
             return Err(KeyError::ValueTooLong {
                 len: self.at - start,
             });
@@ -249,7 +252,7 @@ impl<'a> PairReader<'a> {
         let value = self
             .bytes
             .get(self.at..self.at + len)
-            .ok_or(not_canonical(self.bytes.len(), "the rest of a pair"))?;
+            .ok_or(not_canonical_error(self.bytes.len(), "the rest of a pair"))?;
         self.at += len;
         Ok(value)
     }
@@ -266,7 +269,7 @@ impl<'a> PairReader<'a> {
             (f64_from_sortable(sortable).is_nan(), sortable == !SIGN_64)
         };
         if nan || minus_zero {
-            return Err(not_canonical(start, "a number other than -0"));
+            return Err(not_canonical_error(start, "a number other than -0"));
         }
         Ok(value)
     }
@@ -276,13 +279,15 @@ impl<'a> PairReader<'a> {
         let start = self.at;
         loop {
             let rest = self.bytes.get(self.at..).unwrap_or_default();
-            let len =
-                first_zero(rest).ok_or(not_canonical(self.bytes.len(), "the zero that ends it"))?;
+            let len = find_zero_byte(rest).ok_or(not_canonical_error(
+                self.bytes.len(),
+                "the zero that ends it",
+            ))?;
             // A zero is a character by itself, so the text on each side must be valid UTF-8 by
             // itself.
             let piece = rest.get(..len).unwrap_or_default();
             if utf8 && !piece.is_ascii() && core::str::from_utf8(piece).is_err() {
-                return Err(not_canonical(self.at, "UTF-8"));
+                return Err(not_canonical_error(self.at, "UTF-8"));
             }
             let end = self.at + len;
             if rest.get(len + 1) == Some(&0xff) {
@@ -328,7 +333,7 @@ fn narrow_int<T: TryFrom<u64> + Default>(number: u64) -> T {
 }
 
 /// The length of a text without its escapes, if that is above `max`.
-fn len_if_above(escaped: &[u8], max: usize) -> Option<usize> {
+fn unescaped_len_if_above(escaped: &[u8], max: usize) -> Option<usize> {
     let len = || escaped.len() - escaped.iter().filter(|byte| **byte == 0).count();
     (escaped.len() > max).then(len).filter(|len| *len > max)
 }
@@ -349,6 +354,6 @@ fn lossy_string(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-const fn not_canonical(offset: usize, expected: &'static str) -> KeyError {
+const fn not_canonical_error(offset: usize, expected: &'static str) -> KeyError {
     KeyError::NotCanonical { offset, expected }
 }

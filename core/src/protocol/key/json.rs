@@ -6,7 +6,7 @@
 
 use super::text::parse_hex;
 use super::{KeyError, KeyTextReader, Value};
-use crate::base::values::{normalize_keyword, parse_integer};
+use crate::base::value_parsers::{normalize_keyword, parse_integer};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -39,7 +39,7 @@ impl Value {
 }
 
 /// If the text is a rule check of Willow, `{"KeyValues": {…}}`, a reader for the pairs in it.
-pub(super) fn rule_check_reader(text: &str) -> Option<KeyTextReader<'_>> {
+pub(super) fn willow_key_values_reader(text: &str) -> Option<KeyTextReader<'_>> {
     let inside = text.trim_end().strip_suffix('}')?.trim_end();
     let mut reader = KeyTextReader::new(inside.strip_suffix(',').unwrap_or(inside));
     reader
@@ -54,7 +54,7 @@ pub(super) fn rule_check_reader(text: &str) -> Option<KeyTextReader<'_>> {
 
 /// The value of an object with these members, which are sorted by name. An error says what was
 /// expected.
-fn value_from_members(members: &[(&str, &JsonScalar)]) -> Result<Option<Value>, &'static str> {
+fn value_from_json_object(members: &[(&str, &JsonScalar)]) -> Result<Option<Value>, &'static str> {
     use JsonScalar::{Literal, Null};
     match members {
         [("type", JsonScalar::String(kind)), ("value", value)] => {
@@ -138,7 +138,7 @@ impl KeyTextReader<'_> {
         let members = self.read_json_members()?;
         let mut members: Vec<_> = members.iter().map(|(name, it)| (&**name, it)).collect();
         members.sort_by_key(|(name, _)| *name);
-        value_from_members(&members).map_err(|expected| start.syntax_error(expected))
+        value_from_json_object(&members).map_err(|expected| start.syntax_error(expected))
     }
 
     /// Takes the rest of an object whose members are scalars.

@@ -2,7 +2,7 @@
 //! never changed.
 
 use super::{Key, text};
-use crate::base::values::{has_invisible, mark_invisible_chars};
+use crate::base::value_parsers::{chars_with_invisibility, has_invisible_char};
 use alloc::format;
 use alloc::string::String;
 
@@ -76,13 +76,13 @@ impl Key {
             Some(NameLint::Space)
         } else if let Some(lint) = lint_unbraced_pairs(&path) {
             Some(lint)
-        } else if has_invisible(&path) {
+        } else if has_invisible_char(&path) {
             Some(NameLint::Invisible)
-        } else if has_escape(&path) {
+        } else if has_invisible_char_escape(&path) {
             Some(NameLint::Escape)
         } else if path.contains('*') {
             Some(NameLint::Wildcard)
-        } else if path.contains(is_combining) {
+        } else if path.contains(is_combining_char) {
             Some(NameLint::Decomposed)
         } else if path.starts_with('/') || path.ends_with('/') || path.contains("//") {
             Some(NameLint::Slash)
@@ -102,17 +102,17 @@ impl Key {
             true => letter.escape_unicode().collect(),
             false => String::from(letter),
         };
-        mark_invisible_chars(&text).map(visible).collect()
+        chars_with_invisibility(&text).map(visible).collect()
     }
 }
 
 /// Whether a path has the escape of an invisible character, as in `job\u200b1`.
-fn has_escape(path: &str) -> bool {
+fn has_invisible_char_escape(path: &str) -> bool {
     let code = |rest: &str| u32::from_str_radix(rest.get(..4)?, 16).ok();
     let mut codes = path.split("\\u").skip(1).filter_map(code);
     // What is no character is half of a surrogate pair.
     codes.any(|code| {
-        char::from_u32(code).is_none_or(|it| has_invisible(it.encode_utf8(&mut [0; 4])))
+        char::from_u32(code).is_none_or(|it| has_invisible_char(it.encode_utf8(&mut [0; 4])))
     })
 }
 
@@ -121,7 +121,7 @@ fn lint_unbraced_pairs(path: &str) -> Option<NameLint> {
     let (first_name, _) = path.split_once('=')?;
     let in_braces = format!("{{{path}}}");
     text::parse(&in_braces).ok()?;
-    match text::is_exact_form(&in_braces) {
+    match text::is_exact_pair_syntax(&in_braces) {
         true => Some(NameLint::Pairs),
         false => (!first_name.contains('/')).then_some(NameLint::PlainPairs),
     }
@@ -140,6 +140,6 @@ fn is_refused_invisible(letter: char) -> bool {
 
 /// Whether Unicode can combine this character with the one before it: an accent, a Japanese voicing
 /// mark, or a vowel or final consonant of a Korean syllable.
-const fn is_combining(letter: char) -> bool {
+const fn is_combining_char(letter: char) -> bool {
     matches!(letter, '\u{300}'..='\u{36f}' | '\u{3099}' | '\u{309a}' | '\u{1160}'..='\u{11ff}')
 }

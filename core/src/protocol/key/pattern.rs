@@ -2,11 +2,11 @@
 //! `{env="prod", *}`.
 
 use super::{
-    Key, KeyError, KeyKind, LIMITS_NAME, NameLint, QUEUE_NAME, Value, path_prefix, private_names,
-    text,
+    Key, KeyError, KeyKind, LIMITS_NAME, NameLint, QUEUE_NAME, Value, encode_path_prefix,
+    private_reserved_names, text,
 };
 use crate::base::limits::LOCK_PATTERN_BYTES_MAX;
-use crate::base::name_pairs::RawPair;
+use crate::base::raw_key_pairs::RawPair;
 use crate::config::{Locks, PermittedLocks, Rights, Verb};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -35,9 +35,9 @@ pub fn parse_pattern(text: &str) -> Result<Locks, KeyError> {
     }
     if let Some(quoted) = text.strip_suffix('*').filter(|_| text.starts_with('"')) {
         let path = Key::from_text(quoted)?.path().unwrap_or_default();
-        return Ok(Locks::Under(path_prefix(&path).into()));
+        return Ok(Locks::Under(encode_path_prefix(&path).into()));
     }
-    if let Some(pairs) = pairs_before_star(text) {
+    if let Some(pairs) = pairs_before_wildcard(text) {
         return Ok(Locks::With(Key::from_pair_list(pairs)?.as_bytes().into()));
     }
     if text.starts_with(['{', '"']) {
@@ -49,7 +49,7 @@ pub fn parse_pattern(text: &str) -> Result<Locks, KeyError> {
         return Err(KeyError::Text { offset, expected });
     }
     Ok(match path {
-        Some(path) => Locks::Under(path_prefix(path).into()),
+        Some(path) => Locks::Under(encode_path_prefix(path).into()),
         None => Locks::One(Key::from_path(text)?.as_bytes().into()),
     })
 }
@@ -92,7 +92,7 @@ pub fn lint_pattern(text: &str) -> Option<&'static str> {
 }
 
 fn lint_pairs_pattern(text: &str) -> Option<&'static str> {
-    let before_star = pairs_before_star(text);
+    let before_star = pairs_before_wildcard(text);
     let pairs = Key::from_pair_list(before_star.unwrap_or(text))
         .ok()?
         .pairs();
@@ -108,7 +108,7 @@ fn lint_pairs_pattern(text: &str) -> Option<&'static str> {
 }
 
 /// The pairs of `{PAIRS, *}`.
-fn pairs_before_star(text: &str) -> Option<&str> {
+fn pairs_before_wildcard(text: &str) -> Option<&str> {
     let inside = text.strip_prefix('{')?.trim_end().strip_suffix('}')?;
     let pairs = inside.trim_end().strip_suffix('*')?;
     pairs.trim_end().strip_suffix(',')
@@ -157,7 +157,7 @@ impl Key {
     /// Whether this lock has a reserved name that is not for a user whose rights have this `reach`.
     /// Such names are for admins, and for users with a rule that names them.
     pub fn is_private_for(&self, user: &str, rights: &Rights, reach: &PermittedLocks<'_>) -> bool {
-        private_names(&self.0).any(|name| !reach.has_rule_naming_pair(&self.0, name))
+        private_reserved_names(&self.0).any(|name| !reach.has_rule_naming_pair(&self.0, name))
             && !rights
                 .permitted_locks(user, Verb::Admin, None)
                 .contains_all()
@@ -171,12 +171,12 @@ impl Key {
             return Locks::One(self.as_bytes().into());
         }
         if let Some(mut path) = self.path() {
-            while path_prefix(&path).len() > LOCK_PATTERN_BYTES_MAX {
+            while encode_path_prefix(&path).len() > LOCK_PATTERN_BYTES_MAX {
                 path.pop();
             }
-            return Locks::Under(path_prefix(&path).into());
+            return Locks::Under(encode_path_prefix(&path).into());
         }
-        let mut named: Vec<&[u8]> = private_names(&self.0).collect();
+        let mut named: Vec<&[u8]> = private_reserved_names(&self.0).collect();
         named.push(QUEUE_NAME.as_bytes());
         let is_needed = |pair: &RawPair<'_>| named.contains(&pair.name);
         let needed = RawPair::parse_all(&self.0)
@@ -287,7 +287,7 @@ mod tests {
         fn what_is_written_is_read(path in "[a-c/*\0\"{é \n]{1,6}|LOCKS", is_one in any::<bool>()) {
             let locks = match is_one {
                 true => Locks::One(Key::from_path(&path).unwrap().as_bytes().into()),
-                false => Locks::Under(path_prefix(&path).into()),
+                false => Locks::Under(encode_path_prefix(&path).into()),
             };
             let text = format_pattern(&locks);
             prop_assert!(!text.contains(char::is_control));

@@ -1,6 +1,6 @@
 //! The plain form of pairs, and of selectors.
 
-use super::{Key, NameLint, is_exact_form};
+use super::{Key, NameLint, is_exact_pair_syntax};
 use crate::protocol::limit_group::Group;
 use crate::protocol::selector::Selector;
 use crate::protocol::session_name;
@@ -25,7 +25,10 @@ fn plain_pairs_mean_their_exact_form() {
         (r#"{"a\n" : "\ud83d\ude00\/"}"#, r#"{"a\u{a}"="😀/"}"#),
     ] {
         assert_eq!(Key::from_pair_list(plain).unwrap().to_string(), exact);
-        assert!(is_exact_form(exact) && !is_exact_form(plain), "{plain}");
+        assert!(
+            is_exact_pair_syntax(exact) && !is_exact_pair_syntax(plain),
+            "{plain}"
+        );
     }
     for plain in [
         "repo user,kind=ci",
@@ -56,7 +59,7 @@ fn json_may_give_a_value_its_type() {
         ),
     ] {
         assert_eq!(Key::from_pair_list(json).unwrap().to_string(), exact);
-        assert!(!is_exact_form(json), "{json}");
+        assert!(!is_exact_pair_syntax(json), "{json}");
     }
     let group = Group::from_text(r#"{"a": {"Type": 1024}, "b": {"Type": 1024, "Data": null}}"#);
     assert_eq!(group.unwrap().to_string(), "a, b");
@@ -173,7 +176,7 @@ fn names_and_identifiers_of_earlier_versions_keep_their_meaning() {
     ] {
         assert_eq!(session_name::canonicalize(&Bytes::from(text)), text);
         assert_eq!(
-            session_name::parse_pairs(text.as_bytes()),
+            session_name::parse_identifier_pairs(text.as_bytes()),
             Some(Key::from_text(r#"{app="web"}"#))
         );
     }
@@ -186,7 +189,7 @@ proptest! {
             prop_assert_eq!(Selector::parse_exact(&selector.to_string()), Ok(selector));
         }
         if let Ok(key) = Key::from_pair_list(&text) {
-            prop_assert!(is_exact_form(&key.to_string()));
+            prop_assert!(is_exact_pair_syntax(&key.to_string()));
             let in_braces = format!("{{{text}}}");
             prop_assert!(Selector::parse(&in_braces).unwrap().matches(key.as_bytes()));
         }

@@ -12,7 +12,7 @@
 
 use super::{Key, KeyError, PAIR_PREFIX, PATH_NAME, Value, text};
 use crate::base::limits::{LIMIT_NAME_BYTES_MAX, PAIRS_BYTES_MAX, PERMITS_MAX};
-use crate::base::name_pairs::{QUEUE_NAME, RawPair};
+use crate::base::raw_key_pairs::{QUEUE_NAME, RawPair};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -62,7 +62,7 @@ impl KeyKind {
     pub fn of(key: &[u8]) -> Self {
         let mut kind = Self::Plain;
         // In the order of names, no pair after one of the first three changes the kind.
-        for tail in reserved_tails(key) {
+        for tail in suffixes_at_reserved_pairs(key) {
             if is_first_pair_named(tail, LIMIT_NAME) {
                 return Self::Counter;
             } else if is_first_pair_named(tail, LIMITS_NAME) {
@@ -101,7 +101,7 @@ fn is_standalone_key(key: &[u8]) -> bool {
 
 /// The rest of a key from each of its reserved pairs on. A pair is parsed only to get past it.
 #[inline]
-fn reserved_tails(key: &[u8]) -> impl Iterator<Item = &[u8]> {
+fn suffixes_at_reserved_pairs(key: &[u8]) -> impl Iterator<Item = &[u8]> {
     let (mut rest, mut is_first) = (if is_standalone_key(key) { &[] } else { key }, true);
     let tails = core::iter::from_fn(move || {
         if !core::mem::take(&mut is_first) {
@@ -114,22 +114,23 @@ fn reserved_tails(key: &[u8]) -> impl Iterator<Item = &[u8]> {
 }
 
 fn reserved_pairs(key: &[u8]) -> impl Iterator<Item = RawPair<'_>> {
-    reserved_tails(key).filter_map(|mut tail| RawPair::take_first(&mut tail))
+    suffixes_at_reserved_pairs(key).filter_map(|mut tail| RawPair::take_first(&mut tail))
 }
 
 #[inline]
 fn find_reserved_pair<'a>(key: &'a [u8], name: &str) -> Option<RawPair<'a>> {
-    RawPair::take_first(&mut reserved_tails(key).find(|tail| is_first_pair_named(tail, name))?)
+    RawPair::take_first(
+        &mut suffixes_at_reserved_pairs(key).find(|tail| is_first_pair_named(tail, name))?,
+    )
 }
 
 /// Whether a key has reserved pairs. Servers and native clients of the first release cannot read it.
-pub(crate) fn is_reserved(key: &[u8]) -> bool {
-    reserved_tails(key).next().is_some()
+pub(crate) fn has_reserved_pairs(key: &[u8]) -> bool {
+    suffixes_at_reserved_pairs(key).next().is_some()
 }
 
-/// Whether a key is that of a limit's counter.
-pub(crate) fn is_counter(key: &[u8]) -> bool {
-    let first = reserved_tails(key).find(|tail| *tail >= LIMIT_NAME.as_bytes());
+pub(crate) fn is_limit_counter(key: &[u8]) -> bool {
+    let first = suffixes_at_reserved_pairs(key).find(|tail| *tail >= LIMIT_NAME.as_bytes());
     first.is_some_and(|tail| is_first_pair_named(tail, LIMIT_NAME))
 }
 
@@ -139,20 +140,20 @@ fn is_server_defined(pair: &RawPair<'_>) -> bool {
 }
 
 /// The names of the reserved pairs of a key to which servers give no meaning.
-pub(crate) fn private_names(key: &[u8]) -> impl Iterator<Item = &[u8]> {
+pub(crate) fn private_reserved_names(key: &[u8]) -> impl Iterator<Item = &[u8]> {
     let private = reserved_pairs(key).filter(|pair| !is_server_defined(pair));
     private.map(|pair| pair.name)
 }
 
 /// The text of the reserved pair with this name. Empty if there is none.
 #[inline]
-pub(crate) fn reserved_text<'a>(key: &'a [u8], name: &str) -> &'a str {
+pub(crate) fn reserved_pair_text<'a>(key: &'a [u8], name: &str) -> &'a str {
     find_reserved_pair(key, name).map_or("", RawPair::as_text)
 }
 
 /// Checks the name of a limit, an override or a work queue. It fits a URL and a metric's label as
 /// it is.
-pub fn check_name(name: &str) -> Result<(), &'static str> {
+pub fn check_limit_or_queue_name(name: &str) -> Result<(), &'static str> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     let begins_well = name.starts_with(|first: char| first.is_ascii_alphanumeric());
     if begins_well && name.len() <= LIMIT_NAME_BYTES_MAX && name.bytes().all(is_plain) {
@@ -188,7 +189,7 @@ impl Key {
     ///
     /// Fails if `pairs` is a path, or if the queue cannot have this name.
     pub fn channel(queue: &str, pairs: Option<&Self>) -> Result<Self, KeyError> {
-        check_name(queue).map_err(KeyError::Name)?;
+        check_limit_or_queue_name(queue).map_err(KeyError::Name)?;
         let name = Value::String(queue.into());
         match pairs {
             Some(pairs) => pairs.with_pair(QUEUE_NAME, name),
@@ -203,7 +204,7 @@ impl Key {
 
     /// The name of the work queue that the lock belongs to. Empty if there is none.
     pub fn queue(&self) -> &str {
-        reserved_text(&self.0, QUEUE_NAME)
+        reserved_pair_text(&self.0, QUEUE_NAME)
     }
 
     /// The key without the pairs that servers add, such as `_queue`. `None` if it has no others.
@@ -248,7 +249,7 @@ impl Key {
     }
 
     /// The key of a counter: these valid pairs in the order of their names, and the limit's name.
-    pub(crate) fn for_counter<'a>(
+    pub(crate) fn for_limit_counter<'a>(
         limit: &'a str,
         pairs: impl Iterator<Item = RawPair<'a>> + Clone,
     ) -> Self {
@@ -266,7 +267,7 @@ impl Key {
 
     /// Checks the pairs of a claim for limits, a channel or a group. Of the names that servers give
     /// a meaning, they may have `_queue` and `own`.
-    pub(crate) fn check_pairs(&self, own: &str) -> Result<(), &'static str> {
+    pub(crate) fn check_reserved_pairs(&self, own: &str) -> Result<(), &'static str> {
         if self.0.len() > PAIRS_BYTES_MAX {
             return Err("the pairs can have at most 1 KiB");
         }
@@ -275,7 +276,7 @@ impl Key {
         }
         let is_allowed =
             |tail| is_first_pair_named(tail, QUEUE_NAME) || is_first_pair_named(tail, own);
-        let mut others = reserved_tails(&self.0).filter(|tail| !is_allowed(*tail));
+        let mut others = suffixes_at_reserved_pairs(&self.0).filter(|tail| !is_allowed(*tail));
         if others.any(|tail| {
             SERVERS_NAMES
                 .iter()
@@ -288,16 +289,15 @@ impl Key {
         Ok(())
     }
 
-    /// Checks that this is the key of a channel.
-    pub(crate) fn check_channel(&self) -> Result<(), &'static str> {
-        self.check_pairs(QUEUE_NAME)?;
-        check_name(self.queue())
+    pub(crate) fn check_is_channel(&self) -> Result<(), &'static str> {
+        self.check_reserved_pairs(QUEUE_NAME)?;
+        check_limit_or_queue_name(self.queue())
     }
 }
 
 impl Key {
     /// The number of permits that a claim for limits takes of each counter.
-    pub(crate) fn permits(&self) -> Option<u32> {
+    pub(crate) fn limit_permits(&self) -> Option<u32> {
         let Value::U32(permits) = self.reserved_value(LIMITS_NAME)? else {
             return None;
         };

@@ -1,5 +1,5 @@
 use super::*;
-use crate::base::name_pairs::first_zero;
+use crate::base::raw_key_pairs::find_zero_byte;
 use alloc::string::ToString;
 use alloc::vec;
 use core::cmp::Ordering;
@@ -97,7 +97,7 @@ fn compare(a: &Pairs, b: &Pairs) -> Ordering {
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::config_with_cases(1024))]
+    #![proptest_config(crate::base::test_case_counts::proptest_config(1024))]
 
     #[test]
     fn a_key_gives_its_pairs_back(pairs in pairs()) {
@@ -292,8 +292,11 @@ fn a_longer_name_is_not_taken_for_a_reserved_one() {
     let kind = |names: &[&str]| {
         let pairs: Vec<_> = names.iter().map(|name| (*name, Value::U8(1))).collect();
         let key = Key::from_pairs(&pairs).unwrap();
-        assert!(is_reserved(key.as_bytes()), "{names:?}");
-        assert_eq!(is_counter(key.as_bytes()), key.kind() == KeyKind::Counter);
+        assert!(has_reserved_pairs(key.as_bytes()), "{names:?}");
+        assert_eq!(
+            is_limit_counter(key.as_bytes()),
+            key.kind() == KeyKind::Counter
+        );
         key.kind()
     };
     assert_eq!(kind(&["_path\0x", "_queue"]), KeyKind::Channel);
@@ -307,10 +310,10 @@ fn a_longer_name_is_not_taken_for_a_reserved_one() {
 fn the_first_zero_is_found_at_every_position() {
     for (len, other) in (0..20).flat_map(|len| [1, 0x80, 0xff].map(|other| (len, other))) {
         let mut bytes = vec![other; len];
-        assert_eq!(first_zero(&bytes), None);
+        assert_eq!(find_zero_byte(&bytes), None);
         for at in (0..len).rev() {
             bytes[at] = 0;
-            assert_eq!(first_zero(&bytes), Some(at));
+            assert_eq!(find_zero_byte(&bytes), Some(at));
         }
     }
 }
@@ -318,9 +321,9 @@ fn the_first_zero_is_found_at_every_position() {
 #[test]
 fn a_prefix_of_paths_is_a_prefix_of_bytes() {
     let key = Key::from_path("deploy/prod").unwrap();
-    assert!(key.as_bytes().starts_with(&path_prefix("deploy/")));
-    assert!(key.as_bytes().starts_with(&path_prefix("")));
-    assert!(!key.as_bytes().starts_with(&path_prefix("deploy/x")));
+    assert!(key.as_bytes().starts_with(&encode_path_prefix("deploy/")));
+    assert!(key.as_bytes().starts_with(&encode_path_prefix("")));
+    assert!(!key.as_bytes().starts_with(&encode_path_prefix("deploy/x")));
 }
 
 /// A claim for each of the pairs conflicts with every claim that has one of them.

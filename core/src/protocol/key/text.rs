@@ -7,9 +7,9 @@
 //! that people type: `env=prod`, `env='prod'`, a comma at the end, and JSON. A word that is a value
 //! of the exact form, such as `5u8` or `0xff`, has that meaning in both.
 
-use super::json::{is_decimal, rule_check_reader};
+use super::json::{is_decimal, willow_key_values_reader};
 use super::{Key, KeyError, Value, type_tag};
-use crate::base::values::has_invisible;
+use crate::base::value_parsers::has_invisible_char;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
@@ -41,7 +41,7 @@ pub(crate) fn write_pairs(
         if number > 0 {
             f.write_str(", ")?;
         }
-        if name.chars().all(is_bare) {
+        if name.chars().all(is_unquoted_char) {
             f.write_str(name)?;
         } else {
             write_quoted(name, f)?;
@@ -95,7 +95,7 @@ fn write_quoted(text: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     f.write_char('"')
 }
 
-const fn is_bare(letter: char) -> bool {
+const fn is_unquoted_char(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-' | '.' | '/' | ':')
 }
 
@@ -118,12 +118,12 @@ pub(crate) fn parse_pair_list(
     text: &str,
     bare: Option<&Value>,
 ) -> Result<Vec<(String, Value)>, KeyError> {
-    let mut reader = rule_check_reader(text).unwrap_or_else(|| KeyTextReader::lenient(text));
+    let mut reader = willow_key_values_reader(text).unwrap_or_else(|| KeyTextReader::lenient(text));
     reader.read_pairs(bare)
 }
 
 /// Whether a text is pairs in the exact form, with or without braces.
-pub(crate) fn is_exact_form(text: &str) -> bool {
+pub(crate) fn is_exact_pair_syntax(text: &str) -> bool {
     let mut reader = KeyTextReader::new(text);
     reader.read_pairs(None).is_ok() && !reader.has_plain_form
 }
@@ -214,9 +214,13 @@ impl<'a> KeyTextReader<'a> {
     /// Takes the value of a pair. `None` is the word `any`, which stands for every value in a group,
     /// as in a selector. Elsewhere it is refused: as text it would look like the wildcard.
     fn read_value_or_wildcard(&mut self, is_group: bool) -> Result<Option<Value>, KeyError> {
-        let word = self.rest().split(ends_value).next().unwrap_or_default();
+        let word = self
+            .rest()
+            .split(is_value_terminator)
+            .next()
+            .unwrap_or_default();
         if !word.eq_ignore_ascii_case("any") {
-            return self.read_any_value().map(Some);
+            return self.read_exact_or_plain_value().map(Some);
         }
         if !is_group {
             return Err(self.syntax_error(
@@ -232,7 +236,7 @@ impl<'a> KeyTextReader<'a> {
             return self.read_quoted();
         }
         let name = self.read_word(
-            |letter| is_bare(letter) || letter.is_alphanumeric(),
+            |letter| is_unquoted_char(letter) || letter.is_alphanumeric(),
             "a name",
         )?;
         self.has_plain_form |= !name.is_ascii();
@@ -342,7 +346,7 @@ impl<'a> KeyTextReader<'a> {
             '"' | '\\' => Ok(letter),
             'u' => {
                 self.expect_char('{', "{")?;
-                let hex = self.read_word(is_bare, "a character's number in hex")?;
+                let hex = self.read_word(is_unquoted_char, "a character's number in hex")?;
                 self.expect_char('}', "}")?;
                 let number = u32::from_str_radix(hex, 16).map_err(|_| wrong.clone())?;
                 char::from_u32(number).ok_or(wrong)
@@ -359,7 +363,7 @@ impl<'a> KeyTextReader<'a> {
         let wrong =
             self.syntax_error("\"text\", 0xHEX, or a number with its type, as 5u8 or -1.5f64");
         let rest = self.rest();
-        let end = rest.find(ends_value).unwrap_or(rest.len());
+        let end = rest.find(is_value_terminator).unwrap_or(rest.len());
         let word = rest.get(..end).unwrap_or_default();
         self.at += end;
         if let Some(hex) = word.strip_prefix("0x") {
@@ -368,8 +372,7 @@ impl<'a> KeyTextReader<'a> {
         parse_number(word).ok_or(wrong)
     }
 
-    /// Takes a value of the exact or the plain form.
-    pub(crate) fn read_any_value(&mut self) -> Result<Value, KeyError> {
+    pub(crate) fn read_exact_or_plain_value(&mut self) -> Result<Value, KeyError> {
         let mut exact = self.clone();
         match exact.read_exact_value() {
             Ok(value) => {
@@ -394,12 +397,12 @@ impl<'a> KeyTextReader<'a> {
         }
         let start = self.clone();
         let word = self.read_word(
-            |letter| !ends_value(letter),
+            |letter| !is_value_terminator(letter),
             "a value; write \"\" for an empty one",
         )?;
-        if word.contains(needs_quotes) || has_invisible(word) {
+        if word.contains(needs_quotes) || has_invisible_char(word) {
             Err(start.syntax_error("double quotes around a value with one of = * $ ( { [ \\, a quote or an invisible character"))
-        } else if is_faulty_number(word) {
+        } else if is_malformed_typed_number(word) {
             Err(start.syntax_error("a number that fits its type, an even number of digits after 0x, or text in double quotes"))
         } else {
             Ok(word)
@@ -414,7 +417,7 @@ fn needs_quotes(letter: char) -> bool {
 }
 
 /// Whether a word that is no value of the exact form was meant as one, like `300u8`.
-fn is_faulty_number(word: &str) -> bool {
+fn is_malformed_typed_number(word: &str) -> bool {
     let is_hex = |digits: &str| digits.bytes().all(|digit| digit.is_ascii_hexdigit());
     let typed = word
         .rfind(['u', 'i', 'f'])
@@ -423,7 +426,7 @@ fn is_faulty_number(word: &str) -> bool {
         || typed.is_some_and(|(number, kind)| is_decimal(number) && type_tag(kind).is_some())
 }
 
-fn ends_value(letter: char) -> bool {
+fn is_value_terminator(letter: char) -> bool {
     matches!(letter, ',' | '}' | ')') || letter.is_whitespace()
 }
 

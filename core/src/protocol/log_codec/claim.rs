@@ -83,17 +83,17 @@ fn write_options(acquire: &Acquire, to: &mut Vec<u8>) {
     }
 }
 
-const fn is_claim(number: u16) -> bool {
+const fn is_claim_format(number: u16) -> bool {
     matches!(number, PLAIN | REENTRANT | DELAYED | PRIORITIZED | OPTIONS)
 }
 
 /// The number of locks, with which each format of a claim begins.
 pub(super) fn read_lock_count(number: u16, mut from: FieldReader<'_>) -> Option<u64> {
-    is_claim(number).then(|| u64::read_from(&mut from).ok())?
+    is_claim_format(number).then(|| u64::read_from(&mut from).ok())?
 }
 
 pub(super) fn read_claim(number: u16, from: &mut FieldReader<'_>) -> Result<Acquire, CodecError> {
-    if !is_claim(number) {
+    if !is_claim_format(number) {
         return Err(CodecError::Number { number });
     }
     let (parts, life) = (LockSet::read_from(from)?, Lifetime::read_from(from)?);

@@ -12,32 +12,36 @@ const CHUNK_BYTES: usize = 2048;
 /// Encodes one command after another, most of them without an allocation.
 #[derive(Debug, Default)]
 pub struct Encoder {
-    /// The body of what is written to `outer`.
-    inner: Vec<u8>,
-    outer: Vec<u8>,
+    /// The body of what is written to `output`.
+    body: Vec<u8>,
+    output: Vec<u8>,
     chunk: BytesMut,
 }
 
 /// Encodes a single command, as [`Encoder::encode`] does.
 pub fn encode(command: &Command) -> Bytes {
     let mut encoder = Encoder::default();
-    encoder.write(command);
-    encoder.outer.into()
+    encoder.encode_to_buffer(command);
+    encoder.output.into()
 }
 
 impl Encoder {
     /// Encodes `command`. It does not check the limits, which [`Command::check`] does.
     pub fn encode(&mut self, command: &Command) -> Bytes {
-        self.write(command);
-        if self.chunk.capacity() < self.outer.len() {
-            self.chunk = BytesMut::with_capacity(CHUNK_BYTES.max(self.outer.len()));
+        self.encode_to_buffer(command);
+        if self.chunk.capacity() < self.output.len() {
+            self.chunk = BytesMut::with_capacity(CHUNK_BYTES.max(self.output.len()));
         }
-        self.chunk.extend_from_slice(&self.outer);
+        self.chunk.extend_from_slice(&self.output);
         self.chunk.split().freeze()
     }
 
-    fn write(&mut self, command: &Command) {
-        let Self { inner, outer, .. } = self;
+    fn encode_to_buffer(&mut self, command: &Command) {
+        let Self {
+            body: inner,
+            output: outer,
+            ..
+        } = self;
         inner.clear();
         let mut number = encode_body(&command.operation, inner);
         if command.validity != Validity::ALWAYS {
@@ -62,7 +66,11 @@ impl Encoder {
 fn write_validity(validity: &Validity, to: &mut Vec<u8>) -> u16 {
     validity.until.write_to(to);
     validity.follows.write_to(to);
-    match (validity.renewal, validity.checked_fence, validity.checked) {
+    match (
+        validity.renewal,
+        validity.checked_fence,
+        validity.checked_config,
+    ) {
         (Some(renewal), _, checked) => {
             renewal.write_to(to);
             checked.write_to(to);

@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FieldReader<'a> {
     /// The buffer that byte strings share.
-    whole: &'a Bytes,
+    buffer: &'a Bytes,
     rest: &'a [u8],
     /// The number of the body's format. `None` in a header.
     format: Option<u16>,
@@ -34,7 +34,7 @@ impl<'a> FieldReader<'a> {
     pub(super) const fn new(whole: &'a Bytes, part: &'a [u8]) -> Self {
         let (rest, format) = (part, None);
         Self {
-            whole,
+            buffer: whole,
             rest,
             format,
         }
@@ -73,7 +73,7 @@ impl<'a> FieldReader<'a> {
 
     /// A byte string of this source that keeps its buffer alive.
     pub(super) fn shared_slice(&self, bytes: &[u8]) -> Bytes {
-        self.whole.slice_ref(bytes)
+        self.buffer.slice_ref(bytes)
     }
 
     fn read<T: Deserialize<'a>>(&mut self) -> Result<T, CodecError> {

@@ -1,9 +1,9 @@
 use super::field::{write_bytes, write_count};
 use super::*;
+use crate::base::feature_level::Level;
 use crate::base::ids::{
     Boot, ChangeId, Fence, NodeId, RequestId, RequestSeq, SessionId, TicketId, Version,
 };
-use crate::base::level::Level;
 use crate::base::limits::{
     HOLDER_BYTES_MAX, LOCK_DELAY_MS_MAX, TTL_MS_MAX, TTL_MS_MIN, WAIT_MS_MAX,
 };
@@ -148,9 +148,9 @@ fn golden_headers() {
         "0303616e6e02820207060205ac02040101"
     );
     for (level, start) in [(Level::FIRST, "ac02"), (Level::IN_TIME, "ac0202")] {
-        let bytes = encode_start(Fence::new(300), level);
+        let bytes = encode_leader_start(Fence::new(300), level);
         assert_eq!(hex(&bytes), start);
-        assert_eq!(decode_start(&bytes), Ok((Fence::new(300), level)));
+        assert_eq!(decode_leader_start(&bytes), Ok((Fence::new(300), level)));
     }
 }
 
@@ -180,10 +180,10 @@ fn every_cut_and_every_addition_is_refused() {
         assert_eq!(decode(&longer), Err(CodecError::Trailing { extra: 1 }));
     }
     assert_eq!(
-        decode_start(&[1, 2, 1]),
+        decode_leader_start(&[1, 2, 1]),
         Err(CodecError::Trailing { extra: 1 })
     );
-    assert_eq!(decode_start(&[]), Err(CodecError::Header));
+    assert_eq!(decode_leader_start(&[]), Err(CodecError::Header));
 }
 
 /// An operation's format number and body.
@@ -523,7 +523,7 @@ fn an_encoder_leaves_nothing_of_a_command_in_the_next_and_changes_no_earlier_one
     let operations = samples().into_iter().map(|(operation, _)| operation);
     let commands = operations.cycle().zip(0..300).map(|(operation, nth)| {
         let mut command = command(session_client(), operation);
-        command.validity.checked = (nth % 3 == 0).then(|| ChangeId::new(nth));
+        command.validity.checked_config = (nth % 3 == 0).then(|| ChangeId::new(nth));
         command
     });
     let mut encoder = Encoder::default();
@@ -573,7 +573,7 @@ fn the_header_tells_the_keys_of_a_claim_and_the_fence_of_a_release() {
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::config_with_cases(2048))]
+    #![proptest_config(crate::base::test_case_counts::proptest_config(2048))]
 
     #[test]
     fn no_bytes_make_the_decoder_panic(bytes in prop::collection::vec(any::<u8>(), 0..64)) {

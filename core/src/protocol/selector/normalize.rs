@@ -1,7 +1,7 @@
 //! Rewrites a selector as people type it into the exact grammar: `env=prod,kind==web` becomes
 //! `env="prod" and kind="web"`.
 
-use super::parse::{error_at_offset, is_bare, parse_name};
+use super::parse::{error_at_offset, is_unquoted_char, parse_name};
 use super::{Selector, SelectorError};
 use crate::protocol::key::{
     COUNT_NAME, KeyTextReader, Quoted, Value, parse_pair_list, write_value,
@@ -35,7 +35,7 @@ fn format_equality((name, value): &(String, Value)) -> String {
 }
 
 fn format_name(name: &str) -> String {
-    match name.chars().all(is_bare) {
+    match name.chars().all(is_unquoted_char) {
         true => name.into(),
         false => format!("{}", Quoted(name)),
     }
@@ -52,7 +52,7 @@ struct SelectorRewriter<'a> {
 
 impl SelectorRewriter<'_> {
     fn rewrite(&mut self) -> Result<(), SelectorError> {
-        self.replace("\u{feff}", "");
+        self.replace_if_next("\u{feff}", "");
         loop {
             self.copy_while(|letter| letter == '(' || letter.is_whitespace());
             self.rewrite_term()?;
@@ -65,7 +65,7 @@ impl SelectorRewriter<'_> {
     }
 
     fn rewrite_term(&mut self) -> Result<(), SelectorError> {
-        let is_letter = |letter: char| is_bare(letter) || letter.is_alphanumeric();
+        let is_letter = |letter: char| is_unquoted_char(letter) || letter.is_alphanumeric();
         let name = match self.reader.read_word(is_letter, "") {
             Ok(word) => word.into(),
             Err(_) => parse_name(&mut self.reader)?,
@@ -75,15 +75,16 @@ impl SelectorRewriter<'_> {
         if self.reader.rest().starts_with(':') {
             let types = self
                 .reader
-                .read_word(|letter| letter == ':' || is_bare(letter), "");
+                .read_word(|letter| letter == ':' || is_unquoted_char(letter), "");
             self.push(&types.unwrap_or_default().to_ascii_lowercase());
             return Ok(());
         }
         let is_order = self.reader.rest().starts_with(['<', '>']);
-        let has_sign = self.replace("==", "=") || self.copy_while(|sign| "=!<>".contains(sign));
+        let has_sign =
+            self.replace_if_next("==", "=") || self.copy_while(|sign| "=!<>".contains(sign));
         self.copy_while(char::is_whitespace);
         if name == COUNT_NAME || !has_sign {
-            self.copy_while(is_bare);
+            self.copy_while(is_unquoted_char);
             return Ok(());
         }
         self.rewrite_value(is_order)
@@ -96,7 +97,7 @@ impl SelectorRewriter<'_> {
             .is_ok();
         let value = self
             .reader
-            .read_any_value()
+            .read_exact_or_plain_value()
             .map_err(|error| error_at_offset(offset, error))?;
         let word = self
             .text
@@ -126,14 +127,18 @@ impl SelectorRewriter<'_> {
             self.push(if is_last { "" } else { " and " });
             return !is_last;
         }
-        let word = self.reader.rest().split(|letter| !is_bare(letter)).next();
+        let word = self
+            .reader
+            .rest()
+            .split(|letter| !is_unquoted_char(letter))
+            .next();
         let word = word.unwrap_or_default();
         let is_word = |keyword: &&str| keyword.eq_ignore_ascii_case(word);
         let keyword = ["and", "or"].into_iter().find(is_word);
-        keyword.is_some_and(|keyword| self.replace(word, keyword))
+        keyword.is_some_and(|keyword| self.replace_if_next(word, keyword))
     }
 
-    fn replace(&mut self, typed: &str, exact: &str) -> bool {
+    fn replace_if_next(&mut self, typed: &str, exact: &str) -> bool {
         self.reader
             .skip_if_next(typed)
             .then(|| self.push(exact))

@@ -2,7 +2,7 @@
 
 use super::{Comparison, Operand, SelectorError, SelectorExpr};
 use crate::base::limits::{SELECTOR_BYTES_MAX, SELECTOR_DEPTH_MAX, SELECTOR_TERMS_MAX};
-use crate::base::name_pairs::RawPair;
+use crate::base::raw_key_pairs::RawPair;
 use crate::protocol::key::{
     COUNT_NAME, KeyError, KeyTextReader, PAIR_PREFIX, encode_pair, escape_name, type_tag,
 };
@@ -14,12 +14,12 @@ type ParseResult<T> = Result<T, SelectorError>;
 /// The comparison operators. Longer ones come first, so that none is read as the beginning of
 /// another.
 const OPERATORS: [(&str, Comparison); 6] = [
-    ("!=", Comparison::IsNot),
+    ("!=", Comparison::NotEqual),
     ("<=", Comparison::AtMost),
     (">=", Comparison::AtLeast),
-    ("=", Comparison::Is),
+    ("=", Comparison::Equal),
     ("<", Comparison::Less),
-    (">", Comparison::More),
+    (">", Comparison::Greater),
 ];
 
 pub(super) fn parse_selector(text: &str) -> ParseResult<SelectorExpr> {
@@ -38,7 +38,7 @@ pub(super) fn parse_selector(text: &str) -> ParseResult<SelectorExpr> {
     }
 }
 
-pub(super) const fn is_bare(letter: char) -> bool {
+pub(super) const fn is_unquoted_char(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-' | '.' | '/')
 }
 
@@ -72,7 +72,12 @@ impl SelectorParser<'_> {
     /// Takes `word` if it comes next.
     fn skip_keyword(&mut self, word: &str) -> bool {
         self.reader.skip_spaces();
-        let is_it = self.reader.rest().split(|letter| !is_bare(letter)).next() == Some(word);
+        let is_it = self
+            .reader
+            .rest()
+            .split(|letter| !is_unquoted_char(letter))
+            .next()
+            == Some(word);
         is_it && self.reader.skip_if_next(word)
     }
 
@@ -117,7 +122,7 @@ impl SelectorParser<'_> {
 
     fn parse_pair_condition(&mut self, name: &str) -> ParseResult<SelectorExpr> {
         let compare = self.parse_comparison()?;
-        if compare == Comparison::Is && self.skip_keyword("any") {
+        if compare == Comparison::Equal && self.skip_keyword("any") {
             let name = escape_name(name).into();
             return Ok(SelectorExpr::Types { name, bounds: None });
         }
@@ -174,7 +179,7 @@ pub(crate) fn parse_name(reader: &mut KeyTextReader<'_>) -> ParseResult<String> 
     let name = if reader.rest().starts_with('"') {
         reader.read_quoted()
     } else {
-        reader.read_word(is_bare, "a name").map(Into::into)
+        reader.read_word(is_unquoted_char, "a name").map(Into::into)
     };
     let name = name.map_err(|error| error_at_offset(offset, error))?;
     if name.is_empty() {

@@ -2,7 +2,7 @@ use super::*;
 use crate::protocol::command::{Acquire, Lifetime, Mode, Operation};
 use crate::protocol::lock_set::{LockSet, Part};
 use crate::query::tests::{applied, command};
-use crate::query::{Group, Listing, list};
+use crate::query::{Group, Listing, list_locks};
 use alloc::{format, vec};
 use bytes::Bytes;
 
@@ -43,7 +43,7 @@ fn limits_are_listed_by_name_with_selectors_orders_and_cursors() {
             ..LimitQuery::default()
         };
         let mut names = vec![];
-        while let Some(row) = limit_page(&machine, ZONE, &query, &PermittedLocks::ALL)
+        while let Some(row) = list_limits(&machine, ZONE, &query, &PermittedLocks::ALL)
             .unwrap()
             .rows
             .pop()
@@ -81,7 +81,7 @@ fn pages_of_items_have_each_item_once() {
         };
         let mut all = Vec::new();
         let now = ClusterTime::ZERO;
-        while let Some(item) = item_page(&machine, (ZONE, &query), &PermittedLocks::ALL, now)
+        while let Some(item) = list_queue_items(&machine, (ZONE, &query), &PermittedLocks::ALL, now)
             .rows
             .pop()
         {
@@ -108,7 +108,7 @@ fn lists_of_locks_show_reserved_pairs_only_if_their_selector_names_one() {
             limit: 9,
             ..Listing::default()
         };
-        list(&machine, ZONE, &listing, ClusterTime::ZERO).locks
+        list_locks(&machine, ZONE, &listing, ClusterTime::ZERO).locks
     };
     let plain = listed("");
     assert_eq!((plain.len(), &plain[0].holders[0].others[..]), (1, &[][..]));

@@ -1,8 +1,8 @@
 //! Views of a lock with many expired claims that are not removed yet.
 
 use super::*;
+use crate::base::feature_level::Level;
 use crate::base::ids::{Ballot, Epoch, Fence};
-use crate::base::level::Level;
 use crate::machine::Limits;
 use crate::protocol::log_codec;
 use core::task::Poll;
@@ -22,7 +22,7 @@ fn after_mass_expiry() -> Machine {
         ..Limits::default()
     });
     let leader = Ballot::epoch_floor(Epoch::new(1)).next_for(NodeId::new(1));
-    let note = log_codec::encode_start(Fence::default(), Level::LATEST);
+    let note = log_codec::encode_leader_start(Fence::default(), Level::LATEST);
     let start = Entry::leader_start(leader, ClusterTime::ZERO, &note);
     machine.apply(machine.applied().next(), &start, &mut Vec::new());
     let ttl_of = |seq| {
@@ -65,7 +65,7 @@ fn in_slices<T>(
         let sight = PermittedLocks::ALL;
         let reader = QueryReader::new(machine, ZoneId::default(), &sight, machine.stamp());
         let slice = || query(reader, &mut progress, &mut ReadBudget::new(256));
-        let (result, visits) = machine.measure_visits(slice);
+        let (result, visits) = machine.measure_record_visits(slice);
         assert!((visits as u64) < 3 * EXPIRED, "{visits}");
         if let Poll::Ready(result) = result {
             return result;
@@ -78,10 +78,10 @@ fn in_slices<T>(
 fn a_view_finds_the_live_holders_in_slices() {
     let (mut machine, key) = (after_mass_expiry(), Key::from_path("a").unwrap());
     let view = in_slices(&mut machine, |reader, progress, budget| {
-        reader.poll_lock(&key, progress, budget)
+        reader.poll_lock_view(&key, progress, budget)
     });
     let page = in_slices(&mut machine, |reader, progress, budget| {
-        reader.poll_locks(&Listing::default(), progress, budget)
+        reader.poll_lock_list(&Listing::default(), progress, budget)
     });
     for view in [&view, &page.locks[0]] {
         let fences: Vec<u64> = view.holders.iter().map(|it| it.fence.get()).collect();

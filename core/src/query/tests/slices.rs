@@ -26,7 +26,7 @@ impl ChangingMachine {
 
     fn release(&mut self, path: &str) {
         let key = Key::from_path(path).unwrap();
-        let fence = inspect(&self.0, ZONE, &key, ClusterTime::ZERO).holders[0].fence;
+        let fence = inspect_lock(&self.0, ZONE, &key, ClusterTime::ZERO).holders[0].fence;
         let all = true;
         self.apply(Operation::Release { key, fence, all });
     }
@@ -63,7 +63,10 @@ impl ChangingMachine {
             limit: 2,
             ..Listing::default()
         };
-        let page = self.search(|it, at, budget| it.poll_locks(&listing, at, budget), change);
+        let page = self.search(
+            |it, at, budget| it.poll_lock_list(&listing, at, budget),
+            change,
+        );
         (names(&page), page.more)
     }
 }
@@ -105,12 +108,12 @@ fn a_page_of_events_ends_before_those_that_are_forgotten_meanwhile() {
         limit: 9,
     };
     let page = state.search(
-        |it, at, budget| it.poll_events(&query, at, budget),
+        |it, at, budget| it.poll_lock_events(&query, at, budget),
         (1, |state| {
             ["e", "f"].into_iter().for_each(|it| state.claim(it))
         }),
     );
     assert_eq!((page.transitions.len(), page.is_cut), (1, false));
     query.after = Some(page.upto);
-    assert!(event_page(&state.0, ZONE, &query, &PermittedLocks::ALL).is_cut);
+    assert!(list_lock_events(&state.0, ZONE, &query, &PermittedLocks::ALL).is_cut);
 }

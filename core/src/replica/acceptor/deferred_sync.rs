@@ -41,7 +41,7 @@ pub(in crate::replica) struct DeferredSync {
     /// The mean time from an accept to its decision.
     decision_time: Duration,
     /// While records are deferred, that mean before the first one was.
-    prompt_time: Option<Duration>,
+    baseline: Option<Duration>,
 }
 
 impl DeferredSync {
@@ -53,45 +53,43 @@ impl DeferredSync {
 
     /// While records are deferred, when the oldest undecided entry counts as waiting for them.
     fn overdue_at(&self) -> Option<HostTime> {
-        let timeout = (self.prompt_time? * 3).clamp(TIMEOUT_MIN, DELAY_MAX);
+        let timeout = (self.baseline? * 3).clamp(TIMEOUT_MIN, DELAY_MAX);
         Some(self.probe.map_or(HostTime::MAX, |(_, at)| at.plus(timeout)))
     }
 
     /// Counts an entry that a leader has sent. `streak_min` of them in quick succession begin an attempt.
     pub(in crate::replica) fn on_accepted(&mut self, slot: Slot, now: HostTime, streak_min: u32) {
         if now.since(self.last_accept) >= DELAY_MAX {
-            self.stop();
+            self.stop_deferring();
         }
         self.last_accept = now;
         self.probe.get_or_insert((slot, now));
         self.streak = self.streak.saturating_add(1);
         let needed = streak_min << self.failures;
-        if self.prompt_time.is_none() && self.streak > needed && self.decision_time <= DELAY_MAX / 2
-        {
-            (self.streak, self.prompt_time) = (1, Some(self.decision_time));
+        if self.baseline.is_none() && self.streak > needed && self.decision_time <= DELAY_MAX / 2 {
+            (self.streak, self.baseline) = (1, Some(self.decision_time));
         }
     }
 
     /// Notes that all slots up to `decided` are decided, and ends an attempt that delays decisions.
-    fn on_progress(&mut self, decided: Slot, now: HostTime) {
+    fn on_decided(&mut self, decided: Slot, now: HostTime) {
         if let Some((_, at)) = self.probe.take_if(|(slot, _)| *slot <= decided) {
             let sample = now.since(at).min(DELAY_MAX);
             self.decision_time = (self.decision_time * (MEAN_OVER - 1) + sample) / MEAN_OVER;
         }
         let is_slower = |prompt: Duration| self.decision_time > prompt * 5 / 4;
-        if self.prompt_time.is_some_and(is_slower) || self.overdue_at().is_some_and(|at| at <= now)
-        {
+        if self.baseline.is_some_and(is_slower) || self.overdue_at().is_some_and(|at| at <= now) {
             // If this follower is needed, that shows at once. A later rise is mostly one of the load.
             self.failures = match self.streak > MEAN_OVER {
                 true => 0,
                 false => (self.failures + 1).min(FAILURES_MAX),
             };
-            self.stop();
+            self.stop_deferring();
         }
     }
 
-    const fn stop(&mut self) {
-        (self.streak, self.prompt_time) = (0, None);
+    const fn stop_deferring(&mut self) {
+        (self.streak, self.baseline) = (0, None);
     }
 
     fn can_defer(&self, now: HostTime) -> bool {
@@ -112,25 +110,25 @@ impl Replica {
             deferred.since = self.now;
         }
         deferred.records.push((self.records, record));
-        if deferred.prompt_time.is_none() {
-            self.write_records(out);
+        if deferred.baseline.is_none() {
+            self.write_buffered_records(out);
         }
         self.records
     }
 
     /// Gives the deferred records to the disk, if they may wait no longer.
-    pub(in crate::replica) fn flush_deferred(&mut self, out: &mut Vec<Effect>) {
-        self.deferred.on_progress(self.log.decided(), self.now);
+    pub(in crate::replica) fn flush_deferred_records(&mut self, out: &mut Vec<Effect>) {
+        self.deferred.on_decided(self.log.decided(), self.now);
         // A full disk gets its last records in the round in which the host reports it.
         if self.deferred.streak > 0 && (self.is_disk_full() || !self.is_spare_voter()) {
-            self.deferred.stop();
+            self.deferred.stop_deferring();
         }
         if !self.deferred.can_defer(self.now) {
-            self.write_records(out);
+            self.write_buffered_records(out);
         }
     }
 
-    fn write_records(&mut self, out: &mut Vec<Effect>) {
+    fn write_buffered_records(&mut self, out: &mut Vec<Effect>) {
         for (number, record) in self.deferred.records.drain(..) {
             self.disk.on_appended(number, self.now);
             out.push(Effect::Append { number, record });
@@ -140,7 +138,7 @@ impl Replica {
     /// Whether the leader and healthy followers with lower numbers are a majority.
     fn is_spare_voter(&self) -> bool {
         let me = self.config.me();
-        let follows = matches!(self.role, Role::Following) && !self.stops;
+        let follows = matches!(self.role, Role::Following) && !self.is_stopping;
         let Some(leader) = self
             .leader()
             .filter(|_| follows && self.config.is_voter(me))
@@ -168,10 +166,10 @@ mod tests {
                 follower.on_accepted(slot, now, 64);
                 if let Some(overdue) = follower.overdue_at() {
                     (now, delayed) = (overdue, delayed + 1);
-                    follower.on_progress(slot.before(), now);
+                    follower.on_decided(slot.before(), now);
                 }
                 now = now.plus(sync);
-                follower.on_progress(slot, now);
+                follower.on_decided(slot, now);
             }
             assert_eq!(delayed, 5, "{sync:?}");
         }

@@ -24,7 +24,7 @@ impl DurableSlot {
 
     /// The slot up to which the log is decided and durable. The log is `decided` up to there, and
     /// of its `records` those up to `durable` are on the disk.
-    pub(in crate::replica) fn upto(
+    pub(in crate::replica) fn advance(
         &mut self,
         decided: Slot,
         records: RecordNo,
@@ -50,7 +50,7 @@ mod tests {
         let mut upto = |decided, records, durable| {
             let [records, durable] = [records, durable].map(RecordNo::new);
             durable_slot
-                .upto(Slot::new(decided), records, durable)
+                .advance(Slot::new(decided), records, durable)
                 .get()
         };
         assert_eq!(upto(3, 0, 0), 3);

@@ -130,12 +130,17 @@ fn a_restarted_acceptor_reports_whose_time_it_followed() {
         };
         let observed = |effect| match effect {
             Effect::Send {
-                message: Message::Promise { heard: observed, .. },
+                message:
+                    Message::Promise {
+                        heard: observed, ..
+                    },
                 ..
             } => Some(observed.ballot),
             _ => None,
         };
-        receive(&mut replica, prepare).into_iter().find_map(observed)
+        receive(&mut replica, prepare)
+            .into_iter()
+            .find_map(observed)
     };
     assert_eq!(reported_ballot(Some(ballot(1, 3))), Some(ballot(1, 3)));
     assert_eq!(reported_ballot(None), Some(ballot(2, 2)));
@@ -186,6 +191,11 @@ fn an_acceptor_that_knows_another_decision_does_not_acknowledge_an_old_leader() 
         commit: Slot::new(0),
     };
     let effects = receive(&mut replica, message);
-    let is_report = |effect: &Effect| matches!(effect, Effect::Send { .. } | Effect::TwoValues { .. });
+    let is_report = |effect: &Effect| {
+        matches!(
+            effect,
+            Effect::Send { .. } | Effect::ConflictingValues { .. }
+        )
+    };
     assert!(!effects.iter().any(is_report), "{effects:?}");
 }

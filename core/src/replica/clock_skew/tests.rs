@@ -129,7 +129,7 @@ fn a_server_that_restarted_is_no_witness() {
             let clock_ns = clock_ms * 1_000_000;
             watch.on_peer_clock(NodeId::new(node), clock_ns, (number, at(own)), at(own));
         }
-        watch.forget_peer(NodeId::new(3));
+        watch.exclude_restarted_peer(NodeId::new(3));
     }
     assert_eq!(watch.find_skewed_clocks(ME, at(10_000)), []);
 }

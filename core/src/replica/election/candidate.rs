@@ -12,7 +12,7 @@ use crate::base::ids::{Ballot, NodeId, Slot};
 use crate::base::limits::{OPEN_SLOTS_MAX, PING_INTERVAL};
 use crate::base::time::HostTime;
 use crate::replica::message::Message;
-use crate::replica::quorum::{PromisePart, PromiseTally};
+use crate::replica::promise_quorum::{PromisePart, PromiseTally};
 use crate::replica::{Effect, Replica, Role};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -25,7 +25,7 @@ pub(in crate::replica) struct PreVoteRound {
     /// even when the next question is already on its way, because a voter may be far away.
     ballot: Ballot,
     granted: BTreeSet<NodeId>,
-    ask_at: HostTime,
+    resend_at: HostTime,
     until: HostTime,
 }
 
@@ -34,7 +34,7 @@ impl PreVoteRound {
         Self {
             ballot,
             granted: BTreeSet::new(),
-            ask_at: HostTime::ZERO,
+            resend_at: HostTime::ZERO,
             until,
         }
     }
@@ -45,7 +45,7 @@ impl PreVoteRound {
 
     /// When it has to act next.
     pub(in crate::replica) fn wake_at(&self) -> HostTime {
-        self.ask_at.min(self.until)
+        self.resend_at.min(self.until)
     }
 }
 
@@ -56,16 +56,16 @@ pub(in crate::replica) struct Preparing {
     ballot: Ballot,
     /// When it last made progress: it stood, its own promise became durable, a voter began to write
     /// one, or a part of one arrived.
-    moved_at: HostTime,
+    progress_at: HostTime,
     /// The last time at which promises could still come. A moment of silence does not end the
     /// attempt.
     open_at: HostTime,
     /// When the prepare was sent. The promises confirm the time since then.
     sent: HostTime,
-    asked: BTreeMap<NodeId, PrepareRetry>,
+    retries: BTreeMap<NodeId, PrepareRetry>,
     /// While the next part of a promise may arrive, which is for twice the time that the last part
     /// took.
-    goes_on_until: HostTime,
+    parts_until: HostTime,
 }
 
 /// When a voter was asked, and how long to wait before asking again: twice what its last part took,
@@ -84,11 +84,11 @@ impl Preparing {
     }
 
     pub(in crate::replica) const fn last_progress_at(&self) -> HostTime {
-        self.moved_at
+        self.progress_at
     }
 
     const fn record_progress(&mut self, now: HostTime) {
-        self.moved_at = now;
+        self.progress_at = now;
         self.open_at = now;
     }
 
@@ -106,26 +106,26 @@ impl Preparing {
     }
 
     /// Whether the next part of a promise may be on its way.
-    pub(in crate::replica) fn is_receiving_parts(&self, now: HostTime) -> bool {
-        now < self.goes_on_until
+    pub(in crate::replica) fn is_receiving_promise_parts(&self, now: HostTime) -> bool {
+        now < self.parts_until
     }
 
     /// Forgets the answers of a voter that restarted.
-    pub(in crate::replica) fn forget_voter(&mut self, voter: NodeId) {
-        self.tally.forget_voter(voter);
-        self.asked.remove(&voter);
+    pub(in crate::replica) fn discard_voter_promise(&mut self, voter: NodeId) {
+        self.tally.discard_voter_promise(voter);
+        self.retries.remove(&voter);
     }
 
     /// The first slot that `voter` is to report, if it is time to ask it, or to ask it again. Only
     /// a voter that `has_promised` may be sending a long report, so only for it the pause doubles.
-    fn slot_to_request_if_due(
+    fn schedule_prepare_if_due(
         &mut self,
         voter: NodeId,
         has_promised: bool,
         now: HostTime,
     ) -> Option<Slot> {
         let missing = self.tally.first_missing_slot(voter)?;
-        let retry = match self.asked.get(&voter) {
+        let retry = match self.retries.get(&voter) {
             None => PrepareRetry {
                 first: now,
                 last: now,
@@ -138,19 +138,19 @@ impl Preparing {
             },
             Some(_) => return None,
         };
-        self.asked.insert(voter, retry);
+        self.retries.insert(voter, retry);
         Some(missing)
     }
 
     /// The first slot that `voter` is to report next, after a part of its promise arrived.
-    fn next_slot_to_report(&mut self, voter: NodeId, now: HostTime) -> Option<Slot> {
+    fn schedule_next_promise_part(&mut self, voter: NodeId, now: HostTime) -> Option<Slot> {
         let missing = self.tally.first_missing_slot(voter)?;
-        let took = self.asked.get(&voter).map(|retry| now.since(retry.first));
+        let took = self.retries.get(&voter).map(|retry| now.since(retry.first));
         let pause = PING_INTERVAL.max(took.unwrap_or_default() * 2);
         let (first, last) = (now, now);
-        self.asked
+        self.retries
             .insert(voter, PrepareRetry { first, last, pause });
-        self.goes_on_until = self.goes_on_until.max(now.plus(pause));
+        self.parts_until = self.parts_until.max(now.plus(pause));
         Some(missing)
     }
 
@@ -175,7 +175,7 @@ impl Replica {
         let Role::Polling(polling) = &mut self.role else {
             return;
         };
-        polling.ask_at = self.now.plus(PING_INTERVAL * 2);
+        polling.resend_at = self.now.plus(PING_INTERVAL * 2);
         let decided = self.log.decided();
         for to in self.config.voters() {
             out.push(Effect::send(to, Message::PreVote { ballot, decided }));
@@ -244,7 +244,7 @@ impl Replica {
     /// Stands for election without a pre-vote. Pre-votes only prevent disturbance (rule 27) and
     /// safety must not depend on them, so the exhaustive search of small cases lets any server
     /// stand at any time.
-    pub fn campaign(&mut self, out: &mut Vec<Effect>) {
+    pub fn campaign_without_pre_vote(&mut self, out: &mut Vec<Effect>) {
         if !self.is_leader() && self.can_campaign() {
             self.become_candidate(out);
         }
@@ -265,11 +265,11 @@ impl Replica {
         self.role = Role::Preparing(Preparing {
             tally: PromiseTally::new(ballot, self.config.quorum(), self.log.decided().next()),
             ballot,
-            moved_at: self.now,
+            progress_at: self.now,
             open_at: self.now,
             sent: self.now,
-            asked: BTreeMap::new(),
-            goes_on_until: self.now,
+            retries: BTreeMap::new(),
+            parts_until: self.now,
         });
     }
 
@@ -305,7 +305,7 @@ impl Replica {
         for to in self.config.voters() {
             let peer = self.peers.get(&to);
             let has_promised = peer.is_some_and(|peer| peer.promised >= preparing.ballot);
-            let first_slot = preparing.slot_to_request_if_due(to, has_promised, self.now);
+            let first_slot = preparing.schedule_prepare_if_due(to, has_promised, self.now);
             if first_slot.is_some() || goes_on {
                 out.push(preparing.prepare_message(to, first_slot, goes_on));
             }
@@ -333,7 +333,7 @@ impl Replica {
         let is_news = preparing.tally.add_part(from, piece);
         if from != self.config.me() {
             preparing.record_progress(now);
-            if is_news && let Some(next) = preparing.next_slot_to_report(from, now) {
+            if is_news && let Some(next) = preparing.schedule_next_promise_part(from, now) {
                 out.push(preparing.prepare_message(from, Some(next), true));
             }
         }

@@ -134,8 +134,8 @@ fn an_epoch_begins_when_all_of_the_one_before_is_durable() {
         !begins_next_epoch(&out),
         "its records are on their way to the disk"
     );
-    let (last, _) = replica.record_progress();
-    replica.on_durable(NOW, last);
+    let (last, _) = replica.appended_and_durable_records();
+    replica.on_records_durable(NOW, last);
     let mut out = Vec::new();
     replica.on_flush(NOW, &mut out);
     assert!(begins_next_epoch(&out));
@@ -159,8 +159,8 @@ fn between_two_epochs_there_is_no_vote() {
 #[test]
 fn what_was_accepted_above_a_stop_sign_is_void() {
     let (mut replica, _) = stopped();
-    let (last, _) = replica.record_progress();
-    replica.on_durable(NOW, last);
+    let (last, _) = replica.appended_and_durable_records();
+    replica.on_records_durable(NOW, last);
     let mut out = Vec::new();
     replica.on_flush(NOW, &mut out);
     replica.on_promise_durable(NOW, Ballot::epoch_floor(Epoch::new(2)), &mut out);
@@ -205,7 +205,7 @@ fn a_ballot_of_a_later_epoch_is_none_to_stand_above() {
     };
     receive(&mut replica, 2, reply);
     let mut out = Vec::new();
-    replica.campaign(&mut out);
+    replica.campaign_without_pre_vote(&mut out);
     assert_eq!(replica.promised(), ballot(1, 6, 1));
 }
 
@@ -224,7 +224,9 @@ fn time_reported_in_next_epoch(replica: &mut Replica) -> Option<ObservedTime> {
     let out = promise(replica, ballot(2, 1, 2));
     out.into_iter().find_map(|effect| match effect {
         Effect::Send {
-            message: Message::Promise { heard: observed, .. },
+            message: Message::Promise {
+                heard: observed, ..
+            },
             ..
         } => Some(observed),
         _ => None,
@@ -245,8 +247,8 @@ fn late_stop() -> Entry {
 }
 
 fn begin_the_next_epoch(replica: &mut Replica) {
-    let (last, _) = replica.record_progress();
-    replica.on_durable(NOW, last);
+    let (last, _) = replica.appended_and_durable_records();
+    replica.on_records_durable(NOW, last);
     let mut out = Vec::new();
     replica.on_flush(NOW, &mut out);
     replica.on_promise_durable(NOW, Ballot::epoch_floor(Epoch::new(2)), &mut out);
@@ -342,8 +344,12 @@ fn a_pong_tells_of_what_is_on_the_disk_alone() {
     };
     receive(&mut replica, 2, decided);
     assert_eq!(replica.decided(), Slot::new(2));
-    assert_eq!(reported_slot(&mut replica), Some(Slot::new(0)), "on its way");
-    let (last, _) = replica.record_progress();
-    replica.on_durable(NOW, last);
+    assert_eq!(
+        reported_slot(&mut replica),
+        Some(Slot::new(0)),
+        "on its way"
+    );
+    let (last, _) = replica.appended_and_durable_records();
+    replica.on_records_durable(NOW, last);
     assert_eq!(reported_slot(&mut replica), Some(Slot::new(2)));
 }

@@ -29,28 +29,28 @@ struct VoterClock {
     /// What the voter's clock showed when agreed time was `anchor`.
     anchor_ns: u64,
     anchor: ClusterTime,
-    /// What the voter's clock showed last, in answer to a ping sent at `asked` by the leader's
+    /// What the voter's clock showed last, in answer to a ping sent at `ping_sent_at` by the leader's
     /// clock.
     clock_ns: u64,
-    asked: HostTime,
+    ping_sent_at: HostTime,
 }
 
 impl VoterClock {
     /// Agreed time according to this clock.
     fn read(&self, now: HostTime) -> ClusterTime {
         let passed = Duration::from_nanos(self.clock_ns.saturating_sub(self.anchor_ns));
-        self.anchor.plus(passed).plus(now.since(self.asked))
+        self.anchor.plus(passed).plus(now.since(self.ping_sent_at))
     }
 
     /// Sets this clock to show `value` at `now`.
     fn reset(&mut self, value: ClusterTime, now: HostTime) {
-        let since = now.since(self.asked);
+        let since = now.since(self.ping_sent_at);
         self.anchor_ns = self.clock_ns;
         self.anchor = ClusterTime::ZERO.plus(value.since(ClusterTime::ZERO).saturating_sub(since));
     }
 
     fn is_recent(&self, now: HostTime) -> bool {
-        now.since(self.asked) <= ELECTION_TIMEOUT
+        now.since(self.ping_sent_at) <= ELECTION_TIMEOUT
     }
 }
 
@@ -61,9 +61,9 @@ pub(in crate::replica) struct AgreedClock {
     at: HostTime,
     /// When the last round that a quorum confirmed was sent.
     confirmed: HostTime,
-    /// The agreed time that the voters' clocks allowed at the host's time `judged`.
+    /// The agreed time that the voters' clocks allowed at the host's time `allowed_at`.
     allowed: ClusterTime,
-    judged: HostTime,
+    allowed_at: HostTime,
     voters: BTreeMap<NodeId, VoterClock>,
 }
 
@@ -76,7 +76,7 @@ impl AgreedClock {
             at: now,
             confirmed: sent,
             allowed: start,
-            judged: sent,
+            allowed_at: sent,
             voters: BTreeMap::new(),
         }
     }
@@ -84,7 +84,7 @@ impl AgreedClock {
     /// Agreed time at `now`. It stands still while the last confirmed round is older than T_e.
     pub(in crate::replica) fn read(&mut self, now: HostTime) -> ClusterTime {
         let end = now.min(self.confirmed.plus(ELECTION_TIMEOUT));
-        let limit = self.allowed.plus(end.since(self.judged));
+        let limit = self.allowed.plus(end.since(self.allowed_at));
         let step = end.since(self.at).min(limit.since(self.value));
         self.value = self.value.plus(step);
         self.at = self.at.max(now);
@@ -112,14 +112,14 @@ impl AgreedClock {
         let known = self.voters.get_mut(&node);
         if let Some(voter) = known {
             voter.clock_ns = clock_ns;
-            voter.asked = ping_sent_at;
+            voter.ping_sent_at = ping_sent_at;
             return;
         }
         let mut voter = VoterClock {
             anchor_ns: clock_ns,
             anchor: value,
             clock_ns,
-            asked: ping_sent_at,
+            ping_sent_at,
         };
         voter.reset(value, now);
         self.voters.insert(node, voter);
@@ -136,9 +136,9 @@ impl AgreedClock {
         // The lower median of all clocks. The leader's own is not in the list, but time advances by
         // its steps.
         if let Some(median) = readings.get(readings.len() / 2) {
-            (self.allowed, self.judged) = (*median, now);
+            (self.allowed, self.allowed_at) = (*median, now);
         } else if self.voters.is_empty() {
-            (self.allowed, self.judged) = (value, now); // a cluster of one server
+            (self.allowed, self.allowed_at) = (value, now); // a cluster of one server
         }
     }
 
@@ -167,7 +167,7 @@ impl AgreedClock {
     }
 
     /// Forgets the clock of a voter that restarted.
-    pub(in crate::replica) fn forget_voter(&mut self, node: NodeId) {
+    pub(in crate::replica) fn remove_voter_clock(&mut self, node: NodeId) {
         self.voters.remove(&node);
     }
 

@@ -41,11 +41,11 @@ impl LeaderState {
     /// Until when the waiting commands are gathered, if that is after `now`.
     pub(in crate::replica) fn batching_deadline(&self, now: HostTime) -> Option<HostTime> {
         let is_near = self
-            .gathering
+            .batching
             .shortest
             .is_some_and(|took| took < NEAR_COMMIT_LATENCY);
         let has_capacity = !self.queue.is_empty() && self.queue.len() < ENTRY_COST_MAX;
         let until = self.proposed.front()?.since.plus(WAIT_MAX);
-        (self.gathering.is_loaded && is_near && has_capacity && now < until).then_some(until)
+        (self.batching.is_loaded && is_near && has_capacity && now < until).then_some(until)
     }
 }

@@ -13,14 +13,14 @@ impl Replica {
     /// which it only hears through others.
     fn reachable_leader(&self) -> Option<NodeId> {
         let leader = self.leader()?;
-        let last_pong_at = self.peers.get(&leader).and_then(|peer| peer.heard_at);
+        let last_pong_at = self.peers.get(&leader).and_then(|peer| peer.last_pong_at);
         let answers = last_pong_at.is_some_and(|at| self.now.since(at) < LEADER_SILENCE);
         (answers || leader == self.config.me()).then_some(leader)
     }
 
     /// Whether this server can get its proposals to a leader, and learn what becomes of them.
     pub fn is_served_by_leader(&self) -> bool {
-        self.reachable_leader().is_some() && !self.is_stuck_behind()
+        self.reachable_leader().is_some() && !self.is_catch_up_blocked_by_disk()
     }
 
     /// Asks for `proposals` of this server to be decided.
@@ -33,7 +33,7 @@ impl Replica {
         }
     }
 
-    pub(in crate::replica) fn on_forward(
+    pub(in crate::replica) fn on_forwarded_proposals(
         &mut self,
         from: NodeId,
         proposals: Vec<Proposal>,
@@ -57,12 +57,16 @@ impl Replica {
     }
 
     /// Moves new proposals to their lanes, and refuses those of lanes that have no room.
-    pub(super) fn sort_proposals(&mut self, lane_and_cost: LaneAndCost<'_>, out: &mut Vec<Effect>) {
+    pub(super) fn assign_proposals_to_lanes(
+        &mut self,
+        lane_and_cost: LaneAndCost<'_>,
+        out: &mut Vec<Effect>,
+    ) {
         if let Role::Leading(leading) = &mut self.role {
             let refused = leading
                 .queue
                 .sort_into_lanes(lane_and_cost, self.bounds.proposals);
-            self.refuse_by_sender(refused.into_iter(), ProposalRefusal::Busy, out);
+            self.send_refusals_per_sender(refused.into_iter(), ProposalRefusal::Busy, out);
         }
     }
 
@@ -87,14 +91,14 @@ impl Replica {
         leading: LeaderState,
         out: &mut Vec<Effect>,
     ) {
-        self.refuse_by_sender(
-            leading.queue.into_waiting(),
+        self.send_refusals_per_sender(
+            leading.queue.into_proposals(),
             ProposalRefusal::NotLeader,
             out,
         );
     }
 
-    fn refuse_by_sender(
+    fn send_refusals_per_sender(
         &self,
         proposals: impl Iterator<Item = (NodeId, Proposal)>,
         reason: ProposalRefusal,
@@ -109,7 +113,7 @@ impl Replica {
         }
     }
 
-    pub(in crate::replica) fn flush_forwards(&mut self, out: &mut Vec<Effect>) {
+    pub(in crate::replica) fn forward_proposals(&mut self, out: &mut Vec<Effect>) {
         if self.forwards.is_empty() {
             return;
         }

@@ -34,7 +34,7 @@ const PROMISE_REPORT_TTL: Duration = PING_INTERVAL.saturating_mul(4);
 #[derive(Clone, Copy, Debug)]
 pub(super) struct HigherPromise {
     since: HostTime,
-    heard_at: HostTime,
+    reported_at: HostTime,
 }
 
 impl LeaderState {
@@ -43,14 +43,14 @@ impl LeaderState {
         if promised <= self.ballot || promised.epoch != self.ballot.epoch {
             return;
         }
-        let goes_on = |known: &HigherPromise| now.since(known.heard_at) < PROMISE_REPORT_TTL;
+        let goes_on = |known: &HigherPromise| now.since(known.reported_at) < PROMISE_REPORT_TTL;
         let since = self
             .outranked
             .filter(goes_on)
             .map_or(now, |known| known.since);
         self.outranked = Some(HigherPromise {
             since,
-            heard_at: now,
+            reported_at: now,
         });
     }
 
@@ -58,7 +58,7 @@ impl LeaderState {
     /// an ongoing election does not count, so a majority must have confirmed this ballot since.
     fn is_outranked(&self, now: HostTime) -> bool {
         let keeps = |known: HigherPromise| {
-            now.since(known.heard_at) < PROMISE_REPORT_TTL
+            now.since(known.reported_at) < PROMISE_REPORT_TTL
                 && now.since(known.since) >= RIVAL_ELECTION_TIMEOUT
                 && self.clock.confirmed_at() > known.since
         };
@@ -93,7 +93,7 @@ impl Replica {
 
     /// Stands again with a ballot above the reported promise. It leads already, so it needs no
     /// pre-vote.
-    pub(in crate::replica) fn tick_outranked(&mut self, out: &mut Vec<Effect>) {
+    pub(in crate::replica) fn campaign_if_outranked(&mut self, out: &mut Vec<Effect>) {
         if let Role::Leading(leading) = &self.role
             && leading.is_outranked(self.now)
             && !self.disk.is_hanging(self.now)

@@ -25,15 +25,15 @@ pub(in crate::replica) struct ProposalQueue {
     arrived: Vec<(NodeId, Proposal)>,
     /// The others, each with its cost.
     sorted: FairQueue<((NodeId, Proposal), usize)>,
-    known: KnownProposals,
+    known: ProposalDedupIndex,
 }
 
 /// The hashes of the sorted proposals, by their servers and numbers. A server's numbers start again
 /// after a restart. Then the later proposal replaces the earlier, whose sender is gone.
 #[derive(Clone, Debug, Default)]
-struct KnownProposals(BTreeMap<NodeId, SequenceMap<u64>>);
+struct ProposalDedupIndex(BTreeMap<NodeId, SequenceMap<u64>>);
 
-impl KnownProposals {
+impl ProposalDedupIndex {
     fn contains(&self, (from, proposal): &(NodeId, Proposal)) -> bool {
         let known = self.0.get(from).and_then(|all| all.get(proposal.number));
         known.is_some_and(|hash| *hash == hash64(&proposal.command))
@@ -93,14 +93,14 @@ impl ProposalQueue {
     ///
     /// After a stall the entry takes all renewals, whatever they cost. Its time is far ahead of the last
     /// entry's, so it may end the leases of those that it leaves behind (rule 22).
-    pub(super) fn take_entry(
+    pub(super) fn take_entry_batch(
         &mut self,
         most: usize,
         was_stalled: bool,
     ) -> (EntryBuilder, Vec<TraceId>) {
         let (mut builder, mut traces, mut spent) = (EntryBuilder::default(), Vec::new(), 0);
         while builder.len() < most {
-            let is_urgent = was_stalled && self.sorted.skip_to_renewal();
+            let is_urgent = was_stalled && self.sorted.prioritize_renewal();
             let Some((one, cost)) = self.sorted.front() else {
                 break;
             };
@@ -119,8 +119,7 @@ impl ProposalQueue {
         (builder, traces)
     }
 
-    /// All queued proposals.
-    pub(super) fn into_waiting(mut self) -> impl Iterator<Item = (NodeId, Proposal)> {
+    pub(super) fn into_proposals(mut self) -> impl Iterator<Item = (NodeId, Proposal)> {
         let sorted = core::iter::from_fn(|| self.sorted.pop().map(|(one, _)| one));
         let all: BTreeSet<_> = sorted.chain(self.arrived).collect();
         all.into_iter()

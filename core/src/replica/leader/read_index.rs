@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 /// The server that asked for a read, this one or a follower, and its number for the read.
 #[derive(Clone, Copy, Debug)]
 struct ReadOrigin {
-    by: NodeId,
+    node: NodeId,
     nonce: u64,
 }
 
@@ -21,12 +21,12 @@ struct ReadOrigin {
 struct PendingRead {
     round: u64,
     slot: Slot,
-    asked: ReadOrigin,
+    origin: ReadOrigin,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::replica) struct ReadQueue {
-    fresh: Vec<ReadOrigin>,
+    unassigned: Vec<ReadOrigin>,
     waiting: VecDeque<PendingRead>,
 }
 
@@ -40,12 +40,12 @@ impl ReadQueue {
     /// it.
     fn add(&mut self, origin: ReadOrigin, most: usize) {
         if self.len() < most {
-            self.fresh.push(origin);
+            self.unassigned.push(origin);
         }
     }
 
     pub(in crate::replica) fn len(&self) -> usize {
-        self.fresh.len() + self.waiting.len()
+        self.unassigned.len() + self.waiting.len()
     }
 }
 
@@ -55,25 +55,26 @@ impl Replica {
     pub fn begin_read(&mut self, nonce: u64, out: &mut Vec<Effect>) {
         if self.is_leader_with_quorum() {
             let by = self.config.me();
-            self.reads.add(ReadOrigin { by, nonce }, self.bounds.reads);
+            self.reads
+                .add(ReadOrigin { node: by, nonce }, self.bounds.reads);
         } else if let Some(to) = self.leader() {
             out.push(Effect::send(to, Message::ReadIndex { nonce }));
         }
     }
 
-    pub(in crate::replica) fn on_read_index(&mut self, from: NodeId, nonce: u64) {
+    pub(in crate::replica) fn on_read_index_request(&mut self, from: NodeId, nonce: u64) {
         if self.is_leader_with_quorum() {
             self.reads
-                .add(ReadOrigin { by: from, nonce }, self.bounds.reads);
+                .add(ReadOrigin { node: from, nonce }, self.bounds.reads);
         }
     }
 
-    pub(in crate::replica) fn flush_reads(&mut self, out: &mut Vec<Effect>) {
+    pub(in crate::replica) fn start_read_confirmation(&mut self, out: &mut Vec<Effect>) {
         let Role::Leading(leading) = &self.role else {
             return;
         };
         // Before its first entry is decided, a leader may not know of everything that was decided.
-        if self.reads.fresh.is_empty() || !leading.has_started() {
+        if self.reads.unassigned.is_empty() || !leading.is_first_entry_decided() {
             return;
         }
         // One round at a time: reads that arrive meanwhile share the next one. If a round is lost,
@@ -82,10 +83,12 @@ impl Replica {
             return;
         }
         let (slot, round) = (leading.commit_slot(), self.rounds.round() + 1);
-        let fresh = core::mem::take(&mut self.reads.fresh);
-        let waiting = fresh
-            .into_iter()
-            .map(|origin| PendingRead { round, slot, asked: origin });
+        let fresh = core::mem::take(&mut self.reads.unassigned);
+        let waiting = fresh.into_iter().map(|origin| PendingRead {
+            round,
+            slot,
+            origin,
+        });
         self.reads.waiting.extend(waiting);
         self.start_ping_round(out);
     }
@@ -101,14 +104,14 @@ impl Replica {
         };
         let stamp = leading.agreed_time(now);
         let is_confirmed = |read: &mut PendingRead| read.round <= confirmed;
-        while let Some(PendingRead { slot, asked: origin, .. }) =
+        while let Some(PendingRead { slot, origin, .. }) =
             self.reads.waiting.pop_front_if(is_confirmed)
         {
             let nonce = origin.nonce;
-            out.push(if origin.by == self.config.me() {
+            out.push(if origin.node == self.config.me() {
                 Effect::ReadAt { nonce, slot, stamp }
             } else {
-                Effect::send(origin.by, Message::ReadAt { nonce, slot, stamp })
+                Effect::send(origin.node, Message::ReadAt { nonce, slot, stamp })
             });
         }
     }

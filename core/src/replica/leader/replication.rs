@@ -35,16 +35,16 @@ pub(super) struct FollowerProgress {
     /// Whether it acknowledged less after its restart. Its disk lost data, so its acknowledgements
     /// no longer count.
     pub(super) reverted: bool,
-    commit_told: Slot,
+    commit_sent: Slot,
     /// The last slot of each accept that the follower has not answered.
     in_flight: VecDeque<Slot>,
     /// When the follower last made progress, or was first sent something that it lacks.
-    moved_at: HostTime,
+    progress_at: HostTime,
 }
 
 impl LeaderState {
     /// How many slots `peer` has not acknowledged. `None` for a peer that lost data or is unknown.
-    pub(in crate::replica) fn lag(&self, peer: NodeId) -> Option<u64> {
+    pub(in crate::replica) fn follower_lag(&self, peer: NodeId) -> Option<u64> {
         let progress = self.progress.get(&peer)?;
         let last = self.next.before().get();
         (!progress.reverted).then(|| last.saturating_sub(progress.acked.get()))
@@ -55,19 +55,19 @@ impl LeaderState {
             progress.acked_before = progress.acked_before.max(progress.acked);
             progress.acked = Slot::new(0);
             progress.in_flight.clear();
-            self.clock.forget_voter(peer);
-            self.clocks.forget_peer(peer);
+            self.clock.remove_voter_clock(peer);
+            self.skew.exclude_restarted_peer(peer);
         }
     }
 
     /// Sends entries to a follower again, from `missing` on, but nothing that it has acknowledged.
     /// Within one start of the follower a lower request is an older one (rule 7).
-    fn resend(&mut self, to: NodeId, missing: Slot) {
+    fn rewind_next_slot(&mut self, to: NodeId, missing: Slot) {
         if let Some(progress) = self.progress.get_mut(&to) {
             let lowest = progress.acked.max(self.base).next();
             progress.next = missing.max(lowest).min(self.next);
             progress.in_flight.clear();
-            progress.commit_told = Slot::new(0);
+            progress.commit_sent = Slot::new(0);
         }
     }
 }
@@ -94,7 +94,7 @@ impl Replica {
         }
         if upto > progress.acked {
             progress.acked = upto;
-            progress.moved_at = self.now;
+            progress.progress_at = self.now;
         }
         progress.next = progress.next.max(progress.acked.next());
         while progress.in_flight.front().is_some_and(|slot| *slot <= upto) {
@@ -108,7 +108,7 @@ impl Replica {
         };
         let (ballot, base, commit, next) =
             (leading.ballot, leading.base, leading.commit, leading.next);
-        let in_flight_max = if leading.has_started() {
+        let in_flight_max = if leading.is_first_entry_decided() {
             IN_FLIGHT_MAX
         } else {
             IN_FLIGHT_AT_FIRST
@@ -130,11 +130,11 @@ impl Replica {
                 };
                 progress.next = Slot::new(first.get() + count);
                 progress.in_flight.push_back(progress.next.before());
-                progress.commit_told = commit;
+                progress.commit_sent = commit;
                 out.push(Effect::send(*peer, accept(first, entries)));
             }
-            if progress.commit_told < commit {
-                progress.commit_told = commit;
+            if progress.commit_sent < commit {
+                progress.commit_sent = commit;
                 out.push(Effect::send(*peer, accept(progress.next, Vec::new())));
             }
         }
@@ -156,7 +156,7 @@ impl Replica {
         if let Some(report) = progress.detect_data_loss(from, missing.before()) {
             return out.push(report);
         }
-        leading.resend(from, missing);
+        leading.rewind_next_slot(from, missing);
     }
 
     /// Sends entries again to a follower that answers pings but makes no progress, since accepts or
@@ -169,16 +169,16 @@ impl Replica {
             return;
         };
         if progress.acked.next() >= leading.next {
-            progress.moved_at = self.now;
-        } else if self.now.since(progress.moved_at) >= RESEND_AFTER {
-            progress.moved_at = self.now;
+            progress.progress_at = self.now;
+        } else if self.now.since(progress.progress_at) >= RESEND_AFTER {
+            progress.progress_at = self.now;
             let peer = self.peers.get(&from);
             if peer.is_some_and(|peer| peer.fitness.space == DiskSpace::Full) {
                 return; // it would accept nothing
             }
             // This is the leader's guess. It does not know what the follower has, least of all
             // after a restart.
-            leading.resend(from, Slot::new(0));
+            leading.rewind_next_slot(from, Slot::new(0));
         }
     }
 
@@ -187,7 +187,7 @@ impl Replica {
     pub(in crate::replica) fn on_peer_restarted(&mut self, peer: NodeId) {
         match &mut self.role {
             Role::Leading(leading) => leading.on_peer_restarted(peer),
-            Role::Preparing(preparing) => preparing.forget_voter(peer),
+            Role::Preparing(preparing) => preparing.discard_voter_promise(peer),
             Role::Following | Role::Polling(_) => {}
         }
     }

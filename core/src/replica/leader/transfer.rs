@@ -13,9 +13,9 @@
 //!  │ follows                          │  leads
 //! ```
 
-mod leader_history;
+mod leadership_backoff;
 
-pub(in crate::replica) use leader_history::LeaderHistory;
+pub(in crate::replica) use leadership_backoff::LeaderFailures;
 
 use crate::base::ids::{Ballot, NodeId};
 use crate::base::limits::{DISK_TIMEOUT, ELECTION_TIMEOUT, OPEN_SLOTS_MAX, PING_INTERVAL};
@@ -61,26 +61,31 @@ pub enum TransferReason {
 pub(in crate::replica) struct LeaderTransfer {
     to: NodeId,
     until: HostTime,
-    told_at: Option<HostTime>,
+    notified_at: Option<HostTime>,
 }
 
 impl Replica {
     /// Transfers the lead to `to`, or to the fittest server. A follower passes the request on to
     /// the leader.
-    pub fn on_hand_over(&mut self, now: HostTime, to: Option<NodeId>, out: &mut Vec<Effect>) {
+    pub fn on_hand_over_request(
+        &mut self,
+        now: HostTime,
+        to: Option<NodeId>,
+        out: &mut Vec<Effect>,
+    ) {
         self.now = self.now.max(now);
         if self.is_leader() {
             let found = match to {
                 // A server that drains would give the lead back at once.
                 Some(to) => {
-                    let mut successors = self.successors();
+                    let mut successors = self.eligible_successors();
                     successors.find(|(node, _)| *node == to && !self.config.is_draining(to))
                 }
                 None => self.best_successor(|_| true),
             };
             match found.map(|(node, _)| node) {
                 Some(successor) => self.begin_hand_over(successor, TransferReason::Asked, out),
-                None => out.push(Effect::KeepsLeading { to }),
+                None => out.push(Effect::TransferFailed { to }),
             }
         } else if let Some(leader) = self.leader() {
             out.push(Effect::send(leader, Message::HandOver { to }));
@@ -89,37 +94,37 @@ impl Replica {
 
     /// Prepares for this server's stop: it transfers its lead, if it has it, and does not stand
     /// again.
-    pub fn on_stop(&mut self, now: HostTime, out: &mut Vec<Effect>) {
+    pub fn prepare_for_shutdown(&mut self, now: HostTime, out: &mut Vec<Effect>) {
         self.now = self.now.max(now);
-        self.stops = true;
+        self.is_stopping = true;
         if self.is_leader() {
             match self.fallback_successor() {
                 Some(successor) => self.begin_hand_over(successor, TransferReason::Stops, out),
-                None => out.push(Effect::KeepsLeading { to: None }),
+                None => out.push(Effect::TransferFailed { to: None }),
             }
         }
     }
 
     /// Compares the clocks of all servers and reports wrong ones. A leader whose own clock is wrong
     /// transfers its lead: a fast clock can be outvoted, a slow one cannot.
-    pub(in crate::replica) fn check_clocks(&mut self, out: &mut Vec<Effect>) {
+    pub(in crate::replica) fn check_clock_skew(&mut self, out: &mut Vec<Effect>) {
         let (now, me) = (self.now, self.config.me());
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
-        let off = leading.clocks.find_skewed_clocks(me, now);
+        let off = leading.skew.find_skewed_clocks(me, now);
         let is_mine = off.iter().any(|(node, _)| *node == me);
         let off = off.into_iter();
-        out.extend(off.map(|(node, ahead_ms)| Effect::ClockOff { node, ahead_ms }));
+        out.extend(off.map(|(node, ahead_ms)| Effect::ClockSkew { node, ahead_ms }));
         if is_mine && let Some((successor, _)) = self.best_successor(|_| true) {
             self.begin_hand_over(successor, TransferReason::Clock, out);
         }
     }
 
     /// Fit peers that have all that this leader has, or will have it in a moment.
-    fn successors(&self) -> impl Iterator<Item = (NodeId, &Peer)> {
+    fn eligible_successors(&self) -> impl Iterator<Item = (NodeId, &Peer)> {
         let lag_max = u64::try_from(OPEN_SLOTS_MAX).unwrap_or(u64::MAX);
-        let lag = |node| self.role.leading()?.lag(node);
+        let lag = |node| self.role.leading()?.follower_lag(node);
         self.fit_peers()
             .filter(move |(node, _)| lag(*node).is_some_and(|lag| lag <= lag_max))
     }
@@ -128,18 +133,18 @@ impl Replica {
     /// as leader lately.
     pub(in crate::replica) fn is_preferred_leader(&self, node: NodeId) -> bool {
         let may_stay = !self.config.is_draining(node)
-            && !self.leader_history.has_failed_recently(node, self.now);
+            && !self.leader_failures.has_failed_recently(node, self.now);
         self.config.is_preferred_leader(node) && may_stay
     }
 
     /// The best successor that `suits` and does not drain.
     fn best_successor(&self, suits: impl Fn(&Peer) -> bool) -> Option<(NodeId, &Peer)> {
-        let successors = self.successors();
+        let successors = self.eligible_successors();
         let successors =
             successors.filter(|(node, peer)| !self.config.is_draining(*node) && suits(peer));
         successors.max_by_key(|(node, peer)| {
             let stands = self.is_preferred_leader(*node);
-            let failed = self.leader_history.has_failed_recently(*node, self.now);
+            let failed = self.leader_failures.has_failed_recently(*node, self.now);
             (
                 !failed,
                 stands,
@@ -155,7 +160,11 @@ impl Replica {
         let best = self
             .best_successor(|_| true)
             .map(|(successor, _)| successor);
-        best.or_else(|| self.successors().next().map(|(successor, _)| successor))
+        best.or_else(|| {
+            self.eligible_successors()
+                .next()
+                .map(|(successor, _)| successor)
+        })
     }
 
     fn begin_hand_over(&mut self, to: NodeId, reason: TransferReason, out: &mut Vec<Effect>) {
@@ -168,14 +177,14 @@ impl Replica {
             leading.hand_over = Some(LeaderTransfer {
                 to,
                 until,
-                told_at: None,
+                notified_at: None,
             });
-            self.leader_history.on_hand_over(to, leading.ballot());
-            out.push(Effect::HandingOver { to, why: reason });
+            self.leader_failures.on_hand_over(to, leading.ballot());
+            out.push(Effect::HandingOver { to, reason });
         }
     }
 
-    fn update_leader_history(&mut self) {
+    fn track_leader_failures(&mut self) {
         let (known, alive) = (
             self.election.freshest_beat().ballot,
             self.leader().is_some(),
@@ -186,7 +195,7 @@ impl Replica {
                 config.is_preferred_leader(after) && !config.is_preferred_leader(before);
             is_nearer || config.is_draining(before) && !config.is_draining(after)
         };
-        self.leader_history
+        self.leader_failures
             .observe_leader(known, alive, yields, self.now);
     }
 
@@ -204,7 +213,7 @@ impl Replica {
     /// Gives up a transfer that took too long, and looks for a better leader.
     pub(in crate::replica) fn tick_hand_over(&mut self, out: &mut Vec<Effect>) {
         let now = self.now;
-        self.update_leader_history();
+        self.track_leader_failures();
         let extension = self.successor_extra_time().unwrap_or_default();
         let Role::Leading(leading) = &mut self.role else {
             return;
@@ -213,14 +222,14 @@ impl Replica {
             && now >= until.plus(extension)
         {
             leading.hand_over = None;
-            self.leader_history.record_failure(to, now);
-            out.push(Effect::KeepsLeading { to: Some(to) });
+            self.leader_failures.record_failure(to, now);
+            out.push(Effect::TransferFailed { to: Some(to) });
         }
         let settled = now >= leading.hand_over_after;
         let urgent = now >= leading.since.plus(TRANSFER_COOLDOWN_URGENT)
             && leading.hand_over_after == leading.since.plus(TRANSFER_COOLDOWN);
         let is_busy = leading.hand_over.is_some() || leading.ending.is_holding_proposals();
-        if is_busy || !leading.has_started() || !(settled || urgent) {
+        if is_busy || !leading.is_first_entry_decided() || !(settled || urgent) {
             return;
         }
         if let Some((successor, reason)) = self.find_better_leader(settled) {
@@ -230,10 +239,10 @@ impl Replica {
 
     fn find_better_leader(&self, settled: bool) -> Option<(NodeId, TransferReason)> {
         let mine = self.fitness();
-        if (self.stops || mine.space != DiskSpace::Enough)
+        if (self.is_stopping || mine.space != DiskSpace::Enough)
             && let Some(successor) = self.fallback_successor()
         {
-            let reason = if self.stops {
+            let reason = if self.is_stopping {
                 TransferReason::Stops
             } else {
                 TransferReason::Space
@@ -242,7 +251,10 @@ impl Replica {
         }
         if self.config.is_draining(self.config.me())
             && let Some((successor, _)) = self.best_successor(|_| true)
-            && (settled || !self.leader_history.has_failed_recently(successor, self.now))
+            && (settled
+                || !self
+                    .leader_failures
+                    .has_failed_recently(successor, self.now))
         {
             return Some((successor, TransferReason::Drains));
         }
@@ -251,7 +263,7 @@ impl Replica {
         // have stored what this disk hangs on.
         let needs_proof = self.disk.has_write_hang(self.now);
         if let Some((successor, _)) = self.best_successor(faster)
-            && (!needs_proof || self.role.leading()?.lag(successor) == Some(0))
+            && (!needs_proof || self.role.leading()?.follower_lag(successor) == Some(0))
         {
             return Some((successor, TransferReason::Disk));
         }
@@ -271,22 +283,25 @@ impl Replica {
             return;
         };
         let ballot = leading.ballot();
-        let Some(LeaderTransfer { to, told_at: notified_at, .. }) = leading.hand_over else {
+        let Some(LeaderTransfer {
+            to, notified_at, ..
+        }) = leading.hand_over
+        else {
             return;
         };
         let is_notified = notified_at.is_some_and(|at| now.since(at) < PING_INTERVAL);
-        if is_notified || leading.lag(to) != Some(0) {
+        if is_notified || leading.follower_lag(to) != Some(0) {
             return;
         }
         if let Some(hand_over) = &mut leading.hand_over {
-            hand_over.told_at = Some(now);
+            hand_over.notified_at = Some(now);
         }
         out.push(Effect::send(to, Message::TakeOver { ballot }));
     }
 
     /// Stands for election at once, because the leader of `ballot` asks for it. Ignores a late
     /// message of an earlier leader, which this server no longer follows.
-    pub(in crate::replica) fn on_take_over(
+    pub(in crate::replica) fn on_take_over_request(
         &mut self,
         from: NodeId,
         ballot: Ballot,

@@ -17,7 +17,7 @@ struct SnapshotPin {
     id: SnapshotId,
     chunks: u32,
     /// When the peer last asked for a chunk, or for entries after the snapshot.
-    asked_at: HostTime,
+    requested_at: HostTime,
     /// How many newer snapshots have become durable since.
     newer: u32,
 }
@@ -41,7 +41,7 @@ impl SnapshotPins {
         let pin = SnapshotPin {
             id,
             chunks,
-            asked_at: requested_at,
+            requested_at,
             newer,
         };
         self.0.insert(peer, pin);
@@ -53,7 +53,7 @@ impl SnapshotPins {
         if let Some(pin) = self.0.get_mut(&peer)
             && first > pin.id.slot
         {
-            pin.asked_at = now;
+            pin.requested_at = now;
         }
     }
 
@@ -68,7 +68,7 @@ impl SnapshotPins {
 
     /// Releases snapshots that no peer has asked for lately.
     pub(super) fn expire(&mut self, now: HostTime) {
-        let is_active = |pin: &SnapshotPin| now.since(pin.asked_at) < PIN_TIMEOUT;
+        let is_active = |pin: &SnapshotPin| now.since(pin.requested_at) < PIN_TIMEOUT;
         self.0.retain(|_, pin| is_active(pin));
     }
 

@@ -170,7 +170,7 @@ fn the_try_ends_when_no_peer_has_it() {
 fn receive_pong(learner: &mut Replica, ms: u64, peer: u64) {
     receive(learner, ms, peer, Message::CatchUp { from: Slot::new(0) });
     let peer = learner.peers.get_mut(&node(peer)).unwrap();
-    peer.heard_at = Some(at_ms(ms));
+    peer.last_pong_at = Some(at_ms(ms));
 }
 
 #[test]
@@ -473,7 +473,7 @@ fn an_install_jumps_the_log_and_is_acknowledged_through_the_disk() {
         acked,
         Some((
             ID.slot,
-            DurabilityBarrier::Record(learner.record_progress().0)
+            DurabilityBarrier::Record(learner.appended_and_durable_records().0)
         ))
     );
 }

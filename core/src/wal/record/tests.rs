@@ -11,7 +11,7 @@ fn head() -> RecordHeader {
         len: 5,
         chain: 0,
         group: GroupId::new(0),
-        back: 0x1000,
+        group_offset: 0x1000,
         epoch: Epoch::new(1),
         ballot: ballot(7),
         base: Slot::new(9),
@@ -22,7 +22,7 @@ fn head() -> RecordHeader {
 fn golden() -> RecordHeader {
     let head = head();
     RecordHeader {
-        chain: head.chain_after(0x1234_5678, b"hello\0\0\0"),
+        chain: head.next_chained_crc(0x1234_5678, b"hello\0\0\0"),
         ..head
     }
 }
@@ -98,9 +98,21 @@ fn a_record_is_refused_where_it_does_not_belong() {
         Some(DamageKind::Chain { .. })
     ));
     let short = read_record_at(&bytes[..87], 0, Lsn::new(0x1000), seed, 0x1234_5678).err();
-    assert_eq!(short, Some(DamageKind::Length { len: 88, room: 87 }));
+    assert_eq!(
+        short,
+        Some(DamageKind::Length {
+            len: 88,
+            remaining: 87
+        })
+    );
     let short = read_record_at(&bytes[..79], 0, Lsn::new(0x1000), seed, 0x1234_5678).err();
-    assert_eq!(short, Some(DamageKind::Length { len: 80, room: 79 }));
+    assert_eq!(
+        short,
+        Some(DamageKind::Length {
+            len: 80,
+            remaining: 79
+        })
+    );
 }
 
 #[test]

@@ -2,8 +2,8 @@
 
 use super::TailVerdict;
 use crate::base::ids::{Lsn, SegmentNo, Slot};
-use crate::wal::bytes::{clamped_slice, is_zero, to_u64, written_end};
-use crate::wal::damage::{DamageKind, LogDamage, check_field};
+use crate::wal::bytes::{clamped_slice, is_all_zero, nonzero_data_end, to_u64};
+use crate::wal::damage::{DamageKind, LogDamage, check_field_equals};
 use crate::wal::record::{
     ALIGN, CheckedRecord, HEAD_BYTES, RecordKind, read_header_at, read_record_at,
 };
@@ -16,13 +16,13 @@ use alloc::vec::Vec;
 pub(super) struct Segment<'a> {
     pub(super) number: SegmentNo,
     pub(super) bytes: &'a [u8],
-    pub(super) first: Lsn,
+    pub(super) first_lsn: Lsn,
     pub(super) seed: u32,
 }
 
 impl Segment<'_> {
     pub(super) fn lsn(&self, offset: usize) -> Lsn {
-        Lsn::new(self.first.get() + to_u64(offset))
+        Lsn::new(self.first_lsn.get() + to_u64(offset))
     }
 
     pub(super) fn damage_at(
@@ -75,7 +75,7 @@ pub(super) fn read_group<'a>(
     let (mut at, mut chain) = (start.records, start.chain);
     loop {
         let broken = |problem| BrokenGroup { at, problem };
-        let found = read_record_at(segment.bytes, at, segment.first, segment.seed, chain)
+        let found = read_record_at(segment.bytes, at, segment.first_lsn, segment.seed, chain)
             .and_then(|found| check_record_in_group(found, at - start.at))
             .map_err(broken)?;
         chain = found.head.chain;
@@ -104,9 +104,9 @@ fn check_record_in_group(
     found: CheckedRecord<'_>,
     back: usize,
 ) -> Result<CheckedRecord<'_>, DamageKind> {
-    check_field("the replication group", 0, found.head.group.get().into())?;
+    check_field_equals("the replication group", 0, found.head.group.get().into())?;
     let field = "the way back to the group's start";
-    check_field(field, to_u64(back), found.head.back.into())?;
+    check_field_equals(field, to_u64(back), found.head.group_offset.into())?;
     Ok(found)
 }
 
@@ -142,7 +142,7 @@ struct GroupRemnants {
     /// The next group's seal, which repeats this group's summary.
     next: Option<Seal>,
     /// Whether any part of a later group was found.
-    later: bool,
+    has_later: bool,
 }
 
 /// Searches for records at every possible offset from `start` to `end`.
@@ -155,10 +155,10 @@ fn scan_remnants(segment: &Segment<'_>, start: usize, end: usize) -> GroupRemnan
         if clamped_slice(segment.bytes, at + 8, at + 16) != lsn {
             continue;
         }
-        let Ok(head) = read_header_at(segment.bytes, at, segment.first, segment.seed) else {
+        let Ok(head) = read_header_at(segment.bytes, at, segment.first_lsn, segment.seed) else {
             continue;
         };
-        traces.later |= head.group_start() > Some(group);
+        traces.has_later |= head.group_start() > Some(group);
         if head.kind != RecordKind::Seal {
             continue;
         }
@@ -169,7 +169,7 @@ fn scan_remnants(segment: &Segment<'_>, start: usize, end: usize) -> GroupRemnan
         };
         if seal.group.start == group {
             traces.seal = Some((seal, payload + len));
-        } else if seal.before.start == group {
+        } else if seal.previous.start == group {
             traces.next = Some(seal);
         }
     }
@@ -185,11 +185,11 @@ pub(super) fn classify_broken_group(
     broken: BrokenGroup,
 ) -> Result<TailVerdict, LogDamage> {
     let bytes = segment.bytes;
-    let written = written_end(bytes, start.at);
+    let written = nonzero_data_end(bytes, start.at);
     let traces = scan_remnants(segment, start.at, written);
-    let lost = if traces.later {
+    let lost = if traces.has_later {
         None
-    } else if is_zero(clamped_slice(bytes, start.at, start.at + 8)) {
+    } else if is_all_zero(clamped_slice(bytes, start.at, start.at + 8)) {
         // The first eight bytes are stored last, so the group was only partly stored.
         Some(TailVerdict::Torn)
     } else if let Some((seal, end)) = &traces.seal {
@@ -197,8 +197,8 @@ pub(super) fn classify_broken_group(
             .chunks(ATOM_BYTES)
             .enumerate();
         let torn = atoms
-            .filter(|(index, _)| !seal.group.allows_zero(*index))
-            .any(|(_, atom)| is_zero(atom));
+            .filter(|(index, _)| !seal.group.is_zero_atom_allowed(*index))
+            .any(|(_, atom)| is_all_zero(atom));
         (torn && written <= *end).then_some(TailVerdict::Torn)
     } else {
         classify_unsealed_group(segment, start, broken.at, written)
@@ -219,7 +219,7 @@ fn classify_unsealed_group(
     written: usize,
 ) -> Option<TailVerdict> {
     let bytes = segment.bytes;
-    if at >= written || is_zero(clamped_slice(bytes, at, written)) {
+    if at >= written || is_all_zero(clamped_slice(bytes, at, written)) {
         return Some(if at > start.records {
             TailVerdict::Unsealed
         } else {
@@ -229,9 +229,9 @@ fn classify_unsealed_group(
     let atom = at - at % ATOM_BYTES;
     let missing = clamped_slice(bytes, atom, written)
         .chunks(ATOM_BYTES)
-        .any(is_zero);
+        .any(is_all_zero);
     let cut = !written.is_multiple_of(SECTOR_BYTES) || at + HEAD_BYTES > written;
-    let longer = read_header_at(bytes, at, segment.first, segment.seed)
+    let longer = read_header_at(bytes, at, segment.first_lsn, segment.seed)
         .is_ok_and(|head| at + head.record_bytes() > written);
     (missing || cut || longer).then_some(TailVerdict::Torn)
 }
@@ -244,10 +244,10 @@ fn damaged_slot(
     traces: &GroupRemnants,
 ) -> Option<Slot> {
     let own = traces.seal.as_ref().map(|(seal, _)| &seal.group);
-    let repeated = traces.next.as_ref().map(|seal| &seal.before);
+    let repeated = traces.next.as_ref().map(|seal| &seal.previous);
     if let Some(summary) = own.or(repeated) {
-        return summary.slot_at(at - start);
+        return summary.slot_at_offset(at - start);
     }
-    let head = read_header_at(segment.bytes, at, segment.first, segment.seed).ok()?;
+    let head = read_header_at(segment.bytes, at, segment.first_lsn, segment.seed).ok()?;
     (head.slot != Slot::default()).then_some(head.slot)
 }

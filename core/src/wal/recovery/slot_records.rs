@@ -6,8 +6,8 @@ use crate::entry::{self, Entry, LeadershipStart};
 use crate::replica::record::{RecoveredEntry, RecoveredState};
 use crate::wal::bytes::to_u64;
 use crate::wal::damage::{DamageKind, LogDamage};
-use crate::wal::index::outranks;
 use crate::wal::record::{CheckedRecord, RecordKind};
+use crate::wal::slot_index::is_superseding_ballot;
 use crate::wal::superblock::Superblock;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -18,7 +18,7 @@ struct SlotRecord {
     ballot: Option<Ballot>,
     hash: u64,
     payload: Bytes,
-    place: LogDamage,
+    location: LogDamage,
 }
 
 /// The record that counts for each slot above the last hint. Lower slots stay in the log or in the
@@ -26,7 +26,7 @@ struct SlotRecord {
 #[derive(Debug, Default)]
 pub(super) struct SlotRecords {
     decided: Slot,
-    open: BTreeMap<Slot, SlotRecord>,
+    undecided: BTreeMap<Slot, SlotRecord>,
     /// The latest leader whose `LeaderStart` is in the log, decided or not.
     started: LeadershipStart,
     /// The highest ballot of all accepts, decided or not. It is also the ballot of the last accept,
@@ -52,9 +52,11 @@ impl SlotRecords {
         location: LogDamage,
     ) -> Result<(), DamageKind> {
         match found.head.kind {
-            RecordKind::Accepted => self.insert_if_preferred(Some(found.head.ballot), found, location),
+            RecordKind::Accepted => {
+                self.insert_if_preferred(Some(found.head.ballot), found, location)
+            }
             RecordKind::Decided => self.insert_if_preferred(None, found, location),
-            RecordKind::DecidedHint => self.decide_upto(found.head.slot),
+            RecordKind::DecidedHint => self.mark_decided_upto(found.head.slot),
             RecordKind::Seal | RecordKind::Pad => Ok(()),
         }
     }
@@ -74,7 +76,7 @@ impl SlotRecords {
         }
         self.bytes += to_u64(found.payload.len());
         let hash = hash64(found.payload);
-        if let Some(known) = self.open.get(&slot) {
+        if let Some(known) = self.undecided.get(&slot) {
             if known.ballot == ballot && known.hash != hash {
                 return Err(DamageKind::TwoValues {
                     ballot: ballot.unwrap_or(Ballot::ZERO),
@@ -82,7 +84,7 @@ impl SlotRecords {
                     found: hash,
                 });
             }
-            if !outranks(ballot, known.ballot) {
+            if !is_superseding_ballot(ballot, known.ballot) {
                 return Ok(());
             }
         }
@@ -90,33 +92,33 @@ impl SlotRecords {
             ballot,
             hash,
             payload: Bytes::copy_from_slice(found.payload),
-            place: location,
+            location,
         };
-        self.open.insert(slot, winner);
+        self.undecided.insert(slot, winner);
         Ok(())
     }
 
     /// Notes that every slot up to `upto` was decided with the value that the log holds for it.
-    fn decide_upto(&mut self, upto: Slot) -> Result<(), DamageKind> {
+    fn mark_decided_upto(&mut self, upto: Slot) -> Result<(), DamageKind> {
         if upto <= self.decided {
             return Ok(());
         }
-        let held = to_u64(self.open.range(..=upto).count());
+        let held = to_u64(self.undecided.range(..=upto).count());
         if held != upto.get() - self.decided.get() {
             return Err(DamageKind::SlotMissing { upto });
         }
-        self.open = self.open.split_off(&upto.next());
+        self.undecided = self.undecided.split_off(&upto.next());
         self.decided = upto;
         Ok(())
     }
 
     /// What the log and its superblock remember.
     pub(super) fn finish(self, superblock: &Superblock) -> Result<RecoveredState, LogDamage> {
-        let mut accepted = Vec::with_capacity(self.open.len());
-        for (slot, winner) in self.open {
+        let mut accepted = Vec::with_capacity(self.undecided.len());
+        for (slot, winner) in self.undecided {
             let entry = Entry::parse(winner.payload).map_err(|error| LogDamage {
                 problem: DamageKind::Entry(error),
-                ..winner.place
+                ..winner.location
             })?;
             accepted.push(RecoveredEntry {
                 slot,

@@ -7,7 +7,7 @@ use alloc::vec;
 
 fn golden() -> Seal {
     let sealed = |slot| SealEntry {
-        back: 0,
+        group_offset: 0,
         len: 24,
         kind: RecordKind::Accepted,
         chain: 0xabcd,
@@ -25,8 +25,8 @@ fn golden() -> Seal {
         number: 12,
         through: RecordNo::new(33),
         group: summary(0x3000, 8),
-        before: summary(0x2000, 7),
-        before_end: GroupEnd {
+        previous: summary(0x2000, 7),
+        previous_end: GroupEnd {
             lsn: Lsn::new(0x3000),
             chain: 0xbeef,
         },
@@ -84,6 +84,8 @@ fn a_seal_with_absurd_counts_is_refused_before_anything_is_allocated() {
 #[test]
 fn a_summary_knows_which_atoms_may_be_zero() {
     let group = golden().group;
-    let allowed: Vec<bool> = (0..4).map(|atom| group.allows_zero(atom)).collect();
+    let allowed: Vec<bool> = (0..4)
+        .map(|atom| group.is_zero_atom_allowed(atom))
+        .collect();
     assert_eq!(allowed, [false, true, true, false]);
 }

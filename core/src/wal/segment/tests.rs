@@ -1,7 +1,7 @@
 //! The format of a segment's header is frozen, and every byte of its sector is checked.
 
 use super::*;
-use crate::wal::bytes::is_zero;
+use crate::wal::bytes::is_all_zero;
 use crate::wal::damage::WrongField;
 use crate::wal::testing::{hex, identity};
 
@@ -10,8 +10,8 @@ fn golden() -> SegmentHeader {
         identity: identity(),
         number: SegmentNo::new(2),
         bytes: 0x1_0000,
-        first: Lsn::new(0x8000),
-        before: GroupEnd {
+        first_lsn: Lsn::new(0x8000),
+        previous_end: GroupEnd {
             lsn: Lsn::new(0x7000),
             chain: 0xbeef,
         },
@@ -38,7 +38,7 @@ fn the_bytes_are_the_golden_ones() {
 #[test]
 fn every_byte_counts_and_no_atom_is_zero() {
     let mut sector = golden().encode();
-    assert!(!sector.chunks(512).any(is_zero));
+    assert!(!sector.chunks(512).any(is_all_zero));
     for byte in 0..sector.len() {
         sector[byte] ^= 0x10;
         assert!(SegmentHeader::decode(&sector).is_err(), "byte {byte}");
@@ -59,7 +59,7 @@ fn a_header_is_compared_field_by_field() {
         ..golden()
     };
     let problem = DamageKind::Field(WrongField {
-        what: "the number of groups before",
+        field: "the number of groups before",
         expected: 5,
         found: 6,
     });

@@ -43,7 +43,7 @@ impl File {
 
     fn promised(&self) -> Result<Ballot, SuperblockError> {
         self.open()
-            .map(|pending| pending.confirm_durable().now.promised)
+            .map(|pending| pending.confirm_durable().current.promised)
     }
 }
 
@@ -53,7 +53,7 @@ fn promised(round: u64) -> (File, DurableSuperblock) {
     let mut file = File::new().all(&pending);
     let mut durable = pending.confirm_durable();
     for round in 1..=round {
-        let pending = durable.promise(ballot(round), None);
+        let pending = durable.begin_promise(ballot(round), None);
         file = file.all(&pending);
         durable = pending.confirm_durable();
     }
@@ -83,14 +83,14 @@ fn what_was_written_is_read_and_the_boot_is_one_more() {
     let file = file.all(&pending);
     let after = pending.confirm_durable();
     assert_eq!(
-        after.now,
+        after.current,
         Superblock {
             boot: before.boot.next(),
             ..before.next_version()
         }
     );
     let again = file.open().unwrap().confirm_durable();
-    assert_eq!(again.now.boot, Boot::new(2));
+    assert_eq!(again.current.boot, Boot::new(2));
 }
 
 /// An old copy of the file is restored after later starts of its server. Then the server starts
@@ -144,7 +144,7 @@ fn any_two_copies_may_be_lost() {
 #[test]
 fn a_change_that_was_cut_off_is_there_or_not() {
     let (file, durable) = promised(3);
-    let pending = durable.promise(ballot(4), None);
+    let pending = durable.begin_promise(ballot(4), None);
     for written in 0..COPIES {
         for atoms in 0..=8 {
             let mut cut = file.clone();
@@ -172,7 +172,7 @@ fn a_change_that_was_cut_off_is_there_or_not() {
 #[test]
 fn a_split_is_healed_before_anything_is_said() {
     let (file, durable) = promised(3);
-    let pending = durable.promise(ballot(4), None);
+    let pending = durable.begin_promise(ballot(4), None);
     let mut split = file;
     pending.writes()[..2]
         .iter()
@@ -218,7 +218,7 @@ fn what_can_not_be_is_refused_by_name() {
     // Two versions with the same number.
     let (_, other) = promised(4);
     let mut forked = new.clone();
-    let fork = other.promise(ballot(9), None);
+    let fork = other.begin_promise(ballot(9), None);
     fork.writes()[..2]
         .iter()
         .for_each(|write| forked.write(write));
@@ -229,10 +229,10 @@ fn what_can_not_be_is_refused_by_name() {
     // The next number, but not a child of the version before.
     let stranger = Superblock {
         parent: 1,
-        ..durable.now.next_version()
+        ..durable.current.next_version()
     };
     let mut strange = new;
-    strange.write(&stranger.copy_write(0));
+    strange.write(&stranger.write_for_copy(0));
     assert_eq!(
         strange.promised(),
         Err(SuperblockError::ParentUnknown { sequence: 7 })
@@ -260,7 +260,7 @@ fn a_copy_in_the_place_of_another_does_not_count() {
 #[should_panic(expected = "a promise never goes back")]
 fn a_promise_never_goes_back() {
     let (_, durable) = promised(3);
-    let _ = durable.promise(ballot(2), None);
+    let _ = durable.begin_promise(ballot(2), None);
 }
 
 #[test]
@@ -300,9 +300,9 @@ fn a_counter_without_a_next_number_is_a_damaged_copy() {
 #[test]
 fn a_stored_level_makes_version_2_and_stays() {
     let (file, durable) = promised(1);
-    let pending = durable.store_level(Level::SENDER_TIME);
+    let pending = durable.begin_storing_level(Level::SENDER_TIME);
     let file = file.all(&pending);
-    let file = file.all(&pending.confirm_durable().promise(ballot(2), None));
+    let file = file.all(&pending.confirm_durable().begin_promise(ballot(2), None));
     assert_eq!(hex(&file.copy(2)[24..28]), "02000000");
     assert_eq!(
         hex(&file.copy(2)[HEAD_BYTES..HEAD_BYTES + 12]),
@@ -314,7 +314,7 @@ fn a_stored_level_makes_version_2_and_stays() {
 #[test]
 fn one_copy_with_an_unknown_level_or_version_is_refused() {
     let (file, durable) = promised(1);
-    let file = file.all(&durable.store_level(Level::LATEST));
+    let file = file.all(&durable.begin_storing_level(Level::LATEST));
     let found = Level::LATEST.get() + 1;
     let cases = [
         (HEAD_BYTES + 8, SuperblockError::Level { found }),

@@ -38,9 +38,11 @@ fn log_of(slots: u64, rng: &mut Rng) -> WrittenLog {
 /// What a disk does: it writes the superblock first, and then removes the segments.
 fn truncate(log: &mut WrittenLog, upto: Slot) -> Superblock {
     let first = log.writer.first_needed_segment(upto);
-    let next = durable_superblock().truncate(first, upto).confirm_durable();
+    let next = durable_superblock()
+        .begin_log_truncation(first, upto)
+        .confirm_durable();
     log.image.0.retain(|number, _| *number >= first);
-    log.writer.forget_before(first);
+    log.writer.unindex_segments_before(first);
     let mut superblock = superblock();
     superblock.first_segment = next.superblock().first_segment;
     superblock.snapshot = next.superblock().snapshot;
@@ -57,7 +59,7 @@ fn recover(image: &DiskImage, superblock: &Superblock, whole: u64) -> Result<Log
 
 /// Whether the recovered log matches the model above `floor`.
 fn is_equal_to_model(recovered: &RecoveredState, model: &LogModel, floor: u64) -> bool {
-    let decided = model.decided().max(Slot::new(floor));
+    let decided = model.decided_upto().max(Slot::new(floor));
     let mut accepted = model.accepted();
     accepted.retain(|held| held.slot > decided);
     recovered.decided == decided && recovered.accepted == accepted
@@ -66,8 +68,11 @@ fn is_equal_to_model(recovered: &RecoveredState, model: &LogModel, floor: u64) -
 /// Checks that every decided slot above `floor` is loaded as it was written.
 fn assert_loads_decided(log: &WrittenLog, floor: u64) {
     let mut next = Slot::new(floor + 1);
-    while next <= log.model.decided() {
-        let mut plan = log.writer.index().plan_read(next, log.model.decided());
+    while next <= log.model.decided_upto() {
+        let mut plan = log
+            .writer
+            .slot_index()
+            .plan_read(next, log.model.decided_upto());
         while let Some(piece) = plan.next_piece() {
             let from = piece.offset as usize;
             let bytes = &log.image.0[&piece.segment][from..from + piece.len as usize];
@@ -91,13 +96,13 @@ fn what_is_above_the_snapshot_is_recovered_as_if_nothing_had_gone() {
         let mut log = log_of(slots, &mut rng);
         let (mut below, mut number) = (0, log.last_record_number());
         for _ in 0..3 {
-            let upto = below + rng.below(log.model.decided().get() - below + 1);
+            let upto = below + rng.below(log.model.decided_upto().get() - below + 1);
             below = upto;
             let superblock = truncate(&mut log, Slot::new(upto));
             removed += superblock.first_segment.get() - 1;
             assert_loads_decided(&log, upto);
             // The snapshot may be newer than the one for which the log was truncated.
-            let whole = upto + rng.below(log.model.decided().get() - upto + 3);
+            let whole = upto + rng.below(log.model.decided_upto().get() - upto + 3);
             let tail = recover(&log.image, &superblock, whole).unwrap();
             let (recovered, writer) = tail.confirm_durable();
             assert!(
@@ -109,7 +114,7 @@ fn what_is_above_the_snapshot_is_recovered_as_if_nothing_had_gone() {
                 log.writer = writer;
                 number = RecordNo::default();
             }
-            log.continue_after(number);
+            log.set_last_record_number(number);
             let next = log.model.highest_slot().max(whole) + 1;
             log.append(accepted(2, next, entry(next, 3, 900)));
             log.sync();
@@ -124,7 +129,7 @@ fn what_is_above_the_snapshot_is_recovered_as_if_nothing_had_gone() {
 fn only_segments_without_a_record_above_go() {
     let mut rng = Rng::new(Seed::new(22));
     let mut log = log_of(40, &mut rng);
-    let last = log.writer.segment();
+    let last = log.writer.current_segment();
     for upto in 0..=40 {
         let upto = Slot::new(upto);
         let first = log.writer.first_needed_segment(upto);
@@ -138,8 +143,8 @@ fn only_segments_without_a_record_above_go() {
     // A late acceptance of a high slot keeps everything from its segment on.
     log.append(accepted(3, 90, entry(90, 1, 10)));
     log.sync();
-    let segment = log.writer.segment();
-    while log.writer.segment() <= segment.next() {
+    let segment = log.writer.current_segment();
+    while log.writer.current_segment() <= segment.next() {
         log.append(accepted(3, 41, entry(41, 1, 5000)));
         log.sync();
     }
@@ -152,7 +157,7 @@ fn only_segments_without_a_record_above_go() {
 fn a_segment_that_was_just_opened_is_not_the_first() {
     let mut log = WrittenLog::new();
     let mut slot = 0;
-    while log.writer.segment() == SegmentNo::new(1) {
+    while log.writer.current_segment() == SegmentNo::new(1) {
         slot += 1;
         log.append(accepted(1, slot, entry(slot, 9, 5000)));
         log.sync();
@@ -270,7 +275,7 @@ fn segments_that_were_to_go_are_not_read() {
 
 #[test]
 fn the_superblock_remembers_what_was_relied_on() {
-    let change = durable_superblock().truncate(SegmentNo::new(3), Slot::new(77));
+    let change = durable_superblock().begin_log_truncation(SegmentNo::new(3), Slot::new(77));
     let copies: Vec<_> = change.writes().iter().map(|write| &*write.bytes).collect();
     assert_eq!(
         copies[0][112..128],
@@ -286,7 +291,7 @@ fn the_superblock_remembers_what_was_relied_on() {
 #[should_panic(expected = "what was removed from the log does not come back")]
 fn what_was_removed_does_not_come_back() {
     let durable = durable_superblock()
-        .truncate(SegmentNo::new(3), Slot::new(77))
+        .begin_log_truncation(SegmentNo::new(3), Slot::new(77))
         .confirm_durable();
-    let _ = durable.truncate(SegmentNo::new(2), Slot::new(80));
+    let _ = durable.begin_log_truncation(SegmentNo::new(2), Slot::new(80));
 }

@@ -68,7 +68,7 @@ fn no_atom_is_zero_unless_a_payload_is() {
     }
     for group in &log.groups {
         assert!(
-            !group.bytes.chunks(ATOM_BYTES).any(is_zero),
+            !group.bytes.chunks(ATOM_BYTES).any(is_all_zero),
             "at {}",
             group.offset
         );
@@ -79,20 +79,20 @@ fn no_atom_is_zero_unless_a_payload_is() {
 fn a_trailing_seal_follows_once() {
     let mut writer = writer();
     // A new log starts with a trailing seal, so that the log contains the start.
-    let group = writer.trailing_seal().unwrap();
+    let group = writer.make_trailing_seal().unwrap();
     assert_eq!(group.bytes.len(), 2 * SECTOR_BYTES);
-    assert_eq!((writer.trailing_seal(), writer.seal()), (None, None));
+    assert_eq!((writer.make_trailing_seal(), writer.seal()), (None, None));
     writer
         .append(RecordNo::new(1), &accepted(1, 1, entry(1, 1, 1)))
         .unwrap();
     assert_eq!(
-        writer.trailing_seal(),
+        writer.make_trailing_seal(),
         None,
         "the seal of the group will do"
     );
     assert_eq!(writer.seal().unwrap().through, RecordNo::new(1));
     assert!(writer.needs_trailing_seal());
-    let group = writer.trailing_seal().unwrap();
+    let group = writer.make_trailing_seal().unwrap();
     assert_eq!(
         (group.through, group.bytes.len()),
         (RecordNo::new(1), SECTOR_BYTES)
@@ -131,10 +131,13 @@ fn the_next_segment_is_announced_before_it_is_needed() {
         let size = (slot * 733 % 9000) as usize;
         let record = accepted(1, slot, entry(slot, 0, size));
         let announced = log.writer.may_need_next_segment(size + 20);
-        let before = log.writer.segment();
+        let before = log.writer.current_segment();
         log.append(record);
         log.sync();
-        assert!(announced || log.writer.segment() == before, "slot {slot}");
+        assert!(
+            announced || log.writer.current_segment() == before,
+            "slot {slot}"
+        );
     }
 }
 

@@ -1,13 +1,13 @@
 //! Encodes answers on the server, and decodes them on the client.
 
 use super::client_connection::ServerMessage;
-use super::events::put_event_page;
 use super::fields::{Field, Fields, put_rows};
 use super::limits_and_queues::{put_item, put_page};
+use super::lock_events::put_event_page;
+use super::lock_views::{put_lock_view, put_queue_position, put_verify_result};
 use super::registers::{RegisterError, Registers, bad_value};
 use super::server_connection::OpenRequest;
 use super::session_contents::put_session_contents;
-use super::views::{put_lock, put_position, put_verdict};
 use super::{
     StreamError, opcodes as n, put_execute, put_fixed, put_flag, put_int, put_text, truncate_text,
 };
@@ -93,8 +93,7 @@ schema! { native_answers [messages!] {
     }
 }}
 
-/// Reads an answer that the log decided.
-pub(super) fn read_decided(
+pub(super) fn read_decided_answer(
     registers: &Registers,
     end: u16,
     item: Option<Box<ItemView>>,
@@ -167,15 +166,15 @@ pub(super) fn put_register_error(
         put_int(out, n::INVALID_COMMAND, bad.number.into());
     }
     if bad.code == codes::UNKNOWN_ZONE {
-        put_code(out, bad.code, bad.what); // a mistake of a user, not of a program
+        put_error_code(out, bad.code, bad.reason); // a mistake of a user, not of a program
     } else {
         let text = alloc::format!(
             "{} {:#06x}: {}",
             command_name(bad.number),
             bad.number,
-            bad.what
+            bad.reason
         );
-        put_code(out, bad.code, text.trim_start());
+        put_error_code(out, bad.code, text.trim_start());
     }
     put_execute(out, failure_opcode(execute));
 }
@@ -188,7 +187,7 @@ pub(super) fn put_stream_error(out: &mut BytesMut, to: ReplyAddress, error: Stre
         StreamError::BadStream { .. } => (codes::BAD_STREAM, n::STREAM_ID),
     };
     let text = alloc::format!("{}: {error}", command_name(number));
-    put_code(out, code, text.trim_start_matches(": "));
+    put_error_code(out, code, text.trim_start_matches(": "));
     put_execute(out, n::REJECTED);
 }
 
@@ -210,7 +209,7 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config,
             unheard: _,
         } => {
             put_item(out, item.as_deref());
-            put_decided(out, open.execute, answer, *token, *slot, config)
+            put_decided_answer(out, open.execute, answer, *token, *slot, config)
         }
         Reply::Lock { slot, stamp, .. }
         | Reply::Verdict { slot, stamp, .. }
@@ -234,20 +233,20 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config,
             leader,
             applied,
             digest,
-        } => put_servers(out, config, (nodes, *leader), (*applied, *digest)),
+        } => put_server_list(out, config, (nodes, *leader), (*applied, *digest)),
         Reply::SessionContents {
             contents,
             tokens,
             slot,
         } => put_session_answer(out, contents, tokens, *slot),
-        Reply::Me { user, slot, .. } => put_user(out, user, *slot),
+        Reply::Me { user, slot, .. } => put_authenticated_user(out, user, *slot),
         // Only HTTP asks for these.
         Reply::Config { .. }
         | Reply::Snapshot { .. }
         | Reply::Sessions { .. }
         | Reply::Waiting { .. } => n::CONFIGURE,
         Reply::Failed(failure) => {
-            put_code(out, codes::of_failure(failure), &failure.to_string());
+            put_error_code(out, codes::of_failure(failure), &failure.to_string());
             if let Failure::Late { slot } = failure {
                 slot.put(out, n::LOG_INDEX);
             }
@@ -261,20 +260,22 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config,
 fn put_query_result(out: &mut BytesMut, reply: &Reply) -> u16 {
     match reply {
         Reply::Lock { view, .. } => {
-            put_lock(out, view);
+            put_lock_view(out, view);
             n::QUERY
         }
         Reply::Verdict { verdict, .. } => {
-            put_verdict(out, verdict);
+            put_verify_result(out, verdict);
             n::VERIFY
         }
         Reply::Locks { page, .. } => {
-            page.locks.iter().for_each(|lock| put_lock(out, lock));
+            page.locks.iter().for_each(|lock| put_lock_view(out, lock));
             put_flag(out, n::MORE, page.more);
             n::LIST
         }
-        Reply::Position { place: position, .. } => {
-            put_position(out, position.as_ref());
+        Reply::Position {
+            place: position, ..
+        } => {
+            put_queue_position(out, position.as_ref());
             n::PLACE
         }
         Reply::DryRun { outcome, .. } => {
@@ -316,7 +317,7 @@ fn put_query_result(out: &mut BytesMut, reply: &Reply) -> u16 {
     }
 }
 
-fn put_user(out: &mut BytesMut, user: &str, slot: Slot) -> u16 {
+fn put_authenticated_user(out: &mut BytesMut, user: &str, slot: Slot) -> u16 {
     put_text(
         out,
         n::USERNAME,
@@ -377,7 +378,7 @@ const fn failure_opcode(execute: u16) -> u16 {
     }
 }
 
-fn put_decided(
+fn put_decided_answer(
     out: &mut BytesMut,
     execute: u16,
     answer: &Answer,
@@ -446,10 +447,10 @@ fn put_refusal<B: BufMut>(out: &mut B, refusal: &Refusal) {
         now.put(out, n::CARD_VERSION);
     }
     put_flag(out, n::HARD, matches!(refusal, Refusal::SessionKilled));
-    put_code(out, codes::of_refusal(refusal), &refusal.to_string());
+    put_error_code(out, codes::of_refusal(refusal), &refusal.to_string());
 }
 
-fn put_code<B: BufMut>(out: &mut B, code: Code, text: &str) {
+fn put_error_code<B: BufMut>(out: &mut B, code: Code, text: &str) {
     put_int(out, n::ERROR_CODE, code.number.into());
     put_int(out, n::RETRYABLE, code.retryable.into());
     put_int(out, n::OUTCOME, code.outcome.number().into());
@@ -460,7 +461,7 @@ fn put_code<B: BufMut>(out: &mut B, code: Code, text: &str) {
     );
 }
 
-fn put_servers(
+fn put_server_list(
     out: &mut BytesMut,
     config: &Config,
     (nodes, leader): (&[NodeId], Option<NodeId>),

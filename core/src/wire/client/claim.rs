@@ -49,8 +49,8 @@ pub(super) fn read_acquire(registers: &Registers, execute: u16) -> Result<Acquir
         holder: Field::get(registers, n::HOLDER)?,
         reentrant: Field::get(registers, n::REENTRANT)?,
         delay_ms: registers.int(n::LOCK_DELAY_MS).unwrap_or_default(),
-        priority: Field::find(registers, n::PRIORITY)?.unwrap_or_default(),
-        tolerates: Field::find(registers, n::TOLERATES)?.unwrap_or_default(),
+        priority: Field::get_optional(registers, n::PRIORITY)?.unwrap_or_default(),
+        tolerates: Field::get_optional(registers, n::TOLERATES)?.unwrap_or_default(),
         any: Field::get(registers, n::ANY)?,
     })
 }
@@ -83,8 +83,7 @@ pub(super) fn put_acquire<B: BufMut>(out: &mut B, acquire: &Acquire) -> u16 {
     n::SET_LOCK_WAIT
 }
 
-/// The key and the signature of a claim that is signed.
-pub(super) fn read_claimant(
+pub(super) fn read_claim_signature(
     registers: &Registers,
     request: &ClientRequest,
 ) -> Result<Option<Box<Bound>>, RegisterError> {
@@ -96,7 +95,11 @@ pub(super) fn read_claimant(
 }
 
 /// Writes the signature of a claim. Writes nothing for another request.
-pub(super) fn put_signature<B: BufMut>(out: &mut B, request: &ClientRequest, by: &PrivateKey) {
+pub(super) fn put_claim_signature<B: BufMut>(
+    out: &mut B,
+    request: &ClientRequest,
+    by: &PrivateKey,
+) {
     if let ClientRequest::Acquire(claim) = request {
         let text = claim_signing_text(&claim.parts, &by.public());
         put_fixed(out, n::UNLOCK_SIGNATURE, &by.sign_bytes(text.as_bytes()).0);

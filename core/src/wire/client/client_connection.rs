@@ -1,15 +1,18 @@
 //! The client's half of a connection: encodes requests, and decodes answers.
 
-use super::answers::read_decided;
-use super::claim::put_signature;
+use super::answers::read_decided_answer;
+use super::authentication::read_authenticated;
+use super::claim::put_claim_signature;
 use super::fields::{Field, Fields};
-use super::limits_and_queues::WorkRows;
+use super::limits_and_queues::LimitAndQueueRows;
+use super::lock_views::HolderRow;
 use super::opcodes::{self as n, CommandRole};
 use super::registers::{RegisterError, Registers, missing_register};
 use super::session_contents::SessionContentRows;
-use super::user::read_authenticated;
-use super::views::HolderRow;
-use super::{ANSWER_BYTES_MAX, Param, StreamError, events, lex, put_execute, put_fixed, requests};
+use super::{
+    ANSWER_BYTES_MAX, Param, StreamError, lock_events, parse_next_command, put_execute, put_fixed,
+    requests,
+};
 use crate::base::ids::{ChangeId, ClusterId, NodeId, RequestId, SessionId, Slot, TraceId};
 use crate::base::time::ClusterTime;
 use crate::base::token::{ApiKey, PrivateKey};
@@ -199,7 +202,7 @@ pub enum AnswerError {
     #[error(transparent)]
     Stream(#[from] StreamError),
     /// An answer lacks a register or has an unknown value. The next answer may be readable.
-    #[error("the answer {answer:#06x} is wrong: {what} ({number:#06x})")]
+    #[error("the answer {answer:#06x} is wrong: {reason} ({number:#06x})")]
     Answer {
         /// The request that it answers. Zero if it answers none.
         id: RequestId,
@@ -208,7 +211,7 @@ pub enum AnswerError {
         /// The register with the problem.
         number: u16,
         /// The problem.
-        what: &'static str,
+        reason: &'static str,
     },
     /// An answer is longer than a client accepts.
     #[error("an answer of more than {ANSWER_BYTES_MAX} bytes")]
@@ -244,23 +247,23 @@ pub struct ClientConnection {
     holders: Vec<HolderRow>,
     waiters: Vec<WaiterView>,
     locks: Vec<LockView>,
-    transitions: Vec<LockEvent>,
+    events: Vec<LockEvent>,
     /// Whether the answer has an event of a kind that this version does not know.
     is_event_skipped: bool,
     servers: Vec<ServerRow>,
-    had: SessionContentRows,
-    work: WorkRows,
+    session_rows: SessionContentRows,
+    work: LimitAndQueueRows,
     answer_bytes: usize,
     /// The first row that could not be decoded.
-    wrong: Option<(u16, RegisterError)>,
-    mark: Option<ConfigVersion>,
+    row_error: Option<(u16, RegisterError)>,
+    config_version: Option<ConfigVersion>,
     log_index: Option<Slot>,
 }
 
 impl ClientConnection {
     /// Creates the client's half of a connection. With a `key`, its claims ask for tokens that are
     /// useless without that key.
-    pub fn with_key(key: Option<PrivateKey>) -> Self {
+    pub fn with_signing_key(key: Option<PrivateKey>) -> Self {
         Self {
             key,
             ..Self::default()
@@ -312,7 +315,7 @@ impl ClientConnection {
         );
         if let Some(key) = self.key.as_ref().filter(|_| gets_tokens) {
             key.public().put(out, n::UNLOCK_PUBLIC_KEY);
-            put_signature(out, request, key);
+            put_claim_signature(out, request, key);
         }
         if let Some(trace) = self.trace.named() {
             put_fixed(out, n::TRACE, &trace.0.to_be_bytes());
@@ -336,18 +339,18 @@ impl ClientConnection {
 
     /// The last version of the shared configuration that the server reported.
     pub const fn config_version(&self) -> Option<ConfigVersion> {
-        self.mark
+        self.config_version
     }
 
     /// The log index of the last answer that had one.
-    pub const fn log_index(&self) -> Option<Slot> {
+    pub const fn last_log_index(&self) -> Option<Slot> {
         self.log_index
     }
 
     /// Takes the next complete answer from the front of `bytes`. It may be called again after an
     /// [`AnswerError::Answer`].
     pub fn read_response(&mut self, bytes: &mut BytesMut) -> Result<Option<Response>, AnswerError> {
-        while let Some((command, len)) = lex(bytes)? {
+        while let Some((command, len)) = parse_next_command(bytes)? {
             self.answer_bytes += len;
             if self.answer_bytes > ANSWER_BYTES_MAX {
                 return Err(AnswerError::TooLong);
@@ -358,13 +361,13 @@ impl ClientConnection {
                 self.registers.set(command);
             } else if command.param == Param::Nothing {
                 // An answer of a later version, which this one cannot decode.
-                self.clear();
+                self.clear_answer_state();
             }
             bytes.advance(len);
             if kind == CommandRole::Row
                 && let Err(bad) = self.decode_row(number)
             {
-                self.wrong.get_or_insert((number, bad));
+                self.row_error.get_or_insert((number, bad));
                 self.registers.clear_row();
             }
             if matches!(kind, CommandRole::Execute | CommandRole::Answer) {
@@ -377,36 +380,36 @@ impl ClientConnection {
     /// Decodes the answer that the command `end` ends.
     fn decode_response(&mut self, end: u16) -> Result<Response, AnswerError> {
         let id = self.registers.request_id();
-        self.mark = read_config_version(&self.registers).or(self.mark);
+        self.config_version = read_config_version(&self.registers).or(self.config_version);
         let log_index = self.registers.int(n::LOG_INDEX).map(Slot::new);
         self.log_index = log_index.or(self.log_index);
         // A refusal is usable without its rows, which name only some of the holders.
         let is_refusal = matches!(end, n::REJECTED | n::LOCK_FAILED);
-        let message = match self.wrong {
+        let message = match self.row_error {
             Some(wrong) if !is_refusal => Err(wrong),
             Some(_) | None => self.decode_message(end).map_err(|bad| (end, bad)),
         };
-        self.clear();
+        self.clear_answer_state();
         let message = message.map_err(|(answer, bad)| AnswerError::Answer {
             id,
             answer,
             number: bad.number,
-            what: bad.what,
+            reason: bad.reason,
         })?;
         Ok(Response { id, message })
     }
 
-    fn clear(&mut self) {
+    fn clear_answer_state(&mut self) {
         self.registers.clear();
         self.holders.clear();
         self.waiters.clear();
         self.locks.clear();
-        self.transitions.clear();
+        self.events.clear();
         self.is_event_skipped = false;
-        self.wrong = None;
+        self.row_error = None;
         self.servers.clear();
-        self.had = SessionContentRows::default();
-        self.work = WorkRows::default();
+        self.session_rows = SessionContentRows::default();
+        self.work = LimitAndQueueRows::default();
         self.answer_bytes = 0;
     }
 
@@ -436,10 +439,10 @@ impl ClientConnection {
                 let holders = self.take_blockers();
                 self.work.add(&self.registers, number, holders)?;
             }
-            n::GRANT_ROW => self.had.add_grant(registers)?,
-            n::TICKET_ROW => self.had.add_waiting(registers)?,
-            n::EVENT_ROW => match events::read_lock_event(registers)? {
-                Some(transition) => self.transitions.push(transition),
+            n::GRANT_ROW => self.session_rows.add_grant(registers)?,
+            n::TICKET_ROW => self.session_rows.add_waiting_claim(registers)?,
+            n::EVENT_ROW => match lock_events::read_lock_event(registers)? {
+                Some(transition) => self.events.push(transition),
                 None => self.is_event_skipped = true,
             },
             _ => self.servers.push(Fields::get_fields(registers)?),
@@ -463,13 +466,20 @@ impl ClientConnection {
             },
             n::QUERY => {
                 let view = self.locks.pop().ok_or(missing_register(n::LOCK_ROW))?;
-                ServerMessage::Lock(read_point(registers)?, view)
+                ServerMessage::Lock(decode_read_point(registers)?, view)
             }
-            n::VERIFY => ServerMessage::Verdict(read_point(registers)?, self.decode_verdict()?),
-            n::LIST => ServerMessage::Locks(read_point(registers)?, self.decode_page()?),
-            n::PLACE => ServerMessage::Position(read_point(registers)?, self.decode_position()?),
+            n::VERIFY => {
+                ServerMessage::Verdict(decode_read_point(registers)?, self.decode_verify_result()?)
+            }
+            n::LIST => {
+                ServerMessage::Locks(decode_read_point(registers)?, self.decode_lock_page()?)
+            }
+            n::PLACE => ServerMessage::Position(
+                decode_read_point(registers)?,
+                self.decode_queue_position()?,
+            ),
             n::EXPLAIN => {
-                ServerMessage::Explained(read_point(registers)?, self.decode_explained()?)
+                ServerMessage::Explained(decode_read_point(registers)?, self.decode_dry_run()?)
             }
             n::WATCH => ServerMessage::Events {
                 slot: Field::get(registers, n::LOG_INDEX)?,
@@ -478,14 +488,14 @@ impl ClientConnection {
                     upto: Field::get(registers, n::MOMENT)?,
                     // The caller must then read the locks themselves.
                     is_cut: registers.flag(n::CUT)? || self.is_event_skipped,
-                    transitions: core::mem::take(&mut self.transitions),
+                    transitions: core::mem::take(&mut self.events),
                 },
             },
             n::LIST_LIMITS | n::LIST_ITEMS | n::LIST_QUEUES => {
                 let more = registers.flag(n::MORE)?;
-                self.work.finish(end, read_point(registers)?, more)
+                self.work.finish(end, decode_read_point(registers)?, more)
             }
-            n::BELONGINGS => self.had.finish(registers)?,
+            n::BELONGINGS => self.session_rows.finish(registers)?,
             n::SERVERS => ServerMessage::Servers {
                 by: Field::get(registers, n::SERVER_ID)?,
                 applied: Field::get(registers, n::LOG_INDEX)?,
@@ -494,11 +504,11 @@ impl ClientConnection {
             },
             n::AUTHENTICATE => read_authenticated(registers)?,
             n::REJECTED | n::LOCK_FAILED => ServerMessage::Rejected(self.decode_rejection()?),
-            _ => read_decided(registers, end, self.work.take_item())?,
+            _ => read_decided_answer(registers, end, self.work.take_item())?,
         })
     }
 
-    fn decode_verdict(&mut self) -> Result<Verdict, RegisterError> {
+    fn decode_verify_result(&mut self) -> Result<Verdict, RegisterError> {
         Ok(Verdict {
             key: Field::get(&self.registers, n::LOCK_NAME)?,
             fence: Field::get(&self.registers, n::FENCE)?,
@@ -507,14 +517,14 @@ impl ClientConnection {
         })
     }
 
-    fn decode_page(&mut self) -> Result<Page, RegisterError> {
+    fn decode_lock_page(&mut self) -> Result<Page, RegisterError> {
         let more = self.registers.flag(n::MORE)?;
         let locks = core::mem::take(&mut self.locks);
         Ok(Page { more, locks })
     }
 
     /// The position of a ticket. `None` if it does not wait any more.
-    fn decode_position(&mut self) -> Result<Option<PositionView>, RegisterError> {
+    fn decode_queue_position(&mut self) -> Result<Option<PositionView>, RegisterError> {
         let Some(position) = self.registers.int(n::POSITION) else {
             return Ok(None);
         };
@@ -526,7 +536,7 @@ impl ClientConnection {
         }))
     }
 
-    fn decode_explained(&mut self) -> Result<Explained, RegisterError> {
+    fn decode_dry_run(&mut self) -> Result<Explained, RegisterError> {
         Ok(match self.registers.int(n::POSITION) {
             Some(0) => Explained::Get(Field::get(&self.registers, n::ADD_KEY)?),
             Some(position) => Explained::Wait {
@@ -552,14 +562,14 @@ impl ClientConnection {
             retryable: registers.flag(n::RETRYABLE)?,
             outcome: Outcome::from_number(Field::get(registers, n::OUTCOME)?),
             hard: registers.flag(n::HARD)?,
-            text: Field::find(registers, n::ERROR_TEXT)?.unwrap_or_default(),
+            text: Field::get_optional(registers, n::ERROR_TEXT)?.unwrap_or_default(),
             by,
             slot: Field::get(registers, n::LOG_INDEX)?,
         })
     }
 }
 
-fn read_point(registers: &Registers) -> Result<ReadPoint, RegisterError> {
+fn decode_read_point(registers: &Registers) -> Result<ReadPoint, RegisterError> {
     Ok(ReadPoint {
         slot: Field::get(registers, n::LOG_INDEX)?,
         stamp: Field::get(registers, n::AGREED_TIME_NS)?,

@@ -38,10 +38,10 @@ pub(super) trait Field: Sized {
     fn put<B: BufMut>(&self, out: &mut B, register: u16);
 
     /// The value, or `None` if its register is not set.
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError>;
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError>;
 
     fn get(from: &Registers, register: u16) -> Result<Self, RegisterError> {
-        Self::find(from, register)?.ok_or(missing_register(register))
+        Self::get_optional(from, register)?.ok_or(missing_register(register))
     }
 }
 
@@ -95,7 +95,7 @@ macro_rules! get_field {
         get_field!($from, $field: { $register or Default::default() });
     };
     ($from:ident, $field:ident : { $register:ident or $value:expr }) => {
-        let $field = $crate::wire::client::fields::Field::find($from, n::$register)?;
+        let $field = $crate::wire::client::fields::Field::get_optional($from, n::$register)?;
         let $field = $field.unwrap_or($value);
     };
     ($from:ident, $field:ident : { $register:ident unless $flag:ident }) => {
@@ -106,7 +106,7 @@ macro_rules! get_field {
         let $field = $crate::wire::client::fields::Field::get($from, n::$register)?;
     };
     ($from:ident, $register:ident) => {
-        $from.check_confirmed(n::$register)?;
+        $from.check_confirmation_flag(n::$register)?;
     };
 }
 
@@ -169,7 +169,7 @@ macro_rules! integers {
                 put_int(out, register, u64::min($number, register_max(register)));
             }
 
-            fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+            fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
                 Ok(from.int(register).map(|$number_read| $read))
             }
         })*
@@ -207,7 +207,7 @@ impl Field for bool {
         put_int(out, register, (*self).into());
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         from.flag(register).map(Some)
     }
 }
@@ -220,8 +220,8 @@ impl<T: Field> Field for Option<T> {
         }
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
-        T::find(from, register).map(Some)
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+        T::get_optional(from, register).map(Some)
     }
 }
 
@@ -230,7 +230,7 @@ impl Field for Bytes {
         put_text(out, register, truncate_text(register, self));
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         Ok(from.text(register).cloned())
     }
 
@@ -246,7 +246,7 @@ impl Field for String {
         put_text(out, register, truncate_text(register, self.as_bytes()));
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         let text = from.text(register);
         Ok(text.map(|text| Self::from_utf8_lossy(text).into_owned()))
     }
@@ -257,7 +257,7 @@ impl Field for Selector {
         self.to_string().put(out, register);
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         parse_text_register(from, register, Self::parse)
     }
 }
@@ -269,7 +269,7 @@ impl Field for Order {
         }
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         parse_text_register(from, register, Self::parse)
     }
 }
@@ -294,7 +294,7 @@ impl Field for Tags {
         put_text(out, register, self.as_bytes());
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         let tags = from.text(register).cloned().map(Self::parse).transpose();
         let reason = "the canonical bytes of pairs were expected, or none";
         tags.map_err(|_| bad_value(register, reason))
@@ -318,9 +318,9 @@ impl Field for Key {
         }
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         if !matches!(register, n::KEY_AFTER | n::LIMIT_PAIRS) {
-            return from.key().map(Some);
+            return from.lock_key().map(Some);
         }
         let key = from.text(register).cloned().map(Self::parse).transpose();
         let reason = "the canonical bytes of a key were expected";
@@ -348,7 +348,7 @@ impl Field for Mode {
         }
     }
 
-    fn find(from: &Registers, _: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, _: u16) -> Result<Option<Self>, RegisterError> {
         from.mode().map(Some)
     }
 }
@@ -365,7 +365,7 @@ impl Field for LockSet {
         self.first().mode.put(out, n::LOCK_MODE);
     }
 
-    fn find(from: &Registers, _: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, _: u16) -> Result<Option<Self>, RegisterError> {
         from.lock_set().map(Some)
     }
 }
@@ -379,7 +379,7 @@ impl Field for Vec<Key> {
         }
     }
 
-    fn find(from: &Registers, _: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, _: u16) -> Result<Option<Self>, RegisterError> {
         Ok(Some(from.added_keys()))
     }
 }
@@ -397,7 +397,7 @@ impl Field for Lifetime {
         ttl_ms.put(out, n::TTL_MS);
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         Ok(match from.int(register) {
             Some(0) => Some(Self::Lease {
                 ttl_ms: Field::get(from, n::TTL_MS)?,
@@ -414,7 +414,7 @@ impl Field for Lifetime {
 impl Field for ZoneId {
     fn put<B: BufMut>(&self, _: &mut B, _: u16) {}
 
-    fn find(_: &Registers, _: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(_: &Registers, _: u16) -> Result<Option<Self>, RegisterError> {
         Ok(Some(Self::new(0)))
     }
 }
@@ -425,7 +425,7 @@ impl Field for SessionId {
         put_fixed(out, register, &self.get().to_be_bytes());
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         let id = from.bytes16(register).map_or(0, u128::from_be_bytes);
         Ok((id != 0).then_some(Self::new(id)))
     }
@@ -436,7 +436,7 @@ impl Field for ClusterId {
         put_fixed(out, register, &self.0);
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         Ok(from.bytes16(register).map(Self))
     }
 }
@@ -446,7 +446,7 @@ impl Field for Token {
         put_fixed(out, register, &self.0);
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         Ok(from.bytes32(register).map(Self))
     }
 }
@@ -457,7 +457,7 @@ impl Field for PublicKey {
         put_fixed(out, register, &self.0);
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         let key = from.bytes32(register).map(Self);
         if key.is_some_and(|key| !key.is_sound()) {
             let reason = "this proves nothing: it is not an Ed25519 key";
@@ -476,11 +476,11 @@ impl Field for Box<Bound> {
         }
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         let signature = from.text(n::UNLOCK_SIGNATURE);
         let signature = signature.and_then(|bytes| bytes.as_ref().try_into().ok());
         let signature = signature.map(Signature);
-        let key = PublicKey::find(from, register)?;
+        let key = PublicKey::get_optional(from, register)?;
         Ok(key.map(|key| Self::new(Bound { key, signature })))
     }
 }
@@ -494,7 +494,7 @@ impl Field for Proof {
         self.bound.put(out, n::UNLOCK_PUBLIC_KEY);
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         Ok(Some(Self {
             key: Field::get(from, n::LOCK_NAME)?,
             fence: Field::get(from, n::FENCE)?,
@@ -515,7 +515,7 @@ impl Field for Cause {
         }
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         let cause = Self::get(from, register)?;
         Ok((!cause.reason.is_empty()).then_some(cause))
     }
@@ -544,7 +544,7 @@ impl Field for Vec<TakenGrant> {
         }
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         let fences = read_u64_list(from, register)?.into_iter().map(Fence::new);
         let left = read_u64_list(from, n::TAKEN_LEFT_MS)?.into_iter();
         let taken = fences.zip(left.chain(core::iter::repeat(0)));

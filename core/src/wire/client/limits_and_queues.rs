@@ -63,7 +63,7 @@ impl Field for Vec<Blocker> {
         put_rows(out, self, register);
     }
 
-    fn find(_: &Registers, _: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(_: &Registers, _: u16) -> Result<Option<Self>, RegisterError> {
         Ok(Some(Self::new()))
     }
 }
@@ -74,7 +74,7 @@ impl Field for Group {
         put_text(out, register, self.as_key().as_bytes());
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         let key = from.text(register).cloned().map(Key::parse).transpose();
         let reason = "the canonical bytes of pairs were expected";
         Ok(key
@@ -89,33 +89,32 @@ impl Field for i32 {
         self.cast_unsigned().put(out, register);
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
-        Ok(u32::find(from, register)?.map(u32::cast_signed))
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+        Ok(u32::get_optional(from, register)?.map(u32::cast_signed))
     }
 }
 
 impl Field for ItemFailure {
     fn put<B: BufMut>(&self, out: &mut B, register: u16) {
         self.worker.put(out, register);
-        put_cause(out, self.exit_status, &self.reason);
+        put_failure_cause(out, self.exit_status, &self.reason);
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
-        let (exit_status, reason) = read_cause(from)?;
-        let worker = Bytes::find(from, register)?;
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+        let (exit_status, reason) = read_failure_cause(from)?;
+        let worker = Bytes::get_optional(from, register)?;
         Ok(worker.map(|worker| Self::new(&worker, exit_status, &reason)))
     }
 }
 
-/// Writes the cause of a failed attempt.
-pub(super) fn put_cause<B: BufMut>(out: &mut B, exit_status: Option<i32>, reason: &String) {
+pub(super) fn put_failure_cause<B: BufMut>(out: &mut B, exit_status: Option<i32>, reason: &String) {
     exit_status.put(out, n::EXIT_STATUS);
     put_field!(out, reason: [REASON]);
 }
 
-fn read_cause(from: &Registers) -> Result<(Option<i32>, String), RegisterError> {
-    let reason = String::find(from, n::REASON)?.unwrap_or_default();
-    Ok((i32::find(from, n::EXIT_STATUS)?, reason))
+fn read_failure_cause(from: &Registers) -> Result<(Option<i32>, String), RegisterError> {
+    let reason = String::get_optional(from, n::REASON)?.unwrap_or_default();
+    Ok((i32::get_optional(from, n::EXIT_STATUS)?, reason))
 }
 
 /// The request `ITEM_FAILED` with the cause in its registers. Earlier servers skip those.
@@ -123,7 +122,7 @@ pub(super) fn read_failure_report(
     from: &Registers,
     proof: Proof,
 ) -> Result<ClientRequest, RegisterError> {
-    let (exit_status, reason) = read_cause(from)?;
+    let (exit_status, reason) = read_failure_cause(from)?;
     Ok(ClientRequest::fail_attempt(proof, exit_status, reason))
 }
 
@@ -132,10 +131,10 @@ impl Field for ItemState {
         self.number().put(out, register);
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         let known = |number| Self::ALL.into_iter().find(|it| it.number() == number);
         let state = |number| known(number).ok_or(bad_value(register, "no such state"));
-        u8::find(from, register)?.map(state).transpose()
+        u8::get_optional(from, register)?.map(state).transpose()
     }
 }
 
@@ -155,13 +154,13 @@ pub(super) fn put_item(out: &mut BytesMut, item: Option<&ItemView>) {
 
 /// The rows of an answer that is being read.
 #[derive(Debug, Default)]
-pub(super) struct WorkRows {
+pub(super) struct LimitAndQueueRows {
     limits: Vec<LimitView>,
     items: Vec<ItemView>,
     queues: Vec<QueueView>,
 }
 
-impl WorkRows {
+impl LimitAndQueueRows {
     /// Reads the row that the command `row` ends. `holders` came before it.
     pub(super) fn add(
         &mut self,

@@ -28,7 +28,7 @@ impl Field for MetadataView {
         self.put_fields(out);
     }
 
-    fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         let is_set = from.int(register).is_some();
         is_set.then(|| Self::get_fields(from)).transpose()
     }
@@ -52,7 +52,11 @@ pub(super) fn read_write_request(registers: &Registers) -> Result<ClientRequest,
     Ok(ClientRequest::Write { write, proof })
 }
 
-pub(super) fn put_write<B: BufMut>(out: &mut B, write: &Write, proof: Option<&Proof>) -> u16 {
+pub(super) fn put_write_request<B: BufMut>(
+    out: &mut B,
+    write: &Write,
+    proof: Option<&Proof>,
+) -> u16 {
     write.key.put(out, n::LOCK_NAME);
     if let Some(proof) = proof {
         proof.fence.put(out, n::FENCE);

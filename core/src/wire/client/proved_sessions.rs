@@ -20,7 +20,7 @@ pub(super) struct ProvedSessions {
 
 #[derive(Debug)]
 struct SessionUsage {
-    last: HostTime,
+    last_used: HostTime,
     ttl_ms: u64,
 }
 
@@ -32,7 +32,13 @@ impl ProvedSessions {
     /// Adds a session, with its ttl if that is known.
     pub(super) fn insert(&mut self, session: SessionId, ttl_ms: Option<u64>) {
         let (last, ttl_ms) = (self.now, ttl_ms.unwrap_or(TTL_MS_DEFAULT));
-        self.sessions.insert(session, SessionUsage { last, ttl_ms });
+        self.sessions.insert(
+            session,
+            SessionUsage {
+                last_used: last,
+                ttl_ms,
+            },
+        );
     }
 
     pub(super) fn remove(&mut self, session: SessionId) {
@@ -49,14 +55,14 @@ impl ProvedSessions {
     /// Notes that a request uses a session. Returns false if it was not proved.
     pub(super) fn record_use(&mut self, session: SessionId) -> bool {
         let usage = self.sessions.get_mut(&session);
-        usage.map(|usage| usage.last = self.now).is_some()
+        usage.map(|usage| usage.last_used = self.now).is_some()
     }
 
     /// Whether another session fits, besides `requested` ones whose answers are due.
     pub(super) fn try_reserve(&mut self, requested: usize) -> bool {
         if self.sessions.len() + requested >= SESSIONS_MAX {
             let is_in_use = |usage: &SessionUsage| {
-                self.now.since(usage.last) < Duration::from_millis(usage.ttl_ms)
+                self.now.since(usage.last_used) < Duration::from_millis(usage.ttl_ms)
             };
             self.sessions.retain(|_, usage| is_in_use(usage));
         }

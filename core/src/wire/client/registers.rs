@@ -38,12 +38,16 @@ pub struct RegisterError {
     /// The number of the register or command.
     pub number: u16,
     /// The problem, for people.
-    pub what: &'static str,
+    pub reason: &'static str,
 }
 
 impl RegisterError {
     pub(super) const fn new(code: Code, number: u16, reason: &'static str) -> Self {
-        Self { code, number, what: reason }
+        Self {
+            code,
+            number,
+            reason,
+        }
     }
 }
 
@@ -66,7 +70,7 @@ pub(super) struct Registers {
     filter: u128,
     /// The first problem of the request that is being built. The request must not be executed
     /// without the part that could not be read.
-    bad: Option<RegisterError>,
+    error: Option<RegisterError>,
     /// The keys that `ADD_KEY` added to the claim.
     parts: Vec<Part>,
     /// The memory of the last path.
@@ -83,7 +87,7 @@ impl Registers {
         let value = match command.param {
             Param::Int(value) => RegisterValue::Int(value),
             Param::Text(text) if command.number == n::LOCK_NAME => {
-                let key = |path| Key::from_path_in(path, &mut self.path_buffer).ok();
+                let key = |path| Key::from_path_in_buffer(path, &mut self.path_buffer).ok();
                 RegisterValue::Path(core::str::from_utf8(text).ok().and_then(key))
             }
             Param::Text(text) => RegisterValue::Text(Bytes::copy_from_slice(text)),
@@ -95,7 +99,7 @@ impl Registers {
             },
             Param::Nothing => return,
         };
-        if self.may_have(command.number)
+        if self.filter_contains(command.number)
             && let Some((_, old)) = self.set.iter_mut().find(|(of, _)| *of == command.number)
         {
             *old = value;
@@ -111,25 +115,24 @@ impl Registers {
 
     /// Makes the next command that executes on this stream fail.
     pub(super) fn set_error(&mut self, bad: RegisterError) {
-        self.bad.get_or_insert(bad);
+        self.error.get_or_insert(bad);
     }
 
     /// The problem that makes the next command fail, if there is one.
     pub(super) const fn pending_error(&self) -> Option<RegisterError> {
-        self.bad
+        self.error
     }
 
     /// Clears the registers after a command executed, except for those that stay.
-    pub(super) fn clear_claim(&mut self) {
+    pub(super) fn clear_transient(&mut self) {
         self.retain(|number| PERSISTENT_REGISTERS.contains(&number));
-        self.bad = None;
+        self.error = None;
         self.parts.clear();
     }
 
-    /// Clears all registers.
     pub(super) fn clear(&mut self) {
         self.retain(|_| false);
-        self.bad = None;
+        self.error = None;
         self.parts.clear();
     }
 
@@ -148,7 +151,7 @@ impl Registers {
         });
     }
 
-    const fn may_have(&self, number: u16) -> bool {
+    const fn filter_contains(&self, number: u16) -> bool {
         self.filter & register_bit(number) != 0
     }
 
@@ -157,7 +160,7 @@ impl Registers {
     }
 
     fn value(&self, number: u16) -> Option<&RegisterValue> {
-        if !self.may_have(number) {
+        if !self.filter_contains(number) {
             return None;
         }
         let found = self.set.iter().find(|(of, _)| *of == number);
@@ -231,7 +234,7 @@ impl Registers {
     }
 
     /// Checks that a register is 1. By it the client confirms that it knows the effect.
-    pub(super) fn check_confirmed(&self, number: u16) -> Result<(), RegisterError> {
+    pub(super) fn check_confirmation_flag(&self, number: u16) -> Result<(), RegisterError> {
         let reason =
             "the value must be 1: the lock is taken although its holder may still rely on it";
         let is_confirmed = self.flag(number)?.then_some(());
@@ -272,7 +275,7 @@ impl Registers {
 
     /// Adds the key and mode in the registers to the claim.
     pub(super) fn add_key_to_claim(&mut self) -> Result<(), RegisterError> {
-        let (key, mode) = (self.key()?, self.mode()?);
+        let (key, mode) = (self.lock_key()?, self.mode()?);
         self.parts.push(Part { key, mode });
         self.retain(|number| !PER_KEY_REGISTERS.contains(&number));
         // The limits are checked for each key, so that no more is kept than a claim may have.
@@ -302,18 +305,18 @@ impl Registers {
     /// All keys of the claim: those that `ADD_KEY` added, and the one in the registers.
     pub(super) fn lock_set(&self) -> Result<LockSet, RegisterError> {
         if self.parts.is_empty() {
-            return Ok(LockSet::one(self.key()?, self.mode()?));
+            return Ok(LockSet::one(self.lock_key()?, self.mode()?));
         }
         let mut parts = self.parts.clone();
         if PER_KEY_REGISTERS.iter().any(|number| self.has(*number)) {
-            let (key, mode) = (self.key()?, self.mode()?);
+            let (key, mode) = (self.lock_key()?, self.mode()?);
             parts.push(Part { key, mode });
         }
         LockSet::new(parts).map_err(lock_set_error)
     }
 
     /// The key of the lock, from a path or from the canonical bytes of its pairs.
-    pub(super) fn key(&self) -> Result<Key, RegisterError> {
+    pub(super) fn lock_key(&self) -> Result<Key, RegisterError> {
         match (self.value(n::LOCK_NAME), self.text(n::KEY_VALUES)) {
             (Some(RegisterValue::Path(Some(key))), None) => Ok(key.clone()),
             (Some(_), None) => {

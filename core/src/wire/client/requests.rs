@@ -1,10 +1,10 @@
 //! Encodes requests on the client, and decodes them on the server.
 
-use super::claim::{put_acquire, read_acquire, read_claimant};
-use super::events::{put_event_query, put_watch, read_event_query, read_watch};
+use super::claim::{put_acquire, read_acquire, read_claim_signature};
 use super::fields::Field;
-use super::limits_and_queues::{put_cause, read_failure_report};
-use super::metadata::{put_write, read_write_request};
+use super::limits_and_queues::{put_failure_cause, read_failure_report};
+use super::lock_events::{put_event_query, put_watch, read_event_query, read_watch};
+use super::metadata::{put_write_request, read_write_request};
 use super::registers::{RegisterError, Registers, bad_value, missing_register};
 use super::{opcodes as n, put_execute, put_fixed, put_flag, put_int};
 use crate::base::ids::{RequestId, RequestSeq, SessionId, TraceId, ZoneId};
@@ -35,13 +35,13 @@ schema! { native_asks [messages!] {
         // `ClientConnection::authenticate` writes the API key with it.
         AUTHENTICATE Me {} = ;
     }
-    ClientRequest: put_ask(out), ask(registers, execute);
+    ClientRequest: put_operation(out), read_operation(registers, execute);
     put {
         ClientRequest::Acquire(acquire) => put_acquire(out, acquire),
-        ClientRequest::Write { write, proof } => put_write(out, write, proof.as_ref()),
+        ClientRequest::Write { write, proof } => put_write_request(out, write, proof.as_ref()),
         ClientRequest::ReportFailure { proof, exit_status, reason } => {
             proof.put(out, n::UNLOCK_TOKEN);
-            put_cause(out, *exit_status, reason);
+            put_failure_cause(out, *exit_status, reason);
             n::ITEM_FAILED
         }
         ClientRequest::Read(query) => put_query(out, query),
@@ -50,14 +50,14 @@ schema! { native_asks [messages!] {
             put_query(out, query)
         }
         ClientRequest::Explain { ask, is_stale } => {
-            let explained = put_ask(out, ask);
+            let explained = put_operation(out, ask);
             put_int(out, n::EXPLAINED, explained.into());
             put_flag(out, n::STALE, *is_stale);
             n::EXPLAIN
         }
         ClientRequest::Watch(watch) => put_watch(out, watch),
         // The zone was written before.
-        ClientRequest::Elsewhere { ask, .. } => put_ask(out, ask),
+        ClientRequest::Elsewhere { ask, .. } => put_operation(out, ask),
         // Servers refuse this command, because operators use HTTP.
         ClientRequest::Admin(_) => n::CONFIGURE,
     }
@@ -74,7 +74,7 @@ schema! { native_asks [messages!] {
         }
         // The client relies on the answer, so it is never stale.
         n::BELONGINGS => ClientRequest::Read(query(registers, execute)?),
-        _ => query(registers, execute)?.ask(registers.flag(n::STALE)?),
+        _ => query(registers, execute)?.into_request(registers.flag(n::STALE)?),
     }
 }}
 
@@ -150,7 +150,7 @@ pub(super) fn put_request<B: BufMut>(
             put_int(out, n::DONE_THROUGH, done_through.get());
         }
     }
-    let execute = put_ask(out, request);
+    let execute = put_operation(out, request);
     put_execute(out, execute);
 }
 
@@ -194,7 +194,7 @@ pub(super) fn read_request(
         client,
         trace: TraceId(trace),
         from: None,
-        claimant: read_claimant(registers, &body)?,
+        claimant: read_claim_signature(registers, &body)?,
         timing: RequestTiming {
             arrived: None,
             sent_after: Field::get(registers, n::SENT_AFTER)?,
@@ -234,7 +234,7 @@ fn read_request_body(registers: &Registers, execute: u16) -> Result<ClientReques
     if registers.has_added_keys() && !may_have_many {
         return Err(bad_value(n::ADD_KEY, "only a claim can name several locks"));
     }
-    let mut request = request(registers, execute)?;
+    let mut request = read_operation(registers, execute)?;
     if let ClientRequest::FailAttempt { proof } = request {
         return read_failure_report(registers, proof);
     }

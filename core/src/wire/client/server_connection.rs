@@ -5,7 +5,7 @@ use super::fields::Field;
 use super::opcodes::{self as n, CommandRole};
 use super::proved_sessions::ProvedSessions;
 use super::registers::{self, RegisterError, Registers};
-use super::{Command, Param, REQUESTS_MAX, STREAMS_MAX, StreamError, lex, requests};
+use super::{Command, Param, REQUESTS_MAX, STREAMS_MAX, StreamError, parse_next_command, requests};
 use crate::base::ids::SessionId;
 use crate::base::time::HostTime;
 use crate::base::token::PublicKey;
@@ -39,7 +39,7 @@ pub(super) struct OpenRequest {
     /// Whether the answer may prove another session.
     may_prove: bool,
     /// The key that the tokens in the answer are bound to.
-    bound: Option<PublicKey>,
+    bound_key: Option<PublicKey>,
 }
 
 /// The server's half of a connection.
@@ -48,21 +48,21 @@ pub(super) struct OpenRequest {
 /// passes the requests to the node, and passes the node's replies to
 /// [`ServerConnection::write_reply`]. Both write answers to `out`. If the adapter cannot send them
 /// fast enough, it stops reading. After the connection is closed, it tells the node that no client
-/// waits for the requests in [`ServerConnection::open_requests`] any more (`Input::Gone`).
+/// waits for the requests in [`ServerConnection::open_request_numbers`] any more (`Input::Gone`).
 #[derive(Debug)]
 pub struct ServerConnection {
     principal: Principal,
     /// The node has answered by the API key that was sent last: it is a user's.
-    is_known: bool,
+    is_key_valid: bool,
     streams: Vec<Registers>,
     stream: u32,
     open: SequenceMap<OpenRequest>,
-    next: u64,
+    next_number: u64,
     proved: ProvedSessions,
 }
 
 /// Whether the answer may give the connection the right to use another session.
-const fn proves_session(request: &ClientRequest) -> bool {
+const fn can_prove_session(request: &ClientRequest) -> bool {
     matches!(
         request,
         ClientRequest::OpenSession { .. } | ClientRequest::Resume { .. }
@@ -111,7 +111,7 @@ impl ServerConnection {
     pub const fn is_anonymous(&self) -> bool {
         match self.principal {
             Principal::Anonymous => true,
-            Principal::Key(_) => !self.is_known,
+            Principal::Key(_) => !self.is_key_valid,
             Principal::Local
             | Principal::Root
             | Principal::Server
@@ -125,11 +125,11 @@ impl ServerConnection {
     pub fn new(principal: Principal, config: &Config, out: &mut BytesMut) -> Self {
         let connection = Self {
             principal,
-            is_known: false,
+            is_key_valid: false,
             streams: Vec::new(),
             stream: 0,
             open: SequenceMap::default(),
-            next: 1,
+            next_number: 1,
             proved: ProvedSessions::default(),
         };
         answers::put_hello(out, connection.reply_address(), config);
@@ -148,7 +148,7 @@ impl ServerConnection {
     ) -> Result<(), StreamError> {
         let mut rest = bytes.as_ref();
         let mut take_all = || {
-            while let Some((command, len)) = lex(rest)? {
+            while let Some((command, len)) = parse_next_command(rest)? {
                 rest.advance(len);
                 self.on_command(config, command, requests, out)?;
             }
@@ -174,7 +174,9 @@ impl ServerConnection {
             return false;
         };
 
-        let bound = open.bound.and_then(|key| bind_reply_tokens(&key, reply));
+        let bound = open
+            .bound_key
+            .and_then(|key| bind_reply_tokens(&key, reply));
         answers::put_reply(out, open, config, bound.as_ref().unwrap_or(reply));
         self.update_proved_sessions(open.session, reply);
         // A server says these without looking at the API key.
@@ -189,7 +191,7 @@ impl ServerConnection {
             )
         );
         if !is_silent {
-            self.is_known = !matches!(reply, Reply::Failed(Failure::Unauthenticated(_)));
+            self.is_key_valid = !matches!(reply, Reply::Failed(Failure::Unauthenticated(_)));
         }
         if answers::is_final_reply(reply) {
             self.open.remove(number);
@@ -198,7 +200,7 @@ impl ServerConnection {
     }
 
     /// The numbers of all requests that wait for their last answer.
-    pub fn open_requests(&self) -> impl Iterator<Item = u64> {
+    pub fn open_request_numbers(&self) -> impl Iterator<Item = u64> {
         self.open.iter().map(|(number, _)| number)
     }
 
@@ -238,7 +240,7 @@ impl ServerConnection {
         }
     }
 
-    fn registers(&mut self) -> &mut Registers {
+    fn current_stream_registers(&mut self) -> &mut Registers {
         let stream = usize::try_from(self.stream).unwrap_or_default();
         if self.streams.len() <= stream {
             self.add_streams(stream);
@@ -274,12 +276,14 @@ impl ServerConnection {
         match (n::kind(number), command.param) {
             (Some(CommandRole::Reserved), Param::Nothing) => {
                 answers::put_register_error(out, self.reply_address(), number, unsupported);
-                self.registers().clear_claim();
+                self.current_stream_registers().clear_transient();
             }
             // A claim must not be granted without a part that this version cannot read.
-            (Some(CommandRole::Reserved), _) => self.registers().set_error(unsupported),
+            (Some(CommandRole::Reserved), _) => {
+                self.current_stream_registers().set_error(unsupported)
+            }
             (_, Param::Nothing) => self.execute(config, number, requests, out),
-            (Some(_), _) => self.registers().set(command),
+            (Some(_), _) => self.current_stream_registers().set(command),
             (None, _) => {} // a register of a later version
         }
         Ok(())
@@ -293,7 +297,7 @@ impl ServerConnection {
         out: &mut BytesMut,
     ) {
         if execute == n::ADD_KEY {
-            let registers = self.registers();
+            let registers = self.current_stream_registers();
             if let Err(bad) = registers.add_key_to_claim() {
                 registers.set_error(bad);
             }
@@ -303,20 +307,20 @@ impl ServerConnection {
         match execute {
             n::PING => answers::put_pong(out, to, config),
             n::RESET => {
-                self.registers().clear();
+                self.current_stream_registers().clear();
                 answers::put_empty_answer(out, to, n::RESET);
             }
             n::HELLO => self.on_hello(config, to, out),
-            _ => match self.open_request(config, execute, to) {
+            _ => match self.read_and_track_request(config, execute, to) {
                 Ok(request) => requests.push(request),
                 Err(bad) => answers::put_register_error(out, to, execute, bad),
             },
         }
-        self.registers().clear_claim();
+        self.current_stream_registers().clear_transient();
     }
 
     fn on_hello(&mut self, config: &Config, to: ReplyAddress, out: &mut BytesMut) {
-        let meant = self.registers().bytes16(n::CLUSTER_ID);
+        let meant = self.current_stream_registers().bytes16(n::CLUSTER_ID);
         if meant.is_some_and(|meant| meant != config.cluster().0) {
             let reason = "this server belongs to another cluster";
             let bad = RegisterError::new(codes::WRONG_CLUSTER, n::CLUSTER_ID, reason);
@@ -326,7 +330,7 @@ impl ServerConnection {
         }
     }
 
-    fn open_request(
+    fn read_and_track_request(
         &mut self,
         config: &Config,
         execute: u16,
@@ -334,24 +338,31 @@ impl ServerConnection {
     ) -> Result<IncomingRequest, RegisterError> {
         if execute == n::AUTHENTICATE {
             // If the API key cannot be read, the connection must not go on as it was.
-            (self.principal, self.is_known) = (Principal::Key(KeyHash::default()), false);
+            (self.principal, self.is_key_valid) = (Principal::Key(KeyHash::default()), false);
         }
         let hides = self.principal != Principal::Local;
-        let mut request =
-            requests::read_request(self.registers(), config.shared(), execute, hides)?;
+        let mut request = requests::read_request(
+            self.current_stream_registers(),
+            config.shared(),
+            execute,
+            hides,
+        )?;
         if self.open.len() >= REQUESTS_MAX {
             let reason = "too many requests of this connection are waiting for an answer";
             return Err(RegisterError::new(codes::BUSY, execute, reason));
         }
-        self.check_session(&request, execute)?;
+        self.check_session_proved(&request, execute)?;
         if execute == n::AUTHENTICATE {
-            let key = self.registers().text(n::PASSWORD).cloned();
+            let key = self.current_stream_registers().text(n::PASSWORD).cloned();
             let key = key.ok_or(registers::missing_register(n::PASSWORD))?;
             self.principal = Principal::Key(KeyHash::of(&key));
         }
         request.principal = self.principal;
-        let (number, session) = (self.next, Field::get(self.registers(), n::SESSION_ID)?);
-        self.next += 1;
+        let (number, session) = (
+            self.next_number,
+            Field::get(self.current_stream_registers(), n::SESSION_ID)?,
+        );
+        self.next_number += 1;
         let open = OpenRequest {
             to,
             execute,
@@ -362,22 +373,25 @@ impl ServerConnection {
                     | ClientRequest::Watch(_)
                     | ClientRequest::Explain { is_stale: true, .. }
             ),
-            may_prove: proves_session(&request.ask),
-            bound: Field::get(self.registers(), n::UNLOCK_PUBLIC_KEY)?,
+            may_prove: can_prove_session(&request.ask),
+            bound_key: Field::get(self.current_stream_registers(), n::UNLOCK_PUBLIC_KEY)?,
         };
         self.open.insert(number, open);
         Ok(IncomingRequest { number, request })
     }
 
-    /// Checks that this connection proved the session that the request uses.
-    fn check_session(&mut self, request: &Request, execute: u16) -> Result<(), RegisterError> {
+    fn check_session_proved(
+        &mut self,
+        request: &Request,
+        execute: u16,
+    ) -> Result<(), RegisterError> {
         let body = request.ask.inner();
         let requested = || self.open.values().filter(|open| open.may_prove).count();
-        if proves_session(body) && !self.proved.try_reserve(requested()) {
+        if can_prove_session(body) && !self.proved.try_reserve(requested()) {
             let reason = "a connection has at most 64 sessions";
             return Err(RegisterError::new(codes::BUSY, execute, reason));
         }
-        let session = body.session().filter(|_| !proves_session(body));
+        let session = body.session().filter(|_| !can_prove_session(body));
         let session = session.or(request.client.session());
         if session.is_some_and(|session| !self.proved.record_use(session)) {
             let reason = "open or resume the session on this connection first";

@@ -28,7 +28,9 @@ pub(super) fn put_session_contents(
         token.put(out, n::UNLOCK_TOKEN);
         put_execute(out, n::GRANT_ROW);
     }
-    of.waiting.iter().for_each(|claim| put_waiting(out, claim));
+    of.waiting
+        .iter()
+        .for_each(|claim| put_waiting_claim(out, claim));
     of.session.put(out, n::SESSION_ID);
     if !of.identifier.is_empty() {
         of.identifier.put(out, n::IDENTIFIER);
@@ -41,7 +43,7 @@ pub(super) fn put_session_contents(
     n::BELONGINGS
 }
 
-fn put_waiting(out: &mut BytesMut, claim: &WaitingView) {
+fn put_waiting_claim(out: &mut BytesMut, claim: &WaitingView) {
     let waiter = &claim.waiter;
     claim.parts.put(out, n::ADD_KEY);
     waiter.holder.put(out, n::HOLDER);
@@ -61,7 +63,7 @@ impl SessionContentRows {
         Ok(())
     }
 
-    pub(super) fn add_waiting(&mut self, registers: &Registers) -> Result<(), RegisterError> {
+    pub(super) fn add_waiting_claim(&mut self, registers: &Registers) -> Result<(), RegisterError> {
         let parts = LockSet::get(registers, n::ADD_KEY)?;
         self.waiting.push(WaitingView {
             waiter: WaiterView {

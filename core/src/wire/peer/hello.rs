@@ -6,8 +6,8 @@
 //! link.
 
 use super::{FrameError, FrameHeader, VERSION, cluster_hash};
+use crate::base::feature_level::Level;
 use crate::base::ids::{Boot, ClusterId, Epoch, GroupId, Incarnation, NodeId};
-use crate::base::level::Level;
 use crate::base::limits::MEMBERS_MAX;
 use crate::config::bootstrap::{self, BootstrapMessage, BootstrapStage};
 use crate::config::{Config, ConfigRelation, ConfigVersion};
@@ -215,7 +215,7 @@ impl PeerHandshake {
     }
 
     /// Refuses peers that do not know `level` from now on.
-    pub const fn require_level(&mut self, level: Level) {
+    pub const fn set_min_peer_level(&mut self, level: Level) {
         self.level = level;
     }
 
@@ -259,7 +259,7 @@ impl PeerHandshake {
 
     /// Answers a server that wants to found this cluster, which exists already. That server may go
     /// on only with the data directory that it had when the cluster was founded (rule 36).
-    pub fn answer_founder(
+    pub fn answer_bootstrap_message(
         &self,
         message: &BootstrapMessage,
     ) -> Result<BootstrapMessage, HelloRefusal> {
@@ -297,7 +297,7 @@ impl PeerHandshake {
 
     /// Lets a peer in and remembers its data directory and start, or returns the reason for
     /// refusing it.
-    pub fn admit(&mut self, hello: &Hello) -> Result<(), HelloRefusal> {
+    pub fn admit_peer(&mut self, hello: &Hello) -> Result<(), HelloRefusal> {
         self.check_membership(hello)?;
         hello.check_level(self.level)?;
         let node = hello.node;

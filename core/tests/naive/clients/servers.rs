@@ -2,8 +2,8 @@
 
 use super::{Clients, command};
 use crate::strategy::{LATE, RequestSpec, Server, TimedRequest};
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Boot, Fence, NodeId, SessionId, TicketId, ZoneId};
-use tenure_core::base::level::Level;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::answer::{Answer, Event, Grant};
 use tenure_core::protocol::command::{
@@ -62,7 +62,7 @@ impl Clients {
         if let (false, Some(off)) = (own || self.level < Level::IN_TIME, timed.until) {
             command.validity.until = ClusterTime::from_nanos(now.saturating_add_signed(off));
         }
-        self.name_predecessor(command, &timed.ask);
+        self.name_predecessor(command, &timed.spec);
     }
 
     /// Lets a renewal name what it follows: the present state of its lease, another one, or none.
@@ -73,7 +73,7 @@ impl Clients {
             return;
         };
         let mut all = self.leases.iter();
-        let lease = all.find(|lease| lease.place == (command.zone, *fence));
+        let lease = all.find(|lease| lease.grant == (command.zone, *fence));
         let (ends, renewals) = lease.map_or((0, 0), |lease| (lease.ends, lease.renewals));
         let (end, renewal) = match knows {
             0 => (Some(0), Some(renewals + 1)),

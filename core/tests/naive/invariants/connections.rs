@@ -10,7 +10,7 @@ const MS: u64 = 1_000_000;
 
 /// The last report of a server about a client.
 pub(super) struct Report {
-    said: CommandId,
+    command_id: CommandId,
     /// Until when this report keeps the session alive.
     ends: u64,
 }
@@ -18,36 +18,36 @@ pub(super) struct Report {
 impl LiveSession {
     /// Extends the session after a change of leader.
     pub(super) fn extend_to(&mut self, floor: u64) {
-        self.kept = self.kept.max(floor);
+        self.ttl_ends = self.ttl_ends.max(floor);
         self.ends = self.ends.max(floor);
     }
 
     pub(super) fn on_keep_alive(&mut self, command_id: CommandId, now: u64, floor: u64) {
-        self.kept = now + self.ttl_ms * MS;
+        self.ttl_ends = now + self.ttl_ms * MS;
         if self.grace_ms.is_none() {
             self.reports.clear();
         }
-        let ends = self.kept;
-        self.record_report(Report { said: command_id, ends }, floor);
+        let ends = self.ttl_ends;
+        self.record_report(Report { command_id, ends }, floor);
     }
 
     fn on_detach(&mut self, command_id: CommandId, now: u64, floor: u64) {
         let held_up = self
             .reports
             .iter()
-            .find(|report| report.said.node == command_id.node);
+            .find(|report| report.command_id.node == command_id.node);
         let held_up = held_up.map_or(0, |report| report.ends);
         if let Some(grace_ms) = self.grace_ms {
             let ends = held_up.min(now + grace_ms * MS);
-            self.record_report(Report { said: command_id, ends }, floor);
+            self.record_report(Report { command_id, ends }, floor);
         }
     }
 
     /// Records a report. A late one changes nothing.
     fn record_report(&mut self, report: Report, floor: u64) {
         let mut reports = self.reports.iter_mut();
-        match reports.find(|one| one.said.node == report.said.node) {
-            Some(last) if last.said > report.said => {}
+        match reports.find(|one| one.command_id.node == report.command_id.node) {
+            Some(last) if last.command_id > report.command_id => {}
             Some(last) => *last = report,
             None => self.reports.push(report),
         }
@@ -106,7 +106,7 @@ impl Ledger {
     /// Checks that no session outlives its ttl after the last keep-alive, or the last server that
     /// has its client.
     pub(super) fn check_session_expiry(&self, step: &Step<'_>) -> Checked {
-        let over = |one: &&LiveSession| one.kept <= self.now || one.ends <= self.now;
+        let over = |one: &&LiveSession| one.ttl_ends <= self.now || one.ends <= self.now;
         let late = self.sessions.iter().find(over);
         ensure(
             late.is_none() || !step.settled,

@@ -55,7 +55,7 @@ impl Ledger {
         let mut held = self.held.remove(at);
         self.check_new_fence(grant)?;
         ensure(
-            held.wanted.is_none(),
+            held.revocation.is_none(),
             "a revoked grant is not upgraded",
             details,
         )?;
@@ -162,7 +162,9 @@ fn is_covered(held: &LockSet, requested: &LockSet) -> bool {
     requested.iter().all(|requested| {
         let held = held.of(&requested.key).map(|part| part.mode);
         held.is_some_and(|held| match (held, requested.mode) {
-            (Mode::Permits { n: held, .. }, Mode::Permits { n: requested, .. }) => requested <= held,
+            (Mode::Permits { n: held, .. }, Mode::Permits { n: requested, .. }) => {
+                requested <= held
+            }
             _ => covers(held, requested.mode),
         })
     })
@@ -177,7 +179,9 @@ fn changed_locks(held: &LockSet, requested: &LockSet) -> LockSet {
 }
 
 fn after_conversion(held: &LockSet, requested: &LockSet) -> LockSet {
-    let parts = held.iter().map(|part| requested.of(&part.key).unwrap_or(part));
+    let parts = held
+        .iter()
+        .map(|part| requested.of(&part.key).unwrap_or(part));
     LockSet::new(parts.cloned().collect()).expect("a claim stays one")
 }
 

@@ -20,7 +20,7 @@ impl Ledger {
     /// Begins the lock delay of a lost grant.
     pub(super) fn begin_lock_delay(&mut self, held: &LiveGrant) {
         if held.delay_ms > 0 {
-            self.kept.push(DelayedGrant {
+            self.delayed.push(DelayedGrant {
                 zone: held.zone,
                 fence: held.fence,
                 parts: held.parts.clone(),
@@ -32,7 +32,7 @@ impl Ledger {
     /// Checks that a new grant is compatible with the lost ones.
     pub(super) fn check_grant_respects_delays(&self, grant: &Grant) -> Checked {
         let lasts = |delayed: &&DelayedGrant| delayed.zone == grant.zone && delayed.ends > self.now;
-        for delayed in self.kept.iter().filter(lasts) {
+        for delayed in self.delayed.iter().filter(lasts) {
             let fits = grant.parts.iter().all(|part| {
                 let lost = delayed.parts.of(&part.key);
                 lost.is_none_or(|lost| compatible(lost.mode, part.mode))
@@ -47,9 +47,14 @@ impl Ledger {
     /// Checks that each lock delay belongs to a lost grant, and is not longer than requested.
     pub(super) fn check_lock_delays(&self, step: &Step<'_>) -> Checked {
         let mut expected: Vec<(ZoneId, Fence, &Key)> = Vec::new();
-        for delayed in self.kept.iter().filter(|delayed| delayed.ends > self.now) {
+        for delayed in self
+            .delayed
+            .iter()
+            .filter(|delayed| delayed.ends > self.now)
+        {
             expected.extend(
-                delayed.parts
+                delayed
+                    .parts
                     .iter()
                     .map(|part| (delayed.zone, delayed.fence, &part.key)),
             );

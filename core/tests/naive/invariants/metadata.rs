@@ -14,7 +14,7 @@ use tenure_core::query::MetadataView;
 pub(super) struct LockMetadata {
     zone: ZoneId,
     key: Key,
-    card: MetadataView,
+    view: MetadataView,
 }
 
 impl Ledger {
@@ -30,18 +30,28 @@ impl Ledger {
         });
         ensure(holds, "a holder writes while it holds the lock", details)?;
         let metadata = self.metadata(zone, key).cloned();
-        let was = metadata.as_ref().map_or(0, |metadata| metadata.version.get());
+        let was = metadata
+            .as_ref()
+            .map_or(0, |metadata| metadata.version.get());
         let knew = write.expect.is_none_or(|seen| seen.get() == was);
         ensure(knew, "no writer undoes what it has not seen", details)?;
         self.written
             .retain(|one| (one.zone, &one.key) != (zone, key));
         let Some(metadata) = apply_write(metadata, write, version) else {
-            return ensure(version.get() == 0, "what is empty was never written", details);
+            return ensure(
+                version.get() == 0,
+                "what is empty was never written",
+                details,
+            );
         };
         let new = version > self.newest;
         self.newest = version;
         let key = key.clone();
-        self.written.push(LockMetadata { zone, key, card: metadata });
+        self.written.push(LockMetadata {
+            zone,
+            key,
+            view: metadata,
+        });
         ensure(new, "versions only grow", details)
     }
 
@@ -75,10 +85,16 @@ impl Ledger {
     /// The size of everything that is written on the locks of a zone, with their names.
     pub(super) fn metadata_bytes(&self, zone: ZoneId) -> usize {
         let here = self.written.iter().filter(|one| one.zone == zone);
-        let bytes = here.map(|LockMetadata { key, card: metadata, .. }| {
-            let tags = [&metadata.labels, &metadata.taints].map(|tags| tags.as_bytes().len());
-            key.as_bytes().len() + metadata.value.len() + tags.iter().sum::<usize>()
-        });
+        let bytes = here.map(
+            |LockMetadata {
+                 key,
+                 view: metadata,
+                 ..
+             }| {
+                let tags = [&metadata.labels, &metadata.taints].map(|tags| tags.as_bytes().len());
+                key.as_bytes().len() + metadata.value.len() + tags.iter().sum::<usize>()
+            },
+        );
         let alone = self.gates.iter().filter(|gate| gate.zone == zone);
         let alone = alone.filter(|gate| self.metadata(zone, &gate.key).is_none());
         bytes.sum::<usize>() + alone.map(|gate| gate.key.as_bytes().len()).sum::<usize>()
@@ -87,7 +103,7 @@ impl Ledger {
     fn metadata(&self, zone: ZoneId, key: &Key) -> Option<&MetadataView> {
         let mut all = self.written.iter();
         let found = all.find(|one| (one.zone, &one.key) == (zone, key));
-        found.map(|one| &one.card)
+        found.map(|one| &one.view)
     }
 }
 

@@ -40,7 +40,7 @@ impl WaitingClaim {
             let waits = !one.offered && one.converts.is_none();
             (one.callers.are_away, !one.offered, waits)
         };
-        let turn = |one: &Self| (one.came.effective_time(), one.id);
+        let turn = |one: &Self| (one.arrival.effective_time(), one.id);
         match kind(self).cmp(&kind(other)) {
             Ordering::Less => true,
             // Neither waits for the other, and their order is not promised.
@@ -55,14 +55,14 @@ impl Ledger {
     /// The arrival of the nth waiting claim, the latest first.
     pub(crate) fn arrival_time(&self, nth: usize) -> Option<u64> {
         let last = self.waiting.iter().rev().nth(nth);
-        last.map(|waiting| waiting.came.at)
+        last.map(|waiting| waiting.arrival.at)
     }
 
     pub(super) fn check_queue_order(&self, zone: ZoneId, lock: &LockView) -> Checked {
         let line = lock.waiters.iter().map(|waiter| {
             let mut all = self.waiting.iter();
             let one = all.find(|one| one.zone == zone && one.id == waiter.ticket);
-            one.filter(|one| one.came.priority == waiter.priority)
+            one.filter(|one| one.arrival.priority == waiter.priority)
         });
         let line: Option<Vec<&WaitingClaim>> = line.collect();
         let in_order =
@@ -138,7 +138,9 @@ impl Ledger {
                 None => who.and_then(|who| self.requested_conversion(zone, who)),
             };
             let here = match (change, served) {
-                (Some(requested), _) => passed.converts.is_some() && requested.of(&lock.key).is_some(),
+                (Some(requested), _) => {
+                    passed.converts.is_some() && requested.of(&lock.key).is_some()
+                }
                 (None, Some(grant)) => grant.parts.of(&lock.key).is_some(),
                 (None, None) => who.is_some_and(|who| {
                     let view = step.after.ticket(zone, who);
@@ -147,7 +149,7 @@ impl Ledger {
             };
             let is_new_arrival = new_claim_priority(step, event, who).is_some_and(|priority| {
                 let at = self.now;
-                passed.converts.is_none() && Arrival { at, priority }.overtakes(passed.came)
+                passed.converts.is_none() && Arrival { at, priority }.overtakes(passed.arrival)
             });
             let chosen = who.is_some_and(|who| self.was_transferred_to(zone, who, &lock.key));
             let ahead = who.is_some_and(|who| ahead.contains(&who));
@@ -162,7 +164,8 @@ impl Ledger {
                     || was.is_some_and(|was| was.passed_over)
                     || step.events.iter().any(passed)
             });
-            let fair = !here || has_returned || entered || offered || ahead || is_new_arrival || chosen;
+            let fair =
+                !here || has_returned || entered || offered || ahead || is_new_arrival || chosen;
             ensure(fair, "no claim overtakes", || {
                 format!("{event:?} before {first} of {}", lock.key)
             })?;

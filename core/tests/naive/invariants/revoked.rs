@@ -2,8 +2,8 @@
 //! holder keeps it for longer than it was told.
 
 use super::{Checked, Ledger, LiveGrant, Step, WaitingClaim, ensure};
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, SessionId, ZoneId};
-use tenure_core::base::level::Level;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::answer::{Event, Loss, TakenGrant};
 use tenure_core::protocol::command::{Command, Force, Lifetime, Operation};
@@ -15,7 +15,7 @@ pub(super) struct Revocation {
     /// The end of the grant. No renewal moves it.
     ends: u64,
     /// Until when the holder may believe that it has the lock, by all answers that it may have got.
-    believes: u64,
+    valid_until: u64,
 }
 
 impl Revocation {
@@ -48,7 +48,11 @@ impl Ledger {
             return ensure(false, "only what was looked at is wanted back", details);
         };
         let is_reported = has_operator_event(step, zone, force, now, remaining_ms);
-        ensure(is_reported, "the operator of a revocation is recorded", details)?;
+        ensure(
+            is_reported,
+            "the operator of a revocation is recorded",
+            details,
+        )?;
         let waits = self.waiting_conversion(zone, fence).is_some();
         ensure(!waits, "a revoked grant is not upgraded", details)?;
         self.record_taken(session, fence);
@@ -63,18 +67,18 @@ impl Ledger {
         let held = self.held_mut(zone, fence).expect("it is held");
         let mut revocation = Revocation {
             ends: valid_until.max(now + after_ms * MS),
-            believes: valid_until,
+            valid_until,
         };
         // A repeated revocation never extends the time.
-        if let Some(before) = held.wanted.take() {
+        if let Some(before) = held.revocation.take() {
             revocation.ends = revocation.ends.min(before.ends);
-            revocation.believes = before.believes;
+            revocation.valid_until = before.valid_until;
         }
         if session.is_some() {
             held.ends = Some(revocation.ends.max(floor));
         }
         let left = revocation.left_ms(now);
-        held.wanted = Some(revocation);
+        held.revocation = Some(revocation);
         ensure(
             remaining_ms == Some(left),
             "a revoked grant lasts as long as was said, or as its holder may believe",
@@ -106,10 +110,13 @@ impl Ledger {
         let whole = new.unwrap_or(own);
         let requested_end = now + whole * MS;
         let mut ends = requested_end;
-        if let Some(revocation) = &mut held.wanted {
+        if let Some(revocation) = &mut held.revocation {
             ends = ends.min(revocation.ends);
             // The answer may be lost, but a holder that requests less believes less.
-            revocation.believes = revocation.believes.min(requested_end).max(now + ttl_ms * MS);
+            revocation.valid_until = revocation
+                .valid_until
+                .min(requested_end)
+                .max(now + ttl_ms * MS);
         }
         // A renewal shortens a lease only if it names the renewal before it. In the earlier levels
         // its server names the end instead.
@@ -132,7 +139,10 @@ impl Ledger {
             "a renewal tells if the end stays later",
             || format!("{fence}: {remaining_ms:?}"),
         )?;
-        let left = held.wanted.as_ref().map(|revocation| revocation.left_ms(now));
+        let left = held
+            .revocation
+            .as_ref()
+            .map(|revocation| revocation.left_ms(now));
         ensure(
             ttl_ms == ends.saturating_sub(now) / MS && revoked_ms == left,
             "a renewal gives a ttl, or what is left of what is wanted back",
@@ -142,7 +152,10 @@ impl Ledger {
 
     /// Checks that the holder of a revoked grant loses it only after it stopped believing in it.
     pub(super) fn check_validity_ended(&self, held: &LiveGrant, loss: &Loss) -> Checked {
-        let valid_until = held.wanted.as_ref().map_or(0, |revocation| revocation.believes);
+        let valid_until = held
+            .revocation
+            .as_ref()
+            .map_or(0, |revocation| revocation.valid_until);
         let hard = *loss != Loss::Expired;
         ensure(
             hard || valid_until <= self.now,
@@ -155,8 +168,8 @@ impl Ledger {
     pub(super) fn cap_validity(&mut self, session: SessionId, ends: u64) {
         let own = self.held.iter_mut();
         let own = own.filter(|held| held.session == Some(session));
-        for revocation in own.filter_map(|held| held.wanted.as_mut()) {
-            revocation.believes = revocation.believes.min(ends);
+        for revocation in own.filter_map(|held| held.revocation.as_mut()) {
+            revocation.valid_until = revocation.valid_until.min(ends);
         }
     }
 
@@ -191,11 +204,13 @@ impl Ledger {
         let mut taken = Vec::new();
         for fence in fences {
             let held = self.held_mut(zone, fence);
-            let revocation = held.and_then(|held| held.wanted.as_mut());
-            let remaining_ms = revocation.as_ref().map_or(0, |revocation| revocation.left_ms(now));
+            let revocation = held.and_then(|held| held.revocation.as_mut());
+            let remaining_ms = revocation
+                .as_ref()
+                .map_or(0, |revocation| revocation.left_ms(now));
             if let Some(revocation) = revocation {
                 let reported_end = lives.min(now + remaining_ms * MS);
-                revocation.believes = revocation.believes.max(reported_end);
+                revocation.valid_until = revocation.valid_until.max(reported_end);
             }
             taken.push(TakenGrant {
                 fence,

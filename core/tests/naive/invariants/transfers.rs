@@ -31,7 +31,7 @@ impl Ledger {
             return ensure(false, "only what is held is handed on", details);
         };
         let old = self.held.remove(at);
-        let may = old.entered <= 1 && old.wanted.is_none();
+        let may = old.entered <= 1 && old.revocation.is_none();
         ensure(
             may,
             "what others are in, or want back, is not handed on",
@@ -54,7 +54,11 @@ impl Ledger {
         };
         let (parts, known) = parts.expect("a served claim holds, or waits for its confirm");
         let about = parts.iter().any(|part| old.parts.of(&part.key).is_some());
-        ensure(about, "the target of a transfer waited for the lock", details)?;
+        ensure(
+            about,
+            "the target of a transfer waited for the lock",
+            details,
+        )?;
         // A client that got it in between would still have it, since nothing ends without an event.
         let held = self.held.iter().filter(|one| one.zone == zone);
         let held = held.filter(|one| Some(one.fence) != next);
@@ -65,7 +69,11 @@ impl Ledger {
         let others = held.map(|one| &one.parts);
         let mut others = others.chain(offered.map(|one| &one.parts));
         let fits = others.all(|others| are_compatible(others, &parts));
-        ensure(fits || !known, "no third one has it between the two", details)?;
+        ensure(
+            fits || !known,
+            "no third one has it between the two",
+            details,
+        )?;
         self.chosen.push((zone, to, old.parts));
         Ok(())
     }

@@ -50,9 +50,11 @@ impl Ledger {
         }
         expected.sort_unstable();
         seen.sort_unstable();
-        ensure(expected == seen, "all or nothing, and each end is told", || {
-            format!("told {expected:?}, seen {seen:?}")
-        })
+        ensure(
+            expected == seen,
+            "all or nothing, and each end is told",
+            || format!("told {expected:?}, seen {seen:?}"),
+        )
     }
 
     fn check_waiters(&self, step: &Step<'_>) -> Checked {

@@ -2,8 +2,8 @@
 //! waits until its timeout, and no free lock is kept for a client that is gone.
 
 use super::{Checked, Ledger, Step, WaitingClaim, ensure, nanos};
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Boot, NodeId, TicketId, ZoneId};
-use tenure_core::base::level::Level;
 use tenure_core::base::limits::{ANSWER_MS, OFFER_MS, POSITION_RETENTION};
 use tenure_core::protocol::answer::{Answer, Event, Grant};
 use tenure_core::protocol::command::{Command, CommandId, Lifetime, Operation, RetryIdentity};
@@ -69,7 +69,7 @@ impl WaitingClaim {
 
     /// A claim returns. If a session would deadlock otherwise, it is the last one from then on.
     fn allow_last_position(&mut self, step: &Step<'_>, now: u64) {
-        let arrival = &mut self.came;
+        let arrival = &mut self.arrival;
         let mut lines = step.after.locks.iter().flat_map(|(_, lock)| &lock.waiters);
         let is_last = lines.any(|one| {
             let arrived_before = arrival.at + MS <= now || one.priority != arrival.priority;
@@ -214,7 +214,9 @@ impl Ledger {
         let (fence, ends, session) = match (&command.operation, command.client, answer) {
             (Operation::Unheard(undelivered), _, Answer::Renewed { fence, ttl_ms, .. }) => {
                 let soon = self.now + nanos(POSITION_RETENTION);
-                let session = undelivered.session.filter(|id| !self.is_over(Some(*id), None));
+                let session = undelivered
+                    .session
+                    .filter(|id| !self.is_over(Some(*id), None));
                 let ends = self.session_ends(session).unwrap_or(soon);
                 let whole = *ttl_ms == (ends - self.now) / MS;
                 ensure(whole, "a client has a while to ask again", || {

@@ -7,8 +7,8 @@ use super::machine_choices::MachineChoices;
 use super::{Grant, MS, Nanos, Session, Ticket, Zone};
 use crate::event_names::refusal_name;
 use bytes::Bytes;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, RequestSeq, SessionId, TicketId};
-use tenure_core::base::level::Level;
 use tenure_core::base::limits::{
     FIXED_MS_MAX, GRACE_MS_MIN, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX, KILLED_SESSIONS_MAX,
     LOCK_DELAY_MS_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX,

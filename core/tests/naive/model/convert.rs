@@ -126,7 +126,9 @@ impl Zone {
                     continue;
                 };
                 let held_permits = others.iter().chain([&new_claim]);
-                let held_permits: u64 = held_permits.map(|one| permits(self.mode_held(one, key))).sum();
+                let held_permits: u64 = held_permits
+                    .map(|one| permits(self.mode_held(one, key)))
+                    .sum();
                 if requested_permits(front, key) + held_permits > u64::from(capacity) {
                     all.push(self.blocker(front, key));
                 }

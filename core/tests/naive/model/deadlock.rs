@@ -5,8 +5,8 @@
 //! request while it waits (`clients` ensures that), so it has at most one waiting claim.
 
 use super::{Ticket, Zone, compatible};
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, SessionId, TicketId};
-use tenure_core::base::level::Level;
 use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{Answer, Blocker, Refusal};
 use tenure_core::protocol::command::Mode;
@@ -43,7 +43,8 @@ impl Zone {
                 path.push(blocker);
                 match next {
                     WaitTarget::Own => {
-                        let reported = reported.filter(|reported| self.is_cycle(new_claim, reported));
+                        let reported =
+                            reported.filter(|reported| self.is_cycle(new_claim, reported));
                         let refusal = Answer::Refused(Refusal::Deadlock { by: path });
                         return Some(reported.cloned().unwrap_or(refusal));
                     }

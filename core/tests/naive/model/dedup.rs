@@ -67,7 +67,9 @@ impl Zone {
             return Answer::Refused(self.session_gone_refusal(id));
         }
         // A late copy of a claim keeps neither its grant nor its position.
-        let known = self.remembered_request(command).map(|remembered| &remembered.what);
+        let known = self
+            .remembered_request(command)
+            .map(|remembered| &remembered.outcome);
         if is_late
             && matches!(
                 known,
@@ -129,8 +131,7 @@ impl Zone {
                 let session = all.find(|session| session.id == id)?;
                 session.done_through = session.done_through.max(done_through.get());
                 let done = session.done_through;
-                let confirmed =
-                    |remembered: &RememberedRequest| matches!(remembered.name, RetryName::Seq(n) if n <= done);
+                let confirmed = |remembered: &RememberedRequest| matches!(remembered.name, RetryName::Seq(n) if n <= done);
                 session.answers.retain(|remembered| !confirmed(remembered));
                 if seq.get() <= done {
                     return Some(Answer::Refused(Refusal::Forgotten));
@@ -150,8 +151,8 @@ impl Zone {
         if !is_retry_of(&known.operation, &command.operation) {
             return Answer::Refused(Refusal::RequestIdReused);
         }
-        match &known.what {
-            RequestOutcome::Said(answer) => answer.clone(),
+        match &known.outcome {
+            RequestOutcome::Answered(answer) => answer.clone(),
             RequestOutcome::Holds(fence) => {
                 let grant = self.grants.iter().find(|grant| grant.fence == *fence);
                 grant.map_or(Answer::Refused(Refusal::Over), |grant| {
@@ -181,15 +182,15 @@ impl Zone {
                 RequestOutcome::Holds(grant.fence)
             }
             Answer::Queued { ticket, .. } => RequestOutcome::Waits(*ticket),
-            other => RequestOutcome::Said(other.clone()),
+            other => RequestOutcome::Answered(other.clone()),
         };
-        let until = matches!(outcome, RequestOutcome::Said(_)).then(|| retention_end(now));
+        let until = matches!(outcome, RequestOutcome::Answered(_)).then(|| retention_end(now));
         match command.client {
             RetryIdentity::None => {}
             RetryIdentity::Key(id) => self.keyed.push(RememberedRequest {
                 name: RetryName::Key(id),
                 operation: command.operation.clone(),
-                what: outcome,
+                outcome,
                 until,
             }),
             RetryIdentity::Session { id, seq, .. } => {
@@ -200,7 +201,7 @@ impl Zone {
                     session.answers.push(RememberedRequest {
                         name: RetryName::Seq(seq.get()),
                         operation: command.operation.clone(),
-                        what: outcome,
+                        outcome,
                         until: None,
                     });
                 }

@@ -60,22 +60,29 @@ impl Zone {
         Answer::Written { version }
     }
 
-    pub(super) fn has_quota_for(&self, key: &Key, metadata: &MetadataView, limits: &Limits) -> bool {
-        let others = self.cards.iter().filter(|(of, _)| of != key);
-        let others: usize = others.map(|(of, metadata)| metadata_bytes(of, metadata)).sum();
+    pub(super) fn has_quota_for(
+        &self,
+        key: &Key,
+        metadata: &MetadataView,
+        limits: &Limits,
+    ) -> bool {
+        let others = self.lock_metadata.iter().filter(|(of, _)| of != key);
+        let others: usize = others
+            .map(|(of, metadata)| metadata_bytes(of, metadata))
+            .sum();
         others + metadata_bytes(key, metadata) <= limits.cards
     }
 
     /// Replaces what is written on a lock.
     pub(super) fn set_metadata(&mut self, key: &Key, metadata: MetadataView) {
-        self.cards.retain(|(of, _)| of != key);
+        self.lock_metadata.retain(|(of, _)| of != key);
         if metadata != BLANK {
-            self.cards.push((key.clone(), metadata));
+            self.lock_metadata.push((key.clone(), metadata));
         }
     }
 
     pub(super) fn metadata(&self, key: &Key) -> Option<MetadataView> {
-        let mut all = self.cards.iter();
+        let mut all = self.lock_metadata.iter();
         let found = all.find(|(of, _)| of == key);
         found.map(|(_, view)| view.clone())
     }

@@ -95,8 +95,8 @@ impl Zone {
             if own.iter().any(|(key, _)| *key == part.key) {
                 return false;
             }
-            let next =
-                is_transferred(part) || (heir.any.is_none() && self.is_first_in_queue(heir, &part.key));
+            let next = is_transferred(part)
+                || (heir.any.is_none() && self.is_first_in_queue(heir, &part.key));
             next && (self.is_compatible(part, ends) || takes_over(part))
         };
         heir.choose(is_free, seen.locks_of(heir.id)).ok_or_else(|| {

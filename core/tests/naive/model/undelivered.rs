@@ -2,8 +2,8 @@
 //! unless the client retries its request.
 
 use super::{Nanos, RememberedRequest, RequestOutcome, RetryName, Ticket, Zone, dedup, nanos};
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, SessionId, TicketId};
-use tenure_core::base::level::Level;
 use tenure_core::base::limits::{ANSWERED_MAX, POSITION_RETENTION};
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::{
@@ -42,7 +42,7 @@ impl Zone {
 
     fn record_delivery(&mut self, life: Lifetime, fence: Fence, requests: Vec<CommandId>) {
         if life == Lifetime::Static && self.level >= Level::IN_TIME && !requests.is_empty() {
-            self.told.push((fence, requests));
+            self.deliveries.push((fence, requests));
         }
     }
 
@@ -77,7 +77,7 @@ impl Zone {
         now: Nanos,
     ) -> Answer {
         let refused = Answer::Refused(Refusal::NotHeld);
-        let mut all = self.told.iter_mut();
+        let mut all = self.deliveries.iter_mut();
         let Some((_, requests)) = all.find(|(of, _)| *of == fence) else {
             return refused;
         };
@@ -91,7 +91,7 @@ impl Zone {
             return refused;
         };
         if session.is_some() {
-            self.told.retain(|(of, _)| *of != fence);
+            self.deliveries.retain(|(of, _)| *of != fence);
             (grant.life, grant.session) = (Lifetime::Session, session);
         } else {
             grant.until = Some(now + nanos(POSITION_RETENTION));
@@ -121,17 +121,18 @@ impl Zone {
 
     /// The waiting claim that this request retries.
     pub(super) fn retried_ticket(&self, command: &Command) -> Option<TicketId> {
-        match self.remembered_request(command)?.what {
+        match self.remembered_request(command)?.outcome {
             RequestOutcome::Waits(ticket) => Some(ticket),
-            RequestOutcome::Said(_) | RequestOutcome::Holds(_) => None,
+            RequestOutcome::Answered(_) | RequestOutcome::Holds(_) => None,
         }
     }
 
     /// Records that a request which asks again is answered with a static grant. The grant then lasts
     /// as long as requested.
     pub(super) fn record_redelivery(&mut self, command: &Command) {
-        let Some(RequestOutcome::Holds(fence)) =
-            self.remembered_request(command).map(|remembered| &remembered.what)
+        let Some(RequestOutcome::Holds(fence)) = self
+            .remembered_request(command)
+            .map(|remembered| &remembered.outcome)
         else {
             return;
         };
@@ -147,16 +148,16 @@ impl Zone {
         let Some(grant) = grants.find(|grant| grant.fence == fence && is_static) else {
             return;
         };
-        let known = self.told.iter().position(|(of, _)| *of == fence);
+        let known = self.deliveries.iter().position(|(of, _)| *of == fence);
         let is_of_session = grant.life == Lifetime::Session;
         if grant.revoked.is_some() || known.is_none() && !is_of_session {
             return;
         }
         (grant.life, grant.session, grant.until) = (Lifetime::Static, None, None);
-        let mut requests = known.map_or_else(Vec::new, |at| self.told.remove(at).1);
+        let mut requests = known.map_or_else(Vec::new, |at| self.deliveries.remove(at).1);
         requests.push(command.command_id);
         if requests.len() <= ANSWERED_MAX {
-            self.told.push((fence, requests));
+            self.deliveries.push((fence, requests));
         }
     }
 }

@@ -55,7 +55,9 @@ impl Zone {
             {
                 // A re-entrant claim may be overtaken by another claim of its session, which it
                 // then does not match. Its refusal may come with the next entry.
-                if reported.is_none() && matches!(answer, Answer::Refused(Refusal::NotCovered { .. })) {
+                if reported.is_none()
+                    && matches!(answer, Answer::Refused(Refusal::NotCovered { .. }))
+                {
                     self.late = true;
                     continue;
                 }

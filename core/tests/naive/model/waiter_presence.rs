@@ -5,8 +5,8 @@
 use super::machine_choices::MachineChoices;
 use super::{MS, Model, Nanos, Ticket, Zone, nanos};
 use core::mem::take;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Boot, NodeId, TicketId};
-use tenure_core::base::level::Level;
 use tenure_core::base::limits::{ANSWER_MS, OFFER_MS, POSITION_RETENTION};
 use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{Answer, Event, Refusal};

@@ -113,9 +113,9 @@ fn batch(requests: Vec<RequestSpec>) -> Step {
     let gap = TimeGap::Millis(0);
     let requests = requests
         .into_iter()
-        .map(|spec| TimedRequest { ask: spec, until: None });
+        .map(|spec| TimedRequest { spec, until: None });
     let requests = requests.collect();
-    Step::Batch { gap, asks: requests }
+    Step::Batch { gap, requests }
 }
 
 const fn open(name: u8, threads: bool) -> RequestSpec {

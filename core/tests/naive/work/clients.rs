@@ -96,7 +96,8 @@ impl Clients {
                 _ => {}
             }
         }
-        let verify = |it: &Grant| query::verify(machine, ZONE, it.key(), it.fence, machine.stamp());
+        let verify =
+            |it: &Grant| query::verify_fence(machine, ZONE, it.key(), it.fence, machine.stamp());
         self.grants.retain(|grant| verify(grant).held.is_some());
         self.waiting
             .retain(|(ticket, _)| machine.ticket_view(ZONE, *ticket).is_some());

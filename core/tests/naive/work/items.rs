@@ -15,7 +15,7 @@ pub(super) const FAILED_KEPT_MS: u64 = 7 * 24 * 3_600_000;
 #[derive(Clone, Debug)]
 struct Item {
     /// The item as lists show it, without its times.
-    shown: ItemView,
+    view: ItemView,
     pushed: u64,
     /// The number of its push or of the end of its last pause, among all of these.
     turn: u64,
@@ -32,7 +32,7 @@ pub(super) struct Items {
     now: u64,
     turns: u64,
     /// The situations that occurred since they were last read.
-    met: Vec<&'static str>,
+    covered: Vec<&'static str>,
 }
 
 impl Items {
@@ -42,12 +42,12 @@ impl Items {
             most,
             now: 0,
             turns: 0,
-            met: Vec::new(),
+            covered: Vec::new(),
         }
     }
 
     pub(super) fn take_coverage(&mut self) -> Vec<&'static str> {
-        core::mem::take(&mut self.met)
+        core::mem::take(&mut self.covered)
     }
 
     /// The list that a query shows, ordered by number.
@@ -55,7 +55,7 @@ impl Items {
         let view = |item: &Item| ItemView {
             age_ms: (self.now - item.pushed) / MS,
             remaining_ms: item.until.map(|until| (until - self.now) / MS),
-            ..item.shown.clone()
+            ..item.view.clone()
         };
         let mut all: Vec<ItemView> = self.all.iter().map(view).collect();
         all.sort_by_key(|item| item.id);
@@ -64,7 +64,7 @@ impl Items {
 
     /// The position of the item that a channel's worker has, or gets next.
     fn first_in_channel(&self, channel: &Key) -> Option<usize> {
-        self.all.iter().position(|Item { shown: view, .. }| {
+        self.all.iter().position(|Item { view, .. }| {
             let is_aside = matches!(view.state, ItemState::Delayed | ItemState::Failed);
             view.channel == *channel && !is_aside
         })
@@ -73,12 +73,11 @@ impl Items {
     /// The next items of the channels that wait for a worker, the oldest first.
     pub(super) fn ready(&self) -> Vec<ItemView> {
         let all = self.all.iter().enumerate();
-        let first =
-            all.filter(|(at, item)| self.first_in_channel(&item.shown.channel) == Some(*at));
+        let first = all.filter(|(at, item)| self.first_in_channel(&item.view.channel) == Some(*at));
         let mut ready: Vec<&Item> = first.map(|(_, item)| item).collect();
-        ready.retain(|item| item.shown.state == ItemState::Waiting);
+        ready.retain(|item| item.view.state == ItemState::Waiting);
         ready.sort_by_key(|item| item.turn);
-        ready.into_iter().map(|item| item.shown.clone()).collect()
+        ready.into_iter().map(|item| item.view.clone()).collect()
     }
 
     /// Ends the states whose time is over, in the order of the items' numbers.
@@ -87,13 +86,13 @@ impl Items {
         let is_due = |at: &usize, all: &[Item]| all[*at].until.is_some_and(|until| until <= now);
         while let Some(at) = (0..self.all.len())
             .filter(|at| is_due(at, &self.all))
-            .min_by_key(|at| self.all[*at].shown.id)
+            .min_by_key(|at| self.all[*at].view.id)
         {
-            if self.all[at].shown.state == ItemState::Failed {
-                self.met.push("a failed item is removed");
+            if self.all[at].view.state == ItemState::Failed {
+                self.covered.push("a failed item is removed");
                 self.all.remove(at);
             } else {
-                self.met.push("a delay ends");
+                self.covered.push("a delay ends");
                 self.resume(at);
             }
         }
@@ -102,15 +101,15 @@ impl Items {
     /// Lets an item wait for a worker. Only one that had left its channel joins the end.
     fn resume(&mut self, at: usize) {
         let item = &mut self.all[at];
-        let has_left = matches!(item.shown.state, ItemState::Delayed | ItemState::Failed);
-        if item.shown.state == ItemState::Retrying {
-            self.met.push("a pause between attempts ends");
+        let has_left = matches!(item.view.state, ItemState::Delayed | ItemState::Failed);
+        if item.view.state == ItemState::Retrying {
+            self.covered.push("a pause between attempts ends");
         }
-        if item.shown.state != ItemState::Waiting {
+        if item.view.state != ItemState::Waiting {
             self.turns += 1;
             item.turn = self.turns;
         }
-        (item.shown.state, item.until) = (ItemState::Waiting, None);
+        (item.view.state, item.until) = (ItemState::Waiting, None);
         if has_left {
             self.all[at..].rotate_left(1);
         }
@@ -118,7 +117,7 @@ impl Items {
 
     /// The position of the last item of a channel. Delayed items come after all others.
     fn last_in_channel(&self, channel: &Key) -> Option<usize> {
-        let view_at = |at: &usize| &self.all[*at].shown;
+        let view_at = |at: &usize| &self.all[*at].view;
         let own = (0..self.all.len()).filter(|at| view_at(at).channel == *channel);
         let open = own.filter(|at| view_at(at).state != ItemState::Failed);
         open.max_by_key(|at| (view_at(at).state == ItemState::Delayed).then_some(view_at(at).id))
@@ -128,21 +127,21 @@ impl Items {
     pub(super) fn push(&mut self, push: &Operation, id: ItemId) -> Result<Answer, Refusal> {
         self.turns += 1;
         let (new, replace) = self.item_of(push, id);
-        let last = self.last_in_channel(&new.shown.channel).filter(|_| replace);
-        if let Some(at) = last.filter(|at| self.all[*at].shown.state != ItemState::Taken) {
+        let last = self.last_in_channel(&new.view.channel).filter(|_| replace);
+        if let Some(at) = last.filter(|at| self.all[*at].view.state != ItemState::Taken) {
             let old = &mut self.all[at];
-            (old.shown.data, old.shown.priority) = (new.shown.data, new.shown.priority);
-            (old.shown.attempts, old.shown.attempts_max) = (0, new.shown.attempts_max);
+            (old.view.data, old.view.priority) = (new.view.data, new.view.priority);
+            (old.view.attempts, old.view.attempts_max) = (0, new.view.attempts_max);
             (old.retries_last, old.until) = (new.retries_last, old.until.min(new.until));
-            old.shown.last_failure = None;
-            let (item, replaced) = (old.shown.id, true);
+            old.view.last_failure = None;
+            let (item, replaced) = (old.view.id, true);
             if new.until.is_none() {
                 self.resume(at);
             }
             return Ok(Answer::Pushed { item, replaced });
         }
-        let queues = self.all.iter().map(|item| item.shown.channel.queue());
-        if queues.filter(|it| *it == new.shown.channel.queue()).count() == self.most {
+        let queues = self.all.iter().map(|item| item.view.channel.queue());
+        if queues.filter(|it| *it == new.view.channel.queue()).count() == self.most {
             let table = Table::QueueItems;
             return Err(Refusal::Quota { what: table });
         }
@@ -184,7 +183,7 @@ impl Items {
             last_failure: None,
         };
         let item = Item {
-            shown: view,
+            view,
             pushed: self.now,
             turn: self.turns,
             until,
@@ -198,7 +197,7 @@ impl Items {
     pub(super) fn take(&mut self, channel: &Key, fence: Fence, holder: &Bytes) -> bool {
         let first = self
             .first_in_channel(channel)
-            .map(|at| &mut self.all[at].shown);
+            .map(|at| &mut self.all[at].view);
         let Some(item) = first.filter(|item| item.state == ItemState::Waiting) else {
             return false;
         };
@@ -208,12 +207,12 @@ impl Items {
     }
 
     fn taken_under(&self, fence: Fence) -> Result<usize, Refusal> {
-        let found = self.all.iter().position(|it| it.shown.fence == Some(fence));
+        let found = self.all.iter().position(|it| it.view.fence == Some(fence));
         found.ok_or(Refusal::NoSuchItem)
     }
 
     pub(super) fn complete(&mut self, fence: Fence) -> Result<Answer, Refusal> {
-        let item = self.all.remove(self.taken_under(fence)?).shown.id;
+        let item = self.all.remove(self.taken_under(fence)?).view.id;
         Ok(Answer::Completed { item })
     }
 
@@ -225,22 +224,23 @@ impl Items {
     ) -> Result<Answer, Refusal> {
         let at = self.taken_under(fence)?;
         let back = &mut self.all[at];
-        let (item, attempts, mut retry_ms) = (back.shown.id, back.shown.attempts, Some(0));
+        let (item, attempts, mut retry_ms) = (back.view.id, back.view.attempts, Some(0));
         if let Some(reason) = failed {
-            back.shown.last_failure = Some(ItemFailure::new(&back.shown.holder, None, reason));
+            back.view.last_failure = Some(ItemFailure::new(&back.view.holder, None, reason));
         }
-        (back.shown.fence, back.shown.holder) = (None, Bytes::new());
+        (back.view.fence, back.view.holder) = (None, Bytes::new());
         if back.has_successor {
-            self.met.push("a successor ends the attempts at an item");
+            self.covered
+                .push("a successor ends the attempts at an item");
             self.all.remove(at);
         } else if failed.is_none() {
-            self.met.push("a release puts an item back");
-            (back.shown.state, back.shown.attempts) = (ItemState::Waiting, attempts - 1);
+            self.covered.push("a release puts an item back");
+            (back.view.state, back.view.attempts) = (ItemState::Waiting, attempts - 1);
         } else {
             let pause_ms = (1..attempts).fold(1000, |ms: u64, _| (2 * ms).min(300_000));
-            retry_ms = Some(pause_ms).filter(|_| attempts != back.shown.attempts_max);
+            retry_ms = Some(pause_ms).filter(|_| attempts != back.view.attempts_max);
             back.until = Some(self.now + retry_ms.unwrap_or(FAILED_KEPT_MS) * MS);
-            back.shown.state = match retry_ms {
+            back.view.state = match retry_ms {
                 None => ItemState::Failed,
                 Some(_) if back.retries_last => ItemState::Delayed,
                 Some(_) => ItemState::Retrying,
@@ -256,19 +256,19 @@ impl Items {
         retries: bool,
         offered: &[&Key],
     ) -> Result<Answer, Refusal> {
-        let found = self.all.iter().position(|it| it.shown.id == item);
+        let found = self.all.iter().position(|it| it.view.id == item);
         let at = found.ok_or(Refusal::NoSuchItem)?;
         let is_offered = offered
             .iter()
             .any(|key| self.first_in_channel(key) == Some(at));
-        if is_offered || self.all[at].shown.state == ItemState::Taken {
+        if is_offered || self.all[at].view.state == ItemState::Taken {
             return Err(Refusal::ItemTaken);
         }
         if !retries {
             self.all.remove(at);
             return Ok(Answer::ItemDropped { item });
         }
-        self.all[at].shown.attempts = 0;
+        self.all[at].view.attempts = 0;
         self.resume(at);
         Ok(Answer::ItemRetried { item })
     }

@@ -55,7 +55,7 @@ pub(super) struct Ledger {
     overdue: Vec<(Turn, Option<Vec<Key>>)>,
     /// Whether the present events have a single cause, so that the order among claims and channels is known.
     is_in_order: bool,
-    met: Coverage,
+    coverage: Coverage,
 }
 
 impl Ledger {
@@ -71,16 +71,16 @@ impl Ledger {
             waiting: Vec::new(),
             overdue: Vec::new(),
             is_in_order: false,
-            met: Coverage::new(),
+            coverage: Coverage::new(),
         }
     }
 
     pub(super) fn count_coverage(&mut self, case: &str) {
-        *self.met.entry(case.to_owned()).or_default() += 1;
+        *self.coverage.entry(case.to_owned()).or_default() += 1;
     }
 
     pub(super) fn into_coverage(self) -> Coverage {
-        self.met
+        self.coverage
     }
 
     /// Follows an entry. `machine` and `items` show the state after it.

@@ -14,7 +14,7 @@ use proptest::prelude::*;
 pub(super) struct Step {
     pub(super) begins_snapshot: bool,
     pub(super) gap_ms: u64,
-    pub(super) asks: Vec<RequestSpec>,
+    pub(super) requests: Vec<RequestSpec>,
     /// Whether empty entries follow until no work is left.
     pub(super) settles: bool,
 }
@@ -109,7 +109,7 @@ pub(super) fn steps(count: core::ops::Range<usize>) -> impl Strategy<Value = Vec
     let step = step.prop_map(|((begins_snapshot, settles), gap_ms, requests)| Step {
         begins_snapshot,
         gap_ms,
-        asks: requests,
+        requests,
         settles,
     });
     vec(step, count)

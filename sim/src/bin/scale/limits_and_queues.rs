@@ -3,7 +3,9 @@
 //! All measurements take turns, and the best round of each counts, because the speed of a shared
 //! machine changes within seconds.
 
-use super::{BATCH, BenchMachine, FEW_LOCKS, LEASE, claim, claim_unheld_lock, granted_lock};
+use super::{
+    BATCH, BenchMachine, FEW_LOCKS, LEASE, acquire_operation, claim_unheld_lock, granted_lock,
+};
 use bytes::Bytes;
 use std::time::Duration;
 use tenure_core::protocol::answer::{Answer, Event};
@@ -28,9 +30,9 @@ impl BenchMachine {
         let (mut operations, mut spent) = (operations.peekable(), Duration::ZERO);
         while operations.peek().is_some() {
             for operation in operations.by_ref().take(BATCH) {
-                self.push(RetryIdentity::None, operation);
+                self.queue_command(RetryIdentity::None, operation);
             }
-            spent += self.flush();
+            spent += self.apply_queued();
             for event in &self.events {
                 if let Event::Answered { answer, .. } = event {
                     assert!(!matches!(answer, Answer::Refused(_)), "{answer:?}");
@@ -62,7 +64,7 @@ fn limited_claim(number: u64, applying: u64) -> Operation {
         .collect();
     let pairs = names.iter().map(|name| (&**name, Value::U64(number)));
     let pairs = Key::from_pairs(&pairs.collect::<Vec<_>>()).expect("pairs");
-    claim(
+    acquire_operation(
         LockSet::one(pairs.limited(1).expect("pairs"), Mode::Shared),
         LEASE,
     )
@@ -83,13 +85,13 @@ fn push_operation(number: u64) -> Operation {
 }
 
 /// Microseconds to push an item, to take one, and to report it as done, among ready channels.
-fn item_us(log: &mut BenchMachine, round: u64) -> [f64; 3] {
+fn measure_item_cycle_us(log: &mut BenchMachine, round: u64) -> [f64; 3] {
     let next = LockSet::next_item(QUEUE, None, ChannelOrder::Oldest).expect("a queue");
     let mut spent = [Duration::ZERO; 3];
     let pushed = CHANNELS + round * CYCLES;
     for first in (pushed..pushed + CYCLES).step_by(BATCH) {
         spent[0] += log.apply_all((first..).take(BATCH).map(push_operation));
-        spent[1] += log.apply_all((0..BATCH).map(|_| claim(next.clone(), LEASE)));
+        spent[1] += log.apply_all((0..BATCH).map(|_| acquire_operation(next.clone(), LEASE)));
         let taken: Vec<_> = log.events.iter().filter_map(granted_lock).collect();
         assert_eq!(taken.len(), BATCH, "each worker gets an item");
         let done = |(key, fence)| Operation::Complete { key, fence };
@@ -98,14 +100,14 @@ fn item_us(log: &mut BenchMachine, round: u64) -> [f64; 3] {
     spent.map(|spent| spent.as_secs_f64() * 1e6 / CYCLES as f64)
 }
 
-fn keep_best<const N: usize>(best: &mut [f64; N], times: [f64; N]) {
+fn keep_shortest_times<const N: usize>(best: &mut [f64; N], times: [f64; N]) {
     for (best, time) in best.iter_mut().zip(times) {
         *best = best.min(time);
     }
 }
 
 /// Prints the times.
-pub(crate) fn run() {
+pub(crate) fn print_work_costs() {
     let [mut locks, mut limits, mut items] = [(); 3].map(|()| BenchMachine::new());
     locks.acquire_many(FEW_LOCKS, LEASE, None);
     limits.acquire_many(FEW_LOCKS, LEASE, None);
@@ -114,13 +116,15 @@ pub(crate) fn run() {
     let (mut lock, mut item) = ([f64::MAX; 2], [f64::MAX; 3]);
     let mut claims = APPLYING.map(|_| [f64::MAX; 2]);
     for round in 0..ROUNDS {
-        let times = locks.cycles_us(CYCLES, |number| claim_unheld_lock(FEW_LOCKS, number));
-        keep_best(&mut lock, times);
+        let times =
+            locks.measure_claim_release_us(CYCLES, |number| claim_unheld_lock(FEW_LOCKS, number));
+        keep_shortest_times(&mut lock, times);
         for (best, applying) in claims.iter_mut().zip(APPLYING) {
-            let times = limits.cycles_us(CYCLES, |number| limited_claim(number, applying));
-            keep_best(best, times);
+            let times =
+                limits.measure_claim_release_us(CYCLES, |number| limited_claim(number, applying));
+            keep_shortest_times(best, times);
         }
-        keep_best(&mut item, item_us(&mut items, round));
+        keep_shortest_times(&mut item, measure_item_cycle_us(&mut items, round));
     }
     let ([acquire, release], [push, take, done]) = (lock, item);
     let cycle = acquire + release;

@@ -3,8 +3,8 @@
 //! Everything goes through entries, as in a server: the figures include decoding, answers and the
 //! rolling digest. Memory is what the allocator gave out, without its own overhead.
 
+mod cost_by_size;
 mod limits_and_queues;
-mod sizes;
 mod snapshot_install;
 #[cfg(all(test, feature = "long-tests"))]
 mod thresholds;
@@ -12,13 +12,13 @@ mod thresholds;
 use bytes::Bytes;
 use cap::Cap;
 use rustix::time::{ClockId, clock_gettime};
-use snapshot_install::{InstallCost, config, measure_install};
+use snapshot_install::{InstallCost, measure_install, three_server_config};
 use std::alloc::System;
 use std::time::Duration;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{
     Ballot, Boot, Fence, NodeId, RequestSeq, Seed, SessionId, SnapshotId, ZoneId,
 };
-use tenure_core::base::level::Level;
 use tenure_core::base::limits::SNAPSHOT_SLICE_RECORDS;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
@@ -54,13 +54,13 @@ struct BenchMachine {
 impl BenchMachine {
     fn new() -> Self {
         let mut log = Self {
-            machine: Machine::new().with_genesis(config().shared().clone()),
+            machine: Machine::new().with_genesis(three_server_config().shared().clone()),
             stamp_ms: 1,
             seq: 0,
             events: Vec::new(),
             commands: Vec::new(),
         };
-        let note = log_codec::encode_start(Fence::new(1 << 50), Level::LATEST);
+        let note = log_codec::encode_leader_start(Fence::new(1 << 50), Level::LATEST);
         log.apply(&Entry::leader_start(Ballot::ZERO, log.stamp(), &note));
         log
     }
@@ -77,7 +77,7 @@ impl BenchMachine {
         cpu_time() - start
     }
 
-    fn push(&mut self, client: RetryIdentity, operation: Operation) {
+    fn queue_command(&mut self, client: RetryIdentity, operation: Operation) {
         self.seq += 1;
         self.commands.push(log_codec::encode(&Command {
             validity: Validity::ALWAYS,
@@ -94,7 +94,7 @@ impl BenchMachine {
     }
 
     /// Applies the pushed commands. Returns the time that it took.
-    fn flush(&mut self) -> Duration {
+    fn apply_queued(&mut self) -> Duration {
         let commands = std::mem::take(&mut self.commands);
         let took = self.apply(&Entry::new(EntryKind::Batch, self.stamp(), &commands));
         self.commands = commands;
@@ -110,9 +110,9 @@ impl BenchMachine {
                 seq: RequestSeq::new(number + 1),
                 done_through: RequestSeq::new(number.saturating_sub(BATCH as u64)),
             });
-            self.push(client, numbered_claim(number, life));
+            self.queue_command(client, numbered_claim(number, life));
             if self.commands.len() == BATCH || number + 1 == count {
-                self.flush();
+                self.apply_queued();
             }
         }
     }
@@ -122,14 +122,14 @@ impl BenchMachine {
         self.stamp_ms += 700_000;
         let mut steps = Vec::new();
         while self.machine.grants_len() > 0 {
-            steps.push(self.flush());
+            steps.push(self.apply_queued());
         }
         steps
     }
 
     fn open_session(&mut self) -> SessionId {
         let identifier = Bytes::new();
-        self.push(
+        self.queue_command(
             RetryIdentity::None,
             Operation::OpenSession {
                 ttl_ms: 3_600_000,
@@ -138,7 +138,7 @@ impl BenchMachine {
                 grace_ms: None,
             },
         );
-        self.flush();
+        self.apply_queued();
         match self.events.first() {
             Some(Event::Answered {
                 answer: Answer::SessionOpened { session, .. },
@@ -149,25 +149,30 @@ impl BenchMachine {
     }
 
     /// Microseconds of one acquire and one release among `others` held locks, in entries of 64.
-    fn cycle_us(&mut self, others: u64) -> f64 {
-        let [acquire, release] = self.cycles_us(CYCLES, |number| claim_unheld_lock(others, number));
+    fn measure_lock_cycle_us(&mut self, others: u64) -> f64 {
+        let [acquire, release] =
+            self.measure_claim_release_us(CYCLES, |number| claim_unheld_lock(others, number));
         acquire + release
     }
 
     /// Microseconds of one of these claims, and of its release, in entries of 64.
-    fn cycles_us(&mut self, cycles: u64, claim: impl Fn(u64) -> Operation) -> [f64; 2] {
+    fn measure_claim_release_us(
+        &mut self,
+        cycles: u64,
+        claim: impl Fn(u64) -> Operation,
+    ) -> [f64; 2] {
         let mut spent = [Duration::ZERO; 2];
         let mut number = 0;
         for _ in 0..cycles / BATCH as u64 {
             for _ in 0..BATCH {
                 number += 7919;
-                self.push(RetryIdentity::None, claim(number));
+                self.queue_command(RetryIdentity::None, claim(number));
             }
-            spent[0] += self.flush();
+            spent[0] += self.apply_queued();
             let granted: Vec<(Key, Fence)> = self.events.iter().filter_map(granted_lock).collect();
             assert_eq!(granted.len(), BATCH, "each claim is granted");
             for (key, fence) in granted {
-                self.push(
+                self.queue_command(
                     RetryIdentity::None,
                     Operation::Release {
                         key,
@@ -176,7 +181,7 @@ impl BenchMachine {
                     },
                 );
             }
-            spent[1] += self.flush();
+            spent[1] += self.apply_queued();
         }
         spent.map(|spent| spent.as_secs_f64() * 1e6 / cycles as f64)
     }
@@ -202,7 +207,7 @@ fn granted_lock(event: &Event) -> Option<(Key, Fence)> {
 /// A claim with 20 bytes of path and 12 of holder.
 fn numbered_claim(number: u64, life: Lifetime) -> Operation {
     let key = Key::from_path(&format!("jobs/nightly/{number:07}")).expect("a path");
-    claim(LockSet::one(key, Mode::Exclusive), life)
+    acquire_operation(LockSet::one(key, Mode::Exclusive), life)
 }
 
 /// A claim for a lock that is none of the first `others`.
@@ -210,7 +215,7 @@ fn claim_unheld_lock(others: u64, number: u64) -> Operation {
     numbered_claim(others + number % others, LEASE)
 }
 
-fn claim(parts: LockSet, life: Lifetime) -> Operation {
+fn acquire_operation(parts: LockSet, life: Lifetime) -> Operation {
     Operation::Acquire(Acquire {
         holder: Bytes::from_static(b"web@host-123"),
         ..Acquire::of(parts, life)
@@ -230,7 +235,7 @@ fn machine_with_locks(count: u64, life: Lifetime) -> (f64, BenchMachine) {
 /// Lets 100,000 leases expire at once. Returns the longest step and the sum of all in milliseconds,
 /// and the number of steps. With an open snapshot that is not written further, each step leaves an
 /// old image.
-fn expiry_ms(with_snapshot: bool) -> (f64, f64, usize) {
+fn measure_mass_expiry_ms(with_snapshot: bool) -> (f64, f64, usize) {
     let mut log = BenchMachine::new();
     log.acquire_many(EXPIRING, LEASE, None);
     if with_snapshot {
@@ -330,7 +335,7 @@ impl SnapshotCost {
 /// Installs a later snapshot from a peer on a server that has the machine of `log` and its snapshot
 /// `old`.
 fn measure_peer_install(mut log: BenchMachine, old: &SnapshotCost) -> InstallCost {
-    log.flush(); // an entry without commands
+    log.apply_queued(); // an entry without commands
     let new = measure_snapshot(&mut log);
     let chunks = u32::try_from(old.chunks.len()).expect("they are few");
     let mut restore = SnapshotRestorer::new(old.id, Limits::default(), Seed::new(1));
@@ -372,10 +377,10 @@ fn print_snapshot_cost(snapshot: &SnapshotCost, of: &str) {
 fn main() {
     let words: Vec<String> = std::env::args().skip(1).collect();
     if words == ["--sizes"] {
-        return sizes::run();
+        return cost_by_size::print_plots();
     }
     if words == ["--work"] {
-        return limits_and_queues::run();
+        return limits_and_queues::print_work_costs();
     }
     if words.iter().any(|word| word != "--json") {
         eprintln!("usage: cargo scale [--json | --sizes | --work]");
@@ -383,7 +388,7 @@ fn main() {
     }
     let (leased, mut log) = machine_with_locks(LOCKS, LEASE);
     let of_leases = measure_snapshot(&mut log);
-    let many = log.cycle_us(LOCKS);
+    let many = log.measure_lock_cycle_us(LOCKS);
     let before = measure_snapshot(&mut log);
     let witness = measure_quorum_only(&before);
     let install = measure_peer_install(log, &before);
@@ -393,10 +398,10 @@ fn main() {
     drop(log);
     let mut log = BenchMachine::new();
     log.acquire_many(FEW_LOCKS, LEASE, None);
-    let few = log.cycle_us(FEW_LOCKS);
+    let few = log.measure_lock_cycle_us(FEW_LOCKS);
     drop(log);
-    let (step_ms, sum_ms, steps) = expiry_ms(false);
-    let (swept_step_ms, swept_sum_ms, _) = expiry_ms(true);
+    let (step_ms, sum_ms, steps) = measure_mass_expiry_ms(false);
+    let (swept_step_ms, swept_sum_ms, _) = measure_mass_expiry_ms(true);
     if words.is_empty() {
         println!(
             "a held lock: {leased:.1} bytes leased, {in_session:.1} in a session (a path of 20 bytes, a holder of 12)"

@@ -60,7 +60,7 @@ pub(crate) fn measure_install(
                 } => {
                     // A server does this on another thread than the loop.
                     if let Some(of) = received {
-                        restore = Some(of.restore());
+                        restore = Some(of.restorer());
                     }
                     let read = restore.as_mut().map(|restore| restore.read_chunk(&bytes));
                     assert_eq!(read, Some(Ok(())), "it is what was written");
@@ -117,8 +117,7 @@ impl TimedLoop {
     }
 }
 
-/// The configuration of a cluster of three servers.
-pub(crate) fn config() -> Config {
+pub(crate) fn three_server_config() -> Config {
     let member = |node| Member {
         node: NodeId::new(node),
         ..Member::default()
@@ -140,7 +139,7 @@ fn learner_node(machine: Machine, (id, chunks): (SnapshotId, u32)) -> Node {
         machine,
         older: None,
     };
-    let config = config();
+    let config = three_server_config();
     Node::boot(
         &config,
         InitialState::from_config(&config, Fence::new(1)),

@@ -7,7 +7,7 @@ fn call(client: usize, span: (Nanos, Nanos), outcome: CallOutcome) -> Call {
         key: Key::from_path("the/lock").expect("a key"),
         called: span.0,
         returned: (span.1 > 0).then_some(span.1),
-        told: outcome,
+        outcome,
     }
 }
 
@@ -15,7 +15,7 @@ fn granted(fence: u64) -> CallOutcome {
     CallOutcome::Granted {
         fence: Fence::new(fence),
         mode: Mode::Exclusive,
-        kept: true,
+        endless: true,
     }
 }
 
@@ -23,14 +23,14 @@ fn leased(fence: u64) -> CallOutcome {
     CallOutcome::Granted {
         fence: Fence::new(fence),
         mode: Mode::Exclusive,
-        kept: false,
+        endless: false,
     }
 }
 
 fn released(fence: u64) -> CallOutcome {
     CallOutcome::Released {
         fence: Fence::new(fence),
-        already: false,
+        was_ended: false,
     }
 }
 
@@ -41,7 +41,7 @@ fn read(fences: &[u64]) -> CallOutcome {
 }
 
 fn is_wrong(calls: &[Call]) -> bool {
-    matches!(check(calls), Verdict::Not(_))
+    matches!(check_calls(calls), Verdict::NotLinearizable(_))
 }
 
 #[test]
@@ -53,8 +53,8 @@ fn overlapping_calls_find_their_order() {
         call(3, (21, 22), read(&[1])),
         call(3, (23, 30), read(&[2])),
     ];
-    assert_eq!(check(&calls), Verdict::Linearizable);
-    assert_eq!(check(&[]), Verdict::Linearizable);
+    assert_eq!(check_calls(&calls), Verdict::Linearizable);
+    assert_eq!(check_calls(&[]), Verdict::Linearizable);
 }
 
 #[test]
@@ -74,9 +74,9 @@ fn an_unanswered_release_may_have_happened_or_not() {
         call(1, (20, 0), released(1)),
         call(3, (21, 25), read(&[1])),
     ];
-    assert_eq!(check(&calls), Verdict::Linearizable);
+    assert_eq!(check_calls(&calls), Verdict::Linearizable);
     calls.push(call(2, (26, 30), granted(2)));
-    assert_eq!(check(&calls), Verdict::Linearizable);
+    assert_eq!(check_calls(&calls), Verdict::Linearizable);
     calls.push(call(3, (40, 50), read(&[1])));
     assert!(is_wrong(&calls), "it had happened");
 }
@@ -98,13 +98,17 @@ fn fences_that_go_back_are_found() {
     let calls = [call(1, (0, 10), leased(7)), call(2, (20, 30), leased(6))];
     assert!(is_wrong(&calls));
     let calls = [call(1, (0, 25), leased(7)), call(2, (20, 30), leased(6))];
-    assert_eq!(check(&calls), Verdict::Linearizable);
+    assert_eq!(check_calls(&calls), Verdict::Linearizable);
 }
 
 #[test]
 fn one_that_has_less_is_held_beside_another() {
     let (fence, mode, kept) = (Fence::new(2), Mode::Shared, true);
-    let shared = CallOutcome::Granted { fence, mode, kept };
+    let shared = CallOutcome::Granted {
+        fence,
+        mode,
+        endless: kept,
+    };
     let fence = Fence::new(1);
     let less = CallOutcome::Converted { fence, mode };
     let mut calls = vec![
@@ -114,5 +118,5 @@ fn one_that_has_less_is_held_beside_another() {
     ];
     assert!(is_wrong(&calls));
     calls.push(call(1, (20, 0), less));
-    assert_eq!(check(&calls), Verdict::Linearizable);
+    assert_eq!(check_calls(&calls), Verdict::Linearizable);
 }

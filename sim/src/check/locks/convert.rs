@@ -24,7 +24,7 @@ impl LockChecker {
 
     /// A grant was replaced by one with stronger modes, which lives as long as the old one would
     /// have.
-    pub fn on_replaced(
+    pub fn on_upgraded(
         &mut self,
         (zone, old): (ZoneId, Fence),
         (grant, at_once): (&Grant, bool),
@@ -39,7 +39,7 @@ impl LockChecker {
         let Some(live) = self.live.get_mut(&(zone, grant.fence)) else {
             return;
         };
-        let is_same = (live.session, live.entered, live.delay_ms, was.last)
+        let is_same = (live.session, live.entered, live.delay_ms, was.revoked_end)
             == (was.session, was.entered, was.delay_ms, None);
         errors.check(is_same, "what is converted stays what it was", || {
             format!("{was:?} became {grant:?}")

@@ -18,7 +18,7 @@ impl LockChecker {
             errors.record("only what stands is renewed", format!("fence {fence}"));
             return;
         };
-        let (grace, before) = (self.grace, self.before);
+        let (grace, before) = (self.grace, self.last_stamp);
         let is_alive = live
             .deadline
             .is_none_or(|at| grace.extend_deadline(at) > before);
@@ -26,7 +26,7 @@ impl LockChecker {
             format!("fence {fence}, {live:?}, renewed after {before:?}")
         });
         let end = after_ms(stamp, ttl_ms);
-        let is_within = live.last.is_none_or(|last| end <= last.max(stamp));
+        let is_within = live.revoked_end.is_none_or(|last| end <= last.max(stamp));
         errors.check(
             is_within,
             "no renewal moves the end of a revoked grant",
@@ -40,7 +40,7 @@ impl LockChecker {
         live.renewals += 1;
         let is_shorter = new.is_some() && Some(end) < live.deadline;
         self.shortened += u64::from(is_shorter && is_next);
-        self.kept += u64::from(is_shorter && !is_next);
+        self.not_shortened += u64::from(is_shorter && !is_next);
         live.deadline = live.deadline.filter(|_| !is_next).max(Some(end));
     }
 }

@@ -39,8 +39,8 @@ pub(super) struct Link {
     pub(super) loss: Option<LostMessageKind>,
     pub(super) last_arrival: Nanos,
     /// The arrival times of the frames in transit.
-    under_way: VecDeque<Nanos>,
-    old: VecDeque<Frame>,
+    in_transit: VecDeque<Nanos>,
+    replayable: VecDeque<Frame>,
 }
 
 impl Link {
@@ -52,7 +52,7 @@ impl Link {
         self.flaps = Some((turn.max(1), until));
     }
 
-    pub(super) fn read_slowly(&mut self, gap: Nanos, until: Nanos) {
+    pub(super) fn throttle_receiver(&mut self, gap: Nanos, until: Nanos) {
         self.slow = Some((gap, until));
     }
 
@@ -65,7 +65,7 @@ impl Link {
         let flapped = self
             .flaps
             .is_some_and(|(turn, until)| now < until && now / turn % 2 == 1);
-        marks.sometimes(flapped, Mark::Flap);
+        marks.hit_if(flapped, Mark::Flap);
         flapped
     }
 
@@ -78,12 +78,11 @@ impl Link {
         }
     }
 
-    /// Whether the sender's queue is full.
-    pub(super) fn is_full(&mut self, now: Nanos, frames_max: usize) -> bool {
-        while self.under_way.front().is_some_and(|at| *at <= now) {
-            self.under_way.pop_front();
+    pub(super) fn is_send_queue_full(&mut self, now: Nanos, frames_max: usize) -> bool {
+        while self.in_transit.front().is_some_and(|at| *at <= now) {
+            self.in_transit.pop_front();
         }
-        self.under_way.len() >= frames_max
+        self.in_transit.len() >= frames_max
     }
 
     /// When the link has sent a frame of so many bytes, after all earlier ones.
@@ -91,7 +90,7 @@ impl Link {
         if self.bytes_per_s == 0 {
             return now;
         }
-        marks.sometimes(self.free_at > now, Mark::Narrow);
+        marks.hit_if(self.free_at > now, Mark::Narrow);
         let takes = (bytes as u64).saturating_mul(SECOND) / self.bytes_per_s;
         self.free_at = self.free_at.max(now) + takes;
         self.free_at
@@ -125,18 +124,19 @@ impl Link {
 
     pub(super) fn record_arrival(&mut self, at: Nanos) {
         self.last_arrival = self.last_arrival.max(at);
-        let position = self.under_way.partition_point(|other| *other <= at);
-        self.under_way.insert(position, at);
+        let position = self.in_transit.partition_point(|other| *other <= at);
+        self.in_transit.insert(position, at);
     }
 
     pub(super) fn store_for_replay(&mut self, frame: Frame) {
-        if self.old.len() == OLD_MAX {
-            self.old.pop_front();
+        if self.replayable.len() == OLD_MAX {
+            self.replayable.pop_front();
         }
-        self.old.push_back(frame);
+        self.replayable.push_back(frame);
     }
 
     pub(super) fn frame_to_replay(&self, random: usize) -> Option<&Frame> {
-        self.old.get(random.checked_rem(self.old.len())?)
+        self.replayable
+            .get(random.checked_rem(self.replayable.len())?)
     }
 }

@@ -4,13 +4,13 @@ use crate::scenario::{Fault, SECOND, Scenario};
 #[test]
 fn ddmin_leaves_only_what_is_needed() {
     let mut runs = 0;
-    let left = ddmin((0..200).collect(), |items| {
+    let left = minimize_failing_list((0..200).collect(), |items| {
         runs += 1;
         items.contains(&17) && items.contains(&150)
     });
     assert_eq!(left, [17, 150]);
     assert!(runs < 100, "{runs} runs");
-    assert!(ddmin(vec![1, 2, 3], |_| true).is_empty());
+    assert!(minimize_failing_list(vec![1, 2, 3], |_| true).is_empty());
 }
 
 /// A short run with a condition that is too strict, so that there is something to reduce: leases
@@ -30,8 +30,8 @@ fn failing_case() -> RunCase {
         case
     });
     let mut failing = case.filter(|case| {
-        let broken = case.run(Verbosity::No).broken;
-        broken.is_some_and(|broken| broken.law == "leases end in true time")
+        let broken = case.run(Verbosity::Silent).violation;
+        broken.is_some_and(|broken| broken.property == "leases end in true time")
     });
     failing.next().expect("some seed fails")
 }
@@ -47,9 +47,12 @@ fn a_run_that_fails_gets_smaller_and_fails_again_from_its_file() {
     assert!(is_smaller, "{before:?} to {after:?}");
     let text = small.case.to_toml("test");
     let again = RunCase::from_toml(&text).expect("the file can be read");
-    let broken = again.run(Verbosity::No).broken.expect("it fails again");
-    assert_eq!(Some(broken.law), again.law);
-    assert_eq!(broken.at, small.broken.at);
+    let broken = again
+        .run(Verbosity::Silent)
+        .violation
+        .expect("it fails again");
+    assert_eq!(Some(broken.property), again.law);
+    assert_eq!(broken.at, small.violation.at);
 }
 
 #[test]
@@ -60,7 +63,7 @@ fn an_item_more_or_less_moves_no_draw_of_the_others() {
     );
     let (at, trouble) = (SECOND, Fault::Mend);
     mended.plan.faults.push(PlannedFault { at, trouble });
-    let [calm, mended] = [calm, mended].map(|case| case.run(Verbosity::No).outcome);
+    let [calm, mended] = [calm, mended].map(|case| case.run(Verbosity::Silent).outcome);
     let (calm, mended) = (calm.expect("no panic"), mended.expect("no panic"));
     assert_eq!((calm.acked, calm.events + 1), (mended.acked, mended.events));
     assert_eq!(calm.marks, mended.marks);

@@ -8,7 +8,7 @@ use tenure_core::base::ids::{Fence, ZoneId};
 use tenure_core::config::PermittedLocks;
 use tenure_core::machine::Machine;
 use tenure_core::protocol::key::Key;
-use tenure_core::query::{ItemQuery, Paging, inspect, item_page, verify};
+use tenure_core::query::{ItemQuery, Paging, inspect_lock, list_queue_items, verify_fence};
 
 const ZONE: ZoneId = ZoneId::new(0);
 
@@ -34,7 +34,7 @@ impl World {
         );
         let machine = self.machine();
         for (fence, until) in beliefs {
-            let holder = verify(machine, ZONE, key, fence, machine.stamp()).held;
+            let holder = verify_fence(machine, ZONE, key, fence, machine.stamp()).held;
             let holder = holder.unwrap_or_else(|| panic!("at {now_ms} ms: {fence} has ended"));
             if let (None, Some(left_ms)) = (holder.session, holder.remaining_ms) {
                 let (until_ms, end_ms) = (until / MS, now_ms + left_ms + 2);
@@ -56,7 +56,7 @@ impl World {
     /// The locks that are held.
     pub(super) fn held_locks(&self) -> Vec<String> {
         let machine = self.machine();
-        let view = |key: Key| inspect(machine, ZONE, &key, machine.stamp());
+        let view = |key: Key| inspect_lock(machine, ZONE, &key, machine.stamp());
         let views = keys().into_iter().map(view);
         let held = views.filter(|view| !view.holders.is_empty());
         held.map(|view| format!("{view:?}")).collect()
@@ -70,7 +70,8 @@ impl World {
             state: None,
             paging: Paging::default(),
         };
-        let rows = item_page(machine, (ZONE, &all), &PermittedLocks::ALL, machine.stamp()).rows;
+        let rows =
+            list_queue_items(machine, (ZONE, &all), &PermittedLocks::ALL, machine.stamp()).rows;
         assert!(
             (1..all.paging.limit).contains(&rows.len()),
             "one page has all items"

@@ -142,7 +142,7 @@ impl World {
         else {
             return;
         };
-        let open: BTreeSet<u64> = connection.open_requests().collect();
+        let open: BTreeSet<u64> = connection.open_request_numbers().collect();
         for request in open {
             let tag = Tag {
                 conn: line.number,

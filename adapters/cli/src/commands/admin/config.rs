@@ -1,45 +1,45 @@
 //! `config` and `zone`: the configuration that all servers share.
 
-use crate::args::{ConfigCommand, ConfigEditArgs, ServiceArgs, ViewArgs, ZoneArgs};
-use crate::commands::acquire::user_name;
+use crate::args::{ConfigCommand, ConfigEditArgs, ServiceArgs, ServiceOutputArgs, ZoneArgs};
+use crate::commands::acquire::operator_name;
 use crate::connect::http::{self, HttpRequest, percent_encode};
 use crate::output::exit::Exit;
-use crate::output::json::str_or_empty;
+use crate::output::json_fields::str_or_empty;
 use crate::output::print::{
     self, OutputFormat, array_or_empty, format_optional_duration, join_with, safe_json_text,
 };
 use crate::output::table::TablePrinter;
 use serde_json::Value;
-use tenure_core::base::values::may_be_secret;
+use tenure_core::base::value_parsers::may_be_secret;
 
 pub(crate) async fn run(command: &ConfigCommand) -> Result<(), Exit> {
     match command {
-        ConfigCommand::Show(view) => fetch_and_print(view, "/v1/config", print_config).await,
+        ConfigCommand::Show(view) => fetch_and_print_config(view, "/v1/config", print_config).await,
         ConfigCommand::History(view) => {
-            fetch_and_print(view, "/v1/config/history", print_history).await
+            fetch_and_print_config(view, "/v1/config/history", print_config_history).await
         }
-        ConfigCommand::Set(edit) => change_and_print("PATCH", "/v1/config", edit).await,
+        ConfigCommand::Set(edit) => change_config_and_print("PATCH", "/v1/config", edit).await,
     }
 }
 
 /// Prints a part of the shared configuration: as JSON, or by `table`.
-pub(crate) async fn fetch_and_print(
-    view: &ViewArgs,
+pub(crate) async fn fetch_and_print_config(
+    view: &ServiceOutputArgs,
     path: &str,
     table: fn(&Value) -> Result<(), Exit>,
 ) -> Result<(), Exit> {
-    let part = http::read_config(&view.service, path).await?;
+    let part = http::fetch_shared_config(&view.service, path).await?;
     match view.output {
         OutputFormat::Json => print::print_line(part),
         OutputFormat::Table => table(&part),
     }
 }
 
-pub(crate) async fn run_zone(zone: &ZoneArgs) -> Result<(), Exit> {
+pub(crate) async fn run_zone_command(zone: &ZoneArgs) -> Result<(), Exit> {
     let (name, view) = (zone.name.as_str(), &zone.view);
     match (name, &*zone.settings) {
         ("ls" | "list", []) => {
-            let config = http::read_config(&view.service, "/v1/config").await?;
+            let config = http::fetch_shared_config(&view.service, "/v1/config").await?;
             match view.output {
                 OutputFormat::Json => print::print_lines(array_or_empty(&config["zones"])),
                 OutputFormat::Table => print_zones(&config),
@@ -53,7 +53,7 @@ pub(crate) async fn run_zone(zone: &ZoneArgs) -> Result<(), Exit> {
         )),
         (_, settings) => {
             let path = format!("/v1/zones/{}", percent_encode(name));
-            let changed = send_change(
+            let changed = send_config_change(
                 "PUT",
                 &path,
                 split_settings(settings)?,
@@ -63,27 +63,27 @@ pub(crate) async fn run_zone(zone: &ZoneArgs) -> Result<(), Exit> {
             .await?;
             match view.output {
                 OutputFormat::Json => print::print_line(changed),
-                OutputFormat::Table => print_change(&changed),
+                OutputFormat::Table => print_config_change(&changed),
             }
         }
     }
 }
 
 /// Sends a change, and prints its number.
-pub(crate) async fn change_and_print(
+pub(crate) async fn change_config_and_print(
     method: &'static str,
     path: &str,
     edit: &ConfigEditArgs,
 ) -> Result<(), Exit> {
     let form = split_settings(&edit.settings)?;
-    print_change(&send_change(method, path, form, edit.expect, &edit.service).await?)
+    print_config_change(&send_config_change(method, path, form, edit.expect, &edit.service).await?)
 }
 
 /// Splits arguments of the form `NAME=VALUE`.
 pub(crate) fn split_settings<'a>(settings: &'a [String]) -> Result<Vec<(&'a str, &'a str)>, Exit> {
     let pair = |setting: &'a String| {
         let is_secret = may_be_secret(setting);
-        let escaped = print::safe_text(if is_secret { "…" } else { setting });
+        let escaped = print::terminal_safe_text(if is_secret { "…" } else { setting });
         let wrong = || Exit::usage(format!("{escaped}: expected NAME=VALUE"));
         setting.split_once('=').ok_or_else(wrong)
     };
@@ -91,14 +91,14 @@ pub(crate) fn split_settings<'a>(settings: &'a [String]) -> Result<Vec<(&'a str,
 }
 
 /// Sends a change, with the name of the user who runs this command. Prints the server's warnings.
-pub(crate) async fn send_change(
+pub(crate) async fn send_config_change(
     method: &'static str,
     path: &str,
     mut form: Vec<(&str, &str)>,
     expect: Option<u64>,
     service: &ServiceArgs,
 ) -> Result<Value, Exit> {
-    let by = user_name();
+    let by = operator_name();
     form.push(("by", &by));
     let request = HttpRequest {
         method,
@@ -113,12 +113,12 @@ pub(crate) async fn send_change(
     Ok(answer)
 }
 
-pub(crate) fn print_change(changed: &Value) -> Result<(), Exit> {
-    print::print_line(format_change(changed))
+pub(crate) fn print_config_change(changed: &Value) -> Result<(), Exit> {
+    print::print_line(format_config_change(changed))
 }
 
 /// The number and the hash of a change.
-pub(crate) fn format_change(changed: &Value) -> String {
+pub(crate) fn format_config_change(changed: &Value) -> String {
     let (change, hash) = (&changed["change"], str_or_empty(&changed["hash"]));
     format!("Change {change} is saved (hash {hash})")
 }
@@ -193,7 +193,7 @@ fn format_planned_role(next: &Value) -> Option<String> {
     }
 }
 
-fn print_history(history: &Value) -> Result<(), Exit> {
+fn print_config_history(history: &Value) -> Result<(), Exit> {
     let past = array_or_empty(&history["changes"]).iter().map(|past| {
         let [change, summary] = ["change", "what"].map(|name| past[name].to_string());
         let ago = format_optional_duration(past["age_ms"].as_u64());

@@ -5,9 +5,9 @@
 //! cluster without a leader. The exit code is 1 for warnings too, or no scheduled job would notice
 //! them.
 
-use crate::args::ViewArgs;
+use crate::args::ServiceOutputArgs;
 use crate::output::exit::Exit;
-use crate::output::print::{OutputFormat, print_line, safe_text};
+use crate::output::print::{OutputFormat, print_line, terminal_safe_text};
 use crate::output::suggested_commands;
 use crate::output::table::{TextColor, colorize};
 use clap::Args;
@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use std::path::PathBuf;
 
 mod checks;
-mod collect;
+mod collect_state;
 mod preflight;
 
 /// The longest normal sync. A slower disk is a slow one, or other programs use it.
@@ -33,7 +33,7 @@ pub(crate) struct DoctorArgs {
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     #[command(flatten)]
-    view: ViewArgs,
+    view: ServiceOutputArgs,
 }
 
 /// The result of one check.
@@ -92,12 +92,12 @@ impl Check {
     }
 
     fn with_fix(mut self, act: impl Into<String>) -> Self {
-        self.act = suggested_commands::complete_commands(&act.into());
+        self.act = suggested_commands::complete_commands_in_message(&act.into());
         self
     }
 
     /// The problems, or this good result if there are none.
-    fn unless_problems(self, problems: impl IntoIterator<Item = Self>) -> Vec<Self> {
+    fn or_problems(self, problems: impl IntoIterator<Item = Self>) -> Vec<Self> {
         let all = Vec::from_iter(problems);
         if all.is_empty() { vec![self] } else { all }
     }
@@ -113,7 +113,7 @@ fn slow_disk_warning(group: &'static str, summary: String) -> Check {
 pub(crate) async fn run(doctor: &DoctorArgs) -> Result<(), Exit> {
     let checks = match &doctor.config {
         Some(file) => preflight::run_checks(file).await,
-        None => collect::check_cluster(&doctor.view.service).await,
+        None => collect_state::check_cluster(&doctor.view.service).await,
     };
     match doctor.view.output {
         OutputFormat::Table => print_checks(&checks)?,
@@ -138,7 +138,7 @@ fn print_checks(checks: &[Check]) -> Result<(), Exit> {
     for check in checks {
         if check.group != group {
             group = check.group;
-            print_line(colorize(group, TextColor::Head))?;
+            print_line(colorize(group, TextColor::Header))?;
         }
         let (sign, tone) = match check.state {
             Severity::Good => ("✓ ok", TextColor::Good),
@@ -146,10 +146,13 @@ fn print_checks(checks: &[Check]) -> Result<(), Exit> {
             Severity::Wrong => ("✗ wrong", TextColor::Bad),
         };
         let sign = colorize(&format!("{sign:<9}"), tone);
-        print_line(format!("  {sign}  {}", safe_text(&check.what)))?;
+        print_line(format!("  {sign}  {}", terminal_safe_text(&check.what)))?;
         for (word, text) in [("why", &check.why), ("do", &check.act)] {
             if !text.is_empty() {
-                print_line(format!("             {word:<3}  {}", safe_text(text)))?;
+                print_line(format!(
+                    "             {word:<3}  {}",
+                    terminal_safe_text(text)
+                ))?;
             }
         }
     }

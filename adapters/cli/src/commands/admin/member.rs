@@ -1,14 +1,15 @@
 //! `member`: lists, adds, changes and removes the servers of the cluster.
 
-use crate::args::{ConfigEditArgs, MemberArgs, MemberCommand, ServiceArgs, ViewArgs};
+use crate::args::{ConfigEditArgs, MemberArgs, MemberCommand, ServiceArgs, ServiceOutputArgs};
 use crate::commands::admin::config::{
-    MEMBER_COLUMNS, change_and_print, member_row, print_change, send_change, split_settings,
+    MEMBER_COLUMNS, change_config_and_print, member_row, print_config_change, send_config_change,
+    split_settings,
 };
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::credentials;
 use crate::connect::http::{self, HttpRequest};
 use crate::output::exit::{Code, Exit};
-use crate::output::json::str_or_empty;
+use crate::output::json_fields::str_or_empty;
 use crate::output::print::{self, OutputFormat, array_or_empty};
 use crate::output::table::TablePrinter;
 use join_command::{JoinCommand, tls_invitation};
@@ -16,7 +17,7 @@ use serde_json::Value;
 use std::time::Duration;
 use tenure_core::base::limits::DISK_TIMEOUT;
 use tenure_core::base::time::HostTime;
-use tenure_core::base::values::{Invitation, ParsedDuration};
+use tenure_core::base::value_parsers::{Invitation, ParsedDuration};
 use tenure_core::config::ChangeConflict;
 use tenure_rt::clock;
 use tenure_server::client::fetch_text;
@@ -44,17 +45,19 @@ pub(crate) async fn run(verb: &MemberCommand) -> Result<(), Exit> {
         MemberCommand::Ls(view) => list_members(view).await,
         MemberCommand::Transfer { id, service } => transfer_leader(*id, service).await,
         MemberCommand::Set { id, edit } => {
-            change_and_print("PATCH", &format!("/v1/members/{id}"), edit).await
+            change_config_and_print("PATCH", &format!("/v1/members/{id}"), edit).await
         }
-        MemberCommand::Add(edit) => add("/v1/members", split_settings(&edit.settings)?, edit).await,
+        MemberCommand::Add(edit) => {
+            add_member("/v1/members", split_settings(&edit.settings)?, edit).await
+        }
         MemberCommand::Replace { id, edit } => {
             replace::replace(*id, edit).await?;
-            recommend_rotation(*id, &edit.service).await;
+            recommend_token_key_rotation(*id, &edit.service).await;
             Ok(())
         }
         MemberCommand::Remove(one) => {
-            print_change(&remove(one.id, one.expect, &one.service).await?)?;
-            recommend_rotation(one.id, &one.service).await;
+            print_config_change(&remove_member(one.id, one.expect, &one.service).await?)?;
+            recommend_token_key_rotation(one.id, &one.service).await;
             Ok(())
         }
         MemberCommand::Promote { one, quorum_only } => {
@@ -77,19 +80,21 @@ pub(crate) async fn run(verb: &MemberCommand) -> Result<(), Exit> {
             settings,
             count,
             service,
-        } => invite(split_settings(settings)?, *count, service).await,
+        } => issue_invitations(split_settings(settings)?, *count, service).await,
         MemberCommand::Uninvite { hash, service } => {
             // A hash has 64 digits too, so only the printed form shows that this is the secret.
             let is_secret = hash.contains('_') && Invitation::parse(hash).is_some();
             let field = if is_secret { "secret" } else { "secret_hash" };
             let form = vec![(field, hash.as_str())];
-            print_change(&send_change("POST", "/v1/members:uninvite", form, None, service).await?)
+            print_config_change(
+                &send_config_change("POST", "/v1/members:uninvite", form, None, service).await?,
+            )
         }
     }
 }
 
 /// Recommends a new token key, because a removed server knew the old one.
-async fn recommend_rotation(gone: u64, service: &ServiceArgs) {
+async fn recommend_token_key_rotation(gone: u64, service: &ServiceArgs) {
     let at = http::discover_addresses(service).await.unwrap_or_default();
     for http in at {
         // Only servers with TLS have a certificate.
@@ -106,14 +111,18 @@ async fn recommend_rotation(gone: u64, service: &ServiceArgs) {
 
 /// Prints invitations. With TLS one is all that a new machine needs, so this prints the command that
 /// joins it.
-async fn invite(form: Vec<(&str, &str)>, count: u8, service: &ServiceArgs) -> Result<(), Exit> {
-    warn_of_bare_ttl(&form);
+async fn issue_invitations(
+    form: Vec<(&str, &str)>,
+    count: u8,
+    service: &ServiceArgs,
+) -> Result<(), Exit> {
+    warn_of_unitless_ttl(&form);
     let addresses = http::discover_addresses(service).await?;
     let at = [addresses.first().map_or("HOST:7600", String::as_str)];
     let mut has_tls = true;
     for _ in 0..count {
         let invited =
-            send_change("POST", "/v1/members:invite", form.clone(), None, service).await?;
+            send_config_change("POST", "/v1/members:invite", form.clone(), None, service).await?;
         let secret = str_or_empty(&invited["secret"]);
         has_tls = tls_invitation(secret).is_some();
         match has_tls {
@@ -132,9 +141,9 @@ async fn invite(form: Vec<(&str, &str)>, count: u8, service: &ServiceArgs) -> Re
 }
 
 /// Removes a member. If `members_min` prevents that, the error says what to do.
-async fn remove(id: u64, expect: Option<u64>, service: &ServiceArgs) -> Result<Value, Exit> {
+async fn remove_member(id: u64, expect: Option<u64>, service: &ServiceArgs) -> Result<Value, Exit> {
     let path = format!("/v1/members/{id}");
-    let removed = send_change("DELETE", &path, Vec::new(), expect, service).await;
+    let removed = send_config_change("DELETE", &path, Vec::new(), expect, service).await;
     let too_few = ChangeConflict::MembersMin.to_string();
     if !removed
         .as_ref()
@@ -152,7 +161,7 @@ async fn remove(id: u64, expect: Option<u64>, service: &ServiceArgs) -> Result<V
 }
 
 /// Warns about a `ttl` without a unit, which counts milliseconds.
-fn warn_of_bare_ttl(form: &[(&str, &str)]) {
+fn warn_of_unitless_ttl(form: &[(&str, &str)]) {
     let ttls = form.iter().filter(|(name, _)| *name == "ttl");
     let spans = ttls.filter_map(|(_, ttl)| ParsedDuration::parse(ttl).ok());
     for ms in spans
@@ -165,7 +174,7 @@ fn warn_of_bare_ttl(form: &[(&str, &str)]) {
 
 async fn change_member(one: &MemberArgs, verb: &str, form: Vec<(&str, &str)>) -> Result<(), Exit> {
     let path = format!("/v1/members/{}{verb}", one.id);
-    print_change(&send_change("POST", &path, form, one.expect, &one.service).await?)
+    print_config_change(&send_config_change("POST", &path, form, one.expect, &one.service).await?)
 }
 
 async fn transfer_leader(to: Option<u64>, service: &ServiceArgs) -> Result<(), Exit> {
@@ -203,7 +212,7 @@ async fn wait_for_new_leader(
     while !is_done(now) {
         if clock::now() >= check_at {
             if clock::now() >= end || !is_leader_unsettled(service, now).await {
-                return Err(Exit::refused(failed_transfer_message(to, now)));
+                return Err(Exit::refused(leader_transfer_error_text(to, now)));
             }
             check_at = clock::now().plus(TRANSFER_TIMEOUT);
         }
@@ -227,8 +236,7 @@ async fn fetch_leader(service: &ServiceArgs) -> Result<Option<u64>, Exit> {
     Ok(http::get(service, "/v1/cluster").await?["leader"].as_u64())
 }
 
-/// The message for a transfer that failed.
-fn failed_transfer_message(to: Option<u64>, now: Option<u64>) -> String {
+fn leader_transfer_error_text(to: Option<u64>, now: Option<u64>) -> String {
     match (now, to) {
         (None, _) => "there is no leader: try again once a server leads".to_owned(),
         (Some(now), None) => format!("server {now} still leads: no other server can take over"),
@@ -241,9 +249,13 @@ fn failed_transfer_message(to: Option<u64>, now: Option<u64>) -> String {
 }
 
 /// Adds a server, and says how to start it.
-async fn add(path: &str, form: Vec<(&str, &str)>, edit: &ConfigEditArgs) -> Result<(), Exit> {
-    let added = send_change("POST", path, form, edit.expect, &edit.service).await?;
-    print_change(&added)?;
+async fn add_member(
+    path: &str,
+    form: Vec<(&str, &str)>,
+    edit: &ConfigEditArgs,
+) -> Result<(), Exit> {
+    let added = send_config_change("POST", path, form, edit.expect, &edit.service).await?;
+    print_config_change(&added)?;
     let id = &added["id"];
     let before = match added["already"] == true {
         true => "It was already added. ",
@@ -255,8 +267,10 @@ async fn add(path: &str, form: Vec<(&str, &str)>, edit: &ConfigEditArgs) -> Resu
 }
 
 /// Prints each member with its state, and the leader.
-async fn list_members(ViewArgs { service, output }: &ViewArgs) -> Result<(), Exit> {
-    let members = http::read_config(service, "/v1/members").await?;
+async fn list_members(
+    ServiceOutputArgs { service, output }: &ServiceOutputArgs,
+) -> Result<(), Exit> {
+    let members = http::fetch_shared_config(service, "/v1/members").await?;
     if *output == OutputFormat::Json {
         return print::print_line(members);
     }

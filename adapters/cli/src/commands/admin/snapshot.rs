@@ -1,6 +1,6 @@
 //! `tenure snapshot`: saves a backup of the cluster, and checks one.
 
-use crate::args::{ViewArgs, parse_duration, path_parser};
+use crate::args::{ServiceOutputArgs, parse_duration, path_parser};
 use crate::connect::http;
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{OutputFormat, join_with, print_line, print_lines};
@@ -11,7 +11,7 @@ use std::fs::File;
 use std::io::{self, IsTerminal as _, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tenure_server::backup::{Backup, OfflineBackupError, has_other_content, save_from_data_dir};
+use tenure_server::backup::{Backup, OfflineBackupError, is_non_backup_file, save_from_data_dir};
 
 /// What an operator must keep beside a backup.
 const KEEP_THE_KEY: &str = "\
@@ -49,7 +49,7 @@ pub(crate) struct SaveArgs {
     #[arg(long, value_name = "DIR", value_parser = path_parser(), conflicts_with = "root")]
     data: Option<PathBuf>,
     #[command(flatten)]
-    view: ViewArgs,
+    view: ServiceOutputArgs,
 }
 
 /// The arguments of `snapshot status`.
@@ -94,7 +94,7 @@ pub(crate) async fn run(command: &SnapshotCommand) -> Result<(), Exit> {
         SnapshotCommand::SetAge(SetAgeArgs { file, age }) => {
             let old = Backup::read(file).map_err(Exit::refused)?;
             let backup =
-                write_backup_file(file, async |to| Ok(old.copy_with_age(*age, to))).await?;
+                write_backup_file(file, async |to| Ok(old.copy_backdated(*age, to))).await?;
             print_line(format!("taken {}", backup.created_at()))
         }
     }
@@ -133,7 +133,7 @@ async fn write_backup_file(
         let message = format!("{}: expected the name of a regular file", file.display());
         return Err(Exit::usage(message));
     }
-    if old.is_some() && has_other_content(file).map_err(&failed)? {
+    if old.is_some() && is_non_backup_file(file).map_err(&failed)? {
         let message = format!("{} is not a backup, and is not replaced", file.display());
         return Err(Exit::usage(message));
     }
@@ -142,7 +142,7 @@ async fn write_backup_file(
     let mut unfinished = tempfile::NamedTempFile::new_in(folder).map_err(&failed)?;
     write(unfinished.as_file_mut()).await?.map_err(&failed)?;
     unfinished.as_file().sync_all().map_err(&failed)?;
-    let backup = Backup::read_open(unfinished.as_file(), file).map_err(Exit::refused)?;
+    let backup = Backup::read_from_file(unfinished.as_file(), file).map_err(Exit::refused)?;
     unfinished
         .persist(file)
         .map_err(|failure| failed(failure.error))?;
@@ -161,7 +161,7 @@ async fn save_to_stdout(args: &SaveArgs) -> Result<Backup, Exit> {
     let memory = memfd_create("backup", MemfdFlags::CLOEXEC).map_err(io::Error::from)?;
     let mut memory = File::from(memory);
     download_backup(args, &mut memory).await??;
-    let backup = Backup::read_open(&memory, &args.file).map_err(Exit::refused)?;
+    let backup = Backup::read_from_file(&memory, &args.file).map_err(Exit::refused)?;
     memory.rewind()?;
     let written = io::copy(&mut memory, &mut out).and_then(|_| out.flush());
     written.map_err(Exit::with_subject(Code::System, "standard output"))?;
@@ -189,7 +189,7 @@ fn describe_backup(backup: &Backup, output: OutputFormat) -> Vec<String> {
     let (taken, fence, losses) = (
         backup.created_at(),
         backup.highest_fence(),
-        backup.restore_losses(),
+        backup.restore_loss_warnings(),
     );
     if output == OutputFormat::Json {
         let mut json = json!({
@@ -199,13 +199,13 @@ fn describe_backup(backup: &Backup, output: OutputFormat) -> Vec<String> {
             "fence": fence.get(),
             "losses": losses,
         });
-        for (kind, count) in backup.counts() {
+        for (kind, count) in backup.record_counts() {
             json[kind] = count.into();
         }
         return vec![json.to_string()];
     }
     let counts = backup
-        .counts()
+        .record_counts()
         .map(|(kind, count)| format!("{kind} {count}"));
     let mut report = vec![
         format!("cluster {cluster}   taken {taken}   index {index}   fence {fence}"),

@@ -55,20 +55,19 @@ pub(crate) async fn run(words: &TokenKeyArgs) -> Result<(), Exit> {
         (true, ..) => RotationStep::Add,
         (_, true, _) => RotationStep::Swap,
         (.., true) => RotationStep::Drop,
-        _ => return create(&words.file),
+        _ => return create_token_key_file(&words.file),
     };
     let next = step.check_is_next(&words.file).map_err(Exit::config)?;
     if let Some(name) = next.as_ref().filter(|_| !words.lose_locks) {
-        check_servers_ready(step, name, &words.service).await?;
+        check_ready_for_rotation(step, name, &words.service).await?;
     }
     step.apply(&words.file).map_err(Exit::config)?;
-    print::print_line(suggested_commands::complete_commands(step_done_message(
-        step,
-        next.is_some(),
-    )))
+    print::print_line(suggested_commands::complete_commands_in_message(
+        rotation_step_message(step, next.is_some()),
+    ))
 }
 
-fn create(file: &Path) -> Result<(), Exit> {
+fn create_token_key_file(file: &Path) -> Result<(), Exit> {
     if let Some(verb) = file.to_str().filter(|word| VERBS.contains(word)) {
         return Err(Exit::usage(format!(
             "token-key has no subcommand `{verb}`: see `tenure token-key --help`. To create a key in a file of that name, write ./{verb}"
@@ -76,13 +75,13 @@ fn create(file: &Path) -> Result<(), Exit> {
     }
     token_key::generate(file).map_err(Exit::config)?;
     let file = file.display().to_string();
-    let file = print::safe_text(&file);
+    let file = print::terminal_safe_text(&file);
     eprintln!("tenure: created a token key in {file}. Keep it secret: it gives full access");
     Ok(())
 }
 
 /// What happened, and what is next.
-const fn step_done_message(step: RotationStep, has_changed: bool) -> &'static str {
+const fn rotation_step_message(step: RotationStep, has_changed: bool) -> &'static str {
     match step {
         RotationStep::Add | RotationStep::Swap if !has_changed => {
             "This step was already applied to the file. `tenure doctor` names the servers that lack the newest file"
@@ -104,7 +103,7 @@ const fn step_done_message(step: RotationStep, has_changed: bool) -> &'static st
 }
 
 /// Checks that no client would lose a lock by this step. `name` is the ID of the keys in the file.
-async fn check_servers_ready(
+async fn check_ready_for_rotation(
     step: RotationStep,
     name: &str,
     service: &ServiceArgs,
@@ -129,13 +128,13 @@ async fn check_servers_ready(
         let reason = format!("server {} can't be reached ({reason})", server.id);
         return Err(refused(reason));
     }
-    let needs = |(id, status)| not_ready_reason(step, name, id, status);
+    let needs = |(id, status)| rotation_blocker(step, name, id, status);
     if let Some(reason) = servers.up_servers().find_map(needs) {
         return Err(refused(reason));
     }
     if step == RotationStep::Drop {
         let users = http::get(service, "/v1/users").await.map_err(unasked)?;
-        let users = users_with_old_keys(&users);
+        let users = users_with_old_api_keys(&users);
         if !users.is_empty() {
             let reason = format!("these users need new API keys: {}", users.join(", "));
             return Err(refused(reason));
@@ -145,7 +144,7 @@ async fn check_servers_ready(
 }
 
 /// Why a server is not ready for this step.
-fn not_ready_reason(
+fn rotation_blocker(
     step: RotationStep,
     name: &str,
     id: u64,
@@ -170,7 +169,7 @@ fn not_ready_reason(
 }
 
 /// The users who have API keys, but none that names the new authority.
-fn users_with_old_keys(users: &Value) -> Vec<&str> {
+fn users_with_old_api_keys(users: &Value) -> Vec<&str> {
     let users = array_or_empty(&users["users"]).iter();
     let users = users.filter(|user| {
         let keys = array_or_empty(&user["api_keys"]).iter();
@@ -182,7 +181,7 @@ fn users_with_old_keys(users: &Value) -> Vec<&str> {
 
 #[cfg(test)]
 mod tests {
-    use super::{not_ready_reason, step_done_message, users_with_old_keys};
+    use super::{rotation_blocker, rotation_step_message, users_with_old_api_keys};
     use crate::connect::cluster_status::ReportedStatus;
     use serde_json::json;
     use tenure_server::token_key::RotationStep;
@@ -193,7 +192,8 @@ mod tests {
             let status = json!({ "token_key": token_key, "older_tokens": older_tokens });
             serde_json::from_value::<ReportedStatus>(status).expect("it is one")
         };
-        let reason = |step, status| not_ready_reason(step, "new+old", 3, &status).unwrap_or_default();
+        let reason =
+            |step, status| rotation_blocker(step, "new+old", 3, &status).unwrap_or_default();
         for step in [RotationStep::Swap, RotationStep::Drop] {
             let other = reason(step, status("old+new", Some(0)));
             assert!(
@@ -221,12 +221,12 @@ mod tests {
             { "user": "dan", "api_keys": [{ "old": true }, { "old": false }] },
             { "user": "ops*", "api_keys": [] },
         ]});
-        assert_eq!(users_with_old_keys(&users), ["ann"]);
+        assert_eq!(users_with_old_api_keys(&users), ["ann"]);
     }
 
     #[test]
     fn a_key_is_gone_only_if_there_was_one() {
-        assert!(step_done_message(RotationStep::Drop, true).contains("is gone"));
-        assert!(step_done_message(RotationStep::Drop, false).contains("nothing changed"));
+        assert!(rotation_step_message(RotationStep::Drop, true).contains("is gone"));
+        assert!(rotation_step_message(RotationStep::Drop, false).contains("nothing changed"));
     }
 }

@@ -67,7 +67,7 @@ async fn print_once(mut looker: ClusterSampler) -> Result<(), Exit> {
     picture.update(looker.sample(lines).await);
     clock::sleep(RATE_WINDOW).await;
     picture.update(looker.sample(lines).await);
-    if let Some(problem) = picture.problem.take() {
+    if let Some(problem) = picture.error.take() {
         return Err(problem);
     }
     print::print_lines(picture.render(width, lines.into()))
@@ -83,13 +83,13 @@ async fn run_full_screen(looker: ClusterSampler) -> io::Result<()> {
         let (width, height) = screen::terminal_size();
         let mut lines = picture.render(Some(width), height.saturating_sub(1).into());
         lines.resize(height.saturating_sub(1).into(), String::new());
-        lines.push(picture.key_help_line(width));
+        lines.push(picture.keyboard_help_line(width));
         screen.draw(&lines)?;
         select! { biased;
             () = stop.recv() => return Ok(()),
             event = screen.next_action() => match event {
                 Some(UserAction::Sort(sort)) => picture.sort = sort,
-                Some(UserAction::Drawn) => {}
+                Some(UserAction::Redraw) => {}
                 Some(UserAction::Quit) | None => return Ok(()),
             },
             (looker, seen) = &mut looking => {
@@ -132,7 +132,7 @@ impl ClusterSampler {
         let stale = servers.as_ref().is_some_and(|it| it.leader().is_none());
         let locks = &self.locks;
         let query = format!("{locks}?sort=waiting%28%29&limit={limit}&stale={stale}");
-        let get = async |query: &str| http::get_at(&self.addresses, TIMEOUT, query).await;
+        let get = async |query: &str| http::get_from_any(&self.addresses, TIMEOUT, query).await;
         let page = match get(&format!("{query}&reserved=true")).await {
             // Servers of version 0.1 do not know this parameter.
             Err(exit) if exit.code == Code::Usage => get(&query).await?,
@@ -144,10 +144,10 @@ impl ClusterSampler {
             queues: if stale {
                 Vec::new()
             } else {
-                self.fetch_queues().await
+                self.fetch_work_queues().await
             },
             servers,
-            when,
+            sampled_at: when,
         })
     }
 
@@ -158,7 +158,7 @@ impl ClusterSampler {
         }
         match ClusterState::fetch(&self.addresses).await {
             Ok(servers) => {
-                self.rank_servers(&servers);
+                self.sort_server_addresses(&servers);
                 Ok(Some(servers))
             }
             Err(exit) if exit.code == Code::NotPermitted => {
@@ -171,7 +171,7 @@ impl ClusterSampler {
 
     /// The work queues, the deepest first. Empty if no server lists them, since servers of an
     /// earlier version have none.
-    async fn fetch_queues(&self) -> Vec<QueueView> {
+    async fn fetch_work_queues(&self) -> Vec<QueueView> {
         let seen = clock::timeout(TIMEOUT, self.client.list_queues(Paging::default())).await;
         let seen = seen.and_then(Result::ok);
         let mut queues = seen.map_or_else(Vec::new, |seen| seen.value.rows);
@@ -181,7 +181,7 @@ impl ClusterSampler {
 
     /// Sorts the servers: the leader first, then by what they have applied, and unreachable ones
     /// last. Behind a load balancer, their own addresses are left out.
-    fn rank_servers(&mut self, servers: &ClusterState) {
+    fn sort_server_addresses(&mut self, servers: &ClusterState) {
         let is_own = |at: &String| servers.servers.iter().any(|server| server.http == *at);
         let is_first_own = self.addresses.first().is_some_and(is_own);
         if *self.is_behind_balancer.get_or_insert(!is_first_own) && !is_first_own {

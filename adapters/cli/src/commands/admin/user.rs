@@ -1,10 +1,12 @@
 //! `user`: manages users, their API keys and their permissions.
 
-use crate::args::{ServiceArgs, ViewArgs, parse_duration};
-use crate::commands::admin::config::{fetch_and_print, format_change, print_change, send_change};
+use crate::args::{ServiceArgs, ServiceOutputArgs, parse_duration};
+use crate::commands::admin::config::{
+    fetch_and_print_config, format_config_change, print_config_change, send_config_change,
+};
 use crate::connect::http::{self, percent_encode};
 use crate::output::exit::{Code, Exit};
-use crate::output::json::str_or_empty;
+use crate::output::json_fields::str_or_empty;
 use crate::output::print;
 use clap::{Args, Subcommand};
 use serde_json::Value;
@@ -15,10 +17,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_server::console::shell_quote;
 
-pub(crate) use explain::explain;
+pub(crate) use explain_rights::explain;
 pub(crate) use list::whoami;
 
-mod explain;
+mod explain_rights;
 mod list;
 
 /// The subcommands of `user`.
@@ -36,7 +38,7 @@ Examples:
   tenure user allow ci 'lock deploy/*' --max-locks 100   # repeat a permission to change its limits")]
 pub(crate) enum UserCommand {
     /// List the users and their permissions.
-    Ls(ViewArgs),
+    Ls(ServiceOutputArgs),
     /// Add a user, and print the API key. The key is shown only once.
     Add {
         /// Name of the user.
@@ -49,7 +51,7 @@ pub(crate) enum UserCommand {
         #[arg(long, conflicts_with = "allow")]
         admin: bool,
         #[command(flatten)]
-        key: NewKeyArgs,
+        key: NewApiKeyArgs,
         #[command(flatten)]
         service: ServiceArgs,
     },
@@ -59,7 +61,7 @@ pub(crate) enum UserCommand {
         #[arg(value_name = "USER")]
         name: String,
         #[command(flatten)]
-        key: NewKeyArgs,
+        key: NewApiKeyArgs,
         /// Invalidate the user's other API keys at once.
         #[arg(long)]
         only: bool,
@@ -89,9 +91,8 @@ pub(crate) enum UserCommand {
     Disallow(RightArgs),
 }
 
-/// The options of a new API key.
 #[derive(Debug, Args)]
-pub(crate) struct NewKeyArgs {
+pub(crate) struct NewApiKeyArgs {
     /// Lifetime of the API key. Default: a year.
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     ttl: Option<Duration>,
@@ -115,7 +116,7 @@ pub(crate) struct RightArgs {
 
 pub(crate) async fn run(verb: &UserCommand) -> Result<(), Exit> {
     match verb {
-        UserCommand::Ls(view) => fetch_and_print(view, "/v1/users", list::print_users).await,
+        UserCommand::Ls(view) => fetch_and_print_config(view, "/v1/users", list::print_users).await,
         UserCommand::Add {
             name,
             allow,
@@ -134,7 +135,7 @@ pub(crate) async fn run(verb: &UserCommand) -> Result<(), Exit> {
                     .into_iter()
                     .flat_map(|right| right_form_fields(right, service)),
             );
-            request_api_key("/v1/users", form, key, service).await?;
+            issue_and_print_api_key("/v1/users", form, key, service).await?;
             allow_extra_rights(name, allow, service).await
         }
         UserCommand::Key {
@@ -144,12 +145,12 @@ pub(crate) async fn run(verb: &UserCommand) -> Result<(), Exit> {
             service,
         } => {
             let form = only.then_some(("only", "true"));
-            let path = format!("{}:key", user_path(name));
-            request_api_key(&path, form.into_iter().collect(), key, service).await
+            let path = format!("{}:key", user_url_path(name));
+            issue_and_print_api_key(&path, form.into_iter().collect(), key, service).await
         }
-        UserCommand::Rm { name, service } => {
-            print_change(&send_change("DELETE", &user_path(name), Vec::new(), None, service).await?)
-        }
+        UserCommand::Rm { name, service } => print_config_change(
+            &send_config_change("DELETE", &user_url_path(name), Vec::new(), None, service).await?,
+        ),
         UserCommand::Allow {
             given,
             max_locks,
@@ -157,14 +158,14 @@ pub(crate) async fn run(verb: &UserCommand) -> Result<(), Exit> {
         } => {
             let limits = [("max_locks", max_locks), ("rate", rate)];
             change_right(given, "allow", &limits).await?;
-            warn_if_unknown(given).await;
+            warn_if_unknown_user(given).await;
             Ok(())
         }
         UserCommand::Disallow(given) => change_right(given, "disallow", &[]).await,
     }
 }
 
-fn user_path(name: &str) -> String {
+fn user_url_path(name: &str) -> String {
     format!("/v1/users/{}", percent_encode(name))
 }
 
@@ -180,13 +181,17 @@ async fn change_right(
     verb: &str,
     limits: &[(&str, &Option<String>)],
 ) -> Result<(), Exit> {
-    let path = format!("{}:{verb}", user_path(&of.name));
+    let path = format!("{}:{verb}", user_url_path(&of.name));
     let mut form = right_form_fields(&of.right, &of.service);
     for (name, limit) in limits {
         form.extend(limit.as_deref().map(|limit| (*name, limit)));
     }
-    let change = format_change(&send_change("POST", &path, form, None, &of.service).await?);
-    let (name, right) = (print::safe_text(&of.name), print::safe_text(&of.right));
+    let change =
+        format_config_change(&send_config_change("POST", &path, form, None, &of.service).await?);
+    let (name, right) = (
+        print::terminal_safe_text(&of.name),
+        print::terminal_safe_text(&of.right),
+    );
     print::print_line(format!("{change}   {verb}ed for {name}: {right}"))
 }
 
@@ -196,9 +201,9 @@ async fn allow_extra_rights(
     rights: impl Iterator<Item = &str>,
     service: &ServiceArgs,
 ) -> Result<(), Exit> {
-    let path = format!("{}:allow", user_path(name));
+    let path = format!("{}:allow", user_url_path(name));
     for right in rights {
-        if let Err(mut exit) = send_change(
+        if let Err(mut exit) = send_config_change(
             "POST",
             &path,
             right_form_fields(right, service),
@@ -209,7 +214,7 @@ async fn allow_extra_rights(
         {
             exit.message = format!(
                 "user {name} was added, but without '{}' and the permissions after it; add them with `tenure user allow`: {exit}",
-                print::safe_text(right)
+                print::terminal_safe_text(right)
             );
             return Err(exit);
         }
@@ -219,7 +224,7 @@ async fn allow_extra_rights(
 
 /// Warns of a permission for a user without an API key, whose name may be mistyped. Patterns and
 /// the users of outside certificates need no key.
-async fn warn_if_unknown(of: &RightArgs) {
+async fn warn_if_unknown_user(of: &RightArgs) {
     let name = of.name.split('+').next().unwrap_or_default();
     if name.ends_with('*') || name.starts_with("cert:") {
         return;
@@ -237,16 +242,16 @@ async fn warn_if_unknown(of: &RightArgs) {
     }
 }
 
-async fn request_api_key(
+async fn issue_and_print_api_key(
     path: &str,
     mut form: Vec<(&str, &str)>,
-    key: &NewKeyArgs,
+    key: &NewApiKeyArgs,
     service: &ServiceArgs,
 ) -> Result<(), Exit> {
     let ttl = key.ttl.map(|ttl| format!("{}ms", ttl.as_millis()));
     form.extend(ttl.as_deref().map(|ttl| ("ttl", ttl)));
     form.extend(key.cert.is_some().then_some(("certificate", "true")));
-    let added = send_change("POST", path, form, None, service);
+    let added = send_config_change("POST", path, form, None, service);
     let added = match &key.cert {
         Some(file) => save_certificate(file, added).await?,
         None => added.await?,
@@ -258,7 +263,7 @@ async fn request_api_key(
         );
     }
     match key.cert {
-        Some(_) => print_change(&added),
+        Some(_) => print_config_change(&added),
         None => print::print_line(str_or_empty(&added["api_key"])),
     }
 }

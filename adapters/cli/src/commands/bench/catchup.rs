@@ -39,13 +39,13 @@ const STOP: usize = PHASES.len();
 pub(super) struct CatchUpReport {
     clients: u32,
     /// How many slots the follower was behind when it was started again.
-    behind: u64,
-    lasted: [Duration; STOP],
+    lag_slots: u64,
+    durations: [Duration; STOP],
     samples: [Samples; STOP],
 }
 
 pub(super) async fn measure(bench: &BenchArgs) -> Result<CatchUpReport, Exit> {
-    let mut own = LocalCluster::start_for_faults(bench, "--catch-up").await?;
+    let mut own = LocalCluster::start_for_fault_injection(bench, "--catch-up").await?;
     let leader = own.wait_for_leader().await?;
     let away = (leader + 1) % own.server_count();
     let mut stay = own.endpoints(ClientProtocol::Native);
@@ -53,7 +53,7 @@ pub(super) async fn measure(bench: &BenchArgs) -> Result<CatchUpReport, Exit> {
     let phase = Arc::new(AtomicUsize::new(0));
     let each = HELD / bench.clients;
     let fill = |number| {
-        spawn(connect_and_hold(
+        spawn(connect_and_hold_locks(
             number,
             each,
             stay[number as usize % stay.len()],
@@ -70,8 +70,8 @@ pub(super) async fn measure(bench: &BenchArgs) -> Result<CatchUpReport, Exit> {
         |at: usize| Samples::merge_sorted(noted.iter_mut().map(|one| take(&mut one[at])));
     Ok(CatchUpReport {
         clients: bench.clients,
-        behind,
-        lasted,
+        lag_slots: behind,
+        durations: lasted,
         samples: std::array::from_fn(of_phase),
     })
 }
@@ -109,7 +109,7 @@ async fn run_phases(
     let behind = applied(leader).await?.saturating_sub(had);
     next();
     // Does not wait here for the server: the clients run on this thread and would stop.
-    own.restart(away)?;
+    own.restart_server(away)?;
     let caught_up = wait_until_caught_up(endpoints[leader], endpoints[away]);
     show_elapsed("Measuring while the follower catches up", caught_up).await?;
     next();
@@ -156,7 +156,7 @@ async fn wait_until_caught_up(leader: SocketAddr, away: SocketAddr) -> Result<()
 }
 
 /// Connects a client that holds its part of the locks.
-async fn connect_and_hold(
+async fn connect_and_hold_locks(
     number: u32,
     count: u32,
     endpoint: SocketAddr,
@@ -189,7 +189,7 @@ async fn run_client(
 impl CatchUpReport {
     fn rows(&self) -> impl Iterator<Item = (&str, f64, [f64; 5])> {
         PHASES.into_iter().enumerate().map(|(at, name)| {
-            let (seconds, samples) = (self.lasted[at].as_secs_f64(), &self.samples[at]);
+            let (seconds, samples) = (self.durations[at].as_secs_f64(), &self.samples[at]);
             let ms = |permille| samples.acquire_quantile_ms(permille);
             let rate = f64::from(samples.count()) / seconds.max(0.001);
             (name, seconds, [rate, ms(500), ms(990), ms(999), ms(1000)])
@@ -207,13 +207,13 @@ impl BenchResult for CatchUpReport {
             )
         };
         let rows: Vec<String> = self.rows().map(row).collect();
-        let (clients, behind, rows) = (self.clients, self.behind, rows.join(","));
+        let (clients, behind, rows) = (self.clients, self.lag_slots, rows.join(","));
         format!("{{\"clients\":{clients},\"held\":{HELD},\"behind_slots\":{behind},{rows}}}\n")
     }
 
     /// The result as a table with a row for each phase.
     fn to_table(&self) -> String {
-        let (clients, behind) = (self.clients, self.behind);
+        let (clients, behind) = (self.clients, self.lag_slots);
         let mut text = format!("{clients} clients, {HELD} locks held, {behind} slots behind\n");
         text += "follower      seconds  cycles/s   p50_ms   p99_ms  p999_ms  worst_ms\n";
         for (name, seconds, [rate, p50, p99, p999, worst]) in self.rows() {
@@ -238,8 +238,8 @@ mod tests {
         samples[2].record(us(1500), us(3000));
         let report = CatchUpReport {
             clients: 2,
-            behind: 9,
-            lasted: [Duration::from_secs(1); STOP],
+            lag_slots: 9,
+            durations: [Duration::from_secs(1); STOP],
             samples,
         };
         let table = report.to_table();

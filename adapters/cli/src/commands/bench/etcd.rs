@@ -85,7 +85,7 @@ pub(super) struct GatewayClient {
     conn: HttpConnection,
     host: String,
     /// The name of the lock and the lease, as JSON.
-    wanted: String,
+    lock_body: String,
 }
 
 impl GatewayClient {
@@ -101,12 +101,20 @@ impl GatewayClient {
             format!("{name:0>NAME_LETTERS$}"),
         );
         let lock_body = format!(r#"{{"name":"{name}","lease":"{lease}"}}"#);
-        Ok(Self { conn, host, wanted: lock_body })
+        Ok(Self {
+            conn,
+            host,
+            lock_body,
+        })
     }
 
     /// Takes and releases the client's lock. Returns the time at which it held the lock.
     pub(super) async fn lock_and_release(&mut self) -> io::Result<HostTime> {
-        let Self { conn, host, wanted: lock_body } = self;
+        let Self {
+            conn,
+            host,
+            lock_body,
+        } = self;
         let key = json_text_field(&post(conn, host, "/v3/lock/lock", lock_body).await?, "key")?;
         let held = clock::now();
         let key = format!(r#"{{"key":"{key}"}}"#);

@@ -33,23 +33,23 @@ pub(super) struct FailoverReport {
 }
 
 pub(super) async fn measure(bench: &BenchArgs, times: u16) -> Result<FailoverReport, Exit> {
-    let mut own = LocalCluster::start_for_faults(bench, "--failover").await?;
+    let mut own = LocalCluster::start_for_fault_injection(bench, "--failover").await?;
     Ok(FailoverReport {
         servers: own.server_count(),
         killed: repeat_measurement("Killing the leader", times, async || {
-            fail_leader(&mut own, Signal::KILL).await
+            measure_leader_failover(&mut own, Signal::KILL).await
         })
         .await?,
         stopped: repeat_measurement("Stopping the leader", times, async || {
-            fail_leader(&mut own, Signal::STOP).await
+            measure_leader_failover(&mut own, Signal::STOP).await
         })
         .await?,
         follower_killed: repeat_measurement("Killing a follower", times, async || {
-            fail_follower(&mut own, Signal::KILL).await
+            measure_follower_failure(&mut own, Signal::KILL).await
         })
         .await?,
         follower_stopped: repeat_measurement("Stopping a follower", times, async || {
-            fail_follower(&mut own, Signal::STOP).await
+            measure_follower_failure(&mut own, Signal::STOP).await
         })
         .await?,
     })
@@ -69,7 +69,7 @@ async fn repeat_measurement(
 }
 
 /// Measures one failover, after `fault` has killed or stopped the leader.
-async fn fail_leader(own: &mut LocalCluster, fault: Signal) -> Result<Duration, Exit> {
+async fn measure_leader_failover(own: &mut LocalCluster, fault: Signal) -> Result<Duration, Exit> {
     let leader = own.wait_for_leader().await?;
     let other = (leader + 1) % own.server_count();
     let endpoint = own.endpoints(ClientProtocol::Native)[other];
@@ -84,7 +84,7 @@ async fn fail_leader(own: &mut LocalCluster, fault: Signal) -> Result<Duration, 
         .map_err(no_service_error)?
         .since(begin);
     match fault {
-        Signal::KILL => own.restart(leader)?,
+        Signal::KILL => own.restart_server(leader)?,
         _ => own.servers[leader].signal(Signal::CONT)?,
     }
     own.servers[leader].wait_until_follower()?;
@@ -92,18 +92,18 @@ async fn fail_leader(own: &mut LocalCluster, fault: Signal) -> Result<Duration, 
 }
 
 /// Measures the longest cycle after `fault` has killed or stopped the follower with the lowest number.
-async fn fail_follower(own: &mut LocalCluster, fault: Signal) -> Result<Duration, Exit> {
+async fn measure_follower_failure(own: &mut LocalCluster, fault: Signal) -> Result<Duration, Exit> {
     clock::sleep(SETTLE).await;
     let leader = own.wait_for_leader().await?;
     let follower = usize::from(leader == 0);
     let endpoint = own.endpoints(ClientProtocol::Native)[leader];
     let client = NativeClient::connect(endpoint, "bench/failover").await;
     let mut client = client.map_err(no_service_error)?;
-    longest_cycle(&mut client).await?;
+    measure_longest_lock_cycle(&mut client).await?;
     own.servers[follower].signal(fault)?;
-    let took = longest_cycle(&mut client).await?;
+    let took = measure_longest_lock_cycle(&mut client).await?;
     if fault == Signal::KILL {
-        own.restart(follower)?;
+        own.restart_server(follower)?;
         own.servers[follower].wait_until_follower()?;
     } else {
         own.servers[follower].signal(Signal::CONT)?;
@@ -111,7 +111,7 @@ async fn fail_follower(own: &mut LocalCluster, fault: Signal) -> Result<Duration
     Ok(took)
 }
 
-async fn longest_cycle(client: &mut NativeClient) -> Result<Duration, Exit> {
+async fn measure_longest_lock_cycle(client: &mut NativeClient) -> Result<Duration, Exit> {
     let mut longest = Duration::ZERO;
     for _ in 0..CYCLES {
         let begin = clock::now();

@@ -114,7 +114,7 @@ impl ForeignCluster {
 impl BenchServers for ForeignCluster {
     fn target(&self, speaks: ClientProtocol) -> Target {
         Target {
-            speaks,
+            protocol: speaks,
             endpoints: (0..self.count)
                 .map(|server| self.client_address(server))
                 .collect(),
@@ -127,7 +127,7 @@ impl BenchServers for ForeignCluster {
         Ok(true)
     }
 
-    fn usage(&self) -> Result<ResourceUsage, Exit> {
+    fn resource_usage(&self) -> Result<ResourceUsage, Exit> {
         let mut total = ResourceUsage::default();
         for ChildGuard(child) in &self.processes {
             total = total.plus(&ResourceUsage::from_process(

@@ -6,7 +6,8 @@ use super::http_client::HttpConnection;
 use super::local_cluster::{LocalCluster, TIMEOUT};
 use super::paired_runs::Comparison;
 use super::{
-    BenchArgs, BenchServers as _, ClientProtocol, measure_servers, no_service_error, turn_label,
+    BenchArgs, BenchServers as _, ClientProtocol, measure_own_servers, no_service_error,
+    progress_label,
 };
 use crate::output::exit::Exit;
 use std::io;
@@ -37,32 +38,32 @@ pub(super) async fn measure(bench: &BenchArgs) -> Result<Comparison, Exit> {
     let mut holder = HttpConnection::connect(at)
         .await
         .map_err(no_service_error)?;
-    let take = stream_request("POST", &format!("/v1/locks/{LOCK}?ttl=none"), at);
+    let take = event_stream_request("POST", &format!("/v1/locks/{LOCK}?ttl=none"), at);
     holder.call(&[&take]).await.map_err(no_service_error)?;
     let (mut rounds, mut first) = (Vec::new(), None);
     for round in 1..=bench.rounds {
-        let turns = SIDES.map(|side| turn_label(bench, round, side));
+        let turns = SIDES.map(|side| progress_label(bench, round, side));
         let alone =
-            measure_servers(bench, ClientProtocol::from_args(bench), &own, &turns[0]).await?;
-        let before = own.usage()?.rss_bytes;
+            measure_own_servers(bench, ClientProtocol::from_args(bench), &own, &turns[0]).await?;
+        let before = own.resource_usage()?.rss_bytes;
         let wait = |number| format!("/v1/locks/{LOCK}?holder=waiter-{number}&wait=1h");
         let waiting = open_connections(waiters, at, "POST", wait)
             .await
             .map_err(no_service_error)?;
         wait_until_queued(waiters, at).await?;
-        let between = own.usage()?.rss_bytes;
-        let listening = start_listeners(listeners, at)
+        let between = own.resource_usage()?.rss_bytes;
+        let listening = start_event_listeners(listeners, at)
             .await
             .map_err(no_service_error)?;
-        let after = own.usage()?.rss_bytes;
+        let after = own.resource_usage()?.rss_bytes;
         // Later rounds reuse the memory of earlier ones, so only the first shows how much each
         // takes.
         first.get_or_insert((
-            growth_per_client(waiters, before, between),
-            growth_per_client(listeners, between, after),
+            memory_growth_per_client(waiters, before, between),
+            memory_growth_per_client(listeners, between, after),
         ));
         let beside =
-            measure_servers(bench, ClientProtocol::from_args(bench), &own, &turns[1]).await?;
+            measure_own_servers(bench, ClientProtocol::from_args(bench), &own, &turns[1]).await?;
         drop((waiting, listening));
         wait_until_queued(0, at).await?;
         rounds.push(vec![alone, beside]);
@@ -72,7 +73,7 @@ pub(super) async fn measure(bench: &BenchArgs) -> Result<Comparison, Exit> {
         clients: bench.clients,
         sides: SIDES.into(),
         rounds,
-        beside: vec![
+        extras: vec![
             ("waiters", waiters as u64),
             ("bytes_a_waiter", a_waiter),
             ("listeners", listeners as u64),
@@ -81,12 +82,11 @@ pub(super) async fn measure(bench: &BenchArgs) -> Result<Comparison, Exit> {
     })
 }
 
-fn growth_per_client(count: usize, before: u64, after: u64) -> u64 {
+fn memory_growth_per_client(count: usize, before: u64, after: u64) -> u64 {
     after.saturating_sub(before) / count.max(1) as u64
 }
 
-/// A request that accepts an event stream.
-fn stream_request(method: &str, target: &str, at: SocketAddr) -> String {
+fn event_stream_request(method: &str, target: &str, at: SocketAddr) -> String {
     let accept = "Accept: text/event-stream";
     format!("{method} {target} HTTP/1.1\r\nHost: {at}\r\n{accept}\r\nContent-Length: 0\r\n\r\n")
 }
@@ -101,7 +101,7 @@ async fn open_connections(
     let mut all = Vec::with_capacity(count);
     for number in 0..count {
         let mut one = HttpConnection::connect(at).await?;
-        one.send(&[&stream_request(method, &target(number), at)])
+        one.send(&[&event_stream_request(method, &target(number), at)])
             .await?;
         all.push(one);
     }
@@ -110,7 +110,7 @@ async fn open_connections(
 
 /// Makes `count` clients follow events: half of them those of the lock, and half those of its whole
 /// folder, which costs a server more.
-async fn start_listeners(count: usize, at: SocketAddr) -> io::Result<Vec<HttpConnection>> {
+async fn start_event_listeners(count: usize, at: SocketAddr) -> io::Result<Vec<HttpConnection>> {
     let of = ["lock=crowd/one", "prefix=crowd/"];
     let events = |number: usize| format!("/v1/events?{}", of[number % 2]);
     let mut all = open_connections(count, at, "GET", events).await?;
@@ -125,7 +125,7 @@ async fn wait_until_queued(count: usize, at: SocketAddr) -> Result<(), Exit> {
     let mut conn = HttpConnection::connect(at)
         .await
         .map_err(no_service_error)?;
-    let request = stream_request("GET", &format!("/v1/locks/{LOCK}"), at);
+    let request = event_stream_request("GET", &format!("/v1/locks/{LOCK}"), at);
     let expected = format!("\"waiting\":{count}}}");
     let until = clock::now().plus(TIMEOUT);
     while clock::now() < until {

@@ -4,7 +4,7 @@ use super::native_client::NativeClient;
 use super::resource_usage::{ResourceUsage, ServerCounters};
 use super::warm_up::WarmUp;
 use super::{BenchArgs, BenchServers, ClientProtocol, Target};
-use crate::commands::serve::dev_cluster::{DevCluster, THIS_PROGRAM, ensure_shared_key};
+use crate::commands::serve::dev_cluster::{DevCluster, THIS_PROGRAM, ensure_shared_token_key};
 use crate::output::exit::{Code, Exit};
 use rustix::process::{Pid, Signal, kill_process};
 use std::cell::Cell;
@@ -38,7 +38,7 @@ pub(super) struct LocalCluster {
 pub(super) struct ServerProcess {
     member: u16,
     process: ChildGuard,
-    said: mpsc::Receiver<String>,
+    status_lines: mpsc::Receiver<String>,
     /// Whether the server last reported that it leads.
     leads: Cell<bool>,
 }
@@ -51,16 +51,16 @@ pub(super) struct TempFolder(pub(super) PathBuf);
 
 impl LocalCluster {
     pub(super) async fn start(bench: &BenchArgs) -> Result<Self, Exit> {
-        Self::start_program(bench, "bench", THIS_PROGRAM.as_ref(), false).await
+        Self::start_with_program(bench, "bench", THIS_PROGRAM.as_ref(), false).await
     }
 
     pub(super) async fn start_with_tls(bench: &BenchArgs) -> Result<Self, Exit> {
-        Self::start_program(bench, "bench-tls", THIS_PROGRAM.as_ref(), true).await
+        Self::start_with_program(bench, "bench-tls", THIS_PROGRAM.as_ref(), true).await
     }
 
     /// Starts servers of another build of Tenure.
     pub(super) async fn start_other_build(bench: &BenchArgs, program: &Path) -> Result<Self, Exit> {
-        let started = Self::start_program(bench, "bench-other", program, false).await;
+        let started = Self::start_with_program(bench, "bench-other", program, false).await;
         started.map_err(|exit| {
             Exit::with_subject(Code::Config, format!("--against {}", program.display()))(
                 exit.message,
@@ -69,7 +69,10 @@ impl LocalCluster {
     }
 
     /// Starts servers for the measurement of `option`, in which one of them fails.
-    pub(super) async fn start_for_faults(bench: &BenchArgs, option: &str) -> Result<Self, Exit> {
+    pub(super) async fn start_for_fault_injection(
+        bench: &BenchArgs,
+        option: &str,
+    ) -> Result<Self, Exit> {
         if bench.servers < 3 {
             let message = format!("{option} needs at least three servers");
             return Err(Exit::usage(message));
@@ -77,7 +80,7 @@ impl LocalCluster {
         Self::start(bench).await
     }
 
-    async fn start_program(
+    async fn start_with_program(
         bench: &BenchArgs,
         name: &str,
         program: &Path,
@@ -85,7 +88,7 @@ impl LocalCluster {
     ) -> Result<Self, Exit> {
         let name = format!("tenure-{name}-{}", std::process::id());
         let folder = TempFolder(bench.data.join(name));
-        ensure_shared_key(&folder.0)?;
+        ensure_shared_token_key(&folder.0)?;
         let no_ports = || Exit::system("no free ports on 127.0.0.1 between 20000 and 30000");
         let dev = DevCluster {
             data: folder.0.clone(),
@@ -110,7 +113,7 @@ impl LocalCluster {
         };
         for server in &own.servers {
             let knows = |line: &str| line == "leads" || line.starts_with("follows");
-            server.wait_for_report(|line| knows(line).then_some(()))?;
+            server.wait_for_status_line(|line| knows(line).then_some(()))?;
         }
         let at = own.endpoints(ClientProtocol::Native)[0];
         let by = (&own.dialer, &ApiKey::default());
@@ -155,7 +158,7 @@ impl LocalCluster {
     }
 
     /// Starts a killed server again. Does not wait for it.
-    pub(super) fn restart(&mut self, index: usize) -> Result<(), Exit> {
+    pub(super) fn restart_server(&mut self, index: usize) -> Result<(), Exit> {
         let member = self.servers[index].member;
         self.servers[index] = ServerProcess::start(&self.program, &self.dev, member)?;
         Ok(())
@@ -177,7 +180,7 @@ impl LocalCluster {
 impl BenchServers for LocalCluster {
     fn target(&self, speaks: ClientProtocol) -> Target {
         Target {
-            speaks,
+            protocol: speaks,
             endpoints: self.endpoints(speaks),
             dialer: self.dialer.clone(),
             api_key: ApiKey::default(),
@@ -199,8 +202,10 @@ impl BenchServers for LocalCluster {
         files.any(|file| file.path().extension().is_some_and(|it| it == "new"))
     }
 
-    fn usage(&self) -> Result<ResourceUsage, Exit> {
-        let add = |total: ResourceUsage, server: &ServerProcess| Ok(total.plus(&server.usage()?));
+    fn resource_usage(&self) -> Result<ResourceUsage, Exit> {
+        let add = |total: ResourceUsage, server: &ServerProcess| {
+            Ok(total.plus(&server.resource_usage()?))
+        };
         self.servers.iter().try_fold(ResourceUsage::default(), add)
     }
 }
@@ -217,24 +222,24 @@ impl ServerProcess {
         Ok(Self {
             member,
             process: ChildGuard(child),
-            said: status_lines,
+            status_lines,
             leads: Cell::new(false),
         })
     }
 
     /// Reads the server's reports until `find` returns a value.
-    fn wait_for_report<T>(&self, find: impl Fn(&str) -> Option<T>) -> Result<T, Exit> {
+    fn wait_for_status_line<T>(&self, find: impl Fn(&str) -> Option<T>) -> Result<T, Exit> {
         loop {
             let silent = |_| Exit::system("a server of the benchmark does not answer");
-            let line = self.said.recv_timeout(TIMEOUT).map_err(silent)?;
-            self.on_report(&line);
+            let line = self.status_lines.recv_timeout(TIMEOUT).map_err(silent)?;
+            self.on_status_line(&line);
             if let Some(found) = find(&line) {
                 return Ok(found);
             }
         }
     }
 
-    fn on_report(&self, line: &str) {
+    fn on_status_line(&self, line: &str) {
         if line == "leads" {
             self.leads.set(true);
         } else if line == "looks" || line.starts_with("follows") {
@@ -243,13 +248,15 @@ impl ServerProcess {
     }
 
     fn is_leader(&self) -> bool {
-        self.said.try_iter().for_each(|line| self.on_report(&line));
+        self.status_lines
+            .try_iter()
+            .for_each(|line| self.on_status_line(&line));
         self.leads.get()
     }
 
     /// Blocks this thread until the server follows a leader.
     pub(super) fn wait_until_follower(&self) -> Result<(), Exit> {
-        self.wait_for_report(|line| line.starts_with("follows").then_some(()))
+        self.wait_for_status_line(|line| line.starts_with("follows").then_some(()))
     }
 
     pub(super) fn signal(&self, signal: Signal) -> Result<(), Exit> {
@@ -260,10 +267,10 @@ impl ServerProcess {
         if let Some(mut stdin) = self.process.0.stdin.as_ref() {
             stdin.write_all(b"counters\n")?;
         }
-        self.wait_for_report(ServerCounters::parse)
+        self.wait_for_status_line(ServerCounters::parse)
     }
 
-    fn usage(&self) -> Result<ResourceUsage, Exit> {
+    fn resource_usage(&self) -> Result<ResourceUsage, Exit> {
         Ok(ResourceUsage::from_process(
             self.process.0.id(),
             &self.counters()?,

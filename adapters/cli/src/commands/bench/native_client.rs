@@ -41,7 +41,7 @@ impl NativeClient {
         let mut conn = BenchConnection::connect(dialer, endpoint).await?;
         if !api_key.is_empty() {
             let id = RequestId::new(1);
-            conn.caller.authenticate(id, api_key, &mut conn.output);
+            conn.codec.authenticate(id, api_key, &mut conn.output);
             match conn.read_final_answer().await? {
                 ServerMessage::Authenticated { .. } => {}
                 message => return Err(unexpected_answer(&message)),
@@ -107,7 +107,7 @@ impl NativeClient {
 /// A connection with one request at a time.
 struct BenchConnection {
     stream: Stream,
-    caller: ClientConnection,
+    codec: ClientConnection,
     input: BytesMut,
     output: BytesMut,
     session: Option<SessionId>,
@@ -119,7 +119,7 @@ impl BenchConnection {
     async fn connect(dialer: &Dialer, endpoint: SocketAddr) -> io::Result<Self> {
         let mut conn = Self {
             stream: dialer.connect(endpoint).await?,
-            caller: ClientConnection::default(),
+            codec: ClientConnection::default(),
             input: BytesMut::new(),
             output: BytesMut::new(),
             session: None,
@@ -143,7 +143,7 @@ impl BenchConnection {
                 done_through: RequestSeq::new(self.seq - 1),
             };
         }
-        self.caller
+        self.codec
             .write_request(id, &client, request, &mut self.output);
         self.read_final_answer().await
     }
@@ -163,7 +163,7 @@ impl BenchConnection {
 
     async fn read_message(&mut self) -> io::Result<ServerMessage> {
         loop {
-            let response = self.caller.read_response(&mut self.input);
+            let response = self.codec.read_response(&mut self.input);
             if let Some(response) = response.map_err(io::Error::other)? {
                 return Ok(response.message);
             }

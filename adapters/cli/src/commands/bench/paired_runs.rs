@@ -2,7 +2,8 @@
 
 use super::local_cluster::TIMEOUT;
 use super::{
-    BenchArgs, BenchResult, BenchServers, ClientProtocol, Measurement, measure_servers, turn_label,
+    BenchArgs, BenchResult, BenchServers, ClientProtocol, Measurement, measure_own_servers,
+    progress_label,
 };
 use crate::output::exit::Exit;
 use crate::output::print::join_with;
@@ -18,8 +19,7 @@ pub(super) struct Comparison {
     pub(super) sides: Vec<&'static str>,
     /// In each round a measurement of each side.
     pub(super) rounds: Vec<Vec<Measurement>>,
-    /// Further results.
-    pub(super) beside: Vec<(&'static str, u64)>,
+    pub(super) extras: Vec<(&'static str, u64)>,
 }
 
 /// Measures these sides. Each has a name, the protocol of its clients, and its servers.
@@ -32,7 +32,13 @@ pub(super) async fn measure_in_turns(
         let mut round = Vec::new();
         for (side, speaks, servers) in sides {
             round.push(
-                measure_servers(bench, *speaks, *servers, &turn_label(bench, number, side)).await?,
+                measure_own_servers(
+                    bench,
+                    *speaks,
+                    *servers,
+                    &progress_label(bench, number, side),
+                )
+                .await?,
             );
             // Otherwise the next side would share the disk with this one.
             let until = clock::now().plus(TIMEOUT);
@@ -46,21 +52,21 @@ pub(super) async fn measure_in_turns(
         clients: bench.clients,
         sides: sides.iter().map(|(name, ..)| *name).collect(),
         rounds,
-        beside: Vec::new(),
+        extras: Vec::new(),
     })
 }
 
 /// Cycles per second, the median and the 99th percentile of the acquires in milliseconds, and the
 /// CPU time of all servers for a cycle in microseconds.
 const FIGURES: [&str; 4] = ["cycles_per_s", "p50_ms", "p99_ms", "cpu_us"];
-type Figures = [f64; FIGURES.len()];
+type RunMetrics = [f64; FIGURES.len()];
 
-fn compute_figures(counted: &Measurement) -> Figures {
+fn compute_run_metrics(counted: &Measurement) -> RunMetrics {
     let ms = |permille| counted.samples.acquire_quantile_ms(permille);
     let cycles = f64::from(counted.samples.count());
     let cpu_us = counted.usage.cpu.as_secs_f64() * 1e6 / cycles;
     [
-        cycles / counted.took.as_secs_f64(),
+        cycles / counted.elapsed.as_secs_f64(),
         ms(500),
         ms(990),
         cpu_us,
@@ -76,8 +82,7 @@ fn format_decimal(figure: f64, decimals: usize, otherwise: &str) -> String {
 }
 
 impl Comparison {
-    /// For each figure its median over the rounds.
-    fn median(&self, of: impl Fn(&[Measurement]) -> Figures) -> Figures {
+    fn median_over_rounds(&self, of: impl Fn(&[Measurement]) -> RunMetrics) -> RunMetrics {
         std::array::from_fn(|figure| {
             let mut all: Vec<f64> = self.rounds.iter().map(|round| of(round)[figure]).collect();
             all.sort_by(f64::total_cmp);
@@ -85,16 +90,16 @@ impl Comparison {
         })
     }
 
-    fn median_of_side(&self, side: usize) -> Figures {
-        self.median(|round| compute_figures(&round[side]))
+    fn median_of_side(&self, side: usize) -> RunMetrics {
+        self.median_over_rounds(|round| compute_run_metrics(&round[side]))
     }
 
     /// The median of the ratios of two sides within one round.
-    fn median_ratio(&self, dividend: usize, divisor: usize) -> Figures {
-        self.median(|round| {
+    fn median_ratio(&self, dividend: usize, divisor: usize) -> RunMetrics {
+        self.median_over_rounds(|round| {
             let (dividend, divisor) = (
-                compute_figures(&round[dividend]),
-                compute_figures(&round[divisor]),
+                compute_run_metrics(&round[dividend]),
+                compute_run_metrics(&round[divisor]),
             );
             std::array::from_fn(|figure| dividend[figure] / divisor[figure])
         })
@@ -122,7 +127,7 @@ impl BenchResult for Comparison {
         let (clients, rounds) = (self.clients, self.rounds.len());
         let mut text = format!("{{\"clients\":{clients},\"rounds\":{rounds}");
         for (at, figure) in FIGURES.iter().enumerate() {
-            let member = |(name, figures): &(String, Figures)| {
+            let member = |(name, figures): &(String, RunMetrics)| {
                 format!("\"{name}\":{}", format_decimal(figures[at], 3, "null"))
             };
             text += &format!(
@@ -130,7 +135,7 @@ impl BenchResult for Comparison {
                 join_with(columns.iter().map(member), ",")
             );
         }
-        for (name, value) in &self.beside {
+        for (name, value) in &self.extras {
             text += &format!(",\"{name}\":{value}");
         }
         text + "}\n"
@@ -143,12 +148,12 @@ impl BenchResult for Comparison {
             format!("{name:<34}{}\n", join_with(cells, ""))
         };
         let mut text = row("", &FIGURES.map(str::to_owned));
-        let mut line = |name: &str, figures: Figures| {
+        let mut line = |name: &str, figures: RunMetrics| {
             text += &row(name, &figures.map(|figure| format_decimal(figure, 2, "-")));
         };
         for round in &self.rounds {
             for (side, counted) in self.sides.iter().zip(round) {
-                line(side, compute_figures(counted));
+                line(side, compute_run_metrics(counted));
             }
         }
         for (side, name) in self.sides.iter().enumerate() {
@@ -164,7 +169,7 @@ impl BenchResult for Comparison {
                 self.median_ratio(0, side),
             );
         }
-        for (name, value) in &self.beside {
+        for (name, value) in &self.extras {
             text += &row(name, &[value.to_string()]);
         }
         text
@@ -184,7 +189,7 @@ mod tests {
         let mut samples = Samples::default();
         samples.record(Duration::from_millis(ms), Duration::from_millis(ms));
         Measurement {
-            took: Duration::from_millis(ms),
+            elapsed: Duration::from_millis(ms),
             samples,
             usage: ResourceUsage::default(),
         }
@@ -199,7 +204,7 @@ mod tests {
             rounds: rounds
                 .map(|(one, other)| vec![one_cycle_measurement(one), one_cycle_measurement(other)])
                 .into(),
-            beside: vec![("waiters", 7)],
+            extras: vec![("waiters", 7)],
         };
         let expected = "\"p50_ms\":{\"alone\":20.000,\"beside_the_crowd\":20.000,\"ratio\":1.000,";
         assert!(turns.to_json().contains(expected), "{}", turns.to_json());
@@ -227,7 +232,7 @@ mod tests {
                 one_cycle_measurement(50),
                 one_cycle_measurement(5),
             ]],
-            beside: Vec::new(),
+            extras: Vec::new(),
         };
         let json: serde_json::Value = serde_json::from_str(&turns.to_json()).unwrap();
         let expected = serde_json::json!({

@@ -53,14 +53,14 @@ pub(super) struct RunReport {
     pub(super) clients: u32,
     pub(super) protocol: &'static str,
     pub(super) mode: &'static str,
-    pub(super) counted: Measurement,
+    pub(super) measurement: Measurement,
     pub(super) cold_start: Option<Duration>,
 }
 
 impl RunReport {
     fn fields(&self) -> Vec<(&'static str, String)> {
-        let (samples, usage) = (&self.counted.samples, &self.counted.usage);
-        let seconds = self.counted.took.as_secs_f64();
+        let (samples, usage) = (&self.measurement.samples, &self.measurement.usage);
+        let seconds = self.measurement.elapsed.as_secs_f64();
         let (acquires, cycles) = (&samples.acquires, &samples.cycles);
         let count = f64::from(samples.count().max(1));
         let rate = f64::from(samples.count()) / seconds;
@@ -140,8 +140,8 @@ mod tests {
             clients: 2,
             protocol: "native",
             mode: "cycle",
-            counted: Measurement {
-                took: Duration::from_secs(1),
+            measurement: Measurement {
+                elapsed: Duration::from_secs(1),
                 samples,
                 usage: ResourceUsage {
                     cpu: Duration::from_micros(20),

@@ -1,6 +1,6 @@
 //! Starts and reaps child processes.
 
-use super::process_tree::is_blocked;
+use super::process_tree::is_signal_blocked;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, WaitOptions, WaitStatus, getpid, set_child_subreaper, wait};
 use std::io;
@@ -29,7 +29,7 @@ pub(super) fn set_process_name(name: &str) {
 }
 
 /// Makes this process the parent of each descendant that loses its own.
-pub(super) fn adopt_orphans() -> io::Result<()> {
+pub(super) fn become_subreaper() -> io::Result<()> {
     Ok(set_child_subreaper(Some(getpid()))?)
 }
 
@@ -53,7 +53,7 @@ impl ChildReaper {
     pub(super) fn watch() -> io::Result<Self> {
         Ok(Self {
             sigchld: Signals::listen([Signal::CHILD.as_raw()])?,
-            is_sigchld_blocked: is_blocked(Signal::CHILD),
+            is_sigchld_blocked: is_signal_blocked(Signal::CHILD),
         })
     }
 

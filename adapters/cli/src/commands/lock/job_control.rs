@@ -25,7 +25,7 @@ impl ShellJob {
 
     /// Whether a process is in the job's process group. An interactive shell moves to its own.
     pub(super) fn contains(&self, process: &Process) -> bool {
-        process.group() == self.wrapper.group()
+        process.process_group_id() == self.wrapper.process_group_id()
     }
 
     pub(super) fn signal_wrapper(&self, signal: Signal) {
@@ -64,9 +64,9 @@ impl ShellJob {
         let number = |group: Pid| Some(group.as_raw_nonzero().get());
         if let Some(before) = self.foreground.take()
             && !self.contains(command)
-            && command.group() == number(before)
+            && command.process_group_id() == number(before)
             && let Ok(terminal) = File::open("/dev/tty")
-            && tcgetpgrp(&terminal).is_ok_and(|now| self.wrapper.group() == number(now))
+            && tcgetpgrp(&terminal).is_ok_and(|now| self.wrapper.process_group_id() == number(now))
             && let Err(error) = tcsetpgrp(&terminal, before)
         {
             tracing::debug!(%error, "the command can't get the terminal back");

@@ -5,18 +5,18 @@
 //! no process of the command is left.
 
 use super::children::set_process_name;
-use super::messages::{CommandResult, CommandStart};
+use super::ipc_messages::{CommandResult, CommandStart};
 use super::process_tree::descendant_of_other_user;
 use super::supervisor::sleep_until;
 use super::supervisor_handle::SupervisorHandle;
-use super::{at_least, signals};
+use super::{min_hold_time, signals};
 use crate::args::{ClaimArgs, LockArgs, RunArgs, Ttl, holder_name};
 use crate::commands::acquire::{build_lock_request, report_acquire_result};
 use crate::connect::client::{NOTICE_DELAY, client_options};
-use crate::connect::grant_end;
+use crate::connect::lock_loss_reason;
 use crate::output::exit::{Code, Exit};
 use crate::output::log;
-use crate::output::print::{format_holders, join_with, safe_text};
+use crate::output::print::{format_holders, join_with, terminal_safe_text};
 use rustix::process::{Pid, getppid, setsid};
 use std::convert::Infallible;
 use std::future::pending;
@@ -54,7 +54,7 @@ pub(super) async fn run_with_supervisor(
     run: &RunArgs,
     hold: impl AsyncFnOnce(Pid, &mut SupervisorHandle) -> Result<(), Exit>,
 ) -> Result<u8, Exit> {
-    drop(signals::listen()?);
+    drop(signals::listen_for_forwarded()?);
     set_process_name("lock-keeper");
     let orphaned = || Exit::system("the process that started this one has ended");
     let wrapper = getppid().ok_or_else(orphaned)?;
@@ -83,7 +83,7 @@ async fn hold_lock(
     };
     let mut request = build_lock_request(&client, &lock.claim, holder);
     if let Some(time) = lock.at_least {
-        request = request.ttl(at_least::effective_ttl(time, lock.claim.ttl)?);
+        request = request.ttl(min_hold_time::effective_ttl(time, lock.claim.ttl)?);
     }
     let dry_run = request.clone().wait(wait);
     let request = match lock.grace {
@@ -91,7 +91,7 @@ async fn hold_lock(
         None => request,
     };
     let outcome = select! { biased;
-        never = print_holder(dry_run, &lock.claim) => match never {},
+        never = print_holder_while_waiting(dry_run, &lock.claim) => match never {},
         outcome = request.wait(wait).acquire() => outcome,
         result = supervisor.wait_until_finished() => {
             close_client(client).await; // leaves the queue
@@ -110,7 +110,7 @@ async fn hold_lock(
     }
     let mut guard = report_acquire_result(&client, outcome, &lock.claim).await?;
     let start = CommandStart::default();
-    let mut command = GuardedCommand::start(&mut guard, supervisor, start, terminate_margin(lock));
+    let mut command = GuardedCommand::start(&mut guard, supervisor, start, sigterm_margin(lock));
     command.expires = lock.claim.expires.is_some();
     let result = command.wait().await;
     // If an operator revoked the lock, it is released as soon as the command has ended.
@@ -122,7 +122,7 @@ async fn hold_lock(
         true => Duration::ZERO,
         false => keep_until.since(clock::now()),
     };
-    result.and(release(guard, client, rest).await)
+    result.and(release_or_let_expire(guard, client, rest).await)
 }
 
 /// Whether a quiet cron job is skipped. It has no message then, since cron would mail it.
@@ -149,22 +149,22 @@ pub(super) async fn close_client(client: Client) {
 }
 
 /// How long before the deadline the command is asked to end.
-fn terminate_margin(lock: &LockArgs) -> Duration {
+fn sigterm_margin(lock: &LockArgs) -> Duration {
     match (lock.claim.expires, lock.claim.ttl) {
         (Some(ttl), _) | (None, Ttl::Lease(ttl)) => {
-            margin_for_ttl(ttl.min(lock.grace.unwrap_or(ttl)))
+            sigterm_margin_for_ttl(ttl.min(lock.grace.unwrap_or(ttl)))
         }
         (None, Ttl::None) => Duration::ZERO,
     }
 }
 
 /// How long before the end of a lease with this ttl the command is asked to end.
-pub(super) fn margin_for_ttl(ttl: Duration) -> Duration {
+pub(super) fn sigterm_margin_for_ttl(ttl: Duration) -> Duration {
     TERMINATE_MARGIN_MAX.min(ttl / 4)
 }
 
 /// Prints which client holds the lock, if it is not granted soon.
-async fn print_holder(request: LockRequest, claim: &ClaimArgs) -> Infallible {
+async fn print_holder_while_waiting(request: LockRequest, claim: &ClaimArgs) -> Infallible {
     clock::sleep(NOTICE_DELAY).await;
     let explain = async |request: LockRequest| request.explain().await.map(|seen| seen.value);
     let Ok(Explained::Wait { by, .. }) = explain(request.clone()).await else {
@@ -187,7 +187,7 @@ async fn print_holder(request: LockRequest, claim: &ClaimArgs) -> Infallible {
             ([], [], Some(_)) => "a permit of a limit".to_owned(),
             (_, _, Some(_)) => "one of its locks or limits".to_owned(),
         };
-        let (holder, fence) = (safe_text(&by.holder), by.fence);
+        let (holder, fence) = (terminal_safe_text(&by.holder), by.fence);
         eprintln!("tenure: waiting for {subject}, held by {holder} under fence {fence}");
     }
     pending().await
@@ -265,7 +265,7 @@ impl<'a> GuardedCommand<'a> {
                 news = self.guard.changed() => match news {
                     GrantEvent::Until(known) => {
                         until = known;
-                        self.warn_of_other_user();
+                        self.warn_if_unkillable();
                     }
                     GrantEvent::Revoked { until: known, last } => {
                         until = Some(known);
@@ -275,7 +275,7 @@ impl<'a> GuardedCommand<'a> {
                         }
                     }
                     GrantEvent::Jeopardy => eprintln!("tenure: no server answers; the lock may be lost"),
-                    GrantEvent::Lost(loss) => return Err(self.kill(format!("the lock was lost: {loss}")).await),
+                    GrantEvent::Lost(loss) => return Err(self.kill_after_lock_loss(format!("the lock was lost: {loss}")).await),
                 },
                 () = lease_clock::sleep_until(terminate_at) => {
                     let late = lease_clock::now().since(terminate_at);
@@ -285,11 +285,11 @@ impl<'a> GuardedCommand<'a> {
                         _ = self.supervisor.wait_until_finished() => {}
                         () = lease_clock::sleep_until(subtract_margin(until, self.margin / 2)) => {}
                     }
-                    return Err(self.kill(self.termination_reason(late)).await);
+                    return Err(self.kill_after_lock_loss(self.termination_reason(late)).await);
                 }
                 () = sleep_until(check_user_at) => {
                     check_user_at = HostTime::MAX;
-                    self.warn_of_other_user();
+                    self.warn_if_unkillable();
                 }
             }
         }
@@ -309,8 +309,7 @@ impl<'a> GuardedCommand<'a> {
         format!("{reason}; the command was stopped before another client could get the lock")
     }
 
-    /// Kills the command, since its lock is lost or may be.
-    async fn kill(&mut self, reason: String) -> Exit {
+    async fn kill_after_lock_loss(&mut self, reason: String) -> Exit {
         let message = match &*self.supervisor.kill_command().await {
             [] => reason,
             left => format!(
@@ -322,7 +321,7 @@ impl<'a> GuardedCommand<'a> {
     }
 
     /// Warns once if this process may have no right to end the command.
-    fn warn_of_other_user(&mut self) {
+    fn warn_if_unkillable(&mut self) {
         if !self.has_warned_of_other_user
             && let Some(process) = descendant_of_other_user()
         {
@@ -335,15 +334,15 @@ impl<'a> GuardedCommand<'a> {
 }
 
 /// Releases the lock, or lets it expire after `rest`. Fails if the lock was lost before.
-async fn release(guard: Guard, client: Client, rest: Duration) -> Result<(), Exit> {
+async fn release_or_let_expire(guard: Guard, client: Client, rest: Duration) -> Result<(), Exit> {
     let (key, fence) = (guard.grant().key().clone(), guard.fence());
     let had_ended = match rest.is_zero() {
         true => guard.release().await,
-        false => at_least::let_lock_expire(guard, &client, rest).await,
+        false => min_hold_time::let_lock_expire(guard, &client, rest).await,
     };
     let lost = match had_ended {
         Ok(false) => None,
-        Ok(true) => grant_end::find_loss_reason(&client, key, fence).await,
+        Ok(true) => lock_loss_reason::find_loss_reason(&client, key, fence).await,
         Err(error) => {
             eprintln!("tenure: the lock was not released: {error}");
             None

@@ -39,13 +39,14 @@ impl fmt::Display for Process {
 impl Process {
     /// This process.
     pub(super) fn current() -> io::Result<Self> {
-        let process = ProcStat::read("self").and_then(|stat| Self::new(stat, namespace_depth()));
+        let process =
+            ProcStat::read("self").and_then(|stat| Self::new(stat, pid_namespace_depth()));
         process.ok_or_else(|| io::Error::other("/proc does not show this process: mount /proc"))
     }
 
     /// The child of this process with this number.
     pub(super) fn find_child(pid: Pid) -> Option<Self> {
-        match namespace_depth() {
+        match pid_namespace_depth() {
             0 => Self::new(ProcStat::read(pid)?, 0),
             _ => descendants().into_iter().find(|it| it.has_pid(pid)),
         }
@@ -54,7 +55,7 @@ impl Process {
     fn new(stat: ProcStat, depth: usize) -> Option<Self> {
         let pid = match depth {
             0 => stat.entry,
-            _ => status_number(stat.entry, "NSpid", depth)?,
+            _ => proc_status_number(stat.entry, "NSpid", depth)?,
         };
         let (entry, name) = (stat.entry, stat.name);
         Some(Self { entry, pid, name })
@@ -71,10 +72,10 @@ impl Process {
 
     /// The number of its process group. It is 0 if the group began outside of this PID namespace;
     /// the system calls for groups have no value for that.
-    pub(super) fn group(&self) -> Option<i32> {
-        match namespace_depth() {
+    pub(super) fn process_group_id(&self) -> Option<i32> {
+        match pid_namespace_depth() {
             0 => ProcStat::read(self.entry).map(|stat| stat.group),
-            depth => status_number(self.entry, "NSpgid", depth),
+            depth => proc_status_number(self.entry, "NSpgid", depth),
         }
     }
 
@@ -98,7 +99,7 @@ pub(super) fn descendants() -> Vec<Process> {
     for stat in entries.filter_map(ProcStat::read) {
         children.entry(stat.parent).or_default().push(stat);
     }
-    let depth = namespace_depth();
+    let depth = pid_namespace_depth();
     let mut found = match depth {
         0 => hidden_children(),
         _ => Vec::new(),
@@ -143,7 +144,7 @@ fn hidden_children() -> Vec<Process> {
 /// A descendant that runs as another user, so that this process may have no right to end it.
 pub(super) fn descendant_of_other_user() -> Option<Process> {
     let own = Some(geteuid()).filter(|user| !user.is_root())?.as_raw();
-    let effective_user = |process: &Process| status_number::<u32>(process.entry, "Uid", 1);
+    let effective_user = |process: &Process| proc_status_number::<u32>(process.entry, "Uid", 1);
     let mut all = descendants().into_iter();
     all.find(|process| effective_user(process).is_some_and(|user| user != own))
 }
@@ -183,7 +184,7 @@ pub(super) fn ignored_signals() -> u64 {
 }
 
 /// Whether this process blocks a signal, as its parent did.
-pub(super) fn is_blocked(signal: Signal) -> bool {
+pub(super) fn is_signal_blocked(signal: Signal) -> bool {
     is_in_signal_set(read_signal_set("self", "SigBlk"), signal)
 }
 
@@ -192,24 +193,24 @@ const fn is_in_signal_set(set: u64, signal: Signal) -> bool {
 }
 
 fn read_signal_set(entry: impl fmt::Display, name: &str) -> u64 {
-    let bits = status_field(entry, name).unwrap_or_default();
+    let bits = proc_status_field(entry, name).unwrap_or_default();
     u64::from_str_radix(bits.trim(), 16).unwrap_or_default()
 }
 
 /// How far the PID namespace of this process is below that of `/proc`.
-fn namespace_depth() -> usize {
-    let numbers = status_field("self", "NSpid").unwrap_or_default();
+fn pid_namespace_depth() -> usize {
+    let numbers = proc_status_field("self", "NSpid").unwrap_or_default();
     numbers.split_whitespace().skip(1).count()
 }
 
 /// One of the numbers in a line such as `Uid: 1000 0 0 0`.
-fn status_number<T: std::str::FromStr>(entry: i32, name: &str, index: usize) -> Option<T> {
-    let numbers = status_field(entry, name)?;
+fn proc_status_number<T: std::str::FromStr>(entry: i32, name: &str, index: usize) -> Option<T> {
+    let numbers = proc_status_field(entry, name)?;
     numbers.split_whitespace().nth(index)?.parse().ok()
 }
 
 /// The value of a line of `/proc/ENTRY/status`.
-fn status_field(entry: impl fmt::Display, name: &str) -> Option<String> {
+fn proc_status_field(entry: impl fmt::Display, name: &str) -> Option<String> {
     let status = fs::read(format!("/proc/{entry}/status")).ok()?;
     let status = String::from_utf8_lossy(&status);
     let mut lines = status.lines();
@@ -275,6 +276,9 @@ mod tests {
     fn a_process_has_the_numbers_that_the_system_names() {
         let process = Process::current().expect("/proc is mounted");
         assert!(process.has_pid(getpid()));
-        assert_eq!(process.group(), Some(getpgrp().as_raw_nonzero().get()));
+        assert_eq!(
+            process.process_group_id(),
+            Some(getpgrp().as_raw_nonzero().get())
+        );
     }
 }

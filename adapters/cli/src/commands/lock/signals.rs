@@ -38,7 +38,7 @@ const NOT_FORWARDED: [Signal; 11] = [
 
 /// Starts to receive the signals that are forwarded. Those that this process ignores stay ignored,
 /// so that the command inherits that.
-pub(super) fn listen() -> io::Result<Signals> {
+pub(super) fn listen_for_forwarded() -> io::Result<Signals> {
     let ignored = ignored_signals();
     let numbers = (1..=Signal::rt_max().as_raw().min(64)).filter(|it| ignored >> (it - 1) & 1 == 0);
     let signals = numbers.filter_map(Signal::from_raw);
@@ -86,7 +86,7 @@ pub(super) struct SignalMatcher {
 impl SignalMatcher {
     /// Records a signal of the supervisor. Returns the number for a flush of the wrapper's reports:
     /// no timer can tell when they are complete, since the wrapper may be suspended.
-    pub(super) fn on_received(&mut self, signal: i32) -> u64 {
+    pub(super) fn on_supervisor_signal(&mut self, signal: i32) -> u64 {
         self.received.insert(signal);
         self.last_flush += 1;
         self.last_flush
@@ -95,7 +95,7 @@ impl SignalMatcher {
     /// Records a signal of the wrapper. `timeout` signals first its child and then the whole group,
     /// so two that come at once count as one. As in the kernel, SIGCONT discards a SIGTSTP that is
     /// still on its way.
-    pub(super) fn on_reported(&mut self, signal: i32, now: HostTime) {
+    pub(super) fn on_wrapper_signal(&mut self, signal: i32, now: HostTime) {
         if signal == Signal::CONT.as_raw() {
             let discarded = Signal::TSTP.as_raw();
             self.reported.retain(|(other, _)| *other != discarded);
@@ -108,7 +108,7 @@ impl SignalMatcher {
 
     /// Removes and returns the signals that only the supervisor received. Each would make a later
     /// signal count as sent to the group, and the command would never get that one.
-    pub(super) fn on_flushed(&mut self, number: u64) -> Vec<i32> {
+    pub(super) fn take_unmatched_signals(&mut self, number: u64) -> Vec<i32> {
         if number != self.last_flush {
             return Vec::new();
         }
@@ -116,13 +116,13 @@ impl SignalMatcher {
         self.received.extract_if(.., is_alone).collect()
     }
 
-    /// When to call [`Self::pop`].
+    /// When to call [`Self::pop_wrapper_signal`].
     pub(super) fn deadline(&self) -> HostTime {
         self.reported.front().map_or(HostTime::MAX, |(_, at)| *at)
     }
 
     /// Takes the oldest signal of the wrapper.
-    pub(super) fn pop(&mut self) -> Option<WrapperSignal> {
+    pub(super) fn pop_wrapper_signal(&mut self) -> Option<WrapperSignal> {
         let (signal, _) = self.reported.pop_front()?;
         Some(WrapperSignal {
             signal,
@@ -139,14 +139,17 @@ mod tests {
     const USR2: i32 = 12;
 
     fn has_reached_group(matcher: &mut SignalMatcher, signal: i32) -> bool {
-        matcher.on_reported(signal, HostTime::from_nanos(0));
-        matcher.pop().expect("it was reported").reached_group
+        matcher.on_wrapper_signal(signal, HostTime::from_nanos(0));
+        matcher
+            .pop_wrapper_signal()
+            .expect("it was reported")
+            .reached_group
     }
 
     #[test]
     fn a_signal_of_the_supervisor_matches_one_report() {
         let mut matcher = SignalMatcher::default();
-        matcher.on_received(USR1);
+        matcher.on_supervisor_signal(USR1);
         assert!(!has_reached_group(&mut matcher, USR2));
         assert!(has_reached_group(&mut matcher, USR1));
         assert!(!has_reached_group(&mut matcher, USR1));
@@ -155,8 +158,8 @@ mod tests {
     #[test]
     fn a_signal_to_the_supervisor_alone_does_not_swallow_a_later_one() {
         let mut matcher = SignalMatcher::default();
-        let flush = matcher.on_received(USR1);
-        assert_eq!(matcher.on_flushed(flush), [USR1]);
+        let flush = matcher.on_supervisor_signal(USR1);
+        assert_eq!(matcher.take_unmatched_signals(flush), [USR1]);
         assert!(!has_reached_group(&mut matcher, USR1));
     }
 
@@ -164,23 +167,30 @@ mod tests {
     fn sigcont_discards_a_sigtstp_that_is_not_forwarded_yet() {
         let [suspend, resume] = [Signal::TSTP, Signal::CONT].map(Signal::as_raw);
         let mut matcher = SignalMatcher::default();
-        matcher.on_received(suspend);
-        matcher.on_reported(suspend, HostTime::from_nanos(0));
-        matcher.on_reported(resume, HostTime::from_nanos(0));
-        assert_eq!(matcher.pop().map(|it| it.signal), Some(resume));
-        assert_eq!(matcher.pop(), None);
+        matcher.on_supervisor_signal(suspend);
+        matcher.on_wrapper_signal(suspend, HostTime::from_nanos(0));
+        matcher.on_wrapper_signal(resume, HostTime::from_nanos(0));
+        assert_eq!(
+            matcher.pop_wrapper_signal().map(|it| it.signal),
+            Some(resume)
+        );
+        assert_eq!(matcher.pop_wrapper_signal(), None);
         assert!(!has_reached_group(&mut matcher, suspend));
     }
 
     #[test]
     fn a_flush_keeps_signals_that_came_after_it_or_were_reported() {
         let mut matcher = SignalMatcher::default();
-        let earlier = matcher.on_received(USR2);
-        let later = matcher.on_received(USR1);
-        matcher.on_flushed(earlier);
-        matcher.on_reported(USR1, HostTime::from_nanos(0));
-        matcher.on_flushed(later);
+        let earlier = matcher.on_supervisor_signal(USR2);
+        let later = matcher.on_supervisor_signal(USR1);
+        matcher.take_unmatched_signals(earlier);
+        matcher.on_wrapper_signal(USR1, HostTime::from_nanos(0));
+        matcher.take_unmatched_signals(later);
         assert!(has_reached_group(&mut matcher, USR1));
-        assert_eq!(matcher.pop(), None, "two reports at once are one signal");
+        assert_eq!(
+            matcher.pop_wrapper_signal(),
+            None,
+            "two reports at once are one signal"
+        );
     }
 }

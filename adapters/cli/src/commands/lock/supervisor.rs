@@ -7,13 +7,13 @@
 //! Its standard input is a socket to the wrapper, and its standard output one to the keeper. When
 //! either is closed, it kills the command and all descendants.
 
-use super::channel::{Channel, receive_descriptor};
-use super::children::{ChildEvent, ChildReaper, adopt_orphans, set_process_name};
-use super::command::CommandProcess;
-use super::job_control::ShellJob;
-use super::messages::{
+use super::children::{ChildEvent, ChildReaper, become_subreaper, set_process_name};
+use super::command_process::CommandProcess;
+use super::ipc_channel::{Channel, receive_descriptor};
+use super::ipc_messages::{
     CommandResult, CommandStart, FromKeeper, FromWrapper, RunOutcome, ToKeeper, ToWrapper,
 };
+use super::job_control::ShellJob;
 use super::process_tree::{Process, descendants, kill_descendants};
 use super::signals::{self, DELIVERY_WINDOW, SignalMatcher, WrapperSignal};
 use crate::output::exit::Exit;
@@ -101,11 +101,11 @@ impl Supervisor {
             return Ok(None);
         };
         dup2_stdout(stdout)?;
-        adopt_orphans()?;
+        become_subreaper()?;
         let children = ChildReaper::watch()?;
         // In this order, every signal to the group that arrives here reaches the command too.
         let command = CommandProcess::spawn(command, stdin)?;
-        let signals = signals::listen()?;
+        let signals = signals::listen_for_forwarded()?;
         let mut wrapper = Channel::new(wrapper)?;
         let Some(FromWrapper::Setup(setup)) = wrapper.recv().await else {
             return Ok(None);
@@ -179,13 +179,13 @@ impl Supervisor {
 
     /// Runs the command until all its processes have ended.
     async fn run_command(&mut self, start: &CommandStart) -> (RunOutcome, CommandResult) {
-        let started = self.command.start(start);
+        let started = self.command.send_start(start);
         if let Err(error) = &started {
-            self.notify(format!("the command can't be started: {error}"));
+            self.send_notice(format!("the command can't be started: {error}"));
             signals::send(self.command.pid(), Signal::KILL);
         }
         let (status, was_killed) = self.wait_for_command().await;
-        let code = shell_status(status);
+        let code = shell_exit_status(status);
         if started.is_err() || self.command.has_exec_failed() {
             return (RunOutcome::ExecFailed(code), CommandResult::Cancelled);
         }
@@ -203,7 +203,7 @@ impl Supervisor {
             _ => CommandResult::Failed(Some(code)),
         };
         if !was_killed && !self.leave_running {
-            self.end_leftovers().await;
+            self.end_leftover_processes().await;
         }
         match status.terminating_signal() == Some(Signal::INT.as_raw()) {
             true => (RunOutcome::Interrupted, result),
@@ -225,7 +225,7 @@ impl Supervisor {
                     self.on_command_stopped(signal)
                 }
                 SupervisorEvent::Command(ChildEvent::Continued) => self.job.resume(),
-                SupervisorEvent::SignalMatched(signal) => self.forward(signal),
+                SupervisorEvent::SignalMatched(signal) => self.forward_signal(signal),
                 SupervisorEvent::Killed(survivors) => {
                     was_killed = true;
                     signals::send(self.command.pid(), Signal::KILL); // even if `/proc` hides it
@@ -247,7 +247,7 @@ impl Supervisor {
     }
 
     /// Sends a signal to the command, unless the command got it as a member of the group.
-    fn forward(&mut self, matched: WrapperSignal) {
+    fn forward_signal(&mut self, matched: WrapperSignal) {
         let Some(signal) = Signal::from_raw(matched.signal) else {
             return;
         };
@@ -271,7 +271,7 @@ impl Supervisor {
     fn signal_command(&mut self, signal: Signal) {
         if !signals::send(self.command.pid(), signal) {
             let number = signal.as_raw();
-            self.notify(format!(
+            self.send_notice(format!(
                 "the command runs as another user: signal {number} can't be sent to it"
             ));
         }
@@ -280,28 +280,28 @@ impl Supervisor {
     /// Ends the processes that the command left running: they must not go on without the lock.
     /// After a stop signal they have as much time as the command, which may have been only the
     /// shell that started the real program.
-    async fn end_leftovers(&mut self) {
+    async fn end_leftover_processes(&mut self) {
         let after_grace = || clock::now().plus(LEFTOVER_GRACE);
-        if self.wait_for_leftovers(after_grace()).await {
+        if self.wait_for_leftover_processes(after_grace()).await {
             return;
         }
-        let names = join_with(self.terminate(), ", ");
+        let names = join_with(self.terminate_descendants(), ", ");
         if !self.is_stopping {
             self.kill_at = self.kill_at.min(after_grace());
         }
         if !names.is_empty() {
-            self.notify(match self.is_stopping {
+            self.send_notice(match self.is_stopping {
                 true => format!("waiting for processes that the command left running: {names}"),
                 false => format!(
                     "stopping processes that the command left running: {names}. --leave-running keeps them"
                 ),
             });
         }
-        self.wait_for_leftovers(HostTime::MAX).await;
+        self.wait_for_leftover_processes(HostTime::MAX).await;
     }
 
     /// Waits until no process is left that can be ended. Returns `false` at `deadline`.
-    async fn wait_for_leftovers(&mut self, deadline: HostTime) -> bool {
+    async fn wait_for_leftover_processes(&mut self, deadline: HostTime) -> bool {
         loop {
             match self.next_event(deadline).await {
                 SupervisorEvent::NoProcessLeft => return true,
@@ -322,7 +322,7 @@ impl Supervisor {
 
     /// Sends SIGTERM to each process that has not had it. SIGCONT lets suspended ones handle it.
     /// Returns all processes.
-    fn terminate(&mut self) -> Vec<Process> {
+    fn terminate_descendants(&mut self) -> Vec<Process> {
         let processes = descendants();
         for process in &processes {
             let has_had_it = match self.terminated {
@@ -342,11 +342,11 @@ impl Supervisor {
     fn report_survivors(&mut self, survivors: &[Process]) {
         if !survivors.is_empty() {
             let names = join_with(survivors, ", ");
-            self.notify(format!("{names} still runs: this user may not end it"));
+            self.send_notice(format!("{names} still runs: this user may not end it"));
         }
     }
 
-    fn notify(&mut self, text: String) {
+    fn send_notice(&mut self, text: String) {
         self.keeper.send(&ToKeeper::Notice(text));
     }
 
@@ -369,22 +369,22 @@ impl Supervisor {
                 }
                 message = self.wrapper.recv(), if !self.is_abandoned => match message {
                     Some(FromWrapper::Signal(signal)) => {
-                        self.matcher.on_reported(signal, clock::now());
+                        self.matcher.on_wrapper_signal(signal, clock::now());
                         self.start_stop_timeout(signal);
                         return SupervisorEvent::SignalArrived(signal);
                     }
-                    Some(FromWrapper::Flushed(number)) => self.on_flushed(number),
-                    Some(FromWrapper::Setup(_)) | None => self.on_abandoned(),
+                    Some(FromWrapper::Flushed(number)) => self.on_wrapper_signals_flushed(number),
+                    Some(FromWrapper::Setup(_)) | None => self.on_wrapper_or_keeper_gone(),
                 },
                 message = self.keeper.recv(), if !self.is_abandoned => match message {
                     Some(FromKeeper::Start(start)) => return SupervisorEvent::Granted(start),
                     Some(FromKeeper::Terminate) => {
                         self.is_stopping = true;
-                        self.terminate();
+                        self.terminate_descendants();
                     }
-                    None => self.on_abandoned(),
+                    None => self.on_wrapper_or_keeper_gone(),
                 },
-                () = sleep_until(self.matcher.deadline()) => if let Some(signal) = self.matcher.pop() {
+                () = sleep_until(self.matcher.deadline()) => if let Some(signal) = self.matcher.pop_wrapper_signal() {
                     return SupervisorEvent::SignalMatched(signal);
                 },
                 () = sleep_until(deadline) => return SupervisorEvent::Timeout,
@@ -393,7 +393,7 @@ impl Supervisor {
     }
 
     fn on_signal_received(&mut self, signal: i32) {
-        let flush = self.matcher.on_received(signal);
+        let flush = self.matcher.on_supervisor_signal(signal);
         self.wrapper.send(&ToWrapper::Flush(flush));
         self.start_stop_timeout(signal);
         if signal == Signal::TERM.as_raw() {
@@ -402,8 +402,8 @@ impl Supervisor {
     }
 
     /// A signal to this process alone, as by `kill $PPID` in the command, is meant for the wrapper.
-    fn on_flushed(&mut self, number: u64) {
-        let alone = self.matcher.on_flushed(number).into_iter();
+    fn on_wrapper_signals_flushed(&mut self, number: u64) {
+        let alone = self.matcher.take_unmatched_signals(number).into_iter();
         for signal in alone.filter_map(Signal::from_raw) {
             if signal == Signal::TERM && self.terminated == TerminationScope::ProcessGroup {
                 self.terminated = TerminationScope::None;
@@ -426,7 +426,7 @@ impl Supervisor {
         }
     }
 
-    fn on_abandoned(&mut self) {
+    fn on_wrapper_or_keeper_gone(&mut self) {
         (self.is_abandoned, self.kill_at) = (true, clock::now());
     }
 }
@@ -440,7 +440,7 @@ pub(super) async fn sleep_until(when: HostTime) {
 }
 
 /// The exit status as a shell reports it: for a signal, 128 plus its number.
-fn shell_status(status: WaitStatus) -> u8 {
+fn shell_exit_status(status: WaitStatus) -> u8 {
     let signal = || status.terminating_signal().map(|signal| signal + 128);
     let code = status.exit_status().or_else(signal);
     code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1)

@@ -1,8 +1,8 @@
 //! The keeper's side of the supervisor.
 
-use super::channel::Channel;
-use super::children::{ChildEvent, ChildReaper, adopt_orphans, reexec_command};
-use super::messages::{CommandResult, CommandStart, FromKeeper, ToKeeper};
+use super::children::{ChildEvent, ChildReaper, become_subreaper, reexec_command};
+use super::ipc_channel::Channel;
+use super::ipc_messages::{CommandResult, CommandStart, FromKeeper, ToKeeper};
 use super::process_tree::{Process, kill_descendants};
 use super::signals;
 use super::supervisor::SUPERVISE_ARG;
@@ -32,7 +32,7 @@ impl SupervisorHandle {
     /// Starts the supervisor, and hands it the standard input of this process: the socket to the
     /// wrapper.
     pub(super) fn spawn(command: &[OsString]) -> io::Result<Self> {
-        adopt_orphans()?;
+        become_subreaper()?;
         let children = ChildReaper::watch()?;
         let (socket, other_end) = UnixStream::pair()?;
         let child = reexec_command("tenure-supervisor")
@@ -42,7 +42,7 @@ impl SupervisorHandle {
             .spawn()?;
         dup2_stdin(File::open("/dev/null")?)?;
         let (pid, (has_exited, exited)) = (Pid::from_child(&child), oneshot::channel());
-        drop(spawn(reap(children, pid, has_exited)));
+        drop(spawn(reap_children(children, pid, has_exited)));
         Ok(Self {
             pid,
             channel: Channel::new(socket)?,
@@ -93,7 +93,11 @@ impl SupervisorHandle {
 }
 
 /// Reaps all children. Continues the supervisor whenever it is suspended with the shell's job.
-async fn reap(mut children: ChildReaper, supervisor: Pid, has_exited: oneshot::Sender<WaitStatus>) {
+async fn reap_children(
+    mut children: ChildReaper,
+    supervisor: Pid,
+    has_exited: oneshot::Sender<WaitStatus>,
+) {
     let mut has_exited = Some(has_exited);
     while let Some((pid, event)) = children.next_event().await {
         match event {

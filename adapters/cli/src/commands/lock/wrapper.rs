@@ -1,9 +1,9 @@
 //! The process that the shell started. It represents the command: its signals go to the supervisor,
 //! and it exits with the command's status when the keeper has released the lock.
 
-use super::channel::{Channel, send_descriptor};
 use super::children::{ChildEvent, ChildReaper, reexec_command};
-use super::messages::{FromWrapper, RunOutcome, SupervisorSetup, ToWrapper};
+use super::ipc_channel::{Channel, send_descriptor};
+use super::ipc_messages::{FromWrapper, RunOutcome, SupervisorSetup, ToWrapper};
 use super::process_tree::{KEEPER_NAME, Process};
 use super::signals::{self, DELIVERY_WINDOW};
 use super::supervisor::sleep_until;
@@ -88,7 +88,7 @@ impl<'a> Wrapper<'a> {
         Ok(Self {
             args,
             leave_running,
-            signals: signals::listen()?,
+            signals: signals::listen_for_forwarded()?,
             children: ChildReaper::watch()?,
             stop_signal: None,
             should_suspend: false,

@@ -3,7 +3,7 @@
 
 use crate::args::ServeArgs;
 use crate::commands::serve::{
-    CONFLICT_ADVICE, curl_example_line, endpoints_line, print_unbuffered, root_example_line,
+    CONFLICT_ADVICE, curl_example_line, endpoints_line, print_unbuffered, tls_lock_example_line,
 };
 use crate::output::exit::{Code, Exit};
 use clap::ValueEnum as _;
@@ -50,7 +50,8 @@ impl DevCluster {
     pub(crate) fn settings(&self, member: u16) -> Settings {
         let data = member_data_dir(&self.data, member);
         let key = self.data.join(KEY_FILE);
-        let mut settings = Settings::dev_member(&data, self.port, member, self.count, Some(&key));
+        let mut settings =
+            Settings::for_dev_member(&data, self.port, member, self.count, Some(&key));
         settings.tls = self.tls;
         settings
     }
@@ -86,7 +87,7 @@ fn member_data_dir(data: &Path, member: u16) -> PathBuf {
 
 /// Makes the token key that several development servers share, unless it exists. If they have data, it
 /// is lost, and they say so.
-pub(crate) fn ensure_shared_key(data: &Path) -> Result<(), Exit> {
+pub(crate) fn ensure_shared_token_key(data: &Path) -> Result<(), Exit> {
     tenure_server::create_private_folder(data)
         .map_err(Exit::with_subject(Code::System, data.display()))?;
     let path = data.join(KEY_FILE);
@@ -98,8 +99,8 @@ pub(crate) fn ensure_shared_key(data: &Path) -> Result<(), Exit> {
 
 /// A server reports that it leads, or its process has ended.
 enum ServerReport {
-    Leads(u16),
-    Gone(u16, Option<i32>),
+    Leading(u16),
+    Exited(u16, Option<i32>),
 }
 
 /// A server that this process started.
@@ -112,7 +113,7 @@ struct StartedServer {
 pub(crate) fn run(serve: &ServeArgs) -> Result<(), Exit> {
     let dev = DevCluster::from_args(serve);
     check_ports_free(&dev)?;
-    ensure_shared_key(&dev.data)?;
+    ensure_shared_token_key(&dev.data)?;
     let notifier = Notifier::start()?;
     let (sender, news) = mpsc::channel(64);
     let format = serve.log_format.to_possible_value();
@@ -154,14 +155,14 @@ fn check_ports_free(dev: &DevCluster) -> Result<(), Exit> {
 fn forward_reports(member: u16, mut child: Child, sender: &mpsc::Sender<ServerReport>) {
     if let Some(stdout) = child.stdout.take() {
         for line in BufReader::new(stdout).lines().map_while(Result::ok) {
-            if line == "leads" && sender.blocking_send(ServerReport::Leads(member)).is_err() {
+            if line == "leads" && sender.blocking_send(ServerReport::Leading(member)).is_err() {
                 break;
             }
         }
     }
     let code = child.wait().ok().and_then(|status| status.code());
     // This fails if the process is ending.
-    drop(sender.blocking_send(ServerReport::Gone(member, code)));
+    drop(sender.blocking_send(ServerReport::Exited(member, code)));
 }
 
 async fn monitor_servers(
@@ -182,13 +183,13 @@ async fn monitor_servers(
             }
         };
         match report {
-            Some(ServerReport::Leads(member)) if leader != Some(member) => {
+            Some(ServerReport::Leading(member)) if leader != Some(member) => {
                 print_unbuffered(&new_leader_message(dev, member, servers, lost_at.take()));
                 leader = Some(member);
                 reporter.on_supervising(Ok(()));
             }
-            Some(ServerReport::Leads(_)) => {}
-            Some(ServerReport::Gone(member, code)) => {
+            Some(ServerReport::Leading(_)) => {}
+            Some(ServerReport::Exited(member, code)) => {
                 let is_removed = code == Some(Code::NotPermitted as i32);
                 if leader.is_none() && !is_removed && code.is_some_and(|code| code != 0) {
                     // The server did not start, and has printed why.
@@ -238,7 +239,7 @@ fn format_banner(dev: &DevCluster, servers: &[StartedServer]) -> String {
     }
     let native: Vec<&String> = all.iter().map(|one| &one.member.client).collect();
     if dev.tls {
-        return text + &root_example_line(&dev.data) + &endpoints_line(&native);
+        return text + &tls_lock_example_line(&dev.data) + &endpoints_line(&native);
     }
     let http = &all[0].member.http;
     text + &format!("  dashboard http://{http}/ui\n")

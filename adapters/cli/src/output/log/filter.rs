@@ -1,6 +1,6 @@
 //! Parses `TENURE_LOG`: a level, or one for each part of the program.
 
-use tenure_core::base::values::trim_pasted;
+use tenure_core::base::value_parsers::trim_pasted_value;
 use tracing_subscriber::EnvFilter;
 
 pub(super) const VARIABLE: &str = "TENURE_LOG";
@@ -13,9 +13,10 @@ pub(super) fn parse(spec: &str, default: &str) -> Result<EnvFilter, String> {
     let refused = |error| format!("{VARIABLE}={spec}: {error}");
     // A filter of spans contains commas and equals signs of its own.
     if spec.contains('[') {
-        return EnvFilter::try_new(trim_pasted(spec)).map_err(|error| refused(error.to_string()));
+        return EnvFilter::try_new(trim_pasted_value(spec))
+            .map_err(|error| refused(error.to_string()));
     }
-    let words = trim_pasted(spec).split(',').map(trim_pasted);
+    let words = trim_pasted_value(spec).split(',').map(trim_pasted_value);
     let words: Vec<String> = words
         .filter(|word| !word.is_empty())
         .map(normalize_level)
@@ -41,16 +42,16 @@ pub(super) fn parse(spec: &str, default: &str) -> Result<EnvFilter, String> {
 /// Replaces the names that other programs use for a level.
 fn normalize_level(word: &str) -> String {
     let (part, level) = word.rsplit_once('=').unwrap_or(("", word));
-    let lower = trim_pasted(level).to_ascii_lowercase();
+    let lower = trim_pasted_value(level).to_ascii_lowercase();
     let level = match &*lower {
         "warning" => "warn",
         "err" | "fatal" | "critical" => "error",
         known if LEVELS.contains(&known) => known,
-        _ => trim_pasted(level),
+        _ => trim_pasted_value(level),
     };
     match part.is_empty() {
         true => level.to_owned(),
-        false => format!("{}={level}", trim_pasted(part)),
+        false => format!("{}={level}", trim_pasted_value(part)),
     }
 }
 

@@ -1,33 +1,35 @@
 //! Claims for any of many locks: the locks to choose from, and the one to begin with.
 
 use crate::context::{Context, reply_to_problem};
-use crate::request::params::{AnyOfStrategy, ClaimParams, resolve_mode};
-use crate::response::problem::{Problem, refuse_if};
+use crate::request::params::{AnyOfStrategy, ClaimParams, resolve_lock_mode};
+use crate::response::problem::{Problem, reject_field_if};
 use bytes::Bytes;
 use std::hash::{BuildHasher, RandomState};
 use tenure_core::base::limits::{CLAIM_KEYS_MAX, KEY_BYTES_MAX, PAGE_MAX};
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
-use tenure_core::protocol::key::{Key, path_prefix};
+use tenure_core::protocol::key::{Key, encode_path_prefix};
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::Listing;
 
 /// The locks that match the request, as this server knows them. The claim names exactly these, even
 /// if others match later.
-pub(crate) async fn find_candidates(
+pub(crate) async fn find_candidate_locks(
     context: &Context,
     claim: &mut ClaimParams,
 ) -> Result<LockSet, Problem> {
-    let mode = resolve_mode(claim.sharing())?;
-    if !is_search(claim) {
+    let mode = resolve_lock_mode(claim.sharing_params())?;
+    if !has_search_fields(claim) {
         let detail =
             "name the locks in `all`, or search for them by `labels`, `selector` or `prefix`";
-        return Err(Problem::missing("all", detail));
+        return Err(Problem::missing_field("all", detail));
     }
     let prefix = claim.prefix.take();
     let mut listing = Listing {
-        prefix: prefix.as_deref().map_or_else(Bytes::new, path_prefix),
+        prefix: prefix
+            .as_deref()
+            .map_or_else(Bytes::new, encode_path_prefix),
         selector: claim.selector.take(),
         labels: claim.condition.take(),
         tolerates: Some(claim.tolerates.clone().unwrap_or(Tags::NONE)),
@@ -49,7 +51,7 @@ pub(crate) async fn find_candidates(
     LockSet::alike(found, mode).map_err(|_| Problem::not_found(detail))
 }
 
-const fn is_search(claim: &ClaimParams) -> bool {
+const fn has_search_fields(claim: &ClaimParams) -> bool {
     claim.prefix.is_some() || claim.selector.is_some() || claim.condition.is_some()
 }
 
@@ -60,7 +62,7 @@ async fn search_locks(
     is_stale: bool,
 ) -> Result<Vec<Key>, Problem> {
     let page = match context
-        .query_node(Query::List(listing).ask(is_stale))
+        .query_node(Query::List(listing).into_request(is_stale))
         .await?
     {
         Reply::Locks { page, .. } => page,
@@ -81,19 +83,19 @@ pub(crate) fn check_search_fields(claim: &ClaimParams) -> Result<(), Problem> {
     let has_pairs = claim.key_values.is_some();
     let is_named = has_pairs || claim.all.is_some();
     let detail = "either name the locks, or search for them by `labels`, `selector` and `prefix`";
-    refuse_if(is_search(claim) && is_named, "any", detail)?;
+    reject_field_if(has_search_fields(claim) && is_named, "any", detail)?;
     let detail = "`key_values` names a single lock: list several in `all`";
-    refuse_if(claim.any.is_some() && has_pairs, "any", detail)?;
+    reject_field_if(claim.any.is_some() && has_pairs, "any", detail)?;
     let detail = "a signature covers the locks of the claim: name them in `all`";
-    refuse_if(
-        is_search(claim) && claim.signature.is_some(),
+    reject_field_if(
+        has_search_fields(claim) && claim.signature.is_some(),
         "signature",
         detail,
     )?;
     let detail = "a claim with `limits` takes all locks that it names";
-    refuse_if(claim.any.is_some() && claim.limits.is_some(), "any", detail)?;
+    reject_field_if(claim.any.is_some() && claim.limits.is_some(), "any", detail)?;
     let overlaps = claim.overlap == Some(true);
-    refuse_if(overlaps && !has_pairs, "overlap", "it needs `key_values`")
+    reject_field_if(overlaps && !has_pairs, "overlap", "it needs `key_values`")
 }
 
 /// The index of the lock to try first, if any of them will do.
@@ -103,14 +105,14 @@ pub(crate) fn first_candidate_index(
     locks: &LockSet,
 ) -> Result<Option<u8>, Problem> {
     match claim.any {
-        None if is_search(claim) => {
+        None if has_search_fields(claim) => {
             let detail = "a search needs `any`: a claim for all of its locks must name them";
-            Err(Problem::missing("any", detail))
+            Err(Problem::missing_field("any", detail))
         }
         None => Ok(None),
         Some(AnyOfStrategy::First) => Ok(Some(0)),
         Some(AnyOfStrategy::RoundRobin) => {
-            let turns = &context.state().turns;
+            let turns = &context.state().round_robin;
             let turn = turns.next_index(context.zone(), locks, !context.is_dry_run());
             Ok(u8::try_from(turn).ok())
         }

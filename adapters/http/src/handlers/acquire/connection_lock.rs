@@ -9,11 +9,11 @@ use crate::handlers::acquire::wait::{await_final_answer, claim_result_response};
 use crate::request::cursor::PAGE_DEFAULT;
 use crate::response::problem::{HandlerResult, Problem};
 use crate::response::streamed_body::with_streamed_body;
-use crate::state::gateway::release_all_request;
+use crate::state::node_gateway::release_all_request;
 use bytes::Bytes;
 use std::time::Duration;
 use tenure_core::client::lease_validity;
-use tenure_core::node::input::{ClientRequest, Proof, Watch, Watched};
+use tenure_core::node::input::{ClientRequest, Proof, Watch, WatchTarget};
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::{Acquire, RetryIdentity};
@@ -35,14 +35,14 @@ const STOP_MARGIN: Duration = Duration::from_secs(2);
 const HEARTBEAT_LINE: Bytes = Bytes::from_static(b"\n");
 
 /// Takes the lock, waiting for it if necessary, and holds it until the client disconnects.
-pub(crate) async fn acquire(
+pub(crate) async fn acquire_while_connected(
     context: &Context,
     acquire: Acquire,
     warnings: Vec<String>,
 ) -> HandlerResult {
     let timeout =
         Duration::from_millis(acquire.wait_ms).saturating_add(context.state().wait_margin);
-    let mut call = context.start_call(RetryIdentity::None, ClientRequest::Acquire(acquire))?;
+    let mut call = context.start_node_call(RetryIdentity::None, ClientRequest::Acquire(acquire))?;
     let ended = clock::timeout(timeout, async {
         match context.await_first_answer(&mut call).await? {
             (Answer::Queued { ticket, .. } | Answer::Offered { ticket }, ..) => {
@@ -68,7 +68,7 @@ pub(crate) async fn acquire(
         context,
         ended,
         None,
-        [warnings, context.warnings()].concat(),
+        [warnings, context.field_warnings()].concat(),
     )?;
     let (lines, more) = mpsc::channel(1);
     if let Some(proof) = held {
@@ -79,11 +79,11 @@ pub(crate) async fn acquire(
 
 /// Renews the lock until it is lost, or may soon be, or until its client disconnects.
 async fn renew_while_connected(context: Context, proof: Proof, lines: mpsc::Sender<Bytes>) {
-    let context = context.without_arrival();
+    let context = context.without_arrival_time();
     // The answer may have been delayed, so only the first renewal shows how long the lock lasts.
     let mut until = clock::now().plus(TTL / 3);
     let mut since = None;
-    let certificate = context.certificate();
+    let certificate = context.client_certificate();
     loop {
         let sent_at = clock::now();
         let renew = ClientRequest::Renew {
@@ -112,7 +112,7 @@ async fn renew_while_connected(context: Context, proof: Proof, lines: mpsc::Send
             () = lines.closed() => break,
             _ = certificate.wait_until_invalid() => return,
             () = clock::sleep_until(until) => return,
-            watched = wait_for_end_event(&context, &proof, &mut since) => if watched.is_err() {
+            watched = wait_for_grant_end_event(&context, &proof, &mut since) => if watched.is_err() {
                 return;
             },
             () = clock::sleep(pause) => {}
@@ -132,7 +132,7 @@ async fn renew_while_connected(context: Context, proof: Proof, lines: mpsc::Send
 }
 
 /// Waits for an event that may have ended the grant. Fails if this server is cut off.
-async fn wait_for_end_event(
+async fn wait_for_grant_end_event(
     context: &Context,
     proof: &Proof,
     since: &mut Option<EventId>,
@@ -148,14 +148,17 @@ async fn wait_for_end_event(
         one.claim == Claim::Grant(proof.fence) && ended.contains(&one.what)
     };
     loop {
-        let target = Watched::Locks(EventQuery {
+        let target = WatchTarget::Locks(EventQuery {
             of: Scope::Lock(proof.key.clone()),
             after: *since,
             limit: PAGE_DEFAULT,
         });
         let wait_ms = TTL_MS;
         match context
-            .query_node(ClientRequest::Watch(Watch { what: target, wait_ms }))
+            .query_node(ClientRequest::Watch(Watch {
+                what: target,
+                wait_ms,
+            }))
             .await
         {
             Ok(Reply::Events { page, .. }) => {

@@ -3,7 +3,7 @@
 use crate::context::{AnswerWithToken, Context, answer_to_problem, next_answer_with_token};
 use crate::handlers::lock_bodies;
 use crate::response::problem::{HandlerResult, Problem};
-use crate::state::gateway::Call;
+use crate::state::node_gateway::Call;
 use std::time::Duration;
 use tenure_core::base::ids::TicketId;
 use tenure_core::protocol::answer::{Answer, Grant, Refusal};
@@ -46,7 +46,7 @@ impl Context {
         };
         // Without a wait only a retry is in the queue, and its client wants to know the position.
         if is_async || wait_ms == 0 {
-            call.notify_caller_returns();
+            call.keep_ticket_for_retry();
             return match next_answer_with_token(&mut call).await? {
                 (
                     Answer::Queued { .. }
@@ -54,7 +54,10 @@ impl Context {
                     | Answer::Refused(Refusal::NoSuchTicket),
                     ..,
                 ) => Ok(lock_bodies::ticket_response(
-                    ticket, position, is_retryable, slot,
+                    ticket,
+                    position,
+                    is_retryable,
+                    slot,
                 )),
                 ended => claim_result_response(self, ended, position, warnings),
             };
@@ -65,9 +68,12 @@ impl Context {
         match clock::timeout(timeout, await_final_answer(&mut call, ticket)).await {
             Some(ended) => claim_result_response(self, ended?, position, warnings),
             None => {
-                call.notify_caller_returns();
+                call.keep_ticket_for_retry();
                 Ok(lock_bodies::ticket_response(
-                    ticket, position, is_retryable, slot,
+                    ticket,
+                    position,
+                    is_retryable,
+                    slot,
                 ))
             }
         }
@@ -98,7 +104,7 @@ pub(crate) fn claim_result_response(
 ) -> HandlerResult {
     match (answer, held) {
         (Answer::Granted(grant), Some((token, item))) => {
-            let found = (grant_location(context, &grant), item.as_deref());
+            let found = (chosen_lock_url(context, &grant), item.as_deref());
             Ok(lock_bodies::grant_response(
                 (&grant, &token),
                 found,
@@ -112,8 +118,8 @@ pub(crate) fn claim_result_response(
 }
 
 /// The address of a grant whose locks the server has chosen.
-pub(crate) fn grant_location(context: &Context, grant: &Grant) -> Option<String> {
+pub(crate) fn chosen_lock_url(context: &Context, grant: &Grant) -> Option<String> {
     let is_plain = |part: &Part| part.key.kind() == KeyKind::Plain;
     let is_named = grant.parts.iter().all(is_plain);
-    (!is_named).then(|| context.lock_path(grant.key()))
+    (!is_named).then(|| context.url_path_of_lock(grant.key()))
 }

@@ -1,8 +1,8 @@
 //! Reads and changes the shared configuration.
 
 use crate::context::{Context, answer_to_problem, reply_to_problem};
-use crate::response::document::{documents, ok_at_slot, with_etag};
-use crate::response::problem::{HandlerResult, Problem, refuse_if};
+use crate::response::json_document::{documents, json_ok_at_slot, with_etag};
+use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use crate::transport::body::Response;
 use serde::Serialize;
 use tenure_core::base::ids::Slot;
@@ -26,18 +26,18 @@ pub(crate) fn format_config_hash(mark: ConfigVersion) -> String {
 }
 
 /// A document with the last change as its `ETag`, which the `If-Match` of the next change names.
-pub(crate) fn versioned_response(
+pub(crate) fn response_with_version_etag(
     mark: ConfigVersion,
     slot: Slot,
     body: &impl Serialize,
 ) -> Response {
-    with_etag(ok_at_slot(slot, body), mark.change.get())
+    with_etag(json_ok_at_slot(slot, body), mark.change.get())
 }
 
 /// Refuses a request that also says other things than `field`, since it makes one change.
-pub(crate) fn require_only_field(field: &'static str, others: &[bool]) -> Result<(), Problem> {
+pub(crate) fn reject_other_fields(field: &'static str, others: &[bool]) -> Result<(), Problem> {
     let detail = "change it in a request of its own";
-    refuse_if(others.contains(&true), field, detail)
+    reject_field_if(others.contains(&true), field, detail)
 }
 
 impl Context {
@@ -47,7 +47,10 @@ impl Context {
         &self,
         is_stale: bool,
     ) -> Result<(SharedConfig, Slot, ClusterTime), Problem> {
-        match self.query_node(Query::Config.ask(is_stale)).await? {
+        match self
+            .query_node(Query::Config.into_request(is_stale))
+            .await?
+        {
             Reply::Config {
                 shared,
                 slot,
@@ -67,7 +70,7 @@ impl Context {
         change: impl FnOnce(&SharedConfig) -> Result<Change, Problem>,
     ) -> HandlerResult {
         let (mark, slot) = self.change_config(by, change).await?;
-        Ok(versioned_response(mark, slot, &MarkBody::of(mark)))
+        Ok(response_with_version_etag(mark, slot, &MarkBody::of(mark)))
     }
 
     /// Like [`Self::change_and_respond`], but returns the result instead of a response.
@@ -77,12 +80,12 @@ impl Context {
         change: impl FnOnce(&SharedConfig) -> Result<Change, Problem>,
     ) -> Result<(ConfigVersion, Slot), Problem> {
         let client = self.idempotency_identity()?;
-        let expected = self.expected_change()?;
+        let expected = self.if_match_change_id()?;
         let (shared, ..) = self.read_config(false).await?;
         let change = change(&shared)?;
         let configure = Configure {
             expect: expected.unwrap_or(shared.version().change),
-            by: by.unwrap_or_else(|| self.default_holder()),
+            by: by.unwrap_or_else(|| self.default_holder_name()),
             change,
         };
         let request = ClientRequest::Admin(Admin::Configure(configure));

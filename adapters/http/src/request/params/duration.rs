@@ -2,11 +2,11 @@
 //! etcd, Consul and Redis read it as seconds. `ttl_ms` and its like have the unit in their names.
 
 use super::field_spec::FieldSpec;
-use crate::request::fields::RawField;
+use crate::request::field_reader::RawField;
 use crate::response::problem::Problem;
 use tenure_core::base::limits::{TTL_MS_MAX, TTL_MS_MIN, WAIT_MS_MAX};
-use tenure_core::base::values::{
-    ParsedDuration, is_longest_wait, is_unbounded, normalize_keyword, parse_integer,
+use tenure_core::base::value_parsers::{
+    ParsedDuration, is_max_wait_keyword, is_unbounded_keyword, normalize_keyword, parse_integer,
 };
 
 /// How long a lock lasts.
@@ -48,7 +48,7 @@ pub(super) fn missing_unit_warning(
         .ok()
         .filter(|span| !span.has_unit())?
         .as_ms();
-    let number = tenure_core::base::values::trim_pasted(&text);
+    let number = tenure_core::base::value_parsers::trim_pasted_value(&text);
     Some(format!(
         "`{name}` has no unit: it means {ms} ms; write \"{number}s\" for seconds"
     ))
@@ -62,7 +62,7 @@ fn find_duration_spec<'a>(name: &str, specs: &'a [FieldSpec]) -> Option<&'a Fiel
 pub(super) fn parse_ttl(text: &str) -> Result<TtlParam, String> {
     match ParsedDuration::parse(text) {
         Ok(ttl) => check_range(ttl, TTL_MS_MIN, TTL_MS_MAX).map(TtlParam::For),
-        Err(_) if is_unbounded(text) => Ok(TtlParam::Static),
+        Err(_) if is_unbounded_keyword(text) => Ok(TtlParam::Static),
         Err(_) if normalize_keyword(text) == "connection" => Ok(TtlParam::Connected),
         Err(error) => Err(format!(r#"{error}; or "none", or "connection""#)),
     }
@@ -70,13 +70,15 @@ pub(super) fn parse_ttl(text: &str) -> Result<TtlParam, String> {
 
 /// The timeout of a wait. `forever` and `unlimited` are the longest one.
 pub(super) fn parse_wait(text: &str) -> Result<ParsedDuration, String> {
-    match is_longest_wait(text) {
+    match is_max_wait_keyword(text) {
         true => Ok(ParsedDuration::from_ms(WAIT_MS_MAX)),
-        false => parse_bounded::<WAIT_MS_MAX>(text),
+        false => parse_bounded_duration::<WAIT_MS_MAX>(text),
     }
 }
 
-pub(super) fn parse_bounded<const MS_MAX: u64>(text: &str) -> Result<ParsedDuration, String> {
+pub(super) fn parse_bounded_duration<const MS_MAX: u64>(
+    text: &str,
+) -> Result<ParsedDuration, String> {
     check_range(
         ParsedDuration::parse(text).map_err(|error| error.to_string())?,
         0,

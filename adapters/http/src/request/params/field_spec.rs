@@ -1,6 +1,6 @@
 //! One field of requests: how it is read, and how `/openapi.json` describes it.
 
-use crate::request::fields::RawField;
+use crate::request::field_reader::RawField;
 use crate::response::problem::Problem;
 use serde_json::{Value, json};
 
@@ -20,13 +20,13 @@ pub(super) enum ValueSyntax {
     Digits,
     Number(u64, u64),
     /// A duration.
-    Time,
+    Duration,
     /// A duration, or a word for a lock without one.
     Ttl,
     /// A number, or `none`.
-    Bound,
+    NumberOrNone,
     Flag,
-    One(&'static [&'static str]),
+    OneOf(&'static [&'static str]),
     /// JSON with this schema.
     Json(&'static str),
     /// Text, or JSON with this schema. The example is text.
@@ -37,9 +37,9 @@ pub(super) enum ValueSyntax {
 #[derive(Clone, Copy)]
 pub(crate) struct FieldSpec {
     name: &'static str,
-    form: ValueSyntax,
+    syntax: ValueSyntax,
     example: &'static str,
-    about: &'static str,
+    description: &'static str,
 }
 
 impl FieldSpec {
@@ -56,9 +56,9 @@ impl FieldSpec {
         };
         Self {
             name,
-            form,
+            syntax: form,
             example,
-            about,
+            description: about,
         }
     }
 
@@ -72,50 +72,49 @@ impl FieldSpec {
     }
 
     pub(super) const fn is_duration(&self) -> bool {
-        matches!(self.form, ValueSyntax::Time | ValueSyntax::Ttl)
+        matches!(self.syntax, ValueSyntax::Duration | ValueSyntax::Ttl)
     }
 
     /// The maximum size of a text.
     pub(super) const fn bytes_max(&self) -> usize {
-        match self.form {
+        match self.syntax {
             ValueSyntax::Text(bytes_max) => bytes_max,
             _ => usize::MAX,
         }
     }
 
-    /// The smallest and the greatest value of a number.
-    pub(super) const fn range(&self) -> (u64, u64) {
-        match self.form {
+    pub(super) const fn number_range(&self) -> (u64, u64) {
+        match self.syntax {
             ValueSyntax::Number(min, max) => (min, max),
             _ => (0, u64::MAX),
         }
     }
 
     pub(crate) fn schema(&self) -> Value {
-        let mut schema = match self.form {
+        let mut schema = match self.syntax {
             ValueSyntax::Text(bytes_max) => json!({"type": "string", "maxLength": bytes_max}),
             ValueSyntax::Pattern(pattern) => json!({"type": "string", "pattern": pattern}),
             ValueSyntax::Digits => json!({"type": "string", "pattern": "^[0-9]+$"}),
             ValueSyntax::Number(min, max) => {
                 json!({"type": "integer", "minimum": min, "maximum": max})
             }
-            ValueSyntax::Time => json!({"type": "string", "pattern": TIME}),
+            ValueSyntax::Duration => json!({"type": "string", "pattern": TIME}),
             ValueSyntax::Ttl => json!({"type": "string", "pattern": TTL}),
-            ValueSyntax::Bound => json!({"type": "string", "pattern": "^([0-9]+|none)$"}),
+            ValueSyntax::NumberOrNone => json!({"type": "string", "pattern": "^([0-9]+|none)$"}),
             ValueSyntax::Flag => json!({"type": "boolean"}),
-            ValueSyntax::One(of) => json!({"type": "string", "enum": of}),
+            ValueSyntax::OneOf(of) => json!({"type": "string", "enum": of}),
             ValueSyntax::Json(schema) => serde_json::from_str(schema).expect("it is JSON"),
             ValueSyntax::TextOr(schema) => {
                 let schema: Value = serde_json::from_str(schema).expect("it is JSON");
                 json!({"anyOf": [{"type": "string"}, schema]})
             }
         };
-        schema["description"] = self.about.into();
+        schema["description"] = self.description.into();
         schema
     }
 
     pub(crate) fn example(&self) -> Value {
-        match self.form {
+        match self.syntax {
             ValueSyntax::Number(..) | ValueSyntax::Flag | ValueSyntax::Json(_) => {
                 serde_json::from_str(self.example).expect("it is JSON")
             }
@@ -124,7 +123,12 @@ impl FieldSpec {
     }
 
     /// The description of a parameter in the head. `location` says where it is.
-    pub(crate) fn openapi_parameter(&self, location: &str, is_needed: bool, in_example: bool) -> Value {
+    pub(crate) fn openapi_parameter(
+        &self,
+        location: &str,
+        is_needed: bool,
+        in_example: bool,
+    ) -> Value {
         let mut parameter = json!({"name": self.name, "in": location, "schema": self.schema()});
         parameter["description"] = parameter["schema"]["description"].take();
         if let Some(schema) = parameter["schema"].as_object_mut() {
@@ -147,13 +151,13 @@ pub(super) enum FieldParser<T> {
     /// Parses its text, or says what is wrong with it.
     Checked(fn(&str) -> Result<T, String>),
     /// Reads it in another way, with errors of its own.
-    By(fn(&FieldSpec, RawField<'_>) -> Result<T, Problem>),
+    Custom(fn(&FieldSpec, RawField<'_>) -> Result<T, Problem>),
 }
 
 /// A field of requests, with the type that handlers get.
 pub(crate) struct Parameter<T> {
     pub(super) field: FieldSpec,
-    pub(super) read: FieldParser<T>,
+    pub(super) parser: FieldParser<T>,
 }
 
 impl<T> Parameter<T> {
@@ -167,15 +171,14 @@ impl<T> Parameter<T> {
 
     /// Reads a value, which messages call `label`.
     pub(super) fn parse(&self, label: &'static str, value: RawField<'_>) -> Result<T, Problem> {
-        match self.read {
+        match self.parser {
             FieldParser::Parsed(parse, expected) => {
                 let parsed = parse(&value.require_text(label)?);
                 parsed.ok_or_else(|| Problem::bad_value(label, expected))
             }
-            FieldParser::Checked(parse) => {
-                parse(&value.require_text(label)?).map_err(|reason| Problem::bad_value(label, reason))
-            }
-            FieldParser::By(read) => read(&self.field.with_name(label), value),
+            FieldParser::Checked(parse) => parse(&value.require_text(label)?)
+                .map_err(|reason| Problem::bad_value(label, reason)),
+            FieldParser::Custom(read) => read(&self.field.with_name(label), value),
         }
     }
 
@@ -186,9 +189,9 @@ impl<T> Parameter<T> {
         label: Option<&'static str>,
         value: RawField<'_>,
     ) -> Result<(), Problem> {
-        let value = match self.field.form {
+        let value = match self.field.syntax {
             // Documents show a bound that was removed as `null`, and requests may send that too.
-            ValueSyntax::Bound if value.is_null() => RawField::Text("none".into()),
+            ValueSyntax::NumberOrNone if value.is_null() => RawField::Text("none".into()),
             _ if value.is_null() => return Ok(()),
             _ => value,
         };

@@ -1,10 +1,10 @@
 //! Lists of locks in JSON.
 
 use super::field_spec::FieldSpec;
-use super::parsers::{self, resolve_mode};
-use crate::request::fields::{JsonMembers, RawField, string_text};
-use crate::request::keys;
-use crate::response::problem::{Problem, refuse_if};
+use super::parsers::{self, resolve_lock_mode};
+use crate::request::field_reader::{JsonMembers, RawField, json_string_text};
+use crate::request::lock_keys;
+use crate::response::problem::{Problem, reject_field_if};
 use serde_json::value::RawValue;
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::{LockSet, Part};
@@ -42,7 +42,7 @@ fn parse_lock_entry(field: &FieldSpec, json: &RawValue) -> Result<Part, Problem>
         let is_twice = match &*name {
             "lock" => key.replace(parse_lock_name(raw)?).is_some(),
             "key_values" => key
-                .replace(keys::parse_json_pairs("key_values", raw)?)
+                .replace(lock_keys::parse_json_pairs("key_values", raw)?)
                 .is_some(),
             "mode" => mode
                 .replace(parsers::parse_mode(&field.with_name("all.mode"), value)?)
@@ -51,18 +51,18 @@ fn parse_lock_entry(field: &FieldSpec, json: &RawValue) -> Result<Part, Problem>
             "capacity" => capacity.replace(count("all.capacity")?).is_some(),
             _ => return Err(Problem::unknown_field(&name, PART)),
         };
-        refuse_if(is_twice, "all", "each entry needs one lock and one mode")?;
+        reject_field_if(is_twice, "all", "each entry needs one lock and one mode")?;
     }
-    let no_lock = || Problem::missing("all.lock", "name the lock: `lock` or `key_values`");
+    let no_lock = || Problem::missing_field("all.lock", "name the lock: `lock` or `key_values`");
     let key = key.ok_or_else(no_lock)?;
     Ok(Part {
         key,
-        mode: resolve_mode((mode, permits, capacity))?,
+        mode: resolve_lock_mode((mode, permits, capacity))?,
     })
 }
 
 fn parse_lock_name(json: &RawValue) -> Result<Key, Problem> {
-    let name = string_text(json);
+    let name = json_string_text(json);
     let name = name.ok_or_else(|| Problem::bad_value("all.lock", "expected a string"))?;
     Key::from_text(&name).map_err(|error| Problem::bad_value("all.lock", error.to_string()))
 }

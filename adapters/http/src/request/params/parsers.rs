@@ -1,8 +1,8 @@
 //! Reads the values of single fields, each with its limits.
 
 use super::field_spec::FieldSpec;
-use crate::request::fields::{JsonMembers, RawField};
-use crate::request::{keys, willow_json};
+use crate::request::field_reader::{JsonMembers, RawField};
+use crate::request::{lock_keys, willow_json};
 use crate::response::problem::Problem;
 use std::borrow::Cow;
 use std::str::FromStr;
@@ -11,23 +11,23 @@ use tenure_core::base::limits::{
     IDENTIFIER_BYTES_MAX, ITEM_BYTES_MAX, PERMITS_MAX, REASON_BYTES_MAX,
 };
 use tenure_core::base::token::PublicKey;
-use tenure_core::base::values::{
-    Address, is_unbounded, normalize_keyword, parse_integer, trim_pasted,
+use tenure_core::base::value_parsers::{
+    Address, is_unbounded_keyword, normalize_keyword, parse_integer, trim_pasted_value,
 };
 use tenure_core::config::Role;
 use tenure_core::protocol::command::Mode;
 use tenure_core::protocol::key::{Key, lint_pattern};
 use tenure_core::protocol::tags::Tags;
-use tenure_core::query::{ChannelOrder, Group, ItemState, Selector, including_reserved};
+use tenure_core::query::{ChannelOrder, Group, ItemState, Selector, selector_including_reserved};
 
 /// What the role of a member can be.
 pub(crate) const ROLES: &str = "expected voter, quorum-only or observer";
 
 /// Pairs in JSON, or their text.
-pub(super) fn parse_pairs(field: &FieldSpec, value: RawField<'_>) -> Result<Key, Problem> {
+pub(super) fn parse_key_pairs(field: &FieldSpec, value: RawField<'_>) -> Result<Key, Problem> {
     let name = field.name();
-    if let Some(json) = value.as_structured() {
-        return keys::parse_json_pairs(name, json);
+    if let Some(json) = value.as_array_or_object() {
+        return lock_keys::parse_json_pairs(name, json);
     }
     let wrong = |error| Problem::bad_value(name, format!("{error}. Example: repo=web,user=ann"));
     Key::from_pair_list(&value.require_text(name)?).map_err(wrong)
@@ -36,30 +36,30 @@ pub(super) fn parse_pairs(field: &FieldSpec, value: RawField<'_>) -> Result<Key,
 /// The pairs of a claim for limits.
 pub(super) fn parse_limit_pairs(field: &FieldSpec, value: RawField<'_>) -> Result<Key, Problem> {
     let checked = value
-        .as_structured()
-        .and_then(willow_json::rule_check_pairs);
-    parse_pairs(field, checked.map_or(value, RawField::Json))
+        .as_array_or_object()
+        .and_then(willow_json::extract_rule_check_pairs);
+    parse_key_pairs(field, checked.map_or(value, RawField::Json))
 }
 
-pub(super) fn parse_group(field: &FieldSpec, value: RawField<'_>) -> Result<Group, Problem> {
+pub(super) fn parse_limit_group(field: &FieldSpec, value: RawField<'_>) -> Result<Group, Problem> {
     let name = field.name();
-    if let Some(json) = value.as_structured() {
-        return keys::parse_json_group(name, json);
+    if let Some(json) = value.as_array_or_object() {
+        return lock_keys::parse_json_group(name, json);
     }
     let wrong = |error| Problem::bad_value(name, format!("{error}. Example: user,kind=build"));
     Group::from_text(&value.require_text(name)?).map_err(wrong)
 }
 
 /// The maximum of a limit, or nothing for `none`.
-pub(super) fn parse_maximum(text: &str) -> Result<Option<u32>, String> {
+pub(super) fn parse_limit_maximum(text: &str) -> Result<Option<u32>, String> {
     let max = parse_number_or_none(text).filter(|max| *max <= Some(PERMITS_MAX));
     max.ok_or_else(|| format!("expected a number from 0 to {PERMITS_MAX}, or none"))
 }
 
 /// The data of an item in hex digits, which may be in several lines.
 pub(super) fn parse_hex(text: &str) -> Result<Vec<u8>, String> {
-    let digits: String = trim_pasted(text).split_whitespace().collect();
-    match keys::from_hex(&digits).ok_or("expected two hex digits for each byte")? {
+    let digits: String = trim_pasted_value(text).split_whitespace().collect();
+    match lock_keys::from_hex(&digits).ok_or("expected two hex digits for each byte")? {
         bytes if bytes.len() <= ITEM_BYTES_MAX => Ok(bytes),
         bytes => Err(format!(
             "it has {} bytes; the maximum is {ITEM_BYTES_MAX}",
@@ -73,13 +73,13 @@ pub(super) fn parse_channel_order(text: &str) -> Option<ChannelOrder> {
 }
 
 pub(super) fn parse_item_state(text: &str) -> Option<ItemState> {
-    let is_it = |state: &ItemState| trim_pasted(text).eq_ignore_ascii_case(state.name());
+    let is_it = |state: &ItemState| trim_pasted_value(text).eq_ignore_ascii_case(state.name());
     ItemState::ALL.into_iter().find(is_it)
 }
 
 /// Whether an item is retried at the back of its channel.
 pub(super) fn parse_retry_at_back(text: &str) -> Option<bool> {
-    let is = |word| trim_pasted(text).eq_ignore_ascii_case(word);
+    let is = |word| trim_pasted_value(text).eq_ignore_ascii_case(word);
     (is("back") || is("front")).then(|| is("back"))
 }
 
@@ -93,7 +93,7 @@ pub(super) fn parse_unquoted_text(
     field: &FieldSpec,
     value: RawField<'_>,
 ) -> Result<String, Problem> {
-    Ok(trim_pasted(&value.require_text(field.name())?).to_owned())
+    Ok(trim_pasted_value(&value.require_text(field.name())?).to_owned())
 }
 
 /// Text of a limited size.
@@ -126,8 +126,8 @@ pub(super) fn parse_session_name(
     field: &FieldSpec,
     value: RawField<'_>,
 ) -> Result<String, Problem> {
-    let text = match value.as_structured() {
-        Some(json) => keys::parse_json_pairs(field.name(), json)?.to_string(),
+    let text = match value.as_array_or_object() {
+        Some(json) => lock_keys::parse_json_pairs(field.name(), json)?.to_string(),
         None => value.require_text(field.name())?.into_owned(),
     };
     check_length(IDENTIFIER_BYTES_MAX, field, text)
@@ -135,7 +135,7 @@ pub(super) fn parse_session_name(
 
 /// The data of an item. A JSON object or list stands for its text.
 pub(super) fn parse_item_data(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
-    let json = value.as_structured().map(|json| json.get().into());
+    let json = value.as_array_or_object().map(|json| json.get().into());
     parse_bounded_text(field, json.map_or(value, RawField::Text))
 }
 
@@ -152,7 +152,7 @@ pub(super) fn parse_count<T: TryFrom<u64>>(
     field: &FieldSpec,
     value: RawField<'_>,
 ) -> Result<T, Problem> {
-    parse_count_in_range(field.range(), field, value)
+    parse_count_in_range(field.number_range(), field, value)
 }
 
 pub(super) fn parse_permits(field: &FieldSpec, value: RawField<'_>) -> Result<u32, Problem> {
@@ -207,7 +207,7 @@ pub(super) fn parse_role(name: &str) -> Option<Role> {
 
 /// A number, or nothing for `none`.
 pub(super) fn parse_number_or_none<T: FromStr>(text: &str) -> Option<Option<T>> {
-    match is_unbounded(text) {
+    match is_unbounded_keyword(text) {
         true => Some(None),
         false => parse_integer(text).map(Some),
     }
@@ -218,14 +218,14 @@ pub(super) fn parse_request_seq(text: &str) -> Option<RequestSeq> {
 }
 
 pub(super) fn parse_public_key(text: &str) -> Option<PublicKey> {
-    PublicKey::parse(trim_pasted(text)).filter(PublicKey::is_sound)
+    PublicKey::parse(trim_pasted_value(text)).filter(PublicKey::is_sound)
 }
 
 pub(super) fn parse_node_id(text: &str) -> Option<NodeId> {
     parse_integer(text).map(NodeId::new)
 }
 
-pub(super) fn parse_member(field: &FieldSpec, value: RawField<'_>) -> Result<NodeId, Problem> {
+pub(super) fn parse_member_id(field: &FieldSpec, value: RawField<'_>) -> Result<NodeId, Problem> {
     parse_node_id(&value.require_text(field.name())?).ok_or_else(Problem::no_such_member)
 }
 
@@ -242,12 +242,12 @@ pub(super) fn parse_selector(field: &FieldSpec, value: RawField<'_>) -> Result<S
 
 /// The selector of a list with the fields `selector` and `reserved`. Released programs expect no
 /// locks of limits and work queues, so a request has to ask for them.
-pub(crate) fn effective_selector(
+pub(crate) fn apply_reserved_filter(
     selector: Option<&Selector>,
     reserved: Option<bool>,
 ) -> Option<Selector> {
     match reserved {
-        Some(true) => including_reserved(selector),
+        Some(true) => selector_including_reserved(selector),
         Some(false) | None => selector.cloned(),
     }
 }
@@ -255,9 +255,9 @@ pub(crate) fn effective_selector(
 /// A text, or the text form of pairs in JSON.
 fn pairs_as_text<'a>(field: &FieldSpec, value: RawField<'a>) -> Result<Cow<'a, str>, Problem> {
     let is_empty = |JsonMembers(members)| members.is_empty();
-    match value.as_structured() {
+    match value.as_array_or_object() {
         Some(json) if serde_json::from_str(json.get()).is_ok_and(is_empty) => Ok("{}".into()),
-        Some(json) => Ok(keys::parse_json_pairs(field.name(), json)?
+        Some(json) => Ok(lock_keys::parse_json_pairs(field.name(), json)?
             .to_string()
             .into()),
         None => value.require_text(field.name()),
@@ -265,7 +265,7 @@ fn pairs_as_text<'a>(field: &FieldSpec, value: RawField<'a>) -> Result<Cow<'a, s
 }
 
 /// The warning for a permission that probably matches none of the locks that were meant.
-pub(super) fn right_warning(name: &str, value: &RawField<'_>) -> Option<String> {
+pub(super) fn right_pattern_warning(name: &str, value: &RawField<'_>) -> Option<String> {
     let right = (name == "right").then(|| value.as_text())??;
     let (_, locks) = right.trim().split_once(' ')?;
     lint_pattern(locks.trim()).map(String::from)
@@ -280,7 +280,7 @@ pub(super) fn parse_address(text: &str) -> Result<String, String> {
 pub(crate) type SharingParams = (Option<Mode>, Option<u32>, Option<u32>);
 
 /// The mode of a lock. The default is exclusive.
-pub(crate) fn resolve_mode(sharing: SharingParams) -> Result<Mode, Problem> {
+pub(crate) fn resolve_lock_mode(sharing: SharingParams) -> Result<Mode, Problem> {
     match sharing {
         (mode, None, None) => Ok(mode.unwrap_or(Mode::Exclusive)),
         (None, Some(n), Some(capacity)) if n <= capacity => Ok(Mode::Permits { n, capacity }),
@@ -288,11 +288,11 @@ pub(crate) fn resolve_mode(sharing: SharingParams) -> Result<Mode, Problem> {
             let detail = format!("{n} of a capacity of {capacity}");
             Err(Problem::bad_value("permits", detail))
         }
-        (None, None, Some(_)) => Err(Problem::missing(
+        (None, None, Some(_)) => Err(Problem::missing_field(
             "permits",
             "`capacity` needs `permits`: the number to take",
         )),
-        (None, Some(_), None) => Err(Problem::missing(
+        (None, Some(_), None) => Err(Problem::missing_field(
             "capacity",
             "`permits` needs `capacity`: the number that the lock has",
         )),

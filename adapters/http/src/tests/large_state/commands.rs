@@ -13,11 +13,11 @@ use tenure_core::base::ids::{Fence, RequestId, Tag};
 use tenure_core::base::limits::DISMISSALS_MAX;
 use tenure_core::config::{Access, Change};
 use tenure_core::machine::OldTokenCount;
-use tenure_core::node::input::{ClientRequest, Proof, Query, Request, Verify, Watch, Watched};
+use tenure_core::node::input::{ClientRequest, Proof, Query, Request, Verify, Watch, WatchTarget};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::{Cause, Force, Kill, Mode, RetryIdentity};
-use tenure_core::protocol::key::{Key, path_prefix};
+use tenure_core::protocol::key::{Key, encode_path_prefix};
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::{
     ChannelOrder, EventId, EventQuery, ItemQuery, LimitQuery, Listing, Order, Paging, Scope,
@@ -139,7 +139,10 @@ fn selector(text: &str) -> Option<Selector> {
 
 fn explain(inner: ClientRequest) -> ClientRequest {
     let (inner, is_stale) = (Box::new(inner), false);
-    ClientRequest::Explain { ask: inner, is_stale }
+    ClientRequest::Explain {
+        ask: inner,
+        is_stale,
+    }
 }
 
 /// A worker that may have none of the channels of the large state.
@@ -442,7 +445,7 @@ impl Sender<'_> {
             })
         };
         for (name, query) in [
-            ("locks", list(path_prefix("path/"), None, "")),
+            ("locks", list(encode_path_prefix("path/"), None, "")),
             (
                 "locks by a selector",
                 list(Bytes::new(), selector("rare = any"), ""),
@@ -475,12 +478,17 @@ impl Sender<'_> {
     /// Watchers wait, while a crowd causes other events. Then all get theirs at once.
     fn watches(&mut self) {
         let (count, wait_ms) = (self.count, LONG_MS);
-        let watch = |watched| ClientRequest::Watch(Watch { what: watched, wait_ms });
+        let watch = |watched| {
+            ClientRequest::Watch(Watch {
+                what: watched,
+                wait_ms,
+            })
+        };
         let rare = format!("{{rare={count}u32}}");
         let scopes = [Scope::Lock(key(&rare)), rare_locks()];
         let [of_one, of_many] = scopes.map(|of| {
             self.open("watch", Point, |_| {
-                watch(Watched::Locks(events(of.clone(), None)))
+                watch(WatchTarget::Locks(events(of.clone(), None)))
             })
         });
         let rig = &mut self.large.rig;
@@ -490,7 +498,7 @@ impl Sender<'_> {
             panic!("no ticket: {last:?}");
         };
         let of_queue = self.open("watch a position", Sliced, |_| {
-            watch(Watched::Position { ticket, position })
+            watch(WatchTarget::Position { ticket, position })
         });
         let rig = &mut self.large.rig;
         rig.fill(CROWD, |n| {

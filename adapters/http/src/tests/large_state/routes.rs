@@ -125,7 +125,7 @@ const CALLS: &[(Cost, &str)] = &[
 /// Answers the requests of a host from the large state, and records them.
 struct Relay {
     large: Arc<Mutex<LargeState>>,
-    asked: Arc<Mutex<Vec<Request>>>,
+    requests: Arc<Mutex<Vec<Request>>>,
 }
 
 impl NodeInterface for Relay {
@@ -133,7 +133,7 @@ impl NodeInterface for Relay {
         let rig = &mut lock(&self.large).rig;
         if let Input::Request { tag, mut request } = input {
             request.timing.arrived = None; // the node has another clock
-            lock(&self.asked).push((*request).clone());
+            lock(&self.requests).push((*request).clone());
             let replies = rig.request_all(vec![*request]).into_iter();
             out.extend(replies.map(|reply| Output::Reply { tag, reply }));
         }
@@ -179,7 +179,7 @@ async fn call(world: &World, known: &mut Placeholders, line: &str) -> Result<&'s
     let found = find_operation(&method, path).ok().flatten();
     let (operation, _) = found.filter(|_| !line.contains('<')).ok_or(&line)?;
     let proofs = [("Lock-Token", "token"), ("Lock-Session", "secret")].into_iter();
-    let proofs = proofs.filter(|(header, _)| operation.needs.contains(header));
+    let proofs = proofs.filter(|(header, _)| operation.required.contains(header));
     let headers = proofs.map(|(header, name)| known.fill_in(&format!("{header}: <{name}>")));
     let headers: Vec<String> = headers.collect();
     let headers: Vec<&str> = headers.iter().map(String::as_str).collect();
@@ -195,7 +195,7 @@ pub(super) fn send_all(large: &Arc<Mutex<LargeState>>) {
     let requests = Arc::<Mutex<Vec<Request>>>::default();
     let relay = Relay {
         large: Arc::clone(large),
-        asked: Arc::clone(&requests),
+        requests: Arc::clone(&requests),
     };
     let (mut known, mut called) = (Placeholders::default(), BTreeSet::new());
     known

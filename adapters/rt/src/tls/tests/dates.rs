@@ -29,15 +29,21 @@ fn is_valid(pair: &CertifiedKey, at: Duration) -> bool {
 fn a_certificate_is_renewed_daily_and_lasts_sixty_days() {
     let server = LocalCertificate::for_server(&authority(1), Vec::new()).expect("the key is good");
     let (first, today) = (server.0.current(), clock::since_1970());
-    assert!(Arc::ptr_eq(&first, &server.0.valid_at(today + 23 * HOUR)));
+    assert!(Arc::ptr_eq(
+        &first,
+        &server.0.get_or_renew_at(today + 23 * HOUR)
+    ));
     assert!(is_valid(&first, today - 23 * HOUR) && is_valid(&first, today + 59 * DAY));
     let later = today + 60 * DAY + HOUR;
     assert!(!is_valid(&first, later));
-    let second = server.0.valid_at(today + 25 * HOUR);
+    let second = server.0.get_or_renew_at(today + 25 * HOUR);
     assert!(is_valid(&second, later));
-    assert!(Arc::ptr_eq(&second, &server.0.valid_at(today + 26 * HOUR)));
+    assert!(Arc::ptr_eq(
+        &second,
+        &server.0.get_or_renew_at(today + 26 * HOUR)
+    ));
     let set_back = today - 30 * DAY;
-    assert!(is_valid(&server.0.valid_at(set_back), set_back));
+    assert!(is_valid(&server.0.get_or_renew_at(set_back), set_back));
 }
 
 #[test]
@@ -46,13 +52,13 @@ fn servers_accept_each_other_when_one_clock_says_1970() {
     let server = LocalCertificate::for_server(&ours, Vec::new()).expect("the key is good");
     let dials = ServerVerifier(TrustedAuthorities::Own(ours.clone()));
     let listens = ClientVerifier {
-        believed: TrustedAuthorities::Own(ours),
+        trusted: TrustedAuthorities::Own(ours),
         only_servers: true,
     };
     let name = ServerName::try_from("tenure.internal").expect("it is a name");
     let (booted, today) = (Duration::from_secs(20), clock::since_1970());
     for (made, checked) in [(booted, today), (today, booted)] {
-        let pair = server.0.valid_at(made);
+        let pair = server.0.get_or_renew_at(made);
         assert!(!is_valid(&pair, checked));
         let (leaf, others) = pair.cert.split_first().expect("it has a chain");
         let now = UnixTime::since_unix_epoch(checked);

@@ -171,7 +171,7 @@ fn what_a_certificate_is_worth_changes_while_its_connection_lasts() {
     let chain = [web.certificate.der().clone()];
     let checker = CertificateChecker {
         authorities: authority(1),
-        given: certs.clone(),
+        operator_certs: certs.clone(),
     };
     let caller = PeerIdentity::from_chain(Some(&chain), handshake, &checker);
     assert_eq!(caller.user(), AuthenticatedUser::Certified("cert:web"));

@@ -1,6 +1,6 @@
 //! The document that the webhook posts (`docs/DEPLOYING.md`).
 
-use crate::notify::state::{ServerState, Stage};
+use crate::notify::server_state::{ServerState, Stage};
 use serde::Serialize;
 use std::time::Duration;
 use tenure_core::config::Member;
@@ -51,7 +51,7 @@ impl WebhookBody {
         let (config, incarnation, boot) = state.identity()?;
         let shared = config.shared();
         let member = shared.member(config.me()).unwrap_or(own);
-        let reason = match config.takes_clients() || state.stage() == Stage::Stops {
+        let reason = match config.takes_clients() || state.stage() == Stage::Stopping {
             true => state.unready_reason(),
             false => Some(QUORUM_ONLY),
         };

@@ -5,11 +5,11 @@ use crate::token_key::read_secret_file;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{env, fs, io};
-use tenure_core::base::values::trim_pasted;
+use tenure_core::base::value_parsers::trim_pasted_value;
 use tenure_http::client::{HttpRequest, post_json};
 use tenure_rt::clock;
 use tenure_rt::net::{Dialer, OnLoopback};
-use tenure_rt::tls::{Connector, ExternalTlsError, is_other_cluster};
+use tenure_rt::tls::{Connector, ExternalTlsError, is_other_cluster_error};
 
 /// How long an attempt may take, from the lookup of the host to the status of the answer.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -50,7 +50,7 @@ pub(super) struct Endpoint {
 impl Endpoint {
     /// Checks the files, so that a mistake ends the start.
     pub(super) fn open(webhook: &Webhook) -> Result<Self, WebhookError> {
-        let (url, token) = (webhook.url(), read_token(webhook)?);
+        let (url, token) = (webhook.url(), read_bearer_token(webhook)?);
         if token.is_some() && !url.has_tls() && !url.address().is_loopback() {
             tracing::warn!(
                 "the token of the webhook crosses the network without TLS: use https://"
@@ -66,12 +66,12 @@ impl Endpoint {
 
     /// Makes one attempt. The error is its cause.
     pub(super) async fn post(&self, json: &str) -> Result<(), String> {
-        let token = read_token(&self.webhook).map_err(|error| error.to_string())?;
+        let token = read_bearer_token(&self.webhook).map_err(|error| error.to_string())?;
         let url = self.webhook.url();
         let request = HttpRequest {
             method: "POST",
             api_key: token.as_deref(),
-            ..HttpRequest::get(url.target())
+            ..HttpRequest::get(url.path_and_query())
         };
         let posted = async {
             let address = url.address().to_string();
@@ -81,7 +81,7 @@ impl Endpoint {
         match clock::timeout(ATTEMPT_TIMEOUT, posted).await {
             Some(Ok(200..300)) => Ok(()),
             Some(Ok(status)) => Err(format!("it answers with status {status}")),
-            Some(Err(error)) if is_other_cluster(&error) => {
+            Some(Err(error)) if is_other_cluster_error(&error) => {
                 Err("no trusted CA signed its certificate".to_owned())
             }
             // The TLS library gives this cause no type that could be matched.
@@ -95,9 +95,9 @@ impl Endpoint {
 }
 
 /// Reads the token. Each attempt does so, so that an operator can replace it without a restart.
-fn read_token(webhook: &Webhook) -> Result<Option<String>, WebhookError> {
+fn read_bearer_token(webhook: &Webhook) -> Result<Option<String>, WebhookError> {
     let read = |path: &Path| {
-        let token = read_secret_file(path).and_then(|text| match trim_pasted(&text) {
+        let token = read_secret_file(path).and_then(|text| match trim_pasted_value(&text) {
             "" => Err(io::Error::other("it is empty")),
             token if token.bytes().all(|byte| byte.is_ascii_graphic()) => Ok(token.to_owned()),
             _ => Err(io::Error::other(

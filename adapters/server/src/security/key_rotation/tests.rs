@@ -1,4 +1,4 @@
-use super::{KeyRotation, is_outvoted};
+use super::{KeyRotation, is_key_in_minority};
 use crate::security::ServerTls;
 use crate::settings::Settings;
 use crate::token_key;
@@ -31,8 +31,8 @@ fn first_of(
     secrets: &Secrets,
     sender: &NodeSender,
 ) -> (KeyRotation, SharedKeyring) {
-    let mut settings = Settings::dev(data, 7600);
-    settings.look_every = Duration::ZERO;
+    let mut settings = Settings::for_dev_server(data, 7600);
+    settings.poll_interval = Duration::ZERO;
     let members = (1..=servers).map(|number| Member {
         node: NodeId::new(number),
         peer: format!("127.0.0.1:{}", 7600 + number),
@@ -72,7 +72,7 @@ fn a_server_starts_unless_it_missed_steps_of_a_rotation() {
         ("c", &["", ""], false),
     ];
     for (ours, theirs, is_missed) in cases {
-        let found = is_outvoted(ours, others(theirs).into_iter());
+        let found = is_key_in_minority(ours, others(theirs).into_iter());
         assert_eq!(found, is_missed, "{ours} among {theirs:?}");
     }
 }
@@ -120,7 +120,7 @@ fn a_file_from_an_earlier_step_changes_nothing() {
             reloaded.expect("the node runs");
         }
         assert_eq!(rotation.secrets, used);
-        assert!(rotation.complaint.contains("is older than"));
+        assert!(rotation.last_problem.contains("is older than"));
     }
 }
 
@@ -135,7 +135,7 @@ fn new_api_keys_and_counts_wait_until_all_servers_sign_by_the_new_key() {
         drop(inbox);
         let (mut rotation, keyrings) = first_of(servers, folder.path(), &secrets, &sender);
         let is_counted = block_on(async {
-            rotation.compare_with_peers().await;
+            rotation.compare_keys_with_peers().await;
             rotation.count_old_key_uses().await.is_err()
         });
         assert_eq!(is_counted.expect("there is a runtime"), named == NEW);

@@ -19,7 +19,7 @@ fn config(voters: u64, me: u64) -> Config {
 fn refused(at: &[u64], refusal: HelloRefusal) -> HelloRefusalLog {
     let at = at.iter().map(|node| (NodeId::new(*node), refusal));
     HelloRefusalLog {
-        unwelcome_at: at.collect(),
+        refused_by: at.collect(),
         ..HelloRefusalLog::default()
     }
 }
@@ -115,8 +115,8 @@ fn a_joining_server_waits_until_it_is_known_and_approved() {
 fn logging_about_foreign_servers_is_bounded() {
     let mut refusals = HelloRefusalLog::default();
     for node in 0..1000 {
-        assert!(refusals.is_unlogged(NodeId::new(node), Some(removed(node))));
+        assert!(refusals.mark_logged(NodeId::new(node), Some(removed(node))));
     }
     assert!(refusals.logged.len() <= super::LOGGED_MAX);
-    assert!(!refusals.is_unlogged(NodeId::new(999), Some(removed(999))));
+    assert!(!refusals.mark_logged(NodeId::new(999), Some(removed(999))));
 }

@@ -1,5 +1,5 @@
+use crate::base::feature_level::Level;
 use crate::base::ids::{Ballot, Boot, ClusterId, Epoch, Fence, NodeId};
-use crate::base::level::Level;
 use crate::base::time::ClusterTime;
 use crate::config::{Member, SharedConfig};
 use crate::entry::{Entry, EntryKind};
@@ -22,7 +22,7 @@ fn cluster(level: Level) -> Machine {
 }
 
 fn lead(machine: &mut Machine, node: u64, level: Level) {
-    let note = log_codec::encode_start(Fence::new(1 << 20), level);
+    let note = log_codec::encode_leader_start(Fence::new(1 << 20), level);
     let by = Ballot::epoch_floor(Epoch::new(1)).next_for(NodeId::new(node));
     apply(machine, &Entry::leader_start(by, ClusterTime::ZERO, &note));
 }
@@ -32,7 +32,7 @@ fn apply(machine: &mut Machine, entry: &Entry) {
 }
 
 fn apply_notice(machine: &mut Machine, notice: LevelNotice) {
-    let bytes = log_codec::encode_notice(notice);
+    let bytes = log_codec::encode_level_notice(notice);
     assert!(
         log_codec::decode_header(&bytes).is_err(),
         "older servers pass it over"
@@ -45,7 +45,7 @@ fn apply_notice(machine: &mut Machine, notice: LevelNotice) {
 
 fn report_known_level(machine: &mut Machine, node: u64, level: u16) {
     let (node, boot) = (NodeId::new(node), Boot::new(7));
-    apply_notice(machine, LevelNotice::Knows { node, boot, level });
+    apply_notice(machine, LevelNotice::Supports { node, boot, level });
 }
 
 fn report_stored_level(machine: &mut Machine, node: u64) {
@@ -72,10 +72,10 @@ fn a_cluster_rises_once_all_members_know_the_level_and_have_stored_it() {
         );
         report_known_level(&mut machine, 3, level);
         assert_eq!(next_notice(&machine, 8), None, "it may have gone back");
-        assert_eq!(machine.level_to_store(), None);
+        assert_eq!(machine.required_superblock_level(), None);
         assert_eq!(next_notice(&machine, 7), Some(LevelNotice::Store { level }));
         apply_notice(&mut machine, LevelNotice::Store { level });
-        assert_eq!(machine.level_to_store(), Some(Level::LATEST));
+        assert_eq!(machine.required_superblock_level(), Some(Level::LATEST));
         (1..=2).for_each(|node| report_stored_level(&mut machine, node));
         assert_eq!(
             next_notice(&machine, 7),
@@ -89,9 +89,9 @@ fn a_cluster_rises_once_all_members_know_the_level_and_have_stored_it() {
             "again"
         );
         report_stored_level(&mut machine, 3);
-        assert_eq!(next_notice(&machine, 7), Some(LevelNotice::Rise { level }));
+        assert_eq!(next_notice(&machine, 7), Some(LevelNotice::Raise { level }));
         assert_eq!(machine.level(), before);
-        apply_notice(&mut machine, LevelNotice::Rise { level });
+        apply_notice(&mut machine, LevelNotice::Raise { level });
         assert_eq!(
             (machine.level(), next_notice(&machine, 7)),
             (Level::LATEST, None)
@@ -105,11 +105,14 @@ fn a_rise_to_level_2_stores_nothing() {
     (1..=3).for_each(|node| report_known_level(&mut machine, node, if node == 3 { 2 } else { 3 }));
     assert_eq!(
         next_notice(&machine, 7),
-        Some(LevelNotice::Rise { level: 2 })
+        Some(LevelNotice::Raise { level: 2 })
     );
-    apply_notice(&mut machine, LevelNotice::Rise { level: 2 });
+    apply_notice(&mut machine, LevelNotice::Raise { level: 2 });
     assert_eq!(
-        (machine.level_to_store(), next_notice(&machine, 7)),
+        (
+            machine.required_superblock_level(),
+            next_notice(&machine, 7)
+        ),
         (None, None)
     );
 }
@@ -117,7 +120,7 @@ fn a_rise_to_level_2_stores_nothing() {
 #[test]
 fn an_unknown_level_is_noticed_in_a_rise_and_in_a_founding() {
     let level = Level::LATEST.get() + 1;
-    let mut note = log_codec::encode_start(Fence::new(1 << 20), Level::LATEST).to_vec();
+    let mut note = log_codec::encode_leader_start(Fence::new(1 << 20), Level::LATEST).to_vec();
     *note.last_mut().unwrap() += 1;
     let by = Ballot::epoch_floor(Epoch::new(1)).next_for(NodeId::new(2));
     let start = Entry::leader_start(by, ClusterTime::ZERO, &note.into());
@@ -125,7 +128,7 @@ fn an_unknown_level_is_noticed_in_a_rise_and_in_a_founding() {
     apply(&mut machine, &start);
     apply_notice(&mut machine, LevelNotice::Store { level });
     assert_eq!(machine.unknown_level(), None, "a newer server only leads");
-    apply_notice(&mut machine, LevelNotice::Rise { level });
+    apply_notice(&mut machine, LevelNotice::Raise { level });
     assert_eq!(machine.unknown_level(), Some(level));
     let mut founded = Machine::new();
     apply(&mut founded, &start);
@@ -148,8 +151,8 @@ fn a_cluster_that_is_founded_again_repeats_no_session() {
     let first_session = |micros: u64, level| {
         let floor = Fence::floor_at(Duration::from_micros(1_800_000_000_000_000 + micros));
         let mut machine = Machine::new();
-        machine.on_start_note(&log_codec::encode_start(floor, level));
-        machine.session_id(LogPosition::first_after(machine.applied()))
+        machine.on_leader_start_note(&log_codec::encode_leader_start(floor, level));
+        machine.session_id_for_position(LogPosition::first_after(machine.applied()))
     };
     let ids = [0, 1, 999_999, 1_000_000].map(|micros| first_session(micros, Level::LATEST));
     assert!(ids.is_sorted_by(|one, next| one < next), "{ids:?}");

@@ -3,7 +3,7 @@
 use super::{AuditResult, ensure};
 use crate::base::limits::{CLAIM_KEYS_MAX, CLAIM_LIMITS_MAX};
 use crate::base::time::ClusterTime;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::store::TableRecord;
 use crate::machine::store::holder_counts::{ConversionCounts, HolderCounts, PackedMode};
 use crate::machine::store::records::{
@@ -39,7 +39,7 @@ impl Machine {
                 lock.holders.is_some() || lock.queue.is_some(),
                 "a lock without holders and queue has no record",
             )?;
-            self.audit_queue(at, lock)?;
+            self.audit_lock_wait_queue(at, lock)?;
             self.audit_holder_counts(lock)?;
             holder_counts.extend(lock.counts.map(Ref::raw));
         }
@@ -55,8 +55,10 @@ impl Machine {
     fn audit_holder_counts(&self, lock: &Lock) -> AuditResult {
         let held = self.grants.holders(lock);
         let held = held.map(|(_, hold)| (hold.packed_mode, None));
-        let offered = self.waiters(lock).filter(|(ticket, _)| ticket.offered);
-        let mut all = held.chain(offered.map(|(_, entry)| (entry.packed_mode, entry.old)));
+        let offered = self
+            .waiters_of_lock(lock)
+            .filter(|(ticket, _)| ticket.offered);
+        let mut all = held.chain(offered.map(|(_, entry)| (entry.packed_mode, entry.held_mode)));
         let Some(counts) = self.locks.holder_counts(lock) else {
             let is_exclusive = all
                 .next()
@@ -75,7 +77,7 @@ impl Machine {
             }
             HolderCounts::Permits { capacity, .. } => (
                 HolderCounts::for_permits(*capacity),
-                self.queues.is_used(lock),
+                self.queues.is_held_or_awaited(lock),
             ),
         };
         ensure(is_needed, "a lock that is not shared has no holder counts")?;
@@ -88,7 +90,7 @@ impl Machine {
         ensure(again == *counts, "the holders of a shared lock are counted")
     }
 
-    fn audit_queue(&self, at: Ref<Lock>, lock: &Lock) -> AuditResult {
+    fn audit_lock_wait_queue(&self, at: Ref<Lock>, lock: &Lock) -> AuditResult {
         let Some(queue_at) = lock.queue else {
             return Ok(());
         };
@@ -100,20 +102,20 @@ impl Machine {
         self.audit_queue_entries(queue_at, queue)?;
         self.audit_conversions(queue)?;
         ensure(
-            queue.entries.is_some() || queue.in_work,
+            queue.entries.is_some() || queue.is_deferred,
             "an empty line has no record",
         )
     }
 
     fn audit_queue_entries(&self, queue_at: Ref<WaitQueue>, queue: &WaitQueue) -> AuditResult {
         let mut offered = 0;
-        for (ticket, entry) in self.entries_in(queue) {
+        for (ticket, entry) in self.waiters_in_queue(queue) {
             ensure(
                 entry.queue == queue_at,
                 "a place is in the line that lists it",
             )?;
             ensure(
-                !ticket.offered || ticket.session().is_none() || ticket.callers.is_some(),
+                !ticket.offered || ticket.session().is_none() || ticket.presence.is_some(),
                 "a session is asked only for a static lock",
             )?;
             offered += u32::from(ticket.offered);
@@ -128,11 +130,11 @@ impl Machine {
     /// it.
     fn audit_conversions(&self, queue: &WaitQueue) -> AuditResult {
         let mut before = ConversionCounts::default();
-        for (ticket, entry) in self.entries_in(queue) {
+        for (ticket, entry) in self.waiters_in_queue(queue) {
             let converts = ticket.converted_grant();
             let held = converts.and_then(|grant| self.grants.packed_mode_of(grant, queue.lock));
             ensure(
-                held.is_some() == converts.is_some() && held == entry.old,
+                held.is_some() == converts.is_some() && held == entry.held_mode,
                 "a converted lock is held",
             )?;
             let Some(old) = held.filter(|_| !ticket.offered) else {
@@ -142,7 +144,7 @@ impl Machine {
                 && old.permits().is_some() == entry.packed_mode.permits().is_some();
             ensure(is_sound, "a conversion changes what is held")?;
             ensure(
-                old.permits().is_some() || !before.is_waiting_for(old),
+                old.permits().is_some() || !before.is_blocked_by_mode(old),
                 "no conversion waits behind a claim that waits for its holder",
             )?;
             before.add(old, entry.packed_mode);
@@ -158,7 +160,7 @@ impl Machine {
                 ensure(lock.zone == grant.zone, "a grant holds in its own zone")?;
                 keys.check_next(&lock.key)?;
             }
-            let has_key = self.visible_keys_held(grant).next().is_some();
+            let has_key = self.visible_grant_lock_keys(grant).next().is_some();
             ensure(has_key, "a claim has a key")?;
             let highest = self.zones.get(&grant.zone).map(|zone| zone.fence);
             ensure(
@@ -171,13 +173,13 @@ impl Machine {
                 is_static || lives_on == (grant.deadline() == ClusterTime::MAX),
                 "a lease ends, and so does a lock delay; a session's grant has a deadline of its own only if it is wanted back",
             )?;
-            if let GrantState::Told(delivery) = &grant.state {
+            if let GrantState::Answered(delivery) = &grant.state {
                 ensure(
                     delivery.requests.is_empty() == (grant.deadline() < ClusterTime::MAX),
                     "a static grant ends early if no client can know of it",
                 )?;
             }
-            self.audit_revoked(grant)?;
+            self.audit_revocation_reported(grant)?;
             let is_named = grant.request.is_some() || grant.entered > 0;
             ensure(!(grant.is_lost() && is_named), "a lost grant has no holder")?;
             self.audit_reentry(grant)?;
@@ -207,7 +209,7 @@ impl Machine {
     }
 
     /// Checks that keep-alives report every revoked grant of a session.
-    fn audit_revoked(&self, grant: &Grant) -> AuditResult {
+    fn audit_revocation_reported(&self, grant: &Grant) -> AuditResult {
         let is_reported = |at| self.sessions.at(at).taken.contains(&grant.fence);
         ensure(
             grant.revoked_until().is_none() || grant.session().is_none_or(is_reported),
@@ -234,7 +236,7 @@ impl Machine {
                 if let Some(answer) = answer {
                     waits += 1;
                     ensure(
-                        matches!(answer.outcome, RequestOutcome::Waits(waits) if waits == at),
+                        matches!(answer.outcome, RequestOutcome::Waiting(waits) if waits == at),
                         "a retry finds its ticket",
                     )?;
                 }
@@ -242,11 +244,14 @@ impl Machine {
         }
         let sessions = self.sessions.iter();
         let answers = sessions.flat_map(|(_, session)| &session.answers);
-        let waiting = answers.filter(|answer| matches!(answer.outcome, RequestOutcome::Waits(_)));
-        ensure(waiting.count() == waits, "a retry finds a ticket that waits")?;
+        let waiting = answers.filter(|answer| matches!(answer.outcome, RequestOutcome::Waiting(_)));
+        ensure(
+            waiting.count() == waits,
+            "a retry finds a ticket that waits",
+        )?;
         let listed = self.tickets.iter();
         let listed = listed
-            .map(|(at, _)| self.wanted_key_count(at))
+            .map(|(at, _)| self.claimed_lock_count(at))
             .sum::<usize>();
         ensure(
             listed == self.queues.entries().len(),
@@ -256,7 +261,7 @@ impl Machine {
 
     fn audit_ticket_action(&self, ticket: &Ticket) -> AuditResult {
         let (life, reentrant) = match &ticket.action {
-            TicketAction::Take(options) => (options.life, options.reentrant),
+            TicketAction::Acquire(options) => (options.lifetime, options.reentrant),
             TicketAction::Convert(grant) => {
                 let grant = self.grants.at(*grant);
                 ensure(
@@ -278,7 +283,9 @@ impl Machine {
             life == Lifetime::Session || !reentrant,
             "only a lock that lives with its session is re-entrant",
         )?;
-        let mut shares = self.wanted_locks(ticket).map(|claimed| claimed.packed_mode);
+        let mut shares = self
+            .claimed_locks(ticket)
+            .map(|claimed| claimed.packed_mode);
         ensure(
             !reentrant || shares.all(|packed_mode| packed_mode.permits().is_none()),
             "permits are never re-entrant",
@@ -286,16 +293,16 @@ impl Machine {
     }
 
     /// Checks the locks that a claim for any left when it was offered one of them.
-    fn audit_other_locks(&self, ticket: &Ticket) -> AuditResult {
-        let callers = ticket.callers.as_ref();
-        let others = callers.map_or(&[][..], |callers| &callers.others);
+    fn audit_any_of_alternatives(&self, ticket: &Ticket) -> AuditResult {
+        let callers = ticket.presence.as_ref();
+        let others = callers.map_or(&[][..], |callers| &callers.other_locks);
         let is_chosen = ticket.options().is_some_and(|options| !options.any);
         ensure(
             others.is_empty() || is_chosen && self.queues.entries_of(ticket).count() == 1,
             "a claim that was offered one of several locks waits for that one",
         )?;
         let is_other = |key| others.iter().any(|part| part.key.as_bytes() == key);
-        let waits_there = self.keys_requested(ticket).any(is_other);
+        let waits_there = self.requested_lock_keys(ticket).any(is_other);
         let mut modes = others.iter().map(|part| part.mode);
         let by_permits = modes.any(|mode| matches!(mode, Mode::Permits { .. }));
         ensure(
@@ -314,10 +321,10 @@ impl Machine {
             keys.check_next(&lock.key)?;
         }
         ensure(keys.count > 0, "a claim has a key")?;
-        self.audit_other_locks(ticket)?;
+        self.audit_any_of_alternatives(ticket)?;
         self.audit_requested_locks(ticket)?;
         let is_due = || {
-            self.can_be_served(ticket)
+            self.can_serve_ticket(ticket)
                 || self.find_reentry_for_ticket(ticket).is_some()
                 || self.stuck_conversion_blockers(ticket).is_some()
         };
@@ -326,7 +333,7 @@ impl Machine {
         let stands = self.is_ticket_alive(ticket) && !is_passed && is_due();
         let mut queues = self.queues.entries_of(ticket).map(|(_, entry)| entry.queue);
         ensure(
-            !stands || queues.any(|queue| self.queues.at(queue).in_work),
+            !stands || queues.any(|queue| self.queues.at(queue).is_deferred),
             "a waiting claim is blocked",
         )
     }

@@ -8,7 +8,7 @@ use crate::machine::store::TableRecord;
 use crate::machine::store::records::Hold;
 
 impl Machine {
-    pub(super) fn audit_derived(&self) -> AuditResult {
+    pub(super) fn audit_derived_data(&self) -> AuditResult {
         ensure(
             self.locks.is_consistent(|_| false),
             "a lock is found by its key",
@@ -19,15 +19,15 @@ impl Machine {
         self.sessions.audit()?;
         self.requests.audit()?;
         self.metadata.audit()?;
-        self.rules.audit()?;
+        self.limit_store.audit()?;
         self.items.audit()?;
         self.audit_workers()?;
-        self.audit_rings()?;
-        self.audit_queues()?;
-        self.audit_user_counts()
+        self.audit_linked_lists()?;
+        self.audit_wait_queue_links()?;
+        self.audit_user_lock_counts()
     }
 
-    fn audit_rings(&self) -> AuditResult {
+    fn audit_linked_lists(&self) -> AuditResult {
         let mut held = 0;
         for (at, lock) in self.locks.iter() {
             let mut fence = Fence::default();
@@ -56,10 +56,10 @@ impl Machine {
             held == Hold::table(self).len(),
             "grants list all that is held",
         )?;
-        self.audit_session_rings()
+        self.audit_session_lists()
     }
 
-    fn audit_session_rings(&self) -> AuditResult {
+    fn audit_session_lists(&self) -> AuditResult {
         let mut listed = 0;
         for (at, session) in self.sessions.iter() {
             let mut fence = Fence::default();
@@ -75,15 +75,17 @@ impl Machine {
         ensure(owned.count() == listed, "a session lists all its grants")
     }
 
-    fn audit_queues(&self) -> AuditResult {
+    fn audit_wait_queue_links(&self) -> AuditResult {
         let mut listed = 0;
         for (_, queue) in self.queues.iter() {
-            let queue_keys = self.entries_in(queue).map(|(ticket, _)| ticket.queue_key());
+            let queue_keys = self
+                .waiters_in_queue(queue)
+                .map(|(ticket, _)| ticket.queue_key());
             ensure(
                 queue_keys.is_sorted(),
                 "tickets stand in the order of their turns",
             )?;
-            listed += self.entries_in(queue).count();
+            listed += self.waiters_in_queue(queue).count();
         }
         ensure(
             listed == self.queues.entries().len(),

@@ -7,7 +7,7 @@ use crate::machine::store::records::Ticket;
 use crate::machine::work_queue::{ChannelSearch, Item, ItemState};
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::command::Mode;
-use crate::protocol::key::{KeyKind, is_counter};
+use crate::protocol::key::{KeyKind, is_limit_counter};
 use crate::protocol::worker_request::WorkerRequest;
 use alloc::vec::Vec;
 
@@ -32,17 +32,17 @@ impl Machine {
     }
 
     /// Checks how the locks of limits and work queues are held and waited for.
-    pub(super) fn audit_managed_locks(&self) -> AuditResult {
+    pub(super) fn audit_counter_and_queue_locks(&self) -> AuditResult {
         for (_, lock) in self.locks.iter() {
             let is_sound = match KeyKind::of(&lock.key) {
                 KeyKind::Plain => true,
                 KeyKind::Limited => self.locks.capacity(lock).is_none(),
                 KeyKind::Workers => lock.holders.is_none() && lock.counts.is_none(),
                 KeyKind::Counter => {
-                    self.locks.capacity(lock).is_some() || !self.queues.is_used(lock)
+                    self.locks.capacity(lock).is_some() || !self.queues.is_held_or_awaited(lock)
                 }
                 KeyKind::Channel => self.grants.holders(lock).all(|(grant, hold)| {
-                    let has_item = self.item_of(grant).is_some();
+                    let has_item = self.item_taken_by_grant(grant).is_some();
                     hold.packed_mode == PackedMode::EXCLUSIVE && has_item != grant.is_lost()
                 }),
             };
@@ -54,23 +54,27 @@ impl Machine {
     pub(super) fn audit_requested_locks(&self, ticket: &Ticket) -> AuditResult {
         let Some(requested) = ticket.requested_locks() else {
             let is_plain = |key| KeyKind::of(key) == KeyKind::Plain;
-            let are_plain = self.keys_requested(ticket).all(is_plain);
+            let are_plain = self.requested_lock_keys(ticket).all(is_plain);
             return ensure(are_plain, "only indirect claims wait for limits and items");
         };
-        let is_sound = requested.indirect().is_some_and(|own| match own.key.permits() {
-            Some(_) => own.mode == Mode::Shared && own.key.kind() == KeyKind::Limited,
-            None => own.mode == Mode::Exclusive && WorkerRequest::from_key(&own.key).is_some(),
-        });
-        let others = requested.iter().filter(|it| it.key.kind() != KeyKind::Plain);
-        let is_plain = !ticket.wants_any() && !ticket.is_reentrant();
+        let is_sound = requested
+            .indirect()
+            .is_some_and(|own| match own.key.limit_permits() {
+                Some(_) => own.mode == Mode::Shared && own.key.kind() == KeyKind::Limited,
+                None => own.mode == Mode::Exclusive && WorkerRequest::from_key(&own.key).is_some(),
+            });
+        let others = requested
+            .iter()
+            .filter(|it| it.key.kind() != KeyKind::Plain);
+        let is_plain = !ticket.is_any_of_claim() && !ticket.is_reentrant();
         let is_sound = is_sound && is_plain && others.count() == 1;
         ensure(
             is_sound,
             "an indirect claim has the pairs that find its locks",
         )?;
-        let entries = self.wanted_locks(ticket);
+        let entries = self.claimed_locks(ticket);
         let entries: Vec<&[u8]> = entries.map(|it| &*self.locks.at(it.lock).key).collect();
-        let mut visible = entries.iter().copied().filter(|key| !is_counter(key));
+        let mut visible = entries.iter().copied().filter(|key| !is_limit_counter(key));
         let is_requested = |key: &[u8]| requested.iter().any(|part| part.key.as_bytes() == key);
         let is_ready = |channel| {
             let first = self.items.first_in_channel(ticket.zone, channel);
@@ -78,7 +82,9 @@ impl Machine {
         };
         let is_placed = match (ticket.offered, requested.is_for_item()) {
             (false, _) => entries.len() == 1 && visible.all(is_requested),
-            (true, false) => visible.clone().count() == requested.count() && visible.all(is_requested),
+            (true, false) => {
+                visible.clone().count() == requested.count() && visible.all(is_requested)
+            }
             (true, true) => visible.next().is_some_and(is_ready) && visible.next().is_none(),
         };
         ensure(
@@ -90,22 +96,25 @@ impl Machine {
     /// Checks that searches skip the channel of an item only for a reason.
     fn audit_search_marks(&self, item: &Item) -> AuditResult {
         let (zone, channel) = (item.zone, item.channel.as_bytes());
-        let kinds = self.items.kinds_in(zone).iter();
+        let kinds = self.items.worker_kinds_in(zone).iter();
         for kind in kinds.filter(|kind| kind.workers.queue() == item.channel.queue()) {
             let verdict = item.marks.verdicts.for_kind(kind.id);
             let is_right = verdict
-                .is_none_or(|it| it == self.worker_accepts_channel(zone, &kind.take, channel));
+                .is_none_or(|it| it == self.worker_accepts_channel(zone, &kind.request, channel));
             ensure(is_right, "a channel knows the workers that accept it")?;
         }
-        let group = item.marks.group.filter(|_| !self.items.has_reopening(zone));
-        let Some(group) = group.map(|at| self.items.group(at)) else {
+        let group = item
+            .marks
+            .group
+            .filter(|_| !self.items.has_groups_to_reopen(zone));
+        let Some(group) = group.map(|at| self.items.channel_group(at)) else {
             return Ok(());
         };
         let counters = self.applicable_counters(zone, channel, 1).ok();
         let is_own = group.blocker == item.channel
             || counters.is_none_or(|all| all.iter().any(|it| it.key == group.blocker));
         ensure(is_own, "a channel waits at one of its locks")?;
-        let is_open = group.room >= self.lock_availability(zone, &group.blocker);
+        let is_open = group.availability >= self.lock_availability(zone, &group.blocker);
         ensure(is_open, "a group is open if its lock has room")
     }
 
@@ -114,19 +123,22 @@ impl Machine {
         for (_, item) in self.items.iter() {
             self.audit_search_marks(item)?;
         }
-        for (_, queue) in self.queues.iter().filter(|(_, queue)| !queue.in_work) {
+        for (_, queue) in self.queues.iter().filter(|(_, queue)| !queue.is_deferred) {
             let front = self
                 .queues
                 .next_to_serve(queue)
-                .map(|at| self.ticket_at(at));
+                .map(|at| self.ticket_of_queue_entry(at));
             let front = front.filter(|it| self.is_ticket_alive(it) && !it.is_passed_over());
             let lock = &self.locks.at(queue.lock).key;
-            let front =
-                front.filter(|it| !self.reviews.is_pending((it.zone, it.queue_key()), lock));
+            let front = front.filter(|it| {
+                !self
+                    .reviews
+                    .is_counter_under_review((it.zone, it.queue_key()), lock)
+            });
             if let Some(claim) = front.and_then(|ticket| Some((ticket, ticket.requested_locks()?)))
             {
                 let is_free = matches!(
-                    self.resolve_ticket(claim, &mut ChannelSearch::unlimited()),
+                    self.resolve_ticket_locks(claim, &mut ChannelSearch::unlimited()),
                     Ok(ResolvedLocks::Free { .. })
                 );
                 ensure(!is_free, "a waiting indirect claim is blocked")?;

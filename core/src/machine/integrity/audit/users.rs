@@ -1,7 +1,7 @@
 //! What holds of users.
 
 use super::{AuditResult, ensure};
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::User;
 
@@ -23,8 +23,8 @@ impl Machine {
         )
     }
 
-    pub(super) fn audit_user_counts(&self) -> AuditResult {
-        let all = self.locks_by_user();
+    pub(super) fn audit_user_lock_counts(&self) -> AuditResult {
+        let all = self.quota_counts_by_claim();
         for (at, user) in self.users.iter() {
             let own = all.iter().filter(|(of, _)| *of == Some(at));
             let locks: usize = own.map(|(_, locks)| locks).sum();

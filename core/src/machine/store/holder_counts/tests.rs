@@ -28,7 +28,7 @@ fn modes_meet_as_in_the_table() {
 
 #[test]
 fn what_two_modes_have_in_common_is_the_most_that_both_cover() {
-    let covers = |a, b| covers(PackedMode::from_mode(a), PackedMode::from_mode(b));
+    let covers = |a, b| mode_covers(PackedMode::from_mode(a), PackedMode::from_mode(b));
     for a in ALL {
         for b in ALL {
             let common = a.common(b);

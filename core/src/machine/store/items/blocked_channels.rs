@@ -9,10 +9,10 @@ use super::ready_channels::ReadyChannels;
 use super::{Items, WorkQueue};
 use crate::base::hash::hash64;
 use crate::base::ids::ZoneId;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::limit::{counter_limit_hash, limit_name_hash};
-use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::queue_order::QueueKey;
 use crate::machine::work_queue::Item;
 use crate::protocol::key::Key;
 use alloc::boxed::Box;
@@ -33,9 +33,9 @@ pub(in crate::machine) struct ChannelGroup {
     pub(in crate::machine) zone: ZoneId,
     pub(in crate::machine) queue: Box<str>,
     pub(in crate::machine) blocker: Key,
-    /// It is at least the room that the lock has, unless a [`Reopening`] is pending. The group is open if
+    /// It is at least the room that the lock has, unless a [`GroupReopening`] is pending. The group is open if
     /// this is [`LockAvailability::All`].
-    pub(in crate::machine) room: LockAvailability,
+    pub(in crate::machine) availability: LockAvailability,
 }
 
 /// The groups of a limit that a change concerns.
@@ -51,7 +51,7 @@ pub(in crate::machine) enum ReopenScope {
 
 /// Groups that have to be opened. A collision of hashes opens further ones, which changes no result.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(in crate::machine) struct Reopening {
+pub(in crate::machine) struct GroupReopening {
     pub(in crate::machine) zone: ZoneId,
     /// The hash of the limit's name. Its overrides have the same.
     pub(in crate::machine) limit: u64,
@@ -73,7 +73,7 @@ impl ChannelGroup {
         (
             self.zone,
             limit,
-            self.room == LockAvailability::All,
+            self.availability == LockAvailability::All,
             lock,
             at.raw(),
         )
@@ -86,22 +86,22 @@ impl WorkQueue {
         &self,
         availability: LockAvailability,
     ) -> impl Iterator<Item = Ref<ChannelGroup>> {
-        let all = self.groups_by_room.range((availability, 0)..);
+        let all = self.by_availability.range((availability, 0)..);
         all.filter_map(|(_, slot)| Ref::from_raw(*slot))
     }
 }
 
 impl Items {
-    pub(crate) const fn has_groups(&self) -> bool {
+    pub(crate) const fn has_channel_groups(&self) -> bool {
         self.groups.len() > 0
     }
 
-    pub(crate) fn group(&self, at: Ref<ChannelGroup>) -> &ChannelGroup {
+    pub(crate) fn channel_group(&self, at: Ref<ChannelGroup>) -> &ChannelGroup {
         self.groups.at(at)
     }
 
     /// Whether channels may wait at this lock.
-    pub(crate) fn has_group_at(&self, zone: ZoneId, lock: &[u8]) -> bool {
+    pub(crate) fn has_group_at_lock(&self, zone: ZoneId, lock: &[u8]) -> bool {
         let (limit, lock) = limit_and_lock_hashes(lock);
         [false, true].into_iter().any(|is_open| {
             let entry = |slot| (zone, limit, is_open, lock, slot);
@@ -111,12 +111,17 @@ impl Items {
     }
 
     /// Whether groups of the zone may be closed, or have channels, without a reason.
-    pub(crate) fn has_reopening(&self, zone: ZoneId) -> bool {
+    pub(crate) fn has_groups_to_reopen(&self, zone: ZoneId) -> bool {
         self.next_reopening(zone).is_some()
     }
 
     /// Lets the channel of this next item wait at a lock, which has this room.
-    pub(crate) fn park_channel(&mut self, at: Ref<Item>, blocker: &Key, availability: LockAvailability) {
+    pub(crate) fn park_channel(
+        &mut self,
+        at: Ref<Item>,
+        blocker: &Key,
+        availability: LockAvailability,
+    ) {
         let item = self.table.at(at);
         let queue = self.queues.get(item.zone, item.channel.queue());
         let known = queue.and_then(|queue| queue.groups.get(blocker)).copied();
@@ -125,14 +130,14 @@ impl Items {
                 zone: item.zone,
                 queue: item.channel.queue().into(),
                 blocker: blocker.clone(),
-                room: availability,
+                availability,
             })
         });
         match known {
-            Some(known) => self.set_availability(known, availability),
+            Some(known) => self.set_group_availability(known, availability),
             None => self.index_group(group),
         }
-        self.update_marks(at, |marks| marks.group = Some(group));
+        self.update_search_marks(at, |marks| marks.group = Some(group));
     }
 
     /// Takes one channel out of a group, and returns its next item. The group ends with its last one.
@@ -141,14 +146,18 @@ impl Items {
             .parked
             .get(&group.raw())
             .and_then(ReadyChannels::oldest)?;
-        self.update_marks(oldest, |marks| marks.group = None);
+        self.update_search_marks(oldest, |marks| marks.group = None);
         Some(oldest)
     }
 
-    pub(crate) fn set_availability(&mut self, at: Ref<ChannelGroup>, availability: LockAvailability) {
-        if self.groups.at(at).room != availability {
+    pub(crate) fn set_group_availability(
+        &mut self,
+        at: Ref<ChannelGroup>,
+        availability: LockAvailability,
+    ) {
+        if self.groups.at(at).availability != availability {
             self.unindex_group(at);
-            self.groups.at_mut(at).room = availability;
+            self.groups.at_mut(at).availability = availability;
             self.index_group(at);
         }
     }
@@ -159,7 +168,7 @@ impl Items {
         if let Some(queue) = self.queues.find(group.zone, &group.queue) {
             let queue = self.queues.at_mut(queue);
             queue.groups.insert(group.blocker.clone(), at);
-            queue.groups_by_room.insert((group.room, at.raw()));
+            queue.by_availability.insert((group.availability, at.raw()));
         }
     }
 
@@ -169,7 +178,9 @@ impl Items {
         if let Some(queue) = self.queues.find(group.zone, &group.queue) {
             let queue = self.queues.at_mut(queue);
             queue.groups.remove(&group.blocker);
-            queue.groups_by_room.remove(&(group.room, at.raw()));
+            queue
+                .by_availability
+                .remove(&(group.availability, at.raw()));
         }
     }
 
@@ -190,48 +201,53 @@ impl Items {
                 ReopenScope::Limit,
                 ReopenScope::Lock(lock),
             ] {
-                self.remove_reopening_if_done(Reopening { zone, limit, scope });
+                self.remove_reopening_if_done(GroupReopening { zone, limit, scope });
             }
         }
     }
 
     /// Removes a reopening that has no group left.
-    fn remove_reopening_if_done(&mut self, reopening: Reopening) {
-        if self.first_group_of(reopening).is_none()
-            && let Some(at) = self.pending.remove(&reopening)
+    fn remove_reopening_if_done(&mut self, reopening: GroupReopening) {
+        if self.first_group_to_reopen(reopening).is_none()
+            && let Some(at) = self.reopening_index.remove(&reopening)
         {
             self.reopenings.remove(at);
         }
     }
 
     /// Opens the groups at a lock that may have more room.
-    pub(crate) fn reopen_at(&mut self, zone: ZoneId, lock: &[u8]) {
+    pub(crate) fn reopen_groups_at_lock(&mut self, zone: ZoneId, lock: &[u8]) {
         let (limit, lock) = limit_and_lock_hashes(lock);
         let scope = ReopenScope::Lock(lock);
-        let reopening = Reopening { zone, limit, scope };
+        let reopening = GroupReopening { zone, limit, scope };
         // Usually there is only one.
-        if let Some(group) = self.first_group_of(reopening) {
-            self.set_availability(group, LockAvailability::All);
+        if let Some(group) = self.first_group_to_reopen(reopening) {
+            self.set_group_availability(group, LockAvailability::All);
             self.add_reopening(reopening);
         }
     }
 
     /// Notes that a limit or an override has changed.
-    pub(crate) fn reopen_limit(&mut self, zone: ZoneId, name: &str, scope: ReopenScope) {
+    pub(crate) fn schedule_limit_reopening(
+        &mut self,
+        zone: ZoneId,
+        name: &str,
+        scope: ReopenScope,
+    ) {
         let limit = limit_name_hash(name);
-        self.add_reopening(Reopening { zone, limit, scope });
+        self.add_reopening(GroupReopening { zone, limit, scope });
     }
 
-    fn add_reopening(&mut self, reopening: Reopening) {
-        if self.first_group_of(reopening).is_some() {
-            let entry = self.pending.entry(reopening);
+    fn add_reopening(&mut self, reopening: GroupReopening) {
+        if self.first_group_to_reopen(reopening).is_some() {
+            let entry = self.reopening_index.entry(reopening);
             entry.or_insert_with(|| self.reopenings.insert(reopening));
         }
     }
 
-    fn first_group_of(
+    fn first_group_to_reopen(
         &self,
-        Reopening { zone, limit, scope }: Reopening,
+        GroupReopening { zone, limit, scope }: GroupReopening,
     ) -> Option<Ref<ChannelGroup>> {
         let (includes_open, first, last) = match scope {
             ReopenScope::Dissolve => (true, 0, u64::MAX),
@@ -243,9 +259,11 @@ impl Items {
         Ref::from_raw(*slot)
     }
 
-    fn next_reopening(&self, zone: ZoneId) -> Option<Reopening> {
+    fn next_reopening(&self, zone: ZoneId) -> Option<GroupReopening> {
         let (limit, scope) = (0, ReopenScope::Dissolve);
-        let mut all = self.pending.range(Reopening { zone, limit, scope }..);
+        let mut all = self
+            .reopening_index
+            .range(GroupReopening { zone, limit, scope }..);
         all.next().map(|(it, _)| *it).filter(|it| it.zone == zone)
     }
 
@@ -254,11 +272,11 @@ impl Items {
         let Some(reopening) = self.next_reopening(zone) else {
             return false;
         };
-        match self.first_group_of(reopening) {
+        match self.first_group_to_reopen(reopening) {
             Some(group) if reopening.scope == ReopenScope::Dissolve => {
                 self.pop_from_group(group);
             }
-            Some(group) => self.set_availability(group, LockAvailability::All),
+            Some(group) => self.set_group_availability(group, LockAvailability::All),
             None => self.remove_reopening_if_done(reopening),
         }
         true
@@ -279,7 +297,7 @@ impl Items {
             self.index_group(at);
         }
         for (at, reopening) in self.reopenings.iter() {
-            let is_only = self.pending.insert(*reopening, at).is_none();
+            let is_only = self.reopening_index.insert(*reopening, at).is_none();
             ensure(is_only, "groups are opened once")?;
         }
         Ok(())

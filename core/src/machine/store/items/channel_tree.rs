@@ -5,7 +5,7 @@
 
 use super::worker_verdicts::{WorkerKindId, WorkerVerdicts};
 use crate::base::ids::ItemId;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::work_queue::Item;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -22,10 +22,10 @@ struct TreeNode {
     item: Ref<Item>,
     /// The heavier node is above.
     weight: u64,
-    own: WorkerVerdicts,
-    of_subtree: WorkerVerdicts,
-    before: Tree,
-    after: Tree,
+    verdicts: WorkerVerdicts,
+    summary: WorkerVerdicts,
+    left: Tree,
+    right: Tree,
 }
 
 /// The next items of some ready channels, by rank.
@@ -35,21 +35,21 @@ pub(super) struct ChannelTree(Tree);
 impl TreeNode {
     fn subtree_for(&mut self, rank: ChannelRank) -> &mut Tree {
         if rank < self.rank {
-            &mut self.before
+            &mut self.left
         } else {
-            &mut self.after
+            &mut self.right
         }
     }
 
-    fn summary(&self) -> WorkerVerdicts {
-        let below = [&self.before, &self.after].into_iter().flatten();
-        below.fold(self.own.clone(), |all, it| all.merge(&it.of_subtree))
+    fn subtree_verdicts(&self) -> WorkerVerdicts {
+        let below = [&self.left, &self.right].into_iter().flatten();
+        below.fold(self.verdicts.clone(), |all, it| all.merge(&it.summary))
     }
 
     /// Returns whether the summary has changed. If not, those above it are still correct.
     fn update_summary(&mut self) -> bool {
-        let summary = self.summary();
-        core::mem::replace(&mut self.of_subtree, summary) != self.of_subtree
+        let summary = self.subtree_verdicts();
+        core::mem::replace(&mut self.summary, summary) != self.summary
     }
 
     fn with_updated_summary(mut self: Box<Self>) -> Tree {
@@ -64,12 +64,12 @@ fn split(tree: Tree, rank: ChannelRank) -> (Tree, Tree) {
         return (None, None);
     };
     if node.rank < rank {
-        let (before, after) = split(node.after.take(), rank);
-        node.after = before;
+        let (before, after) = split(node.right.take(), rank);
+        node.right = before;
         (node.with_updated_summary(), after)
     } else {
-        let (before, after) = split(node.before.take(), rank);
-        node.before = after;
+        let (before, after) = split(node.left.take(), rank);
+        node.left = after;
         (before, node.with_updated_summary())
     }
 }
@@ -77,11 +77,11 @@ fn split(tree: Tree, rank: ChannelRank) -> (Tree, Tree) {
 fn merge(before: Tree, after: Tree) -> Tree {
     match (before, after) {
         (Some(mut before), Some(after)) if before.weight >= after.weight => {
-            before.after = merge(before.after.take(), Some(after));
+            before.right = merge(before.right.take(), Some(after));
             before.with_updated_summary()
         }
         (before @ Some(_), Some(mut after)) => {
-            after.before = merge(before, after.before.take());
+            after.left = merge(before, after.left.take());
             after.with_updated_summary()
         }
         (only, None) | (None, only) => only,
@@ -93,7 +93,7 @@ fn insert(tree: &mut Tree, mut new: Box<TreeNode>) -> bool {
     if let Some(node) = tree.as_mut().filter(|node| node.weight >= new.weight) {
         return insert(node.subtree_for(new.rank), new) && node.update_summary();
     }
-    (new.before, new.after) = split(tree.take(), new.rank);
+    (new.left, new.right) = split(tree.take(), new.rank);
     *tree = new.with_updated_summary();
     true
 }
@@ -106,7 +106,7 @@ fn remove(tree: &mut Tree, rank: ChannelRank) -> bool {
     if node.rank != rank {
         return remove(node.subtree_for(rank), rank) && node.update_summary();
     }
-    *tree = merge(node.before.take(), node.after.take());
+    *tree = merge(node.left.take(), node.right.take());
     true
 }
 
@@ -115,13 +115,15 @@ fn first_not_rejected(
     from: Bound<ChannelRank>,
     kind: Option<WorkerKindId>,
 ) -> Option<&TreeNode> {
-    let node = tree.as_deref().filter(|it| it.of_subtree.can_suit(kind))?;
+    let node = tree
+        .as_deref()
+        .filter(|it| it.summary.may_be_accepted_by(kind))?;
     if !(from, Bound::Unbounded).contains(&node.rank) {
-        return first_not_rejected(&node.after, from, kind);
+        return first_not_rejected(&node.right, from, kind);
     }
-    first_not_rejected(&node.before, from, kind)
-        .or_else(|| node.own.can_suit(kind).then_some(node))
-        .or_else(|| first_not_rejected(&node.after, from, kind))
+    first_not_rejected(&node.left, from, kind)
+        .or_else(|| node.verdicts.may_be_accepted_by(kind).then_some(node))
+        .or_else(|| first_not_rejected(&node.right, from, kind))
 }
 
 impl ChannelTree {
@@ -141,10 +143,10 @@ impl ChannelTree {
             rank,
             item,
             weight,
-            own,
-            of_subtree: WorkerVerdicts::default(),
-            before: None,
-            after: None,
+            verdicts: own,
+            summary: WorkerVerdicts::default(),
+            left: None,
+            right: None,
         };
         insert(&mut self.0, Box::new(new));
     }
@@ -170,8 +172,10 @@ impl ChannelTree {
     fn checked_entries(&self) -> Option<Vec<(ChannelRank, Ref<Item>, &WorkerVerdicts)>> {
         let next = |last: &&TreeNode| first_not_rejected(&self.0, Bound::Excluded(last.rank), None);
         let all = core::iter::successors(first_not_rejected(&self.0, Bound::Unbounded, None), next);
-        all.map(|it| (it.of_subtree == it.summary()).then_some((it.rank, it.item, &it.own)))
-            .collect()
+        all.map(|it| {
+            (it.summary == it.subtree_verdicts()).then_some((it.rank, it.item, &it.verdicts))
+        })
+        .collect()
     }
 
     /// Whether both trees have the same channels, and correct summaries.

@@ -4,7 +4,7 @@ use super::SearchMarks;
 use super::channel_tree::{ChannelRank, ChannelTree};
 use super::worker_verdicts::WorkerKindId;
 use crate::base::ids::ItemId;
-use crate::collections::table::Ref;
+use crate::collections::record_table::Ref;
 use crate::machine::work_queue::Item;
 use crate::protocol::worker_request::ChannelOrder;
 use core::ops::Bound;
@@ -24,7 +24,7 @@ pub(super) struct NextItem {
 pub(in crate::machine) struct ChannelWalk {
     pub(in crate::machine) order: ChannelOrder,
     /// The hash at which the random order and the round robin begin.
-    pub(in crate::machine) first: u64,
+    pub(in crate::machine) start_hash: u64,
     /// The kind of the worker, if the channels that it rejects are remembered.
     pub(in crate::machine) kind: Option<WorkerKindId>,
 }
@@ -34,7 +34,7 @@ pub(in crate::machine) type WalkPosition = (bool, ChannelRank);
 
 impl NextItem {
     /// The ranks of its channel, which has this hash: by age, by hash and by priority.
-    const fn ranks(&self, hash: u64) -> [ChannelRank; 3] {
+    const fn channel_ranks(&self, hash: u64) -> [ChannelRank; 3] {
         let class = u8::MAX - self.priority;
         [
             (0, self.turn, self.id),
@@ -44,13 +44,13 @@ impl NextItem {
     }
 
     /// Where a walk first comes to its channel, which has this hash.
-    pub(super) const fn position_in(&self, walk: ChannelWalk, hash: u64) -> WalkPosition {
-        let [by_age, by_hash, by_priority] = self.ranks(hash);
+    pub(super) const fn position_in_walk(&self, walk: ChannelWalk, hash: u64) -> WalkPosition {
+        let [by_age, by_hash, by_priority] = self.channel_ranks(hash);
         match walk.order {
             ChannelOrder::Oldest => (false, by_age),
             ChannelOrder::Priority if self.priority > 0 => (false, by_priority),
             ChannelOrder::Priority => (true, by_age),
-            ChannelOrder::Random | ChannelOrder::RoundRobin => (hash < walk.first, by_hash),
+            ChannelOrder::Random | ChannelOrder::RoundRobin => (hash < walk.start_hash, by_hash),
         }
     }
 }
@@ -77,7 +77,7 @@ impl ReadyChannels {
         next: &NextItem,
     ) -> impl Iterator<Item = (&mut ChannelTree, ChannelRank)> {
         let all = [&mut self.by_age, &mut self.by_hash, &mut self.by_priority];
-        let all = all.into_iter().zip(next.ranks(hash));
+        let all = all.into_iter().zip(next.channel_ranks(hash));
         all.take(if next.priority > 0 { 3 } else { 2 })
     }
 
@@ -103,7 +103,7 @@ impl ReadyChannels {
         &self,
         walk: ChannelWalk,
     ) -> impl Iterator<Item = (WalkPosition, Ref<Item>)> {
-        let start = (0, walk.first, ItemId::default());
+        let start = (0, walk.start_hash, ItemId::default());
         let (first, from, then, end) = match walk.order {
             ChannelOrder::Oldest => (&self.by_age, Bound::Unbounded, None, None),
             ChannelOrder::Priority => {

@@ -56,7 +56,7 @@ impl WorkerVerdicts {
     }
 
     /// Whether a worker of this kind has to look at the channel.
-    pub(super) fn can_suit(&self, kind: Option<WorkerKindId>) -> bool {
+    pub(super) fn may_be_accepted_by(&self, kind: Option<WorkerKindId>) -> bool {
         kind.and_then(|kind| self.for_kind(kind)) != Some(false)
     }
 
@@ -83,7 +83,7 @@ pub(in crate::machine) struct WorkerKind {
     pub(in crate::machine) id: WorkerKindId,
     /// The key of the lock for which they wait.
     pub(in crate::machine) workers: Key,
-    pub(in crate::machine) take: WorkerRequest,
+    pub(in crate::machine) request: WorkerRequest,
     /// The hashes of the key and of the queue's name, which are faster to compare.
     hashes: (u64, u64),
 }
@@ -93,7 +93,7 @@ impl WorkerKind {
     pub(crate) fn new(id: WorkerKindId, workers: Key) -> Option<Self> {
         Some(Self {
             id,
-            take: WorkerRequest::from_key(&workers)?,
+            request: WorkerRequest::from_key(&workers)?,
             hashes: (
                 hash64(workers.as_bytes()),
                 hash64(workers.queue().as_bytes()),
@@ -112,15 +112,15 @@ pub(in crate::machine) struct WorkerKinds {
 
 impl Items {
     /// The kinds of workers that a zone remembers, the oldest first.
-    pub(crate) fn kinds_in(&self, zone: ZoneId) -> &[WorkerKind] {
+    pub(crate) fn worker_kinds_in(&self, zone: ZoneId) -> &[WorkerKind] {
         let found = self.kinds_by_zone.get(&zone);
         found.map_or(&[], |at| &self.kinds.at(*at).all)
     }
 
     /// The kind of the workers with this key, if it is remembered.
-    pub(crate) fn kind_of(&self, zone: ZoneId, workers: &Key) -> Option<&WorkerKind> {
+    pub(crate) fn find_worker_kind(&self, zone: ZoneId, workers: &Key) -> Option<&WorkerKind> {
         let hash = hash64(workers.as_bytes());
-        let mut all = self.kinds_in(zone).iter();
+        let mut all = self.worker_kinds_in(zone).iter();
         all.find(|kind| kind.hashes.0 == hash && kind.workers == *workers)
     }
 
@@ -131,7 +131,7 @@ impl Items {
         verdicts: &WorkerVerdicts,
     ) -> impl Iterator<Item = &'a WorkerKind> + use<'a> {
         let (queue, (newest, _)) = (hash64(channel.queue().as_bytes()), verdicts.to_numbers());
-        let all = self.kinds_in(zone).iter().rev();
+        let all = self.worker_kinds_in(zone).iter().rev();
         all.take_while(move |kind| kind.id.number > newest)
             .filter(move |kind| kind.hashes.1 == queue)
     }
@@ -147,16 +147,21 @@ impl Items {
         for kind in self.kinds_without_verdict((zone, channel), known) {
             if let Some(word) = accepting.get_mut(kind.id.bit / WORD_BITS) {
                 let shift = kind.id.bit % WORD_BITS;
-                *word = *word & !(1 << shift) | u64::from(accepts(&kind.take)) << shift;
+                *word = *word & !(1 << shift) | u64::from(accepts(&kind.request)) << shift;
             }
         }
-        let newest = self.kinds_in(zone).last();
+        let newest = self.worker_kinds_in(zone).last();
         WorkerVerdicts::new(newest.map_or(0, |kind| kind.id.number), accepting)
     }
 
     /// Remembers a kind of worker, if necessary instead of the oldest one that does not wait.
-    pub(crate) fn add_kind(&mut self, zone: ZoneId, workers: &Key, waits: impl Fn(&Key) -> bool) {
-        if self.kind_of(zone, workers).is_some() {
+    pub(crate) fn add_worker_kind(
+        &mut self,
+        zone: ZoneId,
+        workers: &Key,
+        waits: impl Fn(&Key) -> bool,
+    ) {
+        if self.find_worker_kind(zone, workers).is_some() {
             return;
         }
         let at = *self.kinds_by_zone.entry(zone).or_insert_with(|| {
@@ -177,7 +182,7 @@ impl Items {
     }
 
     /// Forgets the kinds of workers of a zone that has no items.
-    pub(super) fn forget_kinds_if_empty(&mut self, zone: ZoneId) {
+    pub(super) fn clear_unused_worker_kinds(&mut self, zone: ZoneId) {
         if self.bytes.get(zone) == 0
             && let Some(at) = self.kinds_by_zone.remove(&zone)
         {
@@ -185,7 +190,7 @@ impl Items {
         }
     }
 
-    pub(super) fn rebuild_kinds(&mut self) -> AuditResult {
+    pub(super) fn rebuild_worker_kinds(&mut self) -> AuditResult {
         for (at, WorkerKinds { zone, all }) in self.kinds.iter() {
             let is_only = self.kinds_by_zone.insert(*zone, at).is_none();
             let has_items = self.bytes.get(*zone) > 0;

@@ -14,7 +14,7 @@ fn queue_entry(number: u32) -> QueueEntry {
         node: TreeLinks::unlinked(),
         next: None,
         packed_mode: PackedMode::EXCLUSIVE,
-        old: None,
+        held_mode: None,
     }
 }
 
@@ -36,10 +36,10 @@ fn assert_matches_list(entries: &Table<QueueEntry>, root: Option<Ref<QueueEntry>
         assert_eq!(after.map(|at| number(entries, at)), next);
         let before = after.and_then(|at| neighbour(entries, at, Side::Before));
         assert_eq!(before, after.map(|_| at));
-        let found = last_where(entries, root, |entry| entry.ticket.raw() - 1 <= *expected);
+        let found = last_matching(entries, root, |entry| entry.ticket.raw() - 1 <= *expected);
         assert_eq!(found, Some(at));
     }
-    assert_eq!(last_where(entries, root, |_| false), None);
+    assert_eq!(last_matching(entries, root, |_| false), None);
 }
 
 proptest! {

@@ -186,7 +186,10 @@ fn add_conversions(world: &mut World, mut mine: impl FnMut() -> RetryIdentity) {
     world.execute(key(14), conversion("converted", one, Mode::Null));
     world.execute(key(15), conversion("converted", two, Exclusive));
     world.execute(mine(), conversion("upgraded", upgrading, Shared));
-    world.queued(RetryIdentity::None, conversion("upgraded", upgrading, Exclusive));
+    world.queued(
+        RetryIdentity::None,
+        conversion("upgraded", upgrading, Exclusive),
+    );
     world.execute_with_events(RetryIdentity::None, release("upgraded", goes));
     add_self_deadlock(world);
 }

@@ -1,7 +1,7 @@
 //! What an item keeps of its last failed attempt.
 
 use super::*;
-use crate::machine::view::history::LockEventKind;
+use crate::machine::view::lock_events::LockEventKind;
 use crate::machine::work_queue::ItemFailure;
 
 fn failure_of(world: &World, id: ItemId) -> Option<ItemFailure> {
@@ -44,7 +44,7 @@ fn the_release_of_a_failed_item_has_a_reason_and_that_of_a_done_one_has_none() {
         world.execute(RetryIdentity::None, report(&grant));
         let mut page = world
             .machine
-            .event_page(ZoneId::new(0), None, 100, |_| true);
+            .lock_event_page(ZoneId::new(0), None, 100, |_| true);
         let last = page.transitions.pop().unwrap();
         assert_eq!(last.what, LockEventKind::Released);
         last.cause.map(|cause| cause.reason)

@@ -67,9 +67,9 @@ impl World {
 
     /// Applies one entry, whose work must be bounded.
     fn assert_bounded<T>(&mut self, entry: impl FnOnce(&mut Self) -> T) -> T {
-        let before = self.machine.total_visits();
+        let before = self.machine.total_record_visits();
         let result = entry(self);
-        let visits = self.machine.total_visits() - before;
+        let visits = self.machine.total_record_visits() - before;
         assert!(self.audits || visits <= ENTRY_VISITS_MAX, "{visits}");
         result
     }
@@ -116,9 +116,9 @@ impl World {
     /// The visits to records that an action causes when it is done for the second time.
     fn cost(&mut self, mut action: impl FnMut(&mut Self)) -> u64 {
         action(self);
-        let before = self.machine.total_visits();
+        let before = self.machine.total_record_visits();
         action(self);
-        self.machine.total_visits() - before
+        self.machine.total_record_visits() - before
     }
 
     /// Pushes items for a host that has no worker.
@@ -178,10 +178,16 @@ fn costs(channels: usize, kinds: usize) -> Vec<u64> {
         world.run(&release_grant(&grant));
     };
     unrelated(&mut world);
-    let before = (world.machine.total_visits(), world.machine.locks.visits());
+    let before = (
+        world.machine.total_record_visits(),
+        world.machine.locks.visits(),
+    );
     unrelated(&mut world);
     let of_locks = world.machine.locks.visits() - before.1;
-    costs.extend([world.machine.total_visits() - before.0 - of_locks, of_locks]);
+    costs.extend([
+        world.machine.total_record_visits() - before.0 - of_locks,
+        of_locks,
+    ]);
     costs
 }
 
@@ -322,7 +328,7 @@ fn a_kind_of_worker_does_not_inherit_the_verdicts_of_one_that_it_replaces() {
     }
     world.audits = true;
     world.restart();
-    let kinds = world.machine.items.kinds_in(ZoneId::new(0));
+    let kinds = world.machine.items.worker_kinds_in(ZoneId::new(0));
     assert_eq!((kinds.len(), kinds[0].id.number), (WORKER_KINDS_MAX, 1));
     for n in [18, 19] {
         let grant = world.acquire_granted(&take_by("n>=18u32", ChannelOrder::Oldest, 0));
@@ -358,7 +364,7 @@ fn explained(world: &mut World, operation: &Operation) -> DryRun {
     let (mut scan, mut slices) = (None, 0);
     loop {
         let slice = || machine.resume_dry_run(&command, &mut scan, &mut ReadBudget::new(4096));
-        let (outcome, visits) = machine.measure_visits(slice);
+        let (outcome, visits) = machine.measure_record_visits(slice);
         assert!(visits < SEARCH_STEPS_MAX * 4, "{visits}");
         if let Poll::Ready(outcome) = outcome {
             assert!(slices > 2, "{outcome:?}");
@@ -417,8 +423,8 @@ fn a_reopening_ends_with_its_groups_although_no_worker_searches() {
     world.run(&Operation::RemoveLimit {
         name: "paused".into(),
     });
-    assert!(world.machine.items.has_reopening(zone));
+    assert!(world.machine.items.has_groups_to_reopen(zone));
     let queue = queue();
     world.run(&Operation::DropItem { queue, item });
-    assert!(!world.machine.items.has_reopening(zone));
+    assert!(!world.machine.items.has_groups_to_reopen(zone));
 }

@@ -2,9 +2,9 @@
 
 use super::*;
 use crate::base::limits::{CUT_OFF_NOTICE, DISMISSALS_MAX};
-use crate::node::input::{Watch, Watched};
-use crate::node::pending::restart_cleanup::OPEN_MAX;
-use crate::protocol::key::path_prefix;
+use crate::node::input::{Watch, WatchTarget};
+use crate::node::pending_commands::restart_cleanup::OPEN_MAX;
+use crate::protocol::key::encode_path_prefix;
 use crate::query::{ChannelOrder, EventQuery, Scope};
 
 const HOUR_MS: u64 = 3_600_000;
@@ -49,14 +49,17 @@ fn hold(world: &mut World, parts: LockSet) -> Proof {
     proof(&grant(world, tag))
 }
 
-fn watch(target: Watched) -> ClientRequest {
+fn watch(target: WatchTarget) -> ClientRequest {
     let wait_ms = 50_000;
-    ClientRequest::Watch(Watch { what: target, wait_ms })
+    ClientRequest::Watch(Watch {
+        what: target,
+        wait_ms,
+    })
 }
 
 fn events(of: Scope) -> ClientRequest {
     let (after, limit) = (None, 10);
-    watch(Watched::Locks(EventQuery { of, after, limit }))
+    watch(WatchTarget::Locks(EventQuery { of, after, limit }))
 }
 
 fn ticket(world: &World, tag: Tag) -> TicketId {
@@ -94,17 +97,18 @@ fn open_requests(
     node: u64,
     claims: &[(RetryIdentity, ClientRequest)],
 ) -> [Vec<Tag>; 2] {
-    let request =
-        |(client, request): &(RetryIdentity, ClientRequest)| world.submit(node, *client, request.clone());
+    let request = |(client, request): &(RetryIdentity, ClientRequest)| {
+        world.submit(node, *client, request.clone())
+    };
     let mut waits: Vec<Tag> = claims.iter().map(request).collect();
     waits.push(world.submit(node, RetryIdentity::None, acquire("a", HOUR_MS)));
     world.run(MS * 50);
     let (ticket, position) = (ticket(world, waits[0]), 1);
-    let (prefix, selector) = (path_prefix("quiet"), None);
+    let (prefix, selector) = (encode_path_prefix("quiet"), None);
     let watches = [
         events(Scope::Lock(Key::from_path("quiet").unwrap())),
         events(Scope::Locks { prefix, selector }),
-        watch(Watched::Position { ticket, position }),
+        watch(WatchTarget::Position { ticket, position }),
     ];
     let watches = watches.map(|request| world.submit(node, RetryIdentity::None, request));
     [waits, watches.into()]

@@ -100,7 +100,10 @@ fn every_change_that_waited_too_long_at_its_server_is_refused() {
         ..RequestTiming::default()
     };
     world.run(REQUEST_TIMEOUT);
-    for request in samples("a").into_iter().filter(|request| !request.is_read()) {
+    for request in samples("a")
+        .into_iter()
+        .filter(|request| !request.is_read())
+    {
         let tag = submit_with_timing(&mut world, 2, (RetryIdentity::None, request), timing);
         assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::Stalled)));
     }

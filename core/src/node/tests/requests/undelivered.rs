@@ -205,7 +205,11 @@ fn a_lost_answer_ends_no_lock_that_a_second_connection_got() {
     world.run(MS * 50);
     assert_eq!(grant(&world, second).0.remaining_ms, None);
     // The HTTP API reports an answer whose connection has closed.
-    let Some(Reply::Decided { unheard: undelivered, .. }) = world.reply(first).cloned() else {
+    let Some(Reply::Decided {
+        unheard: undelivered,
+        ..
+    }) = world.reply(first).cloned()
+    else {
         panic!("{:?}", world.reply(first));
     };
     if let Some(lost) = undelivered {

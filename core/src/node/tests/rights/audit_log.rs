@@ -41,7 +41,10 @@ fn the_audit_log_hears_of_refusals_and_of_what_the_token_key_and_admins_do() {
     assert_eq!(audit_events(key_of("lock"), acquire("deploy/prod", 0)), []);
     assert_eq!(audit_events(key_of("force"), force()), []);
     assert_eq!(audit_events(Principal::Root, inspect("deploy/prod")), []);
-    assert_eq!(audit_events(Principal::Anonymous, inspect("deploy/prod")), []);
+    assert_eq!(
+        audit_events(Principal::Anonymous, inspect("deploy/prod")),
+        []
+    );
     let forced = audit_events(Principal::Root, force());
     assert_eq!(forced, allowed("root", Verb::Force, Some("deploy/prod")));
     assert_eq!(
@@ -59,5 +62,8 @@ fn the_audit_log_hears_of_refusals_and_of_what_the_token_key_and_admins_do() {
         assert_eq!((&*forbidden.user, forbidden.verb), ("read", Verb::Force));
     }
     let unknown = [AuditReason::Unknown(Unauthenticated::UnknownKey)];
-    assert_eq!(audit_events(key_of("unknown"), inspect("deploy/prod")), unknown);
+    assert_eq!(
+        audit_events(key_of("unknown"), inspect("deploy/prod")),
+        unknown
+    );
 }

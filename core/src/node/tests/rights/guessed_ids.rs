@@ -19,7 +19,7 @@ fn a_user_learns_nothing_of_a_claim_that_comes_after_the_query() {
     granted(&mut world, "", acquire(HIDDEN, 0));
     world.principal = key_of("read");
     let watch = |number| {
-        let target = Watched::Position {
+        let target = WatchTarget::Position {
             ticket: TicketId::new(number),
             position: 1,
         };
@@ -43,7 +43,10 @@ fn a_user_learns_nothing_of_a_claim_that_comes_after_the_query() {
     let replies = tags.iter().filter_map(|tag| world.reply(*tag));
     let replies: Vec<&Reply> = replies.collect();
     let is_none = |reply: &&Reply| matches!(reply, Reply::Position { place: None, .. });
-    assert!(!replies.is_empty() && replies.iter().all(is_none), "{replies:?}");
+    assert!(
+        !replies.is_empty() && replies.iter().all(is_none),
+        "{replies:?}"
+    );
     let known = request_as(
         &mut world,
         "",
@@ -183,7 +186,14 @@ fn a_claim_that_is_explained_is_as_unknown_as_one_that_never_was() {
     let mut explain = |ticket| {
         let request = Box::new(ClientRequest::Cancel { ticket });
         let is_stale = true;
-        match request_as(&mut world, "lock", ClientRequest::Explain { ask: request, is_stale }) {
+        match request_as(
+            &mut world,
+            "lock",
+            ClientRequest::Explain {
+                ask: request,
+                is_stale,
+            },
+        ) {
             Reply::DryRun { outcome, .. } => outcome,
             other => panic!("{other:?}"),
         }

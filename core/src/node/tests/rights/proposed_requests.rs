@@ -43,7 +43,7 @@ fn request_of_kind(kind: usize, lock: &str) -> ClientRequest {
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::config_with_cases(48))]
+    #![proptest_config(crate::base::test_case_counts::proptest_config(48))]
 
     /// The log gets exactly those requests of users that rules allow.
     #[test]

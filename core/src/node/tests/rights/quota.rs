@@ -25,7 +25,12 @@ fn rate_limited_right(locks: &str, rate: u32) -> Right {
 }
 
 /// A service sends a request on behalf of its user `other`.
-fn request_on_behalf(world: &mut World, other: &str, service: &str, request: ClientRequest) -> Reply {
+fn request_on_behalf(
+    world: &mut World,
+    other: &str,
+    service: &str,
+    request: ClientRequest,
+) -> Reply {
     world.on_behalf_of = Some(other.into());
     let reply = request_as(world, service, request);
     world.on_behalf_of = None;

@@ -60,7 +60,7 @@ fn wait(world: &mut World, user: &str, clients: &[RetryIdentity]) -> Vec<Tag> {
 
 pub(super) fn is_free(world: &World) -> bool {
     let machine = world.nodes[&1].view().machine;
-    let view = crate::query::inspect(machine, ZoneId::default(), &path(LOCK), machine.stamp());
+    let view = crate::query::inspect_lock(machine, ZoneId::default(), &path(LOCK), machine.stamp());
     view.holders.is_empty()
 }
 
@@ -407,7 +407,7 @@ fn a_conversion_that_is_forbidden_leaves_its_grant_as_it_was() {
     assert!(world.reply(tag).is_some_and(is_forbidden));
     request_as(&mut world, "", ClientRequest::release(other));
     let machine = world.nodes[&1].view().machine;
-    let view = crate::query::inspect(machine, ZoneId::default(), &path(LOCK), machine.stamp());
+    let view = crate::query::inspect_lock(machine, ZoneId::default(), &path(LOCK), machine.stamp());
     assert_eq!(view.holders[0].fence, fence);
 }
 

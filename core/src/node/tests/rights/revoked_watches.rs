@@ -34,9 +34,9 @@ fn watch_all(world: &mut World) -> [Tag; 3] {
         ..event_query(LOCK)
     };
     let all = [
-        Watched::Locks(event_query(LOCK)),
-        Watched::Locks(many),
-        Watched::Position { ticket, position },
+        WatchTarget::Locks(event_query(LOCK)),
+        WatchTarget::Locks(many),
+        WatchTarget::Position { ticket, position },
     ];
     world.principal = key_of("brief");
     let wait_ms = 10_000;
@@ -44,7 +44,10 @@ fn watch_all(world: &mut World) -> [Tag; 3] {
         world.submit(
             1,
             RetryIdentity::None,
-            ClientRequest::Watch(Watch { what: target, wait_ms }),
+            ClientRequest::Watch(Watch {
+                what: target,
+                wait_ms,
+            }),
         )
     });
     world.run(MS * 20);

@@ -163,7 +163,10 @@ fn a_large_session_is_not_killed_with_a_lock_that_it_got_after_the_check() {
     request_in_short_rounds(
         &mut world,
         "force",
-        ClientRequest::Explain { ask: request, is_stale },
+        ClientRequest::Explain {
+            ask: request,
+            is_stale,
+        },
     );
     let claim = claim_in(&mut world, session, LOCKS, "billing/7");
     world.gathered.push_back(claim);

@@ -10,7 +10,7 @@ fn the_validity_of_a_command_has_golden_bytes() {
     let mut command = command(RetryIdentity::None, Operation::Cancel { ticket });
     command.validity.until = crate::base::time::ClusterTime::from_nanos(9);
     for (checked, end) in [(None, "1a050900040107"), (Some(5), "1d06090005040107")] {
-        command.validity.checked = checked.map(ChangeId::new);
+        command.validity.checked_config = checked.map(ChangeId::new);
         let encoded = encode(&command);
         assert!(hex(&encoded).ends_with(end), "{}", hex(&encoded));
         assert_eq!(decode(&encoded).as_ref(), Ok(&command));
@@ -48,7 +48,10 @@ fn a_claim_with_more_terms_has_golden_bytes() {
         ..claim
     };
     let original = command(session_client(), Operation::Acquire(again));
-    assert!(original.check().is_err(), "one of many is not entered again");
+    assert!(
+        original.check().is_err(),
+        "one of many is not entered again"
+    );
 }
 
 #[test]

@@ -143,7 +143,7 @@ impl World {
                 Effect::Promise { ballot, .. } => {
                     self.servers[from].on_promise_durable(now, ballot, &mut more);
                 }
-                Effect::Append { number, .. } => self.servers[from].on_durable(now, number),
+                Effect::Append { number, .. } => self.servers[from].on_records_durable(now, number),
                 Effect::Send { to, message, .. } if to.get() <= 2 => self.send(from, to, message),
                 _ => {}
             }
@@ -250,7 +250,10 @@ fn a_voter_that_has_not_promised_is_asked_in_each_round() {
     world.busy_until = 500;
     let took = world.run_until_elected();
     let transfer_ms = OPEN * (PART_TAKES + 1);
-    assert!(took < world.busy_until + transfer_ms + 100, "took {took} ms");
+    assert!(
+        took < world.busy_until + transfer_ms + 100,
+        "took {took} ms"
+    );
 }
 
 /// The first part is short, so that it arrives before the others become impatient. Each further

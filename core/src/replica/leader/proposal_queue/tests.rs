@@ -25,13 +25,13 @@ fn push(queue: &mut ProposalQueue, from: u64, number: u64, command: &'static [u8
 }
 
 fn waiting(queue: &ProposalQueue) -> Vec<(u64, Bytes)> {
-    let waiting = queue.clone().into_waiting();
+    let waiting = queue.clone().into_proposals();
     waiting.map(|(_, one)| (one.number, one.command)).collect()
 }
 
 /// The commands of the next entry.
 fn take_entry(queue: &mut ProposalQueue) -> Vec<Vec<u8>> {
-    let (builder, _) = queue.take_entry(MOST, false);
+    let (builder, _) = queue.take_entry_batch(MOST, false);
     let entry = builder.finish(EntryKind::Batch, ClusterTime::ZERO);
     entry.commands().map(<[u8]>::to_vec).collect()
 }

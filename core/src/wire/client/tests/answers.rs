@@ -301,7 +301,11 @@ pub(super) fn expected_message(reply: Reply, is_stale: bool) -> ServerMessage {
         }
         Reply::Items { page, slot, stamp } => ServerMessage::Items(at(slot, stamp), page),
         Reply::Queues { page, slot, stamp } => ServerMessage::Queues(at(slot, stamp), page),
-        Reply::Position { place: position_view, slot, stamp } => ServerMessage::Position(at(slot, stamp), position_view),
+        Reply::Position {
+            place: position_view,
+            slot,
+            stamp,
+        } => ServerMessage::Position(at(slot, stamp), position_view),
         Reply::DryRun {
             outcome,
             slot,
@@ -396,10 +400,10 @@ fn a_waiting_claim_is_answered_twice_under_one_id() {
         position: 1,
     };
     for answer in [queued, Answer::Granted(grant())] {
-        assert!(server.open_requests().eq([number]), "still open");
+        assert!(server.open_request_numbers().eq([number]), "still open");
         assert!(server.write_reply(&config(), number, &decided(answer, None), &mut out));
     }
-    assert_eq!(server.open_requests().count(), 0);
+    assert_eq!(server.open_request_numbers().count(), 0);
     let again = decided(Answer::Granted(grant()), None);
     assert!(
         !server.write_reply(&config(), number, &again, &mut out),
@@ -440,7 +444,7 @@ fn an_answer_that_lacks_something_is_an_error_that_names_it() {
         id: RequestId::default(),
         answer: opcodes::UNLOCK,
         number: opcodes::FENCE,
-        what: "a register was not set",
+        reason: "a register was not set",
     };
     assert_eq!(error, expected);
 }

@@ -15,7 +15,11 @@ fn check_arbitrary_bytes(bytes: &[u8]) {
     let mut buffer = BytesMut::from(bytes);
     let _ = server.read_requests(&config(), &mut buffer, &mut incoming, &mut out);
     for one in incoming {
-        let Request { client, ask: request, .. } = *one.request;
+        let Request {
+            client,
+            ask: request,
+            ..
+        } = *one.request;
         if request == ClientRequest::Me {
             continue; // with an API key, which `ClientConnection::authenticate` sends
         }

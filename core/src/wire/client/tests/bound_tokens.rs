@@ -21,7 +21,7 @@ fn send_and_decode(
     request: &ClientRequest,
 ) -> IncomingRequest {
     let mut out = BytesMut::new();
-    ClientConnection::with_key(key).write_request(ID, &client, request, &mut out);
+    ClientConnection::with_signing_key(key).write_request(ID, &client, request, &mut out);
     let (mut incoming, out) = read(server, &out);
     assert!(out.is_empty(), "{:?}", messages(&mut out.clone()));
     incoming.remove(0)

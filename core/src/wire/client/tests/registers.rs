@@ -326,7 +326,10 @@ fn a_wrong_secret_proves_nothing() {
         session: SESSION,
         secret: Token([0; 32]),
     };
-    let (incoming, mut out) = read(&mut server, &requests::bytes_of(&RetryIdentity::None, &request));
+    let (incoming, mut out) = read(
+        &mut server,
+        &requests::bytes_of(&RetryIdentity::None, &request),
+    );
     let failed = Reply::Failed(Failure::BadProof);
     server.write_reply(&config(), incoming[0].number, &failed, &mut out);
     let keep_alive = ClientRequest::KeepAlive { session: SESSION };

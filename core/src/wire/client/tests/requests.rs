@@ -4,7 +4,7 @@ use super::*;
 use crate::base::ids::{Slot, TraceId, Version};
 use crate::base::limits::PAGE_MAX;
 use crate::base::token::{PrivateKey, SignedAction};
-use crate::node::input::{RequestTiming, Watch, Watched};
+use crate::node::input::{RequestTiming, Watch, WatchTarget};
 use crate::protocol::command::{Cause, Force, Kill, Write};
 use crate::protocol::key::Value;
 use crate::protocol::tags::Tags;
@@ -72,7 +72,10 @@ fn write() -> Write {
 
 fn explain(request: ClientRequest, is_stale: bool) -> ClientRequest {
     let request = Box::new(request);
-    ClientRequest::Explain { ask: request, is_stale }
+    ClientRequest::Explain {
+        ask: request,
+        is_stale,
+    }
 }
 
 fn all() -> Scope {
@@ -168,8 +171,8 @@ fn queries() -> Vec<(&'static str, RetryIdentity, ClientRequest)> {
         ("history", none, ClientRequest::Read(Query::Events(EventQuery { of: Scope::Lock(path("deploy/prod")), after: None, limit: 20 }))),
         ("history_of_some", none, ClientRequest::Read(Query::Events(EventQuery { of: some(), after: Some(EventId { slot: Slot::new(99), number: 2 }), limit: 20 }))),
         ("history_stale", none, ClientRequest::Stale(Query::Events(EventQuery { of: all(), after: None, limit: 20 }))),
-        ("place_moves", none, ClientRequest::Watch(Watch { what: Watched::Position { ticket: TicketId::new(77), position: 3 }, wait_ms: 60_000 })),
-        ("watch", none, ClientRequest::Watch(Watch { what: Watched::Locks(EventQuery { of: Scope::Lock(path("deploy/prod")), after: Some(EventId::end_of(Slot::new(99))), limit: 1000 }), wait_ms: 60_000 })),
+        ("place_moves", none, ClientRequest::Watch(Watch { what: WatchTarget::Position { ticket: TicketId::new(77), position: 3 }, wait_ms: 60_000 })),
+        ("watch", none, ClientRequest::Watch(Watch { what: WatchTarget::Locks(EventQuery { of: Scope::Lock(path("deploy/prod")), after: Some(EventId::end_of(Slot::new(99))), limit: 1000 }), wait_ms: 60_000 })),
         ("query_stale", none, ClientRequest::Stale(Query::Inspect { key: path("deploy/prod") })),
         ("list_stale", none, ClientRequest::Stale(Query::List(page))),
         ("verify", none, ClientRequest::Read(Query::Verify(Verify::fence(path("deploy/prod"), Fence::new(17))))),
@@ -240,7 +243,10 @@ fn requests_come_out_of_a_stream_however_it_is_cut() {
                 .unwrap();
         }
         let received: Vec<_> = incoming.into_iter().map(|one| one.request.ask).collect();
-        let sent: Vec<_> = samples().into_iter().map(|(_, _, request)| request).collect();
+        let sent: Vec<_> = samples()
+            .into_iter()
+            .map(|(_, _, request)| request)
+            .collect();
         assert_eq!(received, sent, "in pieces of {piece}");
         assert!(out.is_empty() && buffer.is_empty());
     }

@@ -91,9 +91,19 @@ fn what_follows_an_unreadable_api_key_is_asked_with_an_unknown_one() {
 fn what_follows_an_api_key_is_asked_as_its_user() {
     let (mut server, mut encoded) = (server(), BytesMut::new());
     let mut caller = ClientConnection::default();
-    caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut encoded);
+    caller.write_request(
+        ID,
+        &RetryIdentity::None,
+        &ClientRequest::Servers,
+        &mut encoded,
+    );
     encoded.extend_from_slice(&authenticate());
-    caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut encoded);
+    caller.write_request(
+        ID,
+        &RetryIdentity::None,
+        &ClientRequest::Servers,
+        &mut encoded,
+    );
     let (incoming, out) = read(&mut server, &encoded);
     assert!(out.is_empty());
     let key = Principal::Key(KeyHash::of(API_KEY));
@@ -119,10 +129,18 @@ fn a_caller_says_its_api_key_before_all_else() {
         BytesMut::new(),
     );
     for _ in 0..2 {
-        caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut encoded);
+        caller.write_request(
+            ID,
+            &RetryIdentity::None,
+            &ClientRequest::Servers,
+            &mut encoded,
+        );
     }
     let (incoming, _) = read(&mut server(), &encoded);
-    let requests: Vec<_> = incoming.iter().map(|incoming| &incoming.request.ask).collect();
+    let requests: Vec<_> = incoming
+        .iter()
+        .map(|incoming| &incoming.request.ask)
+        .collect();
     assert_eq!(
         requests,
         [
@@ -132,7 +150,11 @@ fn a_caller_says_its_api_key_before_all_else() {
         ]
     );
     let key = Principal::Key(KeyHash::of(API_KEY));
-    assert!(incoming.iter().all(|incoming| incoming.request.principal == key));
+    assert!(
+        incoming
+            .iter()
+            .all(|incoming| incoming.request.principal == key)
+    );
 }
 
 /// A server without a leader or in a hurry has not looked at the API key.
@@ -155,7 +177,12 @@ fn only_an_answer_about_the_api_key_makes_a_client_known() {
     let (mut server, mut caller) = (server(), ClientConnection::default());
     let mut encoded = BytesMut::from(&authenticate()[..]);
     for _ in 1..cases.len() {
-        caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut encoded);
+        caller.write_request(
+            ID,
+            &RetryIdentity::None,
+            &ClientRequest::Servers,
+            &mut encoded,
+        );
     }
     let (incoming, _) = read(&mut server, &encoded);
     assert_eq!(incoming.len(), cases.len());
@@ -215,7 +242,10 @@ fn a_user_does_not_hear_from_the_protocol_which_zones_there_are() {
     assert!(out.is_empty());
     let zone = "other".into();
     let request = Box::new(ClientRequest::Acquire(acquire("a", 0)));
-    assert_eq!(incoming[1].request.ask, ClientRequest::Elsewhere { zone, ask: request });
+    assert_eq!(
+        incoming[1].request.ask,
+        ClientRequest::Elsewhere { zone, ask: request }
+    );
 }
 
 /// A service says it once on each connection, and the server keeps it.
@@ -226,10 +256,20 @@ fn a_caller_says_on_whose_behalf_it_asks() {
         BytesMut::new(),
     );
     for _ in 0..2 {
-        caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut encoded);
+        caller.write_request(
+            ID,
+            &RetryIdentity::None,
+            &ClientRequest::Servers,
+            &mut encoded,
+        );
     }
     put_text(&mut encoded, opcodes::ON_BEHALF_OF, b"");
-    caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut encoded);
+    caller.write_request(
+        ID,
+        &RetryIdentity::None,
+        &ClientRequest::Servers,
+        &mut encoded,
+    );
     let (incoming, _) = read(&mut server(), &encoded);
     let others: Vec<_> = incoming
         .iter()

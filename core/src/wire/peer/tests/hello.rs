@@ -1,8 +1,8 @@
 //! Which servers are admitted.
 
 use super::super::*;
+use crate::base::feature_level::Level;
 use crate::base::ids::{ChangeId, Slot};
-use crate::base::level::Level;
 use crate::base::time::ClusterTime;
 use crate::config::bootstrap::{Bootstrap, BootstrapMessage, BootstrapStage, Founders};
 use crate::config::{Change, Config, ConfigVersion, Member, Role};
@@ -122,7 +122,8 @@ fn founding_samples() -> [(&'static str, FrameBody); 3] {
 
 /// What server 2 sends when it wants to found the cluster with servers 1 and 3.
 fn founder() -> BootstrapMessage {
-    let bootstrap = Bootstrap::begin(config(7, 2, &[1, 2, 3]), None, Incarnation::new(102));
+    let bootstrap =
+        Bootstrap::start_or_resume(config(7, 2, &[1, 2, 3]), None, Incarnation::new(102));
     bootstrap.unwrap().message_for(NodeId::new(1))
 }
 
@@ -131,10 +132,10 @@ fn a_cluster_that_stands_lets_only_those_found_it_that_it_began_with() {
     let node = NodeId::new(2);
     let mut local = handshake(1);
     let stands = HelloRefusal::Stands { node };
-    assert_eq!(local.answer_founder(&founder()), Err(stands));
+    assert_eq!(local.answer_bootstrap_message(&founder()), Err(stands));
     let (expected, found) = (Incarnation::new(102), Incarnation::new(103));
     local.restore_incarnation(node, expected, Boot::new(0));
-    let answer = local.answer_founder(&founder()).unwrap();
+    let answer = local.answer_bootstrap_message(&founder()).unwrap();
     assert_eq!(answer.stage, BootstrapStage::Founded(expected));
     assert_eq!(
         (answer.node, answer.incarnation),
@@ -149,10 +150,10 @@ fn a_cluster_that_stands_lets_only_those_found_it_that_it_began_with() {
         expected,
         found,
     };
-    assert_eq!(local.answer_founder(&wiped), Err(refusal));
+    assert_eq!(local.answer_bootstrap_message(&wiped), Err(refusal));
     local.set_config(config_after_changes(&[Change::Remove { node }]));
     assert_eq!(
-        local.answer_founder(&founder()),
+        local.answer_bootstrap_message(&founder()),
         Ok(answer),
         "it leaves, and is told so by the log"
     );
@@ -160,7 +161,7 @@ fn a_cluster_that_stands_lets_only_those_found_it_that_it_began_with() {
         cluster: ClusterId([8; 16]),
         ..founder()
     };
-    let refused = local.answer_founder(&strange);
+    let refused = local.answer_bootstrap_message(&strange);
     assert!(matches!(refused, Err(HelloRefusal::Cluster { .. })));
 }
 
@@ -183,13 +184,13 @@ fn founders_out_of_order_are_no_frame() {
 #[test]
 fn a_member_comes_in_and_comes_in_again() {
     let mut local = handshake(1);
-    assert_eq!(local.admit(&hello()), Ok(()));
-    assert_eq!(local.admit(&hello()), Ok(()));
+    assert_eq!(local.admit_peer(&hello()), Ok(()));
+    assert_eq!(local.admit_peer(&hello()), Ok(()));
     let restarted = Hello {
         boot: Boot::new(6),
         ..hello()
     };
-    assert_eq!(local.admit(&restarted), Ok(()));
+    assert_eq!(local.admit_peer(&restarted), Ok(()));
 }
 
 #[test]
@@ -209,13 +210,13 @@ fn the_level_of_a_hello_stands_in_the_header_and_changes_nothing_else() {
 #[test]
 fn a_server_that_has_stored_a_level_refuses_peers_that_do_not_know_it() {
     let (mut local, older) = (handshake(1), changed(|hello| hello.level = 0));
-    assert_eq!(local.admit(&older), Ok(()));
-    local.require_level(Level::SENDER_TIME);
+    assert_eq!(local.admit_peer(&older), Ok(()));
+    local.set_min_peer_level(Level::SENDER_TIME);
     let (expected, found) = (3, 2);
     let refusal = HelloRefusal::Version { expected, found };
-    assert_eq!(local.admit(&older), Err(refusal));
-    assert_eq!(local.admit(&hello()), Ok(()));
-    assert_eq!(local.admit(&changed(|hello| hello.level += 1)), Ok(()));
+    assert_eq!(local.admit_peer(&older), Err(refusal));
+    assert_eq!(local.admit_peer(&hello()), Ok(()));
+    assert_eq!(local.admit_peer(&changed(|hello| hello.level += 1)), Ok(()));
 }
 
 fn changed(change: impl Fn(&mut Hello)) -> Hello {
@@ -260,7 +261,7 @@ fn the_hello_of_a_foreign_server_is_refused_with_a_reason() {
         ),
     ];
     for (hello, refusal) in cases {
-        assert_eq!(handshake(1).admit(&hello), Err(refusal));
+        assert_eq!(handshake(1).admit_peer(&hello), Err(refusal));
     }
 }
 
@@ -288,17 +289,17 @@ fn a_fork_is_refused() {
     );
     let forked = changed(|hello| hello.mark = found);
     let refusal = HelloRefusal::Forked { expected, found };
-    assert_eq!(local.admit(&forked), Err(refusal));
+    assert_eq!(local.admit_peer(&forked), Err(refusal));
 }
 
 #[test]
 fn one_that_is_behind_or_ahead_comes_in() {
     let mut local = handshake(1);
     let ahead = changed(|hello| hello.mark = config_after_change(9, "here").shared().version());
-    assert_eq!(local.admit(&ahead), Ok(()));
+    assert_eq!(local.admit_peer(&ahead), Ok(()));
     local.set_config(config_after_change(9, "here"));
-    assert_eq!(local.admit(&hello()), Ok(()));
-    assert_eq!(local.admit(&ahead), Ok(()));
+    assert_eq!(local.admit_peer(&hello()), Ok(()));
+    assert_eq!(local.admit_peer(&ahead), Ok(()));
 }
 
 /// Server 1's view of the cluster after these changes, one in each slot.
@@ -327,11 +328,14 @@ fn one_that_was_a_member_hears_that_it_is_not_any_more() {
     let mut local = handshake(1);
     local.set_config(gone);
     let four = changed(|hello| hello.node = node);
-    assert_eq!(local.admit(&four), Err(HelloRefusal::Removed { node }));
+    assert_eq!(local.admit_peer(&four), Err(HelloRefusal::Removed { node }));
     // No server ever had this number.
     let node = NodeId::new(5);
     let five = changed(|hello| hello.node = node);
-    assert_eq!(local.admit(&five), Err(HelloRefusal::UnknownMember { node }));
+    assert_eq!(
+        local.admit_peer(&five),
+        Err(HelloRefusal::UnknownMember { node })
+    );
 }
 
 #[test]
@@ -357,19 +361,22 @@ fn a_joining_server_connects_once_it_is_admitted() {
     let mut local = handshake(1);
     local.set_config(config_after_changes(&changes));
     let four = changed(|hello| hello.node = node);
-    assert_eq!(local.admit(&four), Err(HelloRefusal::NotApproved { node }));
+    assert_eq!(
+        local.admit_peer(&four),
+        Err(HelloRefusal::NotApproved { node })
+    );
     // It may have been admitted since then, by a change that only it knows of.
     let later = changed(|hello| {
         (hello.node, hello.mark) = (node, config_after_change(99, "here").shared().version())
     });
-    assert_eq!(local.admit(&later), Ok(()));
+    assert_eq!(local.admit_peer(&later), Ok(()));
     let [invite, join] = changes;
     local.set_config(config_after_changes(&[
         invite,
         join,
         Change::Approve { node },
     ]));
-    assert_eq!(local.admit(&four), Ok(()));
+    assert_eq!(local.admit_peer(&four), Ok(()));
 }
 
 #[test]
@@ -385,12 +392,12 @@ fn a_server_that_was_away_admits_a_member_that_only_the_others_know() {
             hello.incarnation = Incarnation::new(incarnation);
         })
     };
-    assert_eq!(local.admit(&four(4)), Ok(()));
+    assert_eq!(local.admit_peer(&four(4)), Ok(()));
     // Nothing about it is stored before it is known that there is such a member.
-    assert_eq!(local.admit(&four(5)), Ok(()));
+    assert_eq!(local.admit_peer(&four(5)), Ok(()));
     local.set_config(config_after_changes(&[joining(Role::Voter)]));
-    assert_eq!(local.admit(&four(5)), Ok(()));
-    let refused = local.admit(&four(4));
+    assert_eq!(local.admit_peer(&four(5)), Ok(()));
+    let refused = local.admit_peer(&four(4));
     assert!(
         matches!(refused, Err(HelloRefusal::Incarnation { .. })),
         "{refused:?}"
@@ -400,10 +407,10 @@ fn a_server_that_was_away_admits_a_member_that_only_the_others_know() {
 #[test]
 fn a_second_server_is_called_so_even_if_its_list_differs() {
     let mut local = handshake(1);
-    assert_eq!(local.admit(&hello()), Ok(()));
+    assert_eq!(local.admit_peer(&hello()), Ok(()));
     let mut second = changed(|hello| hello.mark = config_version(0, 11));
     second.incarnation = Incarnation::new(9);
-    let refused = local.admit(&second);
+    let refused = local.admit_peer(&second);
     assert!(
         matches!(refused, Err(HelloRefusal::Incarnation { .. })),
         "{refused:?}"
@@ -418,7 +425,7 @@ fn lists_that_differ_are_a_fork_from_the_start() {
     let stranger = changed(|hello| hello.mark = found);
     let expected = config(7, 1, &[1, 2, 3]).shared().version();
     let refusal = HelloRefusal::Forked { expected, found };
-    assert_eq!(local.admit(&stranger), Err(refusal));
+    assert_eq!(local.admit_peer(&stranger), Err(refusal));
 }
 
 #[test]
@@ -428,8 +435,8 @@ fn nothing_of_a_foreign_server_is_remembered() {
         hello.cluster = ClusterId([8; 16]);
         hello.incarnation = Incarnation::new(9);
     });
-    assert!(local.admit(&stranger).is_err());
-    assert_eq!(local.admit(&hello()), Ok(()));
+    assert!(local.admit_peer(&stranger).is_err());
+    assert_eq!(local.admit_peer(&hello()), Ok(()));
 }
 
 #[test]
@@ -441,13 +448,13 @@ fn two_data_directories_with_one_number_never_both_come_in() {
         expected: Incarnation::new(55),
         found: Incarnation::new(102),
     };
-    assert_eq!(local.admit(&hello()), Err(refusal));
+    assert_eq!(local.admit_peer(&hello()), Err(refusal));
 }
 
 #[test]
 fn an_earlier_start_stays_outside_once_a_later_one_was_heard() {
     let mut local = handshake(1);
-    assert_eq!(local.admit(&hello()), Ok(()));
+    assert_eq!(local.admit_peer(&hello()), Ok(()));
     let earlier = Hello {
         boot: Boot::new(4),
         ..hello()
@@ -457,7 +464,7 @@ fn an_earlier_start_stays_outside_once_a_later_one_was_heard() {
         expected: Boot::new(5),
         found: Boot::new(4),
     };
-    assert_eq!(local.admit(&earlier), Err(refusal));
+    assert_eq!(local.admit_peer(&earlier), Err(refusal));
 }
 
 #[test]
@@ -501,7 +508,7 @@ fn a_frame_of_another_sender_is_not_taken_for_the_links() {
 #[test]
 fn a_data_directory_that_was_let_in_once_is_known_at_the_next_start() {
     let mut before = handshake(1);
-    assert_eq!(before.admit(&hello()), Ok(()));
+    assert_eq!(before.admit_peer(&hello()), Ok(()));
     let mut local = handshake(1);
     for (node, incarnation) in before.incarnations() {
         local.restore_incarnation(node, incarnation, Boot::new(0));
@@ -509,10 +516,10 @@ fn a_data_directory_that_was_let_in_once_is_known_at_the_next_start() {
     // Also if the configuration changes in the meantime.
     local.set_config(config(7, 1, &[1, 2, 3]));
     let emptied = changed(|hello| hello.incarnation = Incarnation::new(9));
-    let refused = local.admit(&emptied);
+    let refused = local.admit_peer(&emptied);
     assert!(
         matches!(refused, Err(HelloRefusal::Incarnation { .. })),
         "{refused:?}"
     );
-    assert_eq!(local.admit(&hello()), Ok(()));
+    assert_eq!(local.admit_peer(&hello()), Ok(()));
 }

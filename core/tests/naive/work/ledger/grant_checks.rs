@@ -222,7 +222,7 @@ fn offered_channel(
     }
     let channel = |pairs| Key::channel(&worker.queue, Key::from_pair_list(pairs).ok().as_ref());
     PAIRS.into_iter().flat_map(channel).find(|channel| {
-        let lock = query::inspect(machine, ZONE, channel, machine.stamp());
+        let lock = query::inspect_lock(machine, ZONE, channel, machine.stamp());
         lock.waiters.iter().any(|waiter| waiter.ticket == offered)
     })
 }

@@ -17,7 +17,7 @@ struct Account {
     /// The data of the last push.
     data: Bytes,
     /// The earliest time at which the item may leave without an answer that tells it.
-    kept_until: u64,
+    retained_until: u64,
 }
 
 /// The items that were neither done nor dropped.
@@ -53,13 +53,13 @@ impl Accounts {
         } else if *replace {
             // The new item succeeds the one that a worker has.
             let own = self.0.iter_mut().filter(|it| it.channel == *channel);
-            own.for_each(|account| account.kept_until = now);
+            own.for_each(|account| account.retained_until = now);
         }
         self.0.push(Account {
             id: *item,
             channel: channel.clone(),
             data: data.clone(),
-            kept_until: now + FAILED_KEPT_MS * MS,
+            retained_until: now + FAILED_KEPT_MS * MS,
         });
         Ok(())
     }
@@ -88,7 +88,7 @@ impl Accounts {
                 (it.id, &it.channel, &it.data) == (account.id, &account.channel, &account.data)
             })
         };
-        self.0.retain(|it| is_listed(it) || it.kept_until > now);
+        self.0.retain(|it| is_listed(it) || it.retained_until > now);
         let agree = self.0.iter().all(is_listed) && self.0.len() == items.len();
         ensure(agree, "every item is accounted for", || {
             format!("{:#?} are listed as {items:#?}", self.0)

@@ -53,7 +53,7 @@ impl Ledger {
 
     /// Checks that the limits count the permits of the grants and offers, and no others.
     fn check_use(&self, machine: &Machine) -> Checked {
-        let page = query::limit_page(machine, ZONE, &LimitQuery::default(), &PermittedLocks::ALL);
+        let page = query::list_limits(machine, ZONE, &LimitQuery::default(), &PermittedLocks::ALL);
         let rows = page.expect("a list").rows;
         let reported = rows.iter().map(|row| (&*row.name, row.max, row.used));
         let mut reported: Vec<_> = reported.collect();

@@ -1,6 +1,6 @@
 //! Finds the problems of a cluster in the state that its servers reported.
 
-use super::collect::{ReportedConfig, ReportedLock, ReportedUser};
+use super::collect_state::{ReportedConfig, ReportedLock, ReportedUser};
 use super::{Check, Severity};
 use crate::connect::cluster_status::{ClusterState, ReportedStatus};
 use crate::output::print::join_with;
@@ -19,7 +19,7 @@ pub(super) const QUORUM_ONLY: &str = "quorum-only";
 pub(super) struct ClusterFindings {
     pub(super) servers: ClusterState,
     /// How long the collection took. Each answer is from some moment in this time.
-    pub(super) took: Duration,
+    pub(super) elapsed: Duration,
     /// The shared configuration. Empty without a leader, since no server reports it then.
     pub(super) config: ReportedConfig,
     /// The locks with the longest queues.
@@ -27,7 +27,7 @@ pub(super) struct ClusterFindings {
     pub(super) users: Vec<ReportedUser>,
     /// Servers that listen for their peers at another address than the configuration says: the
     /// number, the configured address, and the real one.
-    pub(super) moved: Vec<(u64, String, String)>,
+    pub(super) changed_addresses: Vec<(u64, String, String)>,
 }
 
 pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {

@@ -7,11 +7,11 @@ use std::io::{self, ErrorKind};
 use std::net::{IpAddr, TcpListener, ToSocketAddrs as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use tenure_core::base::values::Address;
+use tenure_core::base::value_parsers::Address;
 use tenure_rt::net::resolve_all;
 use tenure_rt::open_file_limit;
 use tenure_server::console::shell_quote;
-use tenure_server::{ClusterSource, JoinCredential, Settings, TokenKey, token_key};
+use tenure_server::{ClusterSource, JoinCredential, Settings, TokenKeyLocation, token_key};
 
 mod data_dir;
 
@@ -31,7 +31,7 @@ pub(super) async fn run_checks(file: &Path) -> Vec<Check> {
     let mut checks = vec![Check::good("file", format!("{name} is valid"))];
     checks.push(check_token_key(&settings.token_key, &settings.data));
     init_server_credentials(file, &settings);
-    checks.extend(check_key_mismatch(&settings).await);
+    checks.extend(check_token_key_mismatch(&settings).await);
     checks.extend(data_dir::run_checks(&settings.data));
     checks.extend(check_listen_addresses(&settings));
     checks.extend(check_open_file_limit(open_file_limit::raise()));
@@ -59,16 +59,16 @@ fn init_server_credentials(file: &Path, settings: &Settings) {
     }
 }
 
-fn check_token_key(at: &TokenKey, data: &Path) -> Check {
+fn check_token_key(at: &TokenKeyLocation, data: &Path) -> Check {
     let group = "token key";
     let path = match at {
-        TokenKey::Own(path) if !path.exists() && !data.join("superblock").exists() => {
+        TokenKeyLocation::Own(path) if !path.exists() && !data.join("superblock").exists() => {
             let summary = format!("{} is created at the first start", path.display());
             return Check::good(group, summary);
         }
-        TokenKey::Own(path) | TokenKey::Shared(path) => path,
+        TokenKeyLocation::Own(path) | TokenKeyLocation::Shared(path) => path,
     };
-    let (name, shared) = (path.display(), TokenKey::Shared(path.clone()));
+    let (name, shared) = (path.display(), TokenKeyLocation::Shared(path.clone()));
     let key = match token_key::load(&shared) {
         Ok(key) => key,
         Err(error) => {
@@ -98,15 +98,18 @@ fn check_token_key(at: &TokenKey, data: &Path) -> Check {
 }
 
 /// The result if a running member has another token key. Each would refuse the tokens of the other.
-async fn check_key_mismatch(settings: &Settings) -> Option<Check> {
+async fn check_token_key_mismatch(settings: &Settings) -> Option<Check> {
     let own = match &settings.token_key {
-        TokenKey::Shared(path) if path.exists() => token_key::load(&settings.token_key).ok()?,
-        TokenKey::Shared(_) | TokenKey::Own(_) => return None,
+        TokenKeyLocation::Shared(path) if path.exists() => {
+            token_key::load(&settings.token_key).ok()?
+        }
+        TokenKeyLocation::Shared(_) | TokenKeyLocation::Own(_) => return None,
     };
     let own = token_key::key_id(&own);
     for name in other_member_addresses(settings) {
         for address in resolve_all(&name).await.unwrap_or_default() {
-            let theirs = token_key::fetch_key_id(credentials::dialer(), address, &name).await;
+            let theirs =
+                token_key::fetch_server_key_id(credentials::dialer(), address, &name).await;
             if theirs.is_some_and(|theirs| theirs != own) {
                 let summary = format!("the server at {name} has another token key");
                 let cause = "each server would refuse the tokens that the other one issued";
@@ -131,7 +134,7 @@ fn other_member_addresses(settings: &Settings) -> Vec<String> {
             let others = members.filter(|member| member.node != config.me());
             others.map(|member| member.http.clone()).collect()
         }
-        ClusterSource::Bootstrap(_) | ClusterSource::Restore(_) | ClusterSource::Remembered => {
+        ClusterSource::Bootstrap(_) | ClusterSource::Restore(_) | ClusterSource::FromDataDir => {
             Vec::new()
         }
     }
@@ -155,10 +158,9 @@ fn check_listen_addresses(settings: &Settings) -> Vec<Check> {
                 .with_fix(listen_error_advice(&error)),
         )
     });
-    Check::good("addresses", "all three are free").unless_problems(taken)
+    Check::good("addresses", "all three are free").or_problems(taken)
 }
 
-/// What to do if the server cannot listen at an address.
 fn listen_error_advice(error: &io::Error) -> &'static str {
     match error.kind() {
         ErrorKind::AddrInUse => {
@@ -210,7 +212,7 @@ fn check_invitation(proof: Option<&JoinCredential>) -> Option<Check> {
 async fn check_members_reachable(addresses: &[String]) -> Check {
     let mut errors = Vec::new();
     for address in addresses {
-        match http::get_at(std::slice::from_ref(address), probe::TIMEOUT, "/healthz").await {
+        match http::get_from_any(std::slice::from_ref(address), probe::TIMEOUT, "/healthz").await {
             Ok(_) => return Check::good("join", format!("a member answers at {address}")),
             Err(error) => errors.push(error.message),
         }

@@ -2,7 +2,7 @@
 
 use crate::connect::credentials;
 use crate::output::print::join_with;
-use tenure_core::base::values::{Address, Invitation};
+use tenure_core::base::value_parsers::{Address, Invitation};
 use tenure_server::console::shell_quote;
 
 /// A command for the new machine, with placeholders.
@@ -14,7 +14,7 @@ pub(super) struct JoinCommand {
 
 /// The invitation with this secret, if the cluster uses TLS.
 pub(super) fn tls_invitation(secret: &str) -> Option<Invitation> {
-    Invitation::parse(secret).filter(|it| credentials::is_authority(it.authority()))
+    Invitation::parse(secret).filter(|it| credentials::is_cluster_authority_id(it.ca_digits()))
 }
 
 impl JoinCommand {

@@ -16,7 +16,7 @@ const SILENCE_MIN: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Whether a server at one of these HTTP addresses receives the pings of member `id`.
-pub(super) async fn is_connected(id: u64, addresses: &[String]) -> Result<bool, Exit> {
+pub(super) async fn is_member_connected(id: u64, addresses: &[String]) -> Result<bool, Exit> {
     let silence = time_since_last_ping(id, addresses).await?;
     if silence >= SILENCE_MIN {
         return Ok(false);

@@ -1,14 +1,14 @@
 //! `member replace ID`: gives the role and the location of a server to a new one.
 
 use super::join_command::JoinCommand;
-use super::liveness::is_connected;
-use super::{add, remove};
+use super::liveness::is_member_connected;
+use super::{add_member, remove_member};
 use crate::args::ConfigEditArgs;
-use crate::commands::admin::config::{send_change, split_settings};
+use crate::commands::admin::config::{send_config_change, split_settings};
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::http;
 use crate::output::exit::{Code, Exit};
-use crate::output::json::str_or_empty;
+use crate::output::json_fields::str_or_empty;
 use crate::output::print::{self, array_or_empty};
 use serde_json::Value;
 
@@ -32,7 +32,7 @@ async fn replace_by_addresses<'a>(
     let path = format!("/v1/members/{id}:replace");
     let Some(old) = find_member(members, id) else {
         // The cluster recognizes a request that it has carried out before.
-        let added = add(&path, form, edit).await;
+        let added = add_member(&path, form, edit).await;
         return added.map_err(|exit| match exit.message.ends_with("(not-found)") {
             true => Exit::new(
                 Code::Usage,
@@ -45,7 +45,7 @@ async fn replace_by_addresses<'a>(
     if form_field(&form, "location").is_none() && !location.is_empty() {
         form.push(("location", location));
     }
-    if let Some(next) = successor(old) {
+    if let Some(next) = pending_successor_id(old) {
         let is_same = |new: &Value| {
             let mut names = ["peer", "client", "http", "location"].into_iter();
             names
@@ -55,7 +55,7 @@ async fn replace_by_addresses<'a>(
             return Err(already_replacing_error(id, next));
         }
     }
-    add(&path, form, edit).await
+    add_member(&path, form, edit).await
 }
 
 /// Removes server `id`, which must be down, and prints the command that starts its successor.
@@ -67,25 +67,26 @@ async fn replace_by_invitation(
     let service = &edit.service;
     let old = find_member(members, id)
         .ok_or_else(|| Exit::refused(no_such_server_message(id, "`tenure member invite`")))?;
-    let planned = |it: &Value| Some((it["id"].as_u64()?, successor(it)?));
+    let planned = |it: &Value| Some((it["id"].as_u64()?, pending_successor_id(it)?));
     let mut planned = members.iter().filter_map(planned);
     if let Some((old, next)) = planned.find(|(old, next)| [*old, *next].contains(&id)) {
         return Err(already_replacing_error(old, next));
     }
     let addresses = http::discover_addresses(service).await?;
     let servers = ClusterState::fetch(&addresses).await?;
-    check_down((id, str_or_empty(&old["http"])), &servers, addresses).await?;
+    ensure_server_is_down((id, str_or_empty(&old["http"])), &servers, addresses).await?;
     // The invitation comes first, since it needs the greater permission.
     let role = old["next"]["become"]
         .as_str()
         .unwrap_or(str_or_empty(&old["role"]));
     let form = vec![("role", role)];
-    let invited = send_change("POST", "/v1/members:invite", form, edit.expect, service).await?;
+    let invited =
+        send_config_change("POST", "/v1/members:invite", form, edit.expect, service).await?;
     let secret = str_or_empty(&invited["secret"]);
-    if let Err(refusal) = remove(id, None, service).await {
+    if let Err(refusal) = remove_member(id, None, service).await {
         // If this fails too, the invitation expires without ever being shown.
         let form = vec![("secret", secret)];
-        drop(send_change("POST", "/v1/members:uninvite", form, None, service).await);
+        drop(send_config_change("POST", "/v1/members:uninvite", form, None, service).await);
         return Err(refusal);
     }
     let is_up = |member: &&Value| member["id"].as_u64().is_some_and(|id| servers.is_up(id));
@@ -109,7 +110,7 @@ async fn replace_by_invitation(
 }
 
 /// Refuses a server that runs. `addresses` are those of all servers, for HTTP.
-async fn check_down(
+async fn ensure_server_is_down(
     (id, http): (u64, &str),
     servers: &ClusterState,
     mut addresses: Vec<String>,
@@ -118,7 +119,7 @@ async fn check_down(
     addresses.retain(|other| other != http);
     let detail = if servers.is_up(id) {
         String::new()
-    } else if is_connected(id, &addresses).await? {
+    } else if is_member_connected(id, &addresses).await? {
         format!(": other servers receive its messages, although it does not answer at {http}")
     } else {
         return Ok(());
@@ -137,7 +138,7 @@ fn form_field<'a>(form: &[(&str, &'a str)], name: &str) -> Option<&'a str> {
 }
 
 /// The server that was added to replace this member, and does not vote yet.
-fn successor(member: &Value) -> Option<u64> {
+fn pending_successor_id(member: &Value) -> Option<u64> {
     member["next"]["make_room_for"].as_u64()
 }
 

@@ -5,7 +5,7 @@ use crate::connect::cluster_status::{ClusterState, ReportedStatus};
 use crate::output::exit::Exit;
 use crate::output::print::{
     array_or_empty, format_json_lock_name, format_optional_duration, join_with, safe_json_text,
-    safe_text,
+    terminal_safe_text,
 };
 use crate::output::table::{TablePrinter, TextColor, colorize, truncate_to_width};
 use serde_json::Value;
@@ -21,13 +21,10 @@ const BLOCKERS_SHOWN: usize = 3;
 /// The order of the locks. The servers always choose the locks with the longest queues.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) enum LockSortOrder {
-    /// By the number of waiting clients.
     #[default]
-    Waiting,
-    /// By the longest wait.
-    Longest,
-    /// By how long the lock has been held.
-    Held,
+    WaiterCount,
+    LongestWait,
+    HoldTime,
 }
 
 /// The state that the servers reported at one time.
@@ -36,7 +33,7 @@ pub(super) struct ClusterSample {
     pub(super) servers: Option<ClusterState>,
     pub(super) locks: Vec<LockRow>,
     pub(super) queues: Vec<QueueView>,
-    pub(super) when: HostTime,
+    pub(super) sampled_at: HostTime,
 }
 
 /// A lock with its holder and its waiting clients.
@@ -44,15 +41,14 @@ pub(super) struct ClusterSample {
 pub(super) struct LockRow {
     name: String,
     waiting: u64,
-    /// The longest wait.
-    longest_ms: Option<u64>,
+    longest_wait_ms: Option<u64>,
     held_ms: Option<u64>,
-    left_ms: Option<u64>,
+    remaining_ms: Option<u64>,
     /// The holder that keeps the others waiting: the first one, or during a lock delay the one that
     /// lost the lock. Empty while the lock goes to the next client.
     holder: String,
     /// The number of further holders.
-    others: usize,
+    other_holders: usize,
 }
 
 impl LockRow {
@@ -67,37 +63,39 @@ impl LockRow {
         Self {
             name: format_json_lock_name(&lock["lock"]),
             waiting: lock["waiting"].as_u64().unwrap_or_default(),
-            longest_ms: waiters.filter_map(|one| one["waiting_ms"].as_u64()).max(),
+            longest_wait_ms: waiters.filter_map(|one| one["waiting_ms"].as_u64()).max(),
             held_ms: holder["held_ms"].as_u64(),
-            left_ms: left_ms.or(lost["lock_delay_remaining_ms"].as_u64()),
+            remaining_ms: left_ms.or(lost["lock_delay_remaining_ms"].as_u64()),
             holder: name,
-            others: array_or_empty(&lock["holders"]).len().saturating_sub(1),
+            other_holders: array_or_empty(&lock["holders"]).len().saturating_sub(1),
         }
     }
 
     /// What the waiting clients wait for: a limit, an item or the holder.
-    fn blocker(&self) -> String {
+    fn blocker_label(&self) -> String {
         let Ok(key) = Key::from_text(&self.name) else {
             return self.holder.clone();
         };
         let limit = key.pairs().into_iter().find(|(name, _)| name == LIMIT_NAME);
         match limit {
-            Some((_, tenure_client::Value::String(limit))) => format!("limit {}", safe_text(limit)),
+            Some((_, tenure_client::Value::String(limit))) => {
+                format!("limit {}", terminal_safe_text(limit))
+            }
             _ if key.kind() == KeyKind::Workers => format!("items of {}", key.queue()),
             _ => self.holder.clone(),
         }
     }
 
     fn cells(&self) -> [String; 6] {
-        let holder = match self.others {
+        let holder = match self.other_holders {
             0 => self.holder.clone(),
             others => format!("{} and {others} more", self.holder),
         };
         [
             self.waiting.to_string(),
-            format_optional_duration(self.longest_ms),
+            format_optional_duration(self.longest_wait_ms),
             format_optional_duration(self.held_ms),
-            format_optional_duration(self.left_ms),
+            format_optional_duration(self.remaining_ms),
             self.name.clone(),
             holder,
         ]
@@ -107,10 +105,10 @@ impl LockRow {
 /// The last known state, and how to show it.
 #[derive(Default)]
 pub(super) struct TopView {
-    before: Option<ClusterSample>,
-    now: Option<ClusterSample>,
+    previous: Option<ClusterSample>,
+    latest: Option<ClusterSample>,
     /// Why there is no newer state.
-    pub(super) problem: Option<Exit>,
+    pub(super) error: Option<Exit>,
     pub(super) sort: LockSortOrder,
 }
 
@@ -118,10 +116,10 @@ impl TopView {
     pub(super) fn update(&mut self, seen: Result<ClusterSample, Exit>) {
         match seen {
             Ok(seen) => {
-                self.before = self.now.replace(seen);
-                self.problem = None;
+                self.previous = self.latest.replace(seen);
+                self.error = None;
             }
-            Err(problem) => self.problem = Some(problem),
+            Err(problem) => self.error = Some(problem),
         }
     }
 
@@ -134,15 +132,15 @@ impl TopView {
             colorize(&text, tone)
         };
         let mut lines = Vec::new();
-        if let Some(problem) = &self.problem {
+        if let Some(problem) = &self.error {
             lines.push(fit(&format!("not up to date: {problem}"), TextColor::Bad));
         }
-        let Some(seen) = &self.now else {
+        let Some(seen) = &self.latest else {
             lines.truncate(count);
             return lines;
         };
         if let Some(servers) = &seen.servers {
-            let (second, tone) = match format_problems(servers) {
+            let (second, tone) = match format_server_problems(servers) {
                 none if none.is_empty() => (format_disks(servers), TextColor::Good),
                 troubles => (troubles, TextColor::Bad),
             };
@@ -174,26 +172,30 @@ impl TopView {
         let free_lines = count.saturating_sub(lines.len() + 1);
         let mut locks: Vec<_> = seen.locks.iter().collect();
         match self.sort {
-            LockSortOrder::Waiting => {} // as the server has them
-            LockSortOrder::Longest => locks.sort_by_key(|lock| Reverse(lock.longest_ms)),
-            LockSortOrder::Held => locks.sort_by_key(|lock| Reverse(lock.held_ms)),
+            LockSortOrder::WaiterCount => {} // as the server has them
+            LockSortOrder::LongestWait => locks.sort_by_key(|lock| Reverse(lock.longest_wait_ms)),
+            LockSortOrder::HoldTime => locks.sort_by_key(|lock| Reverse(lock.held_ms)),
         }
-        let rows: Vec<_> = locks.into_iter().take(free_lines).map(LockRow::cells).collect();
+        let rows: Vec<_> = locks
+            .into_iter()
+            .take(free_lines)
+            .map(LockRow::cells)
+            .collect();
         lines.extend(table.format_rows(&rows));
         lines.truncate(count);
         lines
     }
 
-    pub(super) fn key_help_line(&self, width: u16) -> String {
+    pub(super) fn keyboard_help_line(&self, width: u16) -> String {
         let key = |sort, name: &str| match sort == self.sort {
             true => format!("[{name}]"),
             false => format!(" {name} "),
         };
-        let waiting = key(LockSortOrder::Waiting, "w: most waiting");
-        let longest = key(LockSortOrder::Longest, "l: longest wait");
-        let held = key(LockSortOrder::Held, "h: held longest");
+        let waiting = key(LockSortOrder::WaiterCount, "w: most waiting");
+        let longest = key(LockSortOrder::LongestWait, "l: longest wait");
+        let held = key(LockSortOrder::HoldTime, "h: held longest");
         let keys = format!("{waiting} {longest} {held}  q: quit");
-        colorize(&truncate_to_width(&keys, width.into()), TextColor::Head)
+        colorize(&truncate_to_width(&keys, width.into()), TextColor::Header)
     }
 
     /// The leader, the number of running servers, and the load.
@@ -204,9 +206,9 @@ impl TopView {
         );
         let (up, all) = (servers.up_servers().count(), servers.servers.len());
         let rate = self
-            .before
+            .previous
             .as_ref()
-            .and_then(|before| changes_per_second(before, seen));
+            .and_then(|before| lock_changes_per_second(before, seen));
         let rate = rate.map_or_else(String::new, |rate| format!("   {rate:.0} changes/s"));
         format!(
             "{leads}, {up} of {all} up{rate}   {} locks   {} waiting   {} sessions",
@@ -218,19 +220,19 @@ impl TopView {
 }
 
 /// Changes of locks per second, as counted by a server that answered both times.
-fn changes_per_second(before: &ClusterSample, now: &ClusterSample) -> Option<f64> {
+fn lock_changes_per_second(before: &ClusterSample, now: &ClusterSample) -> Option<f64> {
     let since = |(id, now): (u64, &ReportedStatus)| {
         let mut before = before.servers.as_ref()?.up_servers();
         let (_, before) = before.find(|(before, _)| *before == id)?;
         now.lock_changes.checked_sub(before.lock_changes)
     };
     let changes = now.servers.as_ref()?.up_servers().filter_map(since).max()?;
-    let seconds = now.when.since(before.when).as_secs_f64();
+    let seconds = now.sampled_at.since(before.sampled_at).as_secs_f64();
     (seconds > 0.0).then(|| changes as f64 / seconds)
 }
 
 /// Problems of single servers. `tenure doctor` tells more.
-fn format_problems(servers: &ClusterState) -> String {
+fn format_server_problems(servers: &ClusterState) -> String {
     let down = servers.down_servers();
     let down = down.map(|(server, reason)| format!("server {} is down: {reason}", server.id));
     let lost = servers
@@ -239,7 +241,7 @@ fn format_problems(servers: &ClusterState) -> String {
     let lost = lost.map(|(id, _)| format!("server {id} knows no leader"));
     let full = servers.up_servers().filter(|(_, status)| status.disk.full);
     let full = full.map(|(id, _)| format!("the disk of server {id} is full"));
-    safe_text(join_with(down.chain(lost).chain(full), "; "))
+    terminal_safe_text(join_with(down.chain(lost).chain(full), "; "))
 }
 
 /// The speed and the free space of the disks: every change waits for a sync.
@@ -257,7 +259,7 @@ fn format_disks(servers: &ClusterState) -> String {
 fn format_top_blockers(locks: &[LockRow], waiting: u64) -> String {
     let mut by = BTreeMap::<String, u64>::new();
     for lock in locks.iter().filter(|lock| lock.waiting > 0) {
-        *by.entry(lock.blocker()).or_default() += lock.waiting;
+        *by.entry(lock.blocker_label()).or_default() += lock.waiting;
     }
     let handed_on = by
         .remove("")

@@ -17,7 +17,7 @@ const KEYS_MAX: usize = 16;
 pub(super) enum UserAction {
     Sort(LockSortOrder),
     /// Another key, or a new size: draw again.
-    Drawn,
+    Redraw,
     Quit,
 }
 
@@ -56,8 +56,8 @@ impl Screen {
     /// Waits for an action. `None` if the terminal is gone.
     pub(super) async fn next_action(&mut self) -> Option<UserAction> {
         Some(match self.events.recv().await? {
-            event::Event::Key(key) if key.kind == KeyEventKind::Press => action_for_key(key),
-            _ => UserAction::Drawn,
+            event::Event::Key(key) if key.kind == KeyEventKind::Press => action_for_key_press(key),
+            _ => UserAction::Redraw,
         })
     }
 
@@ -91,14 +91,14 @@ fn restore_terminal() {
     drop(terminal::disable_raw_mode());
 }
 
-fn action_for_key(key: KeyEvent) -> UserAction {
+fn action_for_key_press(key: KeyEvent) -> UserAction {
     match key.code {
         KeyCode::Char('c') if key.modifiers.contains(KeyModifiers::CONTROL) => UserAction::Quit,
         KeyCode::Char('q') | KeyCode::Esc => UserAction::Quit,
-        KeyCode::Char('w') => UserAction::Sort(LockSortOrder::Waiting),
-        KeyCode::Char('l') => UserAction::Sort(LockSortOrder::Longest),
-        KeyCode::Char('h') => UserAction::Sort(LockSortOrder::Held),
-        _ => UserAction::Drawn,
+        KeyCode::Char('w') => UserAction::Sort(LockSortOrder::WaiterCount),
+        KeyCode::Char('l') => UserAction::Sort(LockSortOrder::LongestWait),
+        KeyCode::Char('h') => UserAction::Sort(LockSortOrder::HoldTime),
+        _ => UserAction::Redraw,
     }
 }
 

@@ -1,6 +1,6 @@
 //! `user ls` and `whoami`: users and their permissions, one permission in each row.
 
-use crate::args::ViewArgs;
+use crate::args::ServiceOutputArgs;
 use crate::connect::{credentials, http};
 use crate::output::exit::Exit;
 use crate::output::print::{
@@ -9,16 +9,16 @@ use crate::output::print::{
 use crate::output::table::TablePrinter;
 use serde_json::Value;
 use tenure_client::Key;
-use tenure_core::base::values::has_invisible;
+use tenure_core::base::value_parsers::has_invisible_char;
 
-pub(crate) async fn whoami(view: &ViewArgs) -> Result<(), Exit> {
+pub(crate) async fn whoami(view: &ServiceOutputArgs) -> Result<(), Exit> {
     let me = http::get(&view.service, "/v1/me").await?;
     if view.output == OutputFormat::Json {
         return print::print_line(me);
     }
     let name = match safe_json_text(&me["user"]) {
         name if !name.is_empty() => name,
-        _ if credentials::is_root() => "(--root)".to_owned(),
+        _ if credentials::is_root_operator() => "(--root)".to_owned(),
         _ => "(no API key)".to_owned(),
     };
     let rows = permission_rows(&me).into_iter();
@@ -70,7 +70,9 @@ fn format_lock_pattern(locks: &Value) -> String {
     let text = locks.as_str().unwrap_or_default();
     let (path, star) = text.split_at(text.trim_end_matches('*').len());
     match Key::from_path(path) {
-        Ok(key) if has_invisible(path) && !path.starts_with(['{', '"']) => key.in_quotes() + star,
+        Ok(key) if has_invisible_char(path) && !path.starts_with(['{', '"']) => {
+            key.in_quotes() + star
+        }
         Ok(_) | Err(_) => safe_json_text(locks),
     }
 }

@@ -122,7 +122,7 @@ fn begin(seed: u64, search_steps: usize) -> Run {
 
 #[test]
 fn a_tiny_budget_delays_results_and_changes_none() {
-    for seed in crate::base::test_cases::sample_cases(0..24) {
+    for seed in crate::base::test_case_counts::sample_cases(0..24) {
         let (mut tiny, mut huge) = (begin(seed, 1), begin(seed, 1 << 30));
         for number in 0..200 {
             let (operation, _) = (tiny.step(number), huge.step(number));

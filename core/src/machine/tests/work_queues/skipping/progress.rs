@@ -14,7 +14,7 @@ fn a_worker_that_waited_before_the_rise_of_the_level_gets_the_next_permit() {
     let level = Level::SENDER_TIME.get();
     world.apply_entry(
         EntryKind::Batch,
-        &[log_codec::encode_notice(LevelNotice::Rise { level })],
+        &[log_codec::encode_level_notice(LevelNotice::Raise { level })],
     );
     assert_eq!(offers(&world.run(&release_grant(&holder))), [worker]);
 }
@@ -56,7 +56,7 @@ fn a_worker_gets_an_item_that_came_while_groups_were_dissolved() {
     world.run(&set("per-tenant/x", "x", Some(1)));
     world.run(&take());
     world.run(&set("per-tenant/y", "y", Some(1)));
-    assert!(world.machine.items.has_reopening(ZoneId::new(0)));
+    assert!(world.machine.items.has_groups_to_reopen(ZoneId::new(0)));
     world.run(&push_to(r#"tenant="a""#, 0));
     world.run(&take_by(r#"tenant="big""#, ChannelOrder::Oldest, 0));
     assert_eq!(offers(&world.run(&release_grant(&holder))), [worker]);
@@ -131,7 +131,7 @@ fn pushes_that_long_selectors_make_costly_fill_an_entry_soon_and_none_is_put_off
     let cost = |world: &mut World| {
         let push = push_to(r#"host="down", n=0u32"#, 0);
         let command = world.encode(Validity::ALWAYS, RetryIdentity::None, push);
-        world.machine.lane_and_cost(&command).1
+        world.machine.command_lane_and_cost(&command).1
     };
     for n in 0..100 {
         let terms: Vec<_> = (0..64).map(|k| format!("x={}u32", 64 * n + k)).collect();

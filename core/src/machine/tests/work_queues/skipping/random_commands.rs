@@ -268,7 +268,7 @@ fn run(seed: u32) {
         run.step();
         if number == 100 {
             let level = Level::SENDER_TIME.get();
-            run.apply(&[log_codec::encode_notice(LevelNotice::Rise { level })]);
+            run.apply(&[log_codec::encode_level_notice(LevelNotice::Raise { level })]);
         }
         if number % 30 == 0 {
             run.world.audits = false;
@@ -278,7 +278,7 @@ fn run(seed: u32) {
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::config_with_cases(8))]
+    #![proptest_config(crate::base::test_case_counts::proptest_config(8))]
 
     #[test]
     fn mixed_work_ends_and_a_machine_from_a_snapshot_agrees(seed: u32) {

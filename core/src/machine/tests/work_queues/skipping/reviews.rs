@@ -19,15 +19,15 @@ fn changes_and_claims_cost_the_same_beside_other_limits_and_their_waiters() {
         let plain = |n: usize| acquire(&(n / 2).to_string(), Exclusive, LEASE, HOUR_MS);
         world.load((0..2 * others).map(plain));
         world.load((0..2 * others).map(|n| job(&format!("site={}u32", n / 2), HOUR_MS)));
-        let before = world.machine.total_visits();
+        let before = world.machine.total_record_visits();
         world.run(&set("per-tenant", "tenant", Some(2)));
         world.run(&set("per-tenant/a", r#"tenant="a""#, Some(1)));
         let (changes, before) = (
-            world.machine.total_visits() - before,
-            world.machine.rules.visits(),
+            world.machine.total_record_visits() - before,
+            world.machine.limit_store.visits(),
         );
         world.acquire_granted(&job(r#"l=1u32, tenant="a""#, 0));
-        [changes, world.machine.rules.visits() - before]
+        [changes, world.machine.limit_store.visits() - before]
     };
     // The ordered index of limits is deeper.
     assert_at_most_twice(&costs(100), &costs(2000));
@@ -49,9 +49,9 @@ fn longest_entries(claims: usize, tenants: usize) -> Vec<u64> {
     let longest = changes.map(|change| {
         let (mut longest, mut commands) = (0, Vec::from([(RetryIdentity::None, change)]));
         while !commands.is_empty() || world.has_work() {
-            let before = world.machine.total_visits();
+            let before = world.machine.total_record_visits();
             offered += offers(&world.batch(&core::mem::take(&mut commands))).len();
-            longest = longest.max(world.machine.total_visits() - before);
+            longest = longest.max(world.machine.total_record_visits() - before);
         }
         longest
     });

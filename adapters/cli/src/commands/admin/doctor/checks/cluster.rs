@@ -1,12 +1,12 @@
 //! Checks what the servers have in common: the configuration, the time and the locks.
 
 use super::{Check, ClusterFindings, Severity, format_server_groups, group_servers_by};
-use crate::commands::admin::doctor::collect::{
+use crate::commands::admin::doctor::collect_state::{
     ReportedLock, ReportedMember, ReportedUser, ReportedZone,
 };
 use crate::connect::cluster_status::ClusterState;
-use crate::output::print::{format_duration, format_rounded_up, to_millis};
-use tenure_core::base::values::{Address, shell_quote};
+use crate::output::print::{format_duration, format_duration_rounded_up, to_millis};
+use tenure_core::base::value_parsers::{Address, shell_quote};
 use tenure_server::console::shell_quote;
 
 const GROUP: &str = "configuration";
@@ -21,8 +21,8 @@ const STUCK_MS: u64 = 600_000;
 pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
     let mut checks = vec![check_config_versions(&found.servers)];
     checks.extend(found.config.members.iter().flat_map(check_member_addresses));
-    for (id, configured, own) in &found.moved {
-        checks.push(moved_server_finding(*id, configured, own));
+    for (id, configured, own) in &found.changed_addresses {
+        checks.push(changed_address_check(*id, configured, own));
     }
     checks.extend(check_zones(&found.config.zones));
     checks.extend(found.locks.iter().filter_map(check_stuck_lock));
@@ -68,7 +68,7 @@ fn check_member_addresses(member: &ReportedMember) -> impl Iterator<Item = Check
     })
 }
 
-fn moved_server_finding(id: u64, configured: &str, own: &str) -> Check {
+fn changed_address_check(id: u64, configured: &str, own: &str) -> Check {
     let summary = format!(
         "server {id} listens for other servers at {own}, but is configured as {configured}"
     );
@@ -112,7 +112,11 @@ fn check_closed_zone(zone: &ReportedZone) -> Option<Check> {
     };
     let summary = format!("zone {name} grants no new locks: it is {state}");
     let fix = format!("tenure zone {name} state=open");
-    Some(Check::error("zones", summary).with_cause(cause).with_fix(fix))
+    Some(
+        Check::error("zones", summary)
+            .with_cause(cause)
+            .with_fix(fix),
+    )
 }
 
 fn check_quota(name: &str, kind: &str, used: u64, max: Option<u64>) -> Option<Check> {
@@ -168,7 +172,11 @@ fn check_api_key_expiry(users: &[ReportedUser]) -> Vec<Check> {
             let cause = "after that, the servers refuse the clients that use it";
             let fix =
                 format!("run `tenure user key {user}`, and give the new key to those clients");
-            checks.push(Check::warning("users", summary).with_cause(cause).with_fix(fix));
+            checks.push(
+                Check::warning("users", summary)
+                    .with_cause(cause)
+                    .with_fix(fix),
+            );
         }
     }
     let mut keys = users.iter().flat_map(|user| &user.api_keys);
@@ -197,12 +205,12 @@ pub(super) fn check_clock_skew(found: &ClusterFindings) -> Option<Check> {
     let [(late_ms, late), .., (early_ms, early)] = clocks[..] else {
         return None;
     };
-    let (differ, took) = (early_ms - late_ms, to_millis(found.took));
+    let (differ, took) = (early_ms - late_ms, to_millis(found.elapsed));
     let apart = differ.saturating_sub(took);
     if apart <= CLOCKS_APART_MS {
         let summary = format!(
             "they differ by at most {}",
-            format_rounded_up(differ + took)
+            format_duration_rounded_up(differ + took)
         );
         return Some(Check::good("clocks", summary));
     }
@@ -218,5 +226,9 @@ pub(super) fn check_clock_skew(found: &ClusterFindings) -> Option<Check> {
     let cause =
         "no lock expires early because of this, but the times in their logs can't be compared";
     let fix = "check chrony or ntpd on that machine: `chronyc tracking`, `timedatectl`";
-    Some(Check::warning("clocks", summary).with_cause(cause).with_fix(fix))
+    Some(
+        Check::warning("clocks", summary)
+            .with_cause(cause)
+            .with_fix(fix),
+    )
 }

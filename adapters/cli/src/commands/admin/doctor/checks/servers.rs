@@ -13,21 +13,21 @@ pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
     let count = servers.servers.len();
     let all_answer = Check::good(GROUP, format!("{count} of {count} answer"));
     let [up, needed, _] = quorum::count_voters(servers);
-    let mut checks = all_answer.unless_problems(
+    let mut checks = all_answer.or_problems(
         servers
             .down_servers()
             .map(|down| diagnose_down_server(down, up >= needed)),
     );
-    checks.extend(check_versions(servers));
+    checks.extend(check_program_versions(servers));
     checks.extend(token_keys::run_checks(servers));
-    checks.extend(check_slow_rounds(servers));
+    checks.extend(check_slow_event_loops(servers));
     let drains = found.config.members.iter().filter(|member| member.drains);
-    checks.extend(drains.map(|member| drained_warning(member.id)));
-    checks.extend(found.joining_servers().map(joining_warning));
+    checks.extend(drains.map(|member| drained_server_warning(member.id)));
+    checks.extend(found.joining_servers().map(awaiting_approval_warning));
     for server in &servers.servers {
         if let Some(status) = &server.status {
             checks.extend(check_running_server(found, server.id, status));
-            checks.extend(check_faults(server.id, status));
+            checks.extend(check_fault_counters(server.id, status));
         }
     }
     checks
@@ -78,7 +78,7 @@ fn diagnose_down_server((server, error): (&ReportedServer, &str), has_majority: 
     }
 }
 
-fn check_versions(servers: &ClusterState) -> Option<Check> {
+fn check_program_versions(servers: &ClusterState) -> Option<Check> {
     let groups = group_servers_by(servers, |status| match status.program_level {
         Some(level) => format!("{} (level {level})", status.version),
         None => status.version.clone(),
@@ -104,7 +104,7 @@ fn check_versions(servers: &ClusterState) -> Option<Check> {
 }
 
 /// The longest rounds of the servers' loops.
-fn check_slow_rounds(servers: &ClusterState) -> Vec<Check> {
+fn check_slow_event_loops(servers: &ClusterState) -> Vec<Check> {
     let all = || {
         let up = servers.up_servers();
         up.filter_map(|(id, status)| Some((id, status.longest_round_ms?)))
@@ -119,10 +119,10 @@ fn check_slow_rounds(servers: &ClusterState) -> Vec<Check> {
             .with_fix("check that its machine has a free core, does not swap, and has no CPU limit that throttles it")
     });
     let good = format!("the longest recent round of a server took {longest:.1} ms");
-    Check::good(GROUP, good).unless_problems(too_long)
+    Check::good(GROUP, good).or_problems(too_long)
 }
 
-fn drained_warning(id: u64) -> Check {
+fn drained_server_warning(id: u64) -> Check {
     Check::warning(GROUP, format!("server {id} is draining"))
         .with_cause(
             "an operator ran `tenure member drain`: it serves no clients, and does not lead",
@@ -130,7 +130,7 @@ fn drained_warning(id: u64) -> Check {
         .with_fix(format!("after the maintenance: tenure member undrain {id}"))
 }
 
-fn joining_warning(id: u64) -> Check {
+fn awaiting_approval_warning(id: u64) -> Check {
     let summary = format!("server {id} waits for an operator's approval");
     Check::warning(GROUP, summary)
         .with_cause("its invitation requires it (approve=true); until then the other servers do not connect to it")
@@ -153,22 +153,34 @@ fn check_running_server(found: &ClusterFindings, id: u64, status: &ReportedStatu
         let summary = format!("server {id} accepts only {max} connections of each kind");
         let cause = "its limit for open files is low";
         let fix = "raise the limit (systemd: LimitNOFILE=65536, shell: `ulimit -Hn`), and restart the server";
-        checks.push(Check::warning(GROUP, summary).with_cause(cause).with_fix(fix));
+        checks.push(
+            Check::warning(GROUP, summary)
+                .with_cause(cause)
+                .with_fix(fix),
+        );
     }
     if let Some(remaining_ms) = status.certificate_remaining_ms {
         let days = remaining_ms / (24 * 3_600_000);
         let summary = format!("the certificate of server {id} expires in {days} days");
         let cause = "browsers and other clients that check it will refuse the server";
         let fix = "renew tls.crt and tls.key in the folder that `tls` names in the server's configuration";
-        checks.push(Check::warning(GROUP, summary).with_cause(cause).with_fix(fix));
+        checks.push(
+            Check::warning(GROUP, summary)
+                .with_cause(cause)
+                .with_fix(fix),
+        );
     }
     checks
 }
 
-fn check_faults(id: u64, status: &ReportedStatus) -> Vec<Check> {
+fn check_fault_counters(id: u64, status: &ReportedStatus) -> Vec<Check> {
     let fault = |count: u64, summary: &str, cause: &str, fix: &str| {
         let summary = format!("server {id} {summary}, {count} times since its start");
-        (count > 0).then(|| Check::warning(GROUP, summary).with_cause(cause).with_fix(fix))
+        (count > 0).then(|| {
+            Check::warning(GROUP, summary)
+                .with_cause(cause)
+                .with_fix(fix)
+        })
     };
     let all = [
         fault(

@@ -44,10 +44,10 @@ fn checks(reports: &Value) -> Vec<Check> {
         servers: ClusterState::merge(vec![
             serde_json::from_value(servers).expect("they are servers"),
         ]),
-        took: Duration::from_millis(20),
+        elapsed: Duration::from_millis(20),
         config: serde_json::from_value(of("config")).expect("it is one"),
         locks: serde_json::from_value(of("locks")).expect("they are locks"),
-        moved: serde_json::from_value(of("moved")).expect("it is a list"),
+        changed_addresses: serde_json::from_value(of("moved")).expect("it is a list"),
         users: serde_json::from_value(of("users")).expect("they are users"),
     })
 }
@@ -151,7 +151,9 @@ fn each_fault_is_named_with_its_cause_and_what_to_do() {
             }
         }
         let found = problems(&reports);
-        let first = found.first().unwrap_or_else(|| panic!("nothing: {summary}"));
+        let first = found
+            .first()
+            .unwrap_or_else(|| panic!("nothing: {summary}"));
         assert_eq!(first.state, state, "{first:?}");
         assert!(first.what.starts_with(summary), "{summary}: {first:?}");
         assert!(first.why.contains(cause), "{cause}: {first:?}");
@@ -218,10 +220,10 @@ fn a_server_that_is_cut_off_is_distinguished_from_a_cluster_without_a_leader() {
     let views = [alone, others].map(|view| serde_json::from_value(view).expect("it is one"));
     let found = ClusterFindings {
         servers: ClusterState::merge(views.into()),
-        took: Duration::from_secs(1),
+        elapsed: Duration::from_secs(1),
         config: super::ReportedConfig::default(),
         locks: Vec::new(),
-        moved: Vec::new(),
+        changed_addresses: Vec::new(),
         users: Vec::new(),
     };
     let bad = run_checks(&found).into_iter();

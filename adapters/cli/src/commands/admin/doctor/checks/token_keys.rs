@@ -5,15 +5,18 @@ use crate::connect::cluster_status::{ClusterState, ReportedStatus};
 use std::cmp::Reverse;
 
 const GROUP: &str = "servers";
-/// The step after which the new key signs, as an index of [`rotation_step_ids`].
+/// The step after which the new key signs, as an index of [`key_ids_by_rotation_step`].
 const SWAPPED: usize = 2;
 
 /// Servers of an earlier version report no token key.
 pub(super) fn run_checks(servers: &ClusterState) -> Vec<Check> {
     let has_key = |(_, status): &(u64, &ReportedStatus)| !status.token_key.is_empty();
     let up: Vec<_> = servers.up_servers().filter(has_key).collect();
-    let Some(steps) = up.iter().find_map(|(_, status)| rotation_step_ids(status)) else {
-        return check_differing_keys(servers);
+    let Some(steps) = up
+        .iter()
+        .find_map(|(_, status)| key_ids_by_rotation_step(status))
+    else {
+        return check_differing_token_keys(servers);
     };
     let step_of = |(id, status): &(u64, &ReportedStatus)| {
         let step = steps.iter().position(|step| *step == status.token_key);
@@ -21,30 +24,34 @@ pub(super) fn run_checks(servers: &ClusterState) -> Vec<Check> {
     };
     // With a key of another rotation, the files have no order.
     let Some(taken) = up.iter().map(step_of).collect::<Option<Vec<_>>>() else {
-        return check_differing_keys(servers);
+        return check_differing_token_keys(servers);
     };
     let (newest, has_it) = taken.iter().copied().max().unwrap_or_default();
     let behind = taken.into_iter().filter(|(step, _)| *step < newest);
     let behind: Vec<_> = behind
-        .map(|(_, id)| missing_key_error(id, has_it))
+        .map(|(_, id)| missing_token_key_error(id, has_it))
         .collect();
     if !behind.is_empty() {
         return behind;
     }
     if newest == SWAPPED {
-        return vec![rotation_warning(
+        return vec![unfinished_rotation_warning(
             up.iter().map(|(_, status)| status.older_tokens).collect(),
         )];
     }
     let summary = "the token key is being rotated: all servers accept the new key";
     let cause = "the old key is still used for signing, and gives full access";
     let fix = "run `tenure token-key --swap FILE`, and copy the file to every server";
-    vec![Check::warning(GROUP, summary).with_cause(cause).with_fix(fix)]
+    vec![
+        Check::warning(GROUP, summary)
+            .with_cause(cause)
+            .with_fix(fix),
+    ]
 }
 
 /// The IDs that servers report after each step of the rotation of this server, from the old key
 /// alone to the new one alone.
-fn rotation_step_ids(status: &ReportedStatus) -> Option<[String; 4]> {
+fn key_ids_by_rotation_step(status: &ReportedStatus) -> Option<[String; 4]> {
     let (first, second) = status.token_key.split_once('+')?;
     let (old, new) = match status.rotation.as_deref()? {
         "added" => (first, second),
@@ -55,7 +62,7 @@ fn rotation_step_ids(status: &ReportedStatus) -> Option<[String; 4]> {
     Some([old.to_owned(), added, swapped, new.to_owned()])
 }
 
-fn missing_key_error(id: u64, has_it: u64) -> Check {
+fn missing_token_key_error(id: u64, has_it: u64) -> Check {
     let summary = format!("server {id} lacks the newest token key file");
     let cause = format!("server {has_it} is at a later step of the rotation");
     let fix = format!("copy the file from server {has_it} to server {id}, and wait 20 seconds");
@@ -64,7 +71,7 @@ fn missing_key_error(id: u64, has_it: u64) -> Check {
 
 /// The result while all servers sign with the new key. `older` has the numbers of locks and sessions
 /// that need the old one, if all servers know them.
-fn rotation_warning(older: Option<Vec<u64>>) -> Check {
+fn unfinished_rotation_warning(older: Option<Vec<u64>>) -> Check {
     let older = older.and_then(|counts| counts.into_iter().max());
     let cause = match older {
         None => "some servers do not know yet that all servers sign with the new key".to_owned(),
@@ -78,11 +85,13 @@ fn rotation_warning(older: Option<Vec<u64>>) -> Check {
         }
     };
     let summary = "the token key is being rotated: all servers sign with the new key";
-    Check::warning(GROUP, summary).with_cause(cause).with_fix(act)
+    Check::warning(GROUP, summary)
+        .with_cause(cause)
+        .with_fix(act)
 }
 
 /// Finds the servers whose token key differs from that of most others.
-fn check_differing_keys(servers: &ClusterState) -> Vec<Check> {
+fn check_differing_token_keys(servers: &ClusterState) -> Vec<Check> {
     let mut by_key = group_servers_by(servers, |status| status.token_key.clone());
     by_key.remove("");
     let mut groups: Vec<_> = by_key.into_values().collect();

@@ -26,16 +26,16 @@ pub(super) fn run_checks(data: &Path) -> Vec<Check> {
             .with_cause("only one server at a time can use a data directory")
             .with_fix("if this server is already running, check it with --root instead of --config; otherwise set `data` to another directory")];
     }
-    let mut checks = vec![check_writes(&name, there)];
+    let mut checks = vec![check_writable_and_sync_time(&name, there)];
     checks.extend(check_file_access(data).or_else(|| check_damage(data)));
-    checks.extend(check_file_system(&name, there));
+    checks.extend(check_file_system_type(&name, there));
     checks.extend(check_free_space(&name, there));
     checks
 }
 
 /// The result for data with which the server would not start.
 fn check_damage(data: &Path) -> Option<Check> {
-    let error = tenure_server::check_data(data).err();
+    let error = tenure_server::verify_data_dir(data).err();
     // A server that has started meanwhile changes the files, and has checked them itself.
     let error = error.filter(|_| !is_in_use(data))?;
     let summary = format!("a server can't start with {}", data.display());
@@ -53,7 +53,7 @@ fn is_in_use(data: &Path) -> bool {
     lock.is_ok_and(|lock| matches!(lock.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }
 
-fn check_writes(name: &str, there: &Path) -> Check {
+fn check_writable_and_sync_time(name: &str, there: &Path) -> Check {
     match measure_sync_ms(there) {
         Err(error) => Check::error("data", format!("{name} can't be written"))
             .with_cause(format!("{}: {error}", there.display()))
@@ -77,11 +77,15 @@ fn check_file_access(data: &Path) -> Option<Check> {
     let summary = format!("{file} can't be read and written");
     let cause = "it belongs to another user; perhaps the server was once started as root";
     let fix = format!("run `chown -R USER {data}`, where USER is the user that runs the server");
-    Some(Check::error("data", summary).with_cause(cause).with_fix(fix))
+    Some(
+        Check::error("data", summary)
+            .with_cause(cause)
+            .with_fix(fix),
+    )
 }
 
 /// The result for a file system that loses its data, or stores it on another machine (statfs(2)).
-fn check_file_system(name: &str, there: &Path) -> Option<Check> {
+fn check_file_system_type(name: &str, there: &Path) -> Option<Check> {
     let kind = rustix::fs::statfs(there).ok()?.f_type as u32;
     let where_it_is = match kind {
         0x0102_1994 | 0x8584_58f6 => "in memory, and lost when the machine restarts",

@@ -35,7 +35,7 @@ fn changes_are_those_of_locks() {
             servers: Some(serde_json::from_value::<ClusterState>(servers).expect("it is one")),
             locks: Vec::new(),
             queues: Vec::new(),
-            when: HostTime::from_nanos(at_s * 1_000_000_000),
+            sampled_at: HostTime::from_nanos(at_s * 1_000_000_000),
         }
     };
     let mut picture = TopView::default();

@@ -1,0 +1,96 @@
+//! `explain --as`: whether the rights of a user allow a claim.
+//!
+//! The command reads the rules, and applies the function by which the servers decide. So the servers
+//! need no request in which one user acts as another.
+
+use crate::args::AcquireArgs;
+use crate::connect::http;
+use crate::output::exit::{Code, Exit};
+use crate::output::json_fields::str_or_empty;
+use crate::output::print::{self, OutputFormat};
+use serde_json::{Value, json};
+use tenure_core::base::ids::ZoneId;
+use tenure_core::config::{Enforcement, Right, Rights, Rule, UserQuota, Verb};
+use tenure_core::node::output::{DeniedTarget, Forbidden};
+use tenure_core::protocol::key::parse_pattern;
+use tenure_core::wire::codes;
+
+/// Stands for the zone of the claim: the list of users names zones, and has no numbers.
+const ZONE: ZoneId = ZoneId::new(0);
+
+pub(crate) async fn explain(user: &str, args: &AcquireArgs) -> Result<(), Exit> {
+    let (claim, zone) = (&args.claim, &args.view.service.zone);
+    let users = http::get(&args.view.service, "/v1/users").await?;
+    let rights = rights_in_zone(zone, &users).ok_or_else(|| {
+        let message = "the servers have permissions that this program does not know: upgrade it to their version";
+        Exit::refused(message)
+    })?;
+    let reach = rights.permitted_locks(user, Verb::Lock, Some(ZONE));
+    let own_mode = claim.and.iter().map(|part| &part.key);
+    let mut locks = Vec::new();
+    for key in claim.names.iter().chain(own_mode).chain(&claim.or) {
+        match claim.overlap {
+            true => locks.extend(key.each_pair().map_err(Exit::usage)?),
+            false => locks.push(key.clone()),
+        }
+    }
+    if let Some(pairs) = &claim.limits {
+        locks.push(pairs.limited(claim.limit_permits).map_err(Exit::usage)?);
+    }
+    let missing = locks.iter().find(|lock| {
+        !reach.contains(lock.as_bytes()) || lock.is_private_for(user, &rights, &reach)
+    });
+    let forbidden = missing.map(|lock| Forbidden {
+        user: user.to_owned(),
+        verb: Verb::Lock,
+        target: DeniedTarget::Lock(lock.clone()),
+        zone: zone.clone(),
+    });
+    let (is_refused, detail) = match (forbidden, str_or_empty(&users["rights"])) {
+        (None, _) => (false, format!("The permissions of {user} allow the claim.")),
+        (Some(no), "on") => (true, no.to_string()),
+        (Some(no), mode) => (
+            false,
+            format!("The claim is allowed only because of rights={mode}: {no}"),
+        ),
+    };
+    match args.view.output {
+        OutputFormat::Json => {
+            let would = if is_refused { "fail" } else { "allow" };
+            let code = is_refused.then_some(codes::FORBIDDEN.name);
+            print::print_line(json!({ "would": would, "code": code, "detail": detail }))?;
+        }
+        OutputFormat::Table if is_refused => {}
+        OutputFormat::Table => print::print_line(&detail)?,
+    }
+    if is_refused {
+        let message = format!("it would be refused: {detail}");
+        return Err(Exit::new(Code::NotPermitted, message));
+    }
+    Ok(())
+}
+
+/// The rules in the list of users that count in a zone.
+fn rights_in_zone(zone: &str, users: &Value) -> Option<Rights> {
+    let mut rules = Vec::new();
+    for user in users["users"].as_array()? {
+        let rights = user["rights"].as_array()?.iter();
+        for right in rights.filter(|right| right["zone"] == "*" || right["zone"] == zone) {
+            let limit = |name: &str| serde_json::from_value(right[name].clone()).ok();
+            let right = Right {
+                verb: Verb::named(str_or_empty(&right["verb"]))?,
+                locks: parse_pattern(str_or_empty(&right["locks"])).ok()?,
+                zone: (right["zone"] != "*").then_some(ZONE),
+                quota: UserQuota {
+                    locks: limit("max_locks"),
+                    rate: limit("rate"),
+                },
+            };
+            let user = str_or_empty(&user["user"]).to_owned();
+            rules.push(Rule { user, right });
+        }
+    }
+    // Only the log changes `Rights`, so this decodes them.
+    let rights = json!({ "enforcement": Enforcement::On, "rules": rules, "keys": [] });
+    serde_json::from_value(rights).ok()
+}

@@ -1,0 +1,132 @@
+//! The process that becomes the command.
+//!
+//! The command runs in the process group that the shell made for the wrapper. It could get a group
+//! of its own in the foreground, as under a shell. But then other programs of the same pipe would
+//! lose the terminal, a script would not notice Ctrl-C, and `fg` would continue the wrong group.
+
+use super::children::{reexec_command, set_process_name};
+use super::ipc_channel::{receive_descriptor, send_descriptor};
+use super::ipc_messages::CommandStart;
+use crate::output::exit::{Code, Exit};
+use rustix::fs::{MemfdFlags, memfd_create};
+use rustix::process::{
+    Pid, Signal, getpid, getppid, kill_process, set_parent_process_death_signal,
+};
+use rustix::stdio::dup2_stdin;
+use std::collections::BTreeMap;
+use std::ffi::{OsStr, OsString};
+use std::fs::File;
+use std::io::{self, ErrorKind, Read as _, Seek as _, Write as _};
+use std::net::Shutdown;
+use std::os::fd::{AsFd as _, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt as _;
+use std::process::Command;
+
+/// The argument with which this binary starts itself to become the command.
+pub(super) const EXEC_ARG: &str = "__exec";
+
+/// The supervisor's handle of the process. It is spawned while the lock is requested, so that the
+/// command can start as soon as the lock is granted.
+pub(super) struct CommandProcess {
+    pid: Pid,
+    /// The standard input of the process until it starts the command. It answers with a byte if it
+    /// can't.
+    socket: UnixStream,
+    /// The wrapper's standard input.
+    stdin: OwnedFd,
+}
+
+impl CommandProcess {
+    /// Call this on the main thread: the kernel kills the command when the *thread* that spawned it
+    /// ends.
+    pub(super) fn spawn(command: &[OsString], stdin: OwnedFd) -> io::Result<Self> {
+        let (socket, other_end) = UnixStream::pair()?;
+        let child = reexec_command("tenure-command")
+            .arg(EXEC_ARG)
+            .arg(getpid().to_string())
+            .args(command)
+            .stdin(OwnedFd::from(other_end))
+            .spawn()?;
+        let pid = Pid::from_child(&child);
+        Ok(Self { pid, socket, stdin })
+    }
+
+    pub(super) const fn pid(&self) -> Pid {
+        self.pid
+    }
+
+    /// Lets the process become the command.
+    pub(super) fn send_start(&mut self, start: &CommandStart) -> io::Result<()> {
+        kill_process(self.pid, Signal::CONT)?; // it may have been suspended while it waited
+        match &start.input {
+            Some(input) => send_descriptor(&self.socket, create_memory_file(input)?)?,
+            None => send_descriptor(&self.socket, &self.stdin)?,
+        }
+        let environment = serde_json::to_vec(&start.environment)?;
+        self.socket.write_all(&environment)?;
+        self.socket.shutdown(Shutdown::Write)
+    }
+
+    /// Whether the system could not run the command. Call this after the process has ended.
+    pub(super) fn has_exec_failed(&mut self) -> bool {
+        let nonblocking = self.socket.set_nonblocking(true);
+        matches!(nonblocking.and_then(|()| self.socket.read(&mut [0])), Ok(1))
+    }
+}
+
+/// A file in memory with this content. A pipe could block its writer if the command does not read.
+fn create_memory_file(content: &[u8]) -> io::Result<File> {
+    let mut file = File::from(memfd_create("item", MemfdFlags::CLOEXEC)?);
+    file.write_all(content)?;
+    file.rewind()?;
+    Ok(file)
+}
+
+/// Waits for [`CommandProcess::send_start`]. Returns the variables for the command's environment, after
+/// this process got the real standard input. `None` if the supervisor ended before.
+fn wait_for_start() -> io::Result<Option<BTreeMap<String, String>>> {
+    let Some(stdin) = receive_descriptor(io::stdin())? else {
+        return Ok(None);
+    };
+    let mut environment = String::new();
+    io::stdin().read_to_string(&mut environment)?;
+    dup2_stdin(stdin)?;
+    Ok(Some(serde_json::from_str(&environment)?))
+}
+
+/// Waits until the command may start, and turns this process into it. Ends silently if the
+/// supervisor ends before. The kernel kills this process when `parent` is killed. This takes a
+/// separate program, because only a few calls are safe between fork and exec.
+pub(super) fn exec_when_started(parent: &OsStr, command: &[OsString]) -> Result<u8, Exit> {
+    set_parent_process_death_signal(Some(Signal::KILL)).map_err(io::Error::from)?;
+    // The parent may have been killed before the call above.
+    let has_parent = getppid().is_some_and(|pid| *parent == *pid.to_string());
+    set_process_name("lock-command");
+    let mut supervisor = File::from(io::stdin().as_fd().try_clone_to_owned()?); // closed by exec
+    let started = if has_parent { wait_for_start()? } else { None };
+    let Some(environment) = started else {
+        return Ok(Code::NotAcquired as u8);
+    };
+    let Some((program, arguments)) = command.split_first() else {
+        return Err(Exit::usage("there is no command"));
+    };
+    let error = Command::new(program)
+        .args(arguments)
+        .envs(environment)
+        .exec();
+    drop(supervisor.write_all(&[0])); // unless the supervisor has ended
+    // The exit codes that shells use for a command that they can't run.
+    let code = match error.kind() {
+        ErrorKind::NotFound => Code::NotFound,
+        _ => Code::NotExecutable,
+    };
+    let program = program.to_string_lossy();
+    let hint = if error.kind() == ErrorKind::NotFound && program.contains([' ', '=']) {
+        "; a shell runs a whole line: sh -c '…'"
+    } else {
+        ""
+    };
+    let program = crate::output::print::terminal_safe_text(&*program);
+    Err(Exit::new(code, format!("{program}: {error}{hint}")))
+}

@@ -1,0 +1,350 @@
+//! The request for a lock.
+
+use crate::client_handle::Client;
+use crate::error::Error;
+use crate::guard::Guard;
+use crate::queries::Seen;
+use bytes::Bytes;
+use std::time::Duration;
+use tenure_core::base::limits::TTL_MS_DEFAULT;
+use tenure_core::client::{ClientCall, Failed};
+use tenure_core::node::input::ClientRequest;
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::command::{Acquire, Lifetime, Mode};
+use tenure_core::protocol::key::{Key, KeyError, KeyKind};
+use tenure_core::protocol::lock_set::{LockSet, Part};
+use tenure_core::protocol::tags::Tags;
+use tenure_core::query::ItemView;
+use tenure_core::wire::client::{Explained, ServerMessage};
+use tenure_core::wire::codes;
+use tenure_rt::clock::millis;
+
+/// A request for a lock, to be completed by its methods. By default it is exclusive. It lasts as
+/// long as the client's session, or without a session for 30 s, renewed by the client.
+#[must_use = "the request is sent only by `acquire`"]
+#[derive(Clone, Debug)]
+pub struct LockRequest {
+    client: Client,
+    key: Result<Key, KeyError>,
+    mode: Mode,
+    lifetime: Lifetime,
+    wait: Duration,
+    holder: Bytes,
+    renew: bool,
+    reentrant: bool,
+    delay_ms: u64,
+    priority: u8,
+    tolerates: Tags,
+    /// Further locks that the request takes together with the first, some with a mode of their own.
+    extra_locks: Vec<(Result<Key, KeyError>, Option<Mode>)>,
+    /// Alternatives to the first lock.
+    alternatives: Vec<Result<Key, KeyError>>,
+    overlaps: bool,
+    value: Option<Bytes>,
+}
+
+impl LockRequest {
+    pub(crate) fn new(client: Client, key: Result<Key, KeyError>, session: bool) -> Self {
+        let lease = Lifetime::Lease {
+            ttl_ms: TTL_MS_DEFAULT,
+        };
+        Self {
+            client,
+            key,
+            mode: Mode::Exclusive,
+            lifetime: if session { Lifetime::Session } else { lease },
+            wait: Duration::ZERO,
+            holder: Bytes::new(),
+            renew: true,
+            reentrant: false,
+            delay_ms: 0,
+            priority: 0,
+            tolerates: Tags::NONE,
+            extra_locks: Vec::new(),
+            alternatives: Vec::new(),
+            overlaps: false,
+            value: None,
+        }
+    }
+
+    /// The same request for another first lock.
+    pub(crate) fn with_first_lock_key(mut self, key: Key) -> Self {
+        self.key = Ok(key);
+        self
+    }
+
+    /// Requests the lock in shared mode.
+    pub const fn shared(mut self) -> Self {
+        self.mode = Mode::Shared;
+        self
+    }
+
+    /// Requests the lock in this mode. The default is exclusive. `docs/LOCKS.md` shows which modes
+    /// are compatible.
+    pub const fn mode(mut self, mode: Mode) -> Self {
+        self.mode = mode;
+        self
+    }
+
+    /// Requests `n` permits of a lock with this capacity. The first claim sets the capacity, and
+    /// all others must name the same.
+    pub const fn permits(self, n: u32, capacity: u32) -> Self {
+        self.mode(Mode::Permits { n, capacity })
+    }
+
+    /// Requests a lease that lasts for `ttl` after each renewal.
+    pub fn ttl(mut self, ttl: Duration) -> Self {
+        let ttl_ms = millis(ttl);
+        self.lifetime = Lifetime::Lease { ttl_ms };
+        self
+    }
+
+    /// Requests a lock that lasts as long as the client's session. This is the default if the
+    /// client has one.
+    pub const fn in_session(mut self) -> Self {
+        self.lifetime = Lifetime::Session;
+        self
+    }
+
+    /// Requests a static lock: it lasts until it is released, even if the client dies.
+    pub const fn forever(mut self) -> Self {
+        self.lifetime = Lifetime::Static;
+        self
+    }
+
+    /// Requests a static lock, as [`Self::forever`], that ends at the latest after this time: up to
+    /// ten years, from the grant on. It cannot be renewed.
+    pub fn expires(mut self, after: Duration) -> Self {
+        self.lifetime = Lifetime::Fixed { ms: millis(after) };
+        self
+    }
+
+    /// Also requests the lock with this path: the claim gets all its locks or none, under one
+    /// fence. It has at most 64 locks.
+    pub fn and(mut self, path: &str) -> Self {
+        self.extra_locks.push((Key::from_path(path), None));
+        self
+    }
+
+    /// Also requests the lock with this key, in this mode. See [`Self::and`].
+    pub fn and_key(mut self, key: Key, mode: Mode) -> Self {
+        self.extra_locks.push((Ok(key), Some(mode)));
+        self
+    }
+
+    /// Also requests `permits` permits of each limit that applies to these pairs: the claim gets
+    /// them and its locks, or nothing. See [`Client::limits`]. The pairs may be the grant's first
+    /// key, on which [`Guard::write`] writes; [`Client::write`] writes on any lock.
+    pub fn limits(mut self, pairs: &Key, permits: u32) -> Self {
+        self.extra_locks.push((pairs.limited(permits), None));
+        self
+    }
+
+    /// Names an alternative, by its path: the claim gets whichever lock is free first, and
+    /// [`Guard::grant`] tells which. If several are free, it gets the first in the order of keys. A
+    /// claim names at most 64 locks in total.
+    pub fn or(mut self, path: &str) -> Self {
+        self.alternatives.push(Key::from_path(path));
+        self
+    }
+
+    /// Names an alternative, by its key. See [`Self::or`].
+    pub fn or_key(mut self, key: Key) -> Self {
+        self.alternatives.push(Ok(key));
+        self
+    }
+
+    /// Locks each pair of the key by itself, all at once. So the claim excludes each other
+    /// overlapping claim that has one of the pairs. It does not exclude claims that lock the whole
+    /// key without this option.
+    pub const fn overlapping(mut self) -> Self {
+        self.overlaps = true;
+        self
+    }
+
+    /// Takes the lock even if it has these taints.
+    pub fn tolerates(mut self, taints: Tags) -> Self {
+        self.tolerates = taints;
+        self
+    }
+
+    /// How long to wait for the lock. The default is not to wait.
+    pub const fn wait(mut self, wait: Duration) -> Self {
+        self.wait = wait;
+        self
+    }
+
+    /// The holder's name, for people. At most 128 bytes.
+    pub fn holder(mut self, holder: &str) -> Self {
+        self.holder = Bytes::copy_from_slice(holder.as_bytes());
+        self
+    }
+
+    /// A value of at most 4 KiB to write on the lock. Of several locks it is written on the one that
+    /// sorts first, which [`Grant::key`](crate::Grant::key) names.
+    ///
+    /// The grant writes the value in the same step, so
+    /// that no client sees the holder without it. It is written right after the grant if the claim is
+    /// re-entrant, for limits or for any of several locks, or if a server still runs version 0.1. If it
+    /// can't be written, the lock is released and [`Self::acquire`] fails.
+    pub fn value(mut self, value: impl Into<Bytes>) -> Self {
+        self.value = Some(value.into());
+        self
+    }
+
+    /// Makes the lock re-entrant: later claims of the client's session can take it again, if they
+    /// are re-entrant too and want nothing stronger. All get the same fence, and the lock is free
+    /// when the last of their guards is gone. Every task that uses this client gets in, so the lock
+    /// does not protect the tasks from each other.
+    pub const fn reentrant(mut self) -> Self {
+        self.reentrant = true;
+        self
+    }
+
+    /// The lock delay, at most a minute. If the lock expires or an operator takes it, no other
+    /// client gets it for this time. Use it for work that cannot be stopped at once, or that writes
+    /// to a storage without fences. A released lock is free at once.
+    pub fn lock_delay(mut self, delay: Duration) -> Self {
+        self.delay_ms = millis(delay);
+        self
+    }
+
+    /// The priority, from 0 to 9. Each level counts as an arrival one minute earlier. So the claim
+    /// can only overtake clients with a lower priority that came shortly before it.
+    pub const fn priority(mut self, priority: u8) -> Self {
+        self.priority = priority;
+        self
+    }
+
+    /// Switches off renewals by the client. The caller renews the lock, or lets it expire.
+    pub const fn no_renewal(mut self) -> Self {
+        self.renew = false;
+        self
+    }
+
+    /// Takes the lock, and waits for it as long as [`LockRequest::wait`] says. Dropping the future
+    /// leaves the queue.
+    ///
+    /// # Errors
+    ///
+    /// Another client has the lock ([`Error::is_held`]), or no server answered.
+    pub async fn acquire(self) -> Result<Guard, Error> {
+        match self.value.clone() {
+            Some(value) => Box::pin(self.acquire_with_value(value)).await,
+            None => Ok(self.send_claim().await?.0),
+        }
+    }
+
+    async fn acquire_with_value(self, value: Bytes) -> Result<Guard, Error> {
+        let (client, mut plain) = (self.client.clone(), self.clone());
+        plain.value = None;
+        let (guard, _) = match self.send_claim().await {
+            // The cluster may be at a level without such claims. Any other cause shows again.
+            Err(error) if error.is(codes::INVALID) => plain.send_claim().await?,
+            granted => granted?,
+        };
+        // Servers of version 0.1 skip the value without a word.
+        let seen = client.inspect_stale(guard.grant().key().clone()).await;
+        let metadata = seen.ok().and_then(|seen| seen.value.card);
+        if !metadata
+            .is_some_and(|metadata| metadata.fence == guard.fence() && metadata.value == value)
+            && let Err(error) = guard.write(value).await
+        {
+            drop(guard.release().await);
+            return Err(error);
+        }
+        Ok(guard)
+    }
+
+    /// Makes the claim. A claim for an item of a work queue also gets that item.
+    pub(crate) async fn send_claim(self) -> Result<(Guard, Option<Box<ItemView>>), Error> {
+        let (client, renew) = (self.client.clone(), self.renew);
+        let value = self.value.clone().filter(|value| !value.is_empty());
+        let mut acquire = self.into_acquire_request()?;
+        if value.is_some() && acquire.may_have_value() {
+            acquire.parts = acquire.parts.with_value(value);
+        }
+        let permit = client.take_guard_permit()?;
+        let mut reply = client.call(ClientCall::Acquire { acquire, renew }).await?;
+        let (
+            ServerMessage::Decided {
+                answer: Answer::Granted(grant),
+                token: Some(token),
+                slot,
+                item,
+            },
+            Some(news),
+        ) = (reply.message, reply.grant_events.pop())
+        else {
+            return Err(Error::Confused);
+        };
+        let of = (client.uncounted_clone(), permit);
+        Ok((Guard::new(of, grant, token, slot, news), item))
+    }
+
+    /// Tells what this request would result in if a client without a session made it: whether it
+    /// would get the lock, wait or be refused, and why. The answer is linearizable and adds no log
+    /// entry.
+    ///
+    /// # Errors
+    ///
+    /// No server answered.
+    pub async fn explain(self) -> Result<Seen<Explained>, Error> {
+        let client = self.client.clone();
+        client
+            .explain(ClientRequest::Acquire(self.into_acquire_request()?))
+            .await
+    }
+
+    fn into_acquire_request(self) -> Result<Acquire, Error> {
+        Ok(Acquire {
+            any: (!self.alternatives.is_empty()).then_some(0),
+            parts: self.lock_set()?,
+            life: self.lifetime,
+            wait_ms: millis(self.wait),
+            holder: self.holder,
+            reentrant: self.reentrant,
+            delay_ms: self.delay_ms,
+            priority: self.priority,
+            tolerates: self.tolerates,
+        })
+    }
+
+    /// The locks that the request names, each with its mode.
+    fn lock_set(&self) -> Result<LockSet, Error> {
+        let invalid = |detail| Error::Failed(Failed::Invalid(detail));
+        if !self.alternatives.is_empty() && (self.overlaps || !self.extra_locks.is_empty()) {
+            let detail = "a claim for any one of several locks can't also take other locks or overlapping pairs";
+            return Err(invalid(detail));
+        }
+        let first = std::iter::once((&self.key, None));
+        let beside = self.extra_locks.iter().map(|(key, mode)| (key, *mode));
+        let instead = self.alternatives.iter().map(|key| (key, None));
+        let mut parts = Vec::new();
+        for (key, mode) in first.chain(beside).chain(instead) {
+            let key = key.clone()?;
+            if key.kind() == KeyKind::Limited {
+                let mode = Mode::Shared;
+                parts.push(Part { key, mode });
+                continue;
+            }
+            let keys = match self.overlaps {
+                true => key.each_pair()?,
+                false => vec![key],
+            };
+            let mode = mode.unwrap_or(self.mode);
+            parts.extend(keys.into_iter().map(|key| Part { key, mode }));
+        }
+        let detail = "a claim can name at most 64 different locks, of 16 KiB in total";
+        LockSet::new(parts).map_err(|_| invalid(detail))
+    }
+
+    /// Takes the lock if it is free, without waiting.
+    ///
+    /// # Errors
+    ///
+    /// Another client has the lock ([`Error::is_held`]), or no server answered.
+    pub async fn try_acquire(self) -> Result<Guard, Error> {
+        self.wait(Duration::ZERO).acquire().await
+    }
+}

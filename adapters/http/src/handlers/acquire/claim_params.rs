@@ -1,0 +1,140 @@
+//! What a claim asks for: its locks, and how long they last.
+
+use crate::context::Context;
+use crate::handlers::acquire::{any_of, connection_lock};
+use crate::request::params::{ClaimParams, SharingParams, TtlParam, resolve_lock_mode};
+use crate::response::problem::{Problem, reject_field_if};
+use bytes::Bytes;
+use tenure_core::base::limits::TTL_MS_DEFAULT;
+use tenure_core::base::token::Bound;
+use tenure_core::base::value_parsers::ParsedDuration;
+use tenure_core::protocol::command::{Acquire, Lifetime, Mode};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::{LockSet, Part};
+
+impl ClaimParams {
+    pub(crate) const fn sharing_params(&self) -> SharingParams {
+        (self.mode, self.permits, self.capacity)
+    }
+
+    /// The locks of the claim, with the part that subjects it to limits.
+    pub(crate) fn locks_with_limits(&mut self, key: Option<Key>) -> Result<LockSet, Problem> {
+        let Some(pairs) = &self.limits else {
+            return self.named_locks(key);
+        };
+        let permits = self.permits.take_if(|_| self.capacity.is_none());
+        let bad = |reason: String| Problem::bad_value("limits", reason);
+        let limited = pairs.limited(permits.unwrap_or(1));
+        let limited = limited.map_err(|reason| bad(reason.to_string()))?;
+        if key.is_none() && self.all.is_none() {
+            reject_field_if(self.mode.is_some(), "mode", "only a lock has a mode")?;
+            let detail = "the `max` of each limit is its capacity";
+            reject_field_if(self.capacity.is_some(), "capacity", detail)?;
+            return Ok(LockSet::one(limited, Mode::Shared));
+        }
+        let mut parts: Vec<Part> = self.named_locks(key)?.iter().cloned().collect();
+        let (key, mode) = (limited, Mode::Shared);
+        parts.push(Part { key, mode });
+        LockSet::new(parts).map_err(|reason| bad(reason.to_string()))
+    }
+
+    /// The locks that the claim names: `key`, one lock for each of its pairs, or several locks.
+    fn named_locks(&mut self, key: Option<Key>) -> Result<LockSet, Problem> {
+        match key {
+            Some(key) if self.overlap == Some(true) && self.all.is_none() => {
+                let mode = resolve_lock_mode(self.sharing_params())?;
+                let bad = |reason: String| Problem::bad_value("overlap", reason);
+                let each = key.each_pair().map_err(|reason| bad(reason.to_string()))?;
+                LockSet::alike(each, mode).map_err(|reason| bad(reason.to_string()))
+            }
+            key => build_lock_set(key, self.all.take(), self.sharing_params()),
+        }
+    }
+
+    /// The claim on these locks.
+    pub(crate) fn into_acquire(
+        self,
+        locks: LockSet,
+        context: &Context,
+    ) -> Result<Acquire, Problem> {
+        let life = self.grant_lifetime()?;
+        let reentrant = self.reentrant.unwrap_or_default();
+        let detail = "only a lock of a session can be re-entrant";
+        reject_field_if(reentrant && life != Lifetime::Session, "reentrant", detail)?;
+        let value = self.claim_value.as_ref().filter(|it| !it.is_empty());
+        let detail = "a claim with a value is for one lock: write the value after the grant";
+        reject_field_if(value.is_some() && locks.iter().count() > 1, "value", detail)?;
+        // For a session people see the name that its client chose.
+        let unnamed = || match self.session {
+            Some(_) => String::new(),
+            None => context.default_holder_name(),
+        };
+        Ok(Acquire {
+            life,
+            any: any_of::first_candidate_index(context, &self, &locks)?,
+            parts: locks.with_value(
+                self.claim_value
+                    .filter(|it| !it.is_empty())
+                    .map(Bytes::from),
+            ),
+            wait_ms: self.wait.map_or(0, ParsedDuration::as_ms),
+            holder: Bytes::from(self.holder.unwrap_or_else(unnamed)),
+            reentrant,
+            delay_ms: self.lock_delay.map_or(0, ParsedDuration::as_ms),
+            priority: self.priority.unwrap_or_default(),
+            tolerates: self.tolerates.unwrap_or_default(),
+        })
+    }
+
+    /// The key and the signature of the claim, if it is signed.
+    pub(crate) fn signature_binding(&self) -> Result<Option<Box<Bound>>, Problem> {
+        match (self.public_key, self.signature) {
+            (_, None) => Ok(None),
+            (Some(key), signature) => Ok(Some(Box::new(Bound { key, signature }))),
+            (None, Some(_)) => {
+                let detail = "a claim with `signature` needs the key that signed it";
+                Err(Problem::missing_field("public_key", detail))
+            }
+        }
+    }
+
+    fn grant_lifetime(&self) -> Result<Lifetime, Problem> {
+        let lease = |ttl_ms| Ok(Lifetime::Lease { ttl_ms });
+        match (self.ttl, self.expires) {
+            (None, None) if self.session.is_some() => Ok(Lifetime::Session),
+            (None, None) => lease(TTL_MS_DEFAULT),
+            (Some(TtlParam::For(ttl)), None) => lease(ttl.as_ms()),
+            (Some(TtlParam::Connected), None) => lease(connection_lock::TTL_MS),
+            (Some(TtlParam::Static), None) => Ok(Lifetime::Static),
+            (Some(TtlParam::Static) | None, Some(span)) => Ok(Lifetime::Fixed { ms: span.as_ms() }),
+            (Some(TtlParam::For(_) | TtlParam::Connected), Some(_)) => {
+                let detail = "give a ttl, which can be renewed, or a fixed end, not both";
+                Err(Problem::bad_value("expires", detail))
+            }
+        }
+    }
+}
+
+/// The locks that a request names: a single lock, or several with their own modes.
+pub(crate) fn build_lock_set(
+    key: Option<Key>,
+    all: Option<LockSet>,
+    sharing: SharingParams,
+) -> Result<LockSet, Problem> {
+    match (key, all) {
+        (Some(key), None) => Ok(LockSet::one(key, resolve_lock_mode(sharing)?)),
+        (None, Some(_)) if sharing != (None, None, None) => {
+            let detail = "give the mode of each lock within `all`";
+            Err(Problem::bad_value("mode", detail))
+        }
+        (None, Some(all)) => Ok(all),
+        (Some(_), Some(_)) => {
+            let detail = "give the pairs within `all`, or instead of it";
+            Err(Problem::bad_value("key_values", detail))
+        }
+        (None, None) => Err(Problem::missing_field(
+            "key_values",
+            "name the lock: `lock` or `key_values`",
+        )),
+    }
+}

@@ -1,0 +1,98 @@
+//! A backup of the cluster's state.
+
+use crate::context::{Context, reply_to_problem};
+use crate::response::json_document::response_with_content_type;
+use crate::response::problem::{HandlerResult, Problem};
+use crate::transport::body::Body;
+use bytes::Bytes;
+use http::{HeaderValue, StatusCode};
+use hyper::body::{Body as HttpBody, Frame, SizeHint};
+use std::fs::File;
+use std::io::{self, Chain, Cursor, Read as _};
+use std::path::Path;
+use std::pin::Pin;
+use std::task::{self, Poll};
+use tenure_core::node::input::{ClientRequest, Query};
+use tenure_core::node::output::{Failure, Reply};
+use tenure_core::wal::backup_header::{BackupHeader, TokenKeyFingerprint};
+use tenure_rt::clock;
+
+/// The type of a backup.
+pub(crate) const BINARY: &str = "application/octet-stream";
+/// How much of the file is read at once. The thread serves no other request meanwhile, which takes
+/// microseconds for a snapshot that was just written.
+const CHUNK_BYTES: u64 = 64 << 10;
+
+pub(crate) async fn download_backup(context: Context, _: Box<()>) -> HandlerResult {
+    // Before the request, so that the backup has all that was answered until then.
+    let taken = clock::since_1970();
+    let id = match context
+        .query_node(ClientRequest::Read(Query::Snapshot))
+        .await?
+    {
+        Reply::Snapshot { id } => id,
+        reply => return Err(reply_to_problem(reply)),
+    };
+    let keyring = context.state().keyring.current();
+    let header = BackupHeader {
+        cluster: context.config().cluster(),
+        id,
+        created_at: taken,
+        token_key: keyring
+            .receipt_signer()
+            .map(|signer| TokenKeyFingerprint::from_key_id(signer.key_id())),
+        undecided: 0,
+    };
+    let path = (context.state().snapshot_path)(id);
+    let backup = BackupBody::open(&header, &path).map_err(|error| {
+        tracing::warn!(path = %path.display(), %error, "a snapshot can't be opened for a backup");
+        Problem::from_failure(&Failure::Busy)
+    })?;
+    let (kind, body) = (HeaderValue::from_static(BINARY), Body::new(backup));
+    Ok(response_with_content_type(
+        StatusCode::OK,
+        kind,
+        Some(id.slot),
+        body,
+    ))
+}
+
+/// The header and the snapshot's file. An open file stays readable when a newer one replaces it.
+struct BackupBody {
+    content: Chain<Cursor<Vec<u8>>, File>,
+    remaining: u64,
+}
+
+impl BackupBody {
+    fn open(header: &BackupHeader, snapshot: &Path) -> io::Result<Self> {
+        let (header, file) = (header.encode(), File::open(snapshot)?);
+        Ok(Self {
+            remaining: header.len() as u64 + file.metadata()?.len(),
+            content: Cursor::new(header).chain(file),
+        })
+    }
+
+    fn next_chunk(&mut self) -> io::Result<Frame<Bytes>> {
+        let bytes = self.remaining.min(CHUNK_BYTES);
+        let mut piece = vec![0; bytes as usize];
+        self.content.read_exact(&mut piece)?;
+        self.remaining -= bytes;
+        Ok(Frame::data(piece.into()))
+    }
+}
+
+impl HttpBody for BackupBody {
+    type Data = Bytes;
+    type Error = io::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        _: &mut task::Context<'_>,
+    ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
+        Poll::Ready((self.remaining > 0).then(|| self.next_chunk()))
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        SizeHint::with_exact(self.remaining)
+    }
+}

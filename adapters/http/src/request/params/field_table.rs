@@ -1,0 +1,315 @@
+//! The table of all fields of requests.
+//!
+//! A row has the name of a field; its type, and how it is read; its schema, an example and a
+//! description. `requests!`, beside each handler, says which request has which fields.
+#![allow(
+    non_camel_case_types,
+    non_upper_case_globals,
+    reason = "types and constants are called like the fields"
+)]
+
+use super::duration::{self, TtlParam};
+use super::field_spec::FieldParser::{self, Checked, Custom, Parsed};
+use super::field_spec::ValueSyntax::{
+    Digits, Duration, Flag, Json, Number, NumberOrNone, OneOf, Pattern, Text, TextOr, Ttl,
+};
+use super::field_spec::{FieldSpec, Parameter};
+use super::lock_set;
+use super::parsers::{self, AnyOfStrategy, ROLES};
+use crate::request::field_reader::BODY_BYTES_MAX;
+use std::num::NonZeroU32;
+use tenure_core::base::ids::{Fence, NodeId, RequestSeq, TicketId, Version};
+use tenure_core::base::limits::{
+    ADDRESS_BYTES_MAX, FIXED_MS_MAX, HOLDER_BYTES_MAX, ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX,
+    LOCATION_BYTES_MAX, LOCK_DELAY_MS_MAX, NAME_BYTES_MAX, PAGE_MAX, PERMITS_MAX,
+    PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX, SELECTOR_BYTES_MAX, TAGS_BYTES_MAX,
+    VALUE_BYTES_MAX, WAIT_MS_MAX, ZONE_NAME_BYTES_MAX,
+};
+use tenure_core::base::token::{PublicKey, SessionText, Signature, TokenText};
+use tenure_core::base::value_parsers::{
+    ParsedDuration, parse_bool, parse_integer, trim_pasted_value,
+};
+use tenure_core::config::{Access, Enforcement, Role};
+use tenure_core::protocol::command::Mode;
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::LockSet;
+use tenure_core::protocol::tags::Tags;
+use tenure_core::query::{ChannelOrder, EventId, Group, ItemState, Order, Selector};
+
+const PLAIN: FieldParser<String> = Custom(parsers::parse_any_text);
+const WORD: FieldParser<String> = Custom(parsers::parse_unquoted_text);
+const FLAG: FieldParser<bool> = Parsed(parse_bool, "expected true or false");
+const BOUND: FieldParser<Option<u64>> = Parsed(
+    parsers::parse_number_or_none,
+    "expected a number, or \"none\"",
+);
+const SELECTOR: FieldParser<Selector> = Custom(parsers::parse_selector);
+const ORDER: FieldParser<Order> = Checked(|text| Order::parse(text).map_err(|it| it.to_string()));
+const SEQ: FieldParser<RequestSeq> = Parsed(
+    parsers::parse_request_seq,
+    "expected the number of a request: 1, 2, 3 …",
+);
+
+/// The name of a limit, an override or a work queue.
+const NAME: &str = "^[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}$";
+
+/// The schema of pairs. A value is text, or has a type.
+const PAIRS: &str = r#"{"type": "object", "minProperties": 1, "additionalProperties": {
+    "type": ["object", "string", "number", "boolean"],
+    "required": ["type", "value"], "additionalProperties": false, "properties": {
+        "type": {"enum": ["u8", "u16", "u32", "u64", "i8", "i16", "i32", "i64", "f32", "f64", "string", "bytes"]},
+        "value": {"type": ["string", "number"]}}}}"#;
+/// The schema of the group of a limit.
+const GROUP: &str = r#"{"type": ["array", "object"], "minItems": 1, "items": {"type": "string"},
+    "minProperties": 1, "additionalProperties": {"type": ["object", "string", "number", "boolean", "null"]}}"#;
+/// The schema of a list of locks with their modes.
+const LOCKS: &str = r#"{"type": "array", "minItems": 1, "maxItems": 64, "items": {
+    "type": "object", "additionalProperties": false, "properties": {
+        "lock": {"type": "string"}, "key_values": {"type": "object"}, "mode": {"type": "string"},
+        "permits": {"type": "integer"}, "capacity": {"type": "integer"}}}}"#;
+
+/// The schema of an exit status, which has 32 bits with or without a sign.
+const EXIT_STATUS: &str = r#"{"type": "integer", "minimum": -2147483648, "maximum": 4294967295}"#;
+
+/// The field, header or part of an address with this name.
+pub(crate) fn find_spec(name: &str) -> &'static FieldSpec {
+    let mut known = PLACES.iter().chain(FIELDS);
+    let found = known.find(|field| field.name() == name);
+    found.unwrap_or_else(|| panic!("nothing says what {name} is"))
+}
+
+macro_rules! fields {
+    ($($field:ident: $type:ty = $read:expr, $form:expr, $example:literal, $about:literal;)*) => {
+        $(
+            pub(crate) type $field = $type;
+            pub(crate) const $field: Parameter<$type> = Parameter {
+                field: FieldSpec::new(stringify!($field), $form, $example, $about),
+                parser: $read,
+            };
+        )*
+        const FIELDS: &[FieldSpec] = &[$($field.field),*];
+    };
+}
+
+/// Fields that some requests read in another way.
+macro_rules! variants {
+    ($($variant:ident: $type:ty = $read:expr, $field:ident;)*) => {$(
+        pub(crate) type $variant = $type;
+        pub(crate) const $variant: Parameter<$type> = Parameter { field: $field.field, parser: $read };
+    )*};
+}
+
+/// Fields with the name of another one, and a meaning of their own.
+macro_rules! namesakes {
+    ($($namesake:ident as $field:ident: $type:ty = $read:expr, $form:expr, $example:literal, $about:literal;)*) => {$(
+        pub(crate) type $namesake = $type;
+        pub(crate) const $namesake: Parameter<$type> = Parameter {
+            field: FieldSpec::new($field.name(), $form, $example, $about),
+            parser: $read,
+        };
+    )*};
+}
+
+macro_rules! places {
+    ($($name:literal, $form:expr, $example:literal, $about:literal;)*) => {
+        /// What is only in addresses and headers.
+        const PLACES: &[FieldSpec] = &[
+            token.field.with_name("Lock-Token"),
+            session.field.with_name("Lock-Session"),
+            $(FieldSpec::new($name, $form, $example, $about)),*
+        ];
+    };
+}
+
+places! {
+    "ticket", Digits, "77", "A waiting claim: the `ticket` of an answer.";
+    "member", Digits, "3", "The number of a server.";
+    "name", Pattern(NAME), "per-repo", "The name of a limit.";
+    "override", Pattern(NAME), "web", "The name of an override of the limit.";
+    "queue", Pattern(NAME), "deploys", "The name of a work queue.";
+    "item", Digits, "77", "The `item` of another answer.";
+    "Idempotency-Key", Text(255), "deploy-4711",
+        "Identifies the request: a retry with the same key within 60 s, at any server, is never executed twice.";
+    "Sent-After", Digits, "4711",
+        "The `Lock-Index` of the last answer that the client has, or 0. The request takes effect within 10 s of agreed time after it was sent, or is refused as `late`.";
+    "If-Match", Pattern("^\"?[0-9]+\"?$"), r#""17""#,
+        "Execute the request only if this is still the `ETag`: the fence of the grant, or the last change of the configuration.";
+    "Last-Event-ID", Text(64), "4711.1", "The position after which a stream of events continues. Browsers send it automatically.";
+    "session", Pattern("^[0-9a-f]{32}$"), "00000000000000010000000000000007",
+        "The `session` of an answer. It is not a secret.";
+}
+
+fields! {
+    lock: Key = Checked(|text| Key::from_text(text).map_err(|why| why.to_string())),
+        Text(NAME_BYTES_MAX), "deploy/prod",
+        "The name of a lock, as in answers: any text, or pairs such as `{env=\"prod\"}`. In an address, `/` may be written as `%2F`.";
+    zone: String = PLAIN, Text(ZONE_NAME_BYTES_MAX), "batch", "The name of a zone.";
+    token: TokenText = Parsed(|text| TokenText::parse(trim_pasted_value(text)), "expected the `token` of a grant: <fence>.<64 hex digits>"),
+        Pattern("^[0-9]+\\.[0-9a-f]{64}(\\.[0-9a-f]{64})?$"), "17.ca978112ca1bbdcafac231b39a23dc4da786eff8147c4e72b9807785afee48bb",
+        "The `token` of the grant, its secret. (A parameter `token` works too, but ends up in the logs of proxies.)";
+    session: SessionText = Parsed(|text| SessionText::parse(trim_pasted_value(text)), "expected the `secret` of a session: <32 hex digits>.<64 hex digits>"),
+        Pattern("^[0-9a-f]{32}\\.[0-9a-f]{64}$"), "00000000000000010000000000000007.3f79bb7b435b05321651daefd374cdc681dc06faa65e374e38337b88ca046dea",
+        "The `secret` of the session that makes this request. (A parameter `session` works too, but ends up in the logs of proxies.)";
+    key_values: Key = Custom(parsers::parse_key_pairs),
+        Json(PAIRS), r#"{"env":{"type":"string","value":"prod"},"shard":{"type":"u8","value":5}}"#,
+        "The lock on these pairs. A value without a `type` is text: `{\"env\": \"prod\"}`.";
+    all: LockSet = Custom(lock_set::parse_lock_list), Json(LOCKS), r#"[{"lock":"queue/in","mode":"shared"},{"lock":"deploy/eu"}]"#,
+        "Several locks at once, all or none. Only in JSON.";
+    any: AnyOfStrategy = Parsed(AnyOfStrategy::parse, r#"expected "first", "random" or "round-robin""#), OneOf(&["first", "random", "round-robin"]), "first",
+        "Take one of several locks: the first free one, a random one, or each in turn.";
+    prefix: String = PLAIN, Text(NAME_BYTES_MAX), "deploy/", "Only names that begin with this.";
+    selector: Selector = SELECTOR, Text(SELECTOR_BYTES_MAX), r#"env="prod""#,
+        "Only locks, or identifiers of sessions, with matching pairs, such as `env=\"prod\" and shard>=3u8`.";
+    labels: Tags = Custom(parsers::parse_tags), Text(TAGS_BYTES_MAX), r#"{kind="gpu"}"#,
+        "The labels of a lock, such as `{kind=\"gpu\"}`; in a search, a condition on them, such as `kind=\"gpu\"`.";
+    reserved: bool = FLAG, Flag, "true", "Also the locks with reserved pairs, such as those of limits and work queues.";
+    overlap: bool = FLAG, Flag, "true", "Lock each pair by itself, so that sets with a common pair exclude each other.";
+    holder: String = Custom(parsers::parse_bounded_text), Text(HOLDER_BYTES_MAX), "alice",
+        "The holder's name, for people. Default: the user, or the client's IP address.";
+    ttl: TtlParam = Checked(duration::parse_ttl), Ttl, "60s",
+        "The time until the lock ends without a renewal: 500 ms to 24 h; default `30s`. `none`: until it is released. `connection`: as long as the client reads this answer.";
+    expires: ParsedDuration = Checked(duration::parse_bounded_duration::<FIXED_MS_MAX>), Duration, "7d",
+        "Instead of a `ttl`: the lock ends after this time, and needs no renewal.";
+    wait: ParsedDuration = Checked(duration::parse_wait), Duration, "20ms", "How long to wait. Default: not at all.";
+    mode: Mode = Custom(parsers::parse_mode), OneOf(&["exclusive", "shared", "nl", "cr", "cw", "pr", "pw", "ex"]), "exclusive",
+        "The mode of the lock. Default: `exclusive`.";
+    permits: u32 = Custom(parsers::parse_permits), Number(1, PERMITS_MAX as u64), "1",
+        "The number of permits to take, of the lock's `capacity`. In a claim with `limits` and no `capacity`: of each limit; default: 1.";
+    capacity: u32 = Custom(parsers::parse_permits), Number(1, PERMITS_MAX as u64), "3", "The number of permits that the lock has.";
+    r#async: bool = FLAG, Flag, "true", "Answer 202 at once if the claim has to wait.";
+    lock_delay: ParsedDuration = Checked(duration::parse_bounded_duration::<LOCK_DELAY_MS_MAX>), Duration, "5s",
+        "How long the lock stays closed after its holder has lost it; at most 60 s.";
+    priority: u8 = Custom(parsers::parse_count), Number(0, PRIORITY_MAX as u64), "0",
+        "The priority of the claim: each level counts as an arrival one minute earlier.";
+    tolerates: Tags = Custom(parsers::parse_tags), Text(TAGS_BYTES_MAX), r#"{broken="fan"}"#,
+        "Taints of the lock to accept.";
+    public_key: PublicKey = Parsed(parsers::parse_public_key, "expected an Ed25519 key: 64 hex digits"),
+        Pattern("^[0-9a-fA-F]{64}$"), "d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a",
+        "An Ed25519 public key: each use of the token then needs a signature by it.";
+    signature: Signature = Parsed(|text| Signature::parse(trim_pasted_value(text)), "expected 128 hex digits"),
+        Pattern("^[0-9a-fA-F]{128}$"), "3e23e8160039594a33894f6564e1b1348bbd7a0088d42c4acb73eeaed59c009d2e7d2c03a9507ae265ecf5b5356885a53393a2029d241394997265a1a25aefc6",
+        "A signature by the key that the token is bound to, of the action and the token, such as `release 7.ab…`. In a claim: by `public_key`, of its locks and that key, such as `take \"a\" exclusive d7…`.";
+    seq: RequestSeq = SEQ, Number(1, u64::MAX), "1",
+        "The number of the request in its session: 1, 2, 3 and so on. A retry has the same number.";
+    done_through: RequestSeq = SEQ, Number(0, u64::MAX), "0",
+        "The client has the answers to all requests up to this number. Default: the one before `seq`.";
+    follows: u32 = Custom(parsers::parse_count), Number(0, u32::MAX as u64), "0",
+        "The `renewal` of the last answer, or 0 after the grant. Only with it does a shorter `ttl` move the end of the lease earlier.";
+    reentrant: bool = FLAG, Flag, "true", "The session can take the lock again while it holds it.";
+    all_entries: bool = FLAG, Flag, "true", "Release the lock even if the session has taken it several times.";
+    identifier: String = Custom(parsers::parse_session_name), TextOr(PAIRS), "web-1",
+        "A name for the client: any text of at most 1 KiB, or pairs in any order, given like `key_values` or as text: `{app=\"web\"}`. No two open sessions can have the same.";
+    threads: bool = FLAG, Flag, "true",
+        "Several threads use this session: one can release a lock while another waits, so deadlocks are not detected.";
+    version: Version = Parsed(|text| parse_integer(text).map(Version::new), "expected the `version` of another answer"),
+        Digits, "0", "Write only if the lock still has data of this `version`; `0`: only if it has none.";
+    value: String = Custom(parsers::parse_bounded_text), Text(VALUE_BYTES_MAX), "10.0.0.7:9000", "Any text; an empty one removes it.";
+    taints: Tags = Custom(parsers::parse_tags), Text(TAGS_BYTES_MAX), r#"{broken="fan"}"#,
+        "Reasons not to take the lock: only claims that tolerate them get it.";
+    fence: Fence = Parsed(|text| parse_integer(text).map(Fence::new), "expected the `fence` of a grant"),
+        Number(0, u64::MAX), "17", "The `fence` of the grant.";
+    remove: bool = FLAG, Flag, "true", "Remove the gate.";
+    to: TicketId = Parsed(|text| parse_integer(text).map(TicketId::new), "expected the `ticket` of a waiting claim"),
+        Digits, "77", "The `ticket` of the next holder, or the number of the next leader.";
+    receipt: bool = FLAG, Flag, "true", "Add a signed receipt, for a storage that cannot ask the servers.";
+    reason: String = Custom(parsers::parse_bounded_text), Text(REASON_BYTES_MAX), "host-7 burnt down",
+        "The reason, for the logs and the history. Not empty.";
+    by: String = Custom(parsers::parse_bounded_text), Text(HOLDER_BYTES_MAX), "olga",
+        "The operator's name, for people. Default: the client's IP address. Of a user it is always the user's name.";
+    hard: bool = FLAG, Flag, "true", "Required, as a confirmation: the lock is taken although its holder may still rely on it.";
+    after: ParsedDuration = Checked(duration::parse_bounded_duration::<WAIT_MS_MAX>), Duration, "10m", "How long the holder has to finish; at most 24 h.";
+    sort: Order = ORDER,
+        Text(NAME_BYTES_MAX), "-till", "Sort by the values of these pairs, by `waiting()`, by `random(NUMBER)`, or by `round-robin(NAME)`, which begins after that lock.";
+    limit: usize = Custom(parsers::parse_count), Number(1, PAGE_MAX as u64), "10", "The maximum number of entries. Default: 100.";
+    cursor: String = PLAIN, Text(NAME_BYTES_MAX), "5b1c3a2e-6465",
+        "The `cursor` of the previous page, which continues the same list.";
+    stale: bool = FLAG, Flag, "true",
+        "Answer at once from the state of this server, also without a leader. The answer may be outdated.";
+    since: EventId = Parsed(EventId::parse, "expected the `since` of another answer, or the `Lock-Index` of any"),
+        Pattern("^[0-9]+(\\.[0-9]+)?$"), "0",
+        "The position after which to continue: the `since` of the previous answer, or its `Lock-Index`.";
+    position: u64 = Parsed(parse_integer, "expected the last known `position`"), Number(0, u64::MAX), "1",
+        "The last known position: the answer comes when it changes.";
+    members_min: u8 = Parsed(parse_integer, "expected a small number"), Number(0, 255), "1",
+        "Servers grant new locks only while they are connected to this many members, themselves included.";
+    leader_location: String = WORD, Text(LOCATION_BYTES_MAX), "au.perth",
+        "The preferred location of the leader.";
+    rights: Enforcement = Parsed(Enforcement::named, "expected on, warn or off"), OneOf(&["on", "warn", "off"]), "on",
+        "What happens to a request without the needed right: `on`: it is refused; `warn`: it is executed and logged; `off`: it is executed. Change it in a request of its own.";
+    user: String = PLAIN, Text(PRINCIPAL_BYTES_MAX), "ci",
+        "The name of a user. For rights, also a prefix and `*`, or a service and all of its users: `dfs+*`.";
+    right: String = PLAIN, Text(NAME_BYTES_MAX), "lock deploy/*",
+        "A right: `read`, `lock` or `force` with the locks, where `*` at the end stands for the rest of a name, and `{_queue=\"deploys\", *}` for all locks with these pairs; or `admin`, for everything.";
+    max_locks: Option<NonZeroU32> = Parsed(parsers::parse_number_or_none, "expected a number from 1, or none"), NumberOrNone, "100",
+        "The most locks that the user can hold and wait for, in each zone. Only for a right to `lock`.";
+    only: bool = FLAG, Flag, "true", "Invalidate the user's other API keys.";
+    certificate: bool = FLAG, Flag, "false", "Return a client certificate that counts as an API key. Only with TLS.";
+    locks: Option<u64> = BOUND, NumberOrNone, "100000", "The maximum number of grants and waiting claims in the zone.";
+    tickets: Option<u64> = BOUND, NumberOrNone, "1000", "The maximum number of waiting claims in the zone.";
+    sessions: Option<u64> = BOUND, NumberOrNone, "1000", "The maximum number of sessions in the zone.";
+    state: Access = Parsed(Access::named, "expected open, draining or frozen"),
+        OneOf(&["open", "draining", "frozen"]), "open", "Whether the zone grants new locks. Change it in a request of its own.";
+    rate: Option<NonZeroU32> = Parsed(parsers::parse_number_or_none, "expected a number from 1, or none"), NumberOrNone, "500",
+        "For a right to `lock`: the most changes that the user can start per second, at each server. For a zone: the most claims and new sessions per second, at each server; not with other fields.";
+    role: Role = Parsed(parsers::parse_role, ROLES), OneOf(&["voter", "quorum-only", "observer"]), "observer",
+        "The role of the server. Default: `voter`.";
+    peer: String = Checked(parsers::parse_address), Text(ADDRESS_BYTES_MAX), "127.0.0.1:7632", "The server's address for other servers.";
+    client: String = Checked(parsers::parse_address), Text(ADDRESS_BYTES_MAX), "127.0.0.1:7631",
+        "The server's address for native clients.";
+    http: String = Checked(parsers::parse_address), Text(ADDRESS_BYTES_MAX), "127.0.0.1:7630", "The server's address for HTTP.";
+    location: String = WORD, Text(LOCATION_BYTES_MAX), "au.perth.dh4", "The location of the server.";
+    approve: bool = FLAG, Flag, "true", "The server can join only after an operator has approved it.";
+    secret: String = PLAIN, Text(64), "252f10c83610ebca1a059c0bae8255eba2f95be4d1d7bcfa89d7248a82d9f111",
+        "The secret of an invitation.";
+    secret_hash: String = PLAIN, Pattern("^[0-9a-f]{1,64}$"), "18ac3e73",
+        "The first digits of an invitation's hash, from the list of members.";
+    id: NodeId = Custom(parsers::parse_member_id), Digits, "3", "The number of a member that was added.";
+    level: u8 = Parsed(parse_integer, "expected a small number"), Number(0, 255), "3",
+        "The highest level that the server's program knows. The default is 2.";
+    heartbeat: bool = FLAG, Flag, "true", "Send an event every 15 s, also while nothing happens.";
+    limits: Key = Custom(parsers::parse_limit_pairs), TextOr(PAIRS), r#"repo="web", user="ann""#,
+        "Also take permits of all limits that apply to these pairs, given like `key_values` or as text: `repo=\"web\", user=\"ann\"`.";
+    pairs: Key = Custom(parsers::parse_limit_pairs), Text(SELECTOR_BYTES_MAX), r#"repo="web", user="ann""#,
+        "Only the limits that apply to a claim with these pairs, with their use for these values, on one page.";
+    group: Group = Custom(parsers::parse_limit_group), TextOr(GROUP), "repo",
+        "The pairs that a claim must have: `user, kind=\"build\"`. Each value of a name without one is counted separately. In JSON also a list of names, or typed pairs with `null` for such a name. An override has the pairs of its limit too.";
+    max: Option<u32> = Checked(parsers::parse_limit_maximum), NumberOrNone, "3",
+        "The most permits at once for each combination of values, up to 2^30. `0` denies; `none` counts without a bound.";
+    channel: Key = Custom(parsers::parse_key_pairs), TextOr(PAIRS), r#"kind="web", name="cart""#,
+        "The pairs of the channel, given like `key_values` or as text: `kind=\"web\", name=\"cart\"`. Default: the channel without pairs.";
+    data: String = Custom(parsers::parse_item_data), Text(ITEM_BYTES_MAX), "version 2", "The data of the item, as text of at most 16 KiB. A JSON object or list is stored as its text.";
+    data_hex: Vec<u8> = Checked(parsers::parse_hex), Pattern("^([0-9a-fA-F]{2})*$"), "00ff",
+        "Instead of `data`: at most 16 KiB of any bytes, in hex digits.";
+    replace: bool = FLAG, Flag, "true",
+        "Update the last item of the channel instead of adding one. If a worker has that item, the new one follows it.";
+    delay: ParsedDuration = Checked(duration::parse_bounded_duration::<ITEM_DELAY_MS_MAX>), Duration, "10m", "The time until the item joins its channel; at most a year.";
+    attempts: Option<NonZeroU32> = Parsed(parsers::parse_number_or_none, "expected a number from 1, or none"), Pattern("^([1-9][0-9]*|none)$"), "3",
+        "The most attempts, after which the item is kept as failed. `none`: it is retried without end. Default: 10.";
+    exit_status: i32 = Parsed(parsers::parse_exit_status, "expected a whole number of 32 bits, such as 3, or -9 for signal 9"),
+        Json(EXIT_STATUS), "3", "The exit status of the command that failed. It may be negative, such as -9 for signal 9.";
+    retry: bool = Parsed(parsers::parse_retry_at_back, "expected front or back"), OneOf(&["front", "back"]), "back",
+        "The position of the item in its channel after a failed attempt. Default: `front`.";
+    order: ChannelOrder = Parsed(parsers::parse_channel_order, "expected oldest, round-robin, random or priority"),
+        OneOf(&["oldest", "round-robin", "random", "priority"]), "round-robin", "The order among the ready channels. Default: `oldest`.";
+}
+
+variants! {
+    condition: Selector = SELECTOR, labels;
+    key_ttl: ParsedDuration = Parsed(|text| ParsedDuration::parse(text).ok(), "expected a duration, such as 90d"), ttl;
+    invite_ttl: ParsedDuration = Parsed(|text| ParsedDuration::parse(text).ok(), "expected a duration, such as 1h"), ttl;
+    leader: NodeId = Parsed(parsers::parse_node_id, "expected the id of a member"), to;
+}
+
+namesakes! {
+    row_selector as selector: Selector = SELECTOR, Text(SELECTOR_BYTES_MAX), r#"kind="web""#,
+        "Only matching pairs, such as `kind=\"web\"`. A limit has the pairs of its group and `_limit`, a channel its own and `_queue`, and a queue only `_queue`.";
+    claim_value as value: String = Custom(parsers::parse_bounded_text), Text(VALUE_BYTES_MAX), "10.0.0.7:9000",
+        "A text that the grant writes on the lock in the same step, such as a leader's address. Not with several locks, `limits` or `reentrant`.";
+    failure_reason as reason: String = Custom(parsers::parse_failure_reason), Text(BODY_BYTES_MAX), "no such image",
+        "Why the attempt failed. The item keeps the first 255 bytes.";
+    row_sort as sort: Order = ORDER, Text(NAME_BYTES_MAX), "-kind", "Sort by the values of these pairs, or by `random(NUMBER)`.";
+    item_state as state: ItemState = Parsed(parsers::parse_item_state, "expected waiting, delayed, retrying, taken or failed"),
+        OneOf(&["waiting", "delayed", "retrying", "taken", "failed"]), "failed", "Only items in this state.";
+    item_priority as priority: u8 = Custom(parsers::parse_count), Number(0, PRIORITY_MAX as u64), "0",
+        "Workers that ask for the order `priority` get higher ones first. Default: 0.";
+}

@@ -1,0 +1,330 @@
+//! Serves clients of the native protocol (`docs/WIRE.md`). The protocol itself is in `core`, and
+//! this module handles the sockets.
+
+use bytes::BytesMut;
+use std::convert::Infallible;
+use std::io;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tenure_core::base::time::HostTime;
+use tenure_core::config::Principal;
+use tenure_core::node::input::{ClientRequest, Request};
+use tenure_core::node::output::{Failure, Reply};
+use tenure_core::protocol::command::RetryIdentity;
+use tenure_core::wire::client::{IncomingRequest, ServerConnection, StreamError};
+use tenure_host::metrics::ConnectionRefusal;
+use tenure_host::{ArrivalClock, NodeSender, PublishedConfig, Replies, log_refused_credential};
+use tenure_rt::connection_limit::ConnectionLimit;
+use tenure_rt::duplex::{self, OutputLimits, ReadEnd, WriteEnd};
+use tenure_rt::net::{Incoming, Listener};
+use tenure_rt::sync::watch;
+use tenure_rt::tls::{AuthenticatedUser, PeerIdentity};
+use tenure_rt::{clock, lock, select, spawn, yield_now};
+
+/// Limits for answers that a client has not read. Above `deaf_above_bytes` the server reads no more
+/// requests until the client reads. A client that reaches `output_bytes_max` has thousands of open
+/// requests and reads nothing, so its connection is closed.
+const LIMITS: OutputLimits = OutputLimits {
+    output_bytes_max: 32 << 20,
+    pause_read_bytes: Some(1 << 20),
+};
+/// While more bytes of answers than this are unsent, the queries of a connection wait.
+const CONGESTED_ABOVE_BYTES: usize = 256 << 10;
+/// After a read of so many bytes, the node and other connections get their turn. Otherwise a client
+/// with a full socket would keep the thread for megabytes.
+const TURN_BYTES: usize = 8 << 10;
+/// How long a client at a port with TLS may take to authenticate.
+const AUTH_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a client that sent invalid data may take to read the error.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Serves native clients forever, up to the maximum of `limit`. While this server only votes, it
+/// closes all connections.
+pub async fn serve(
+    listener: Listener,
+    config: PublishedConfig,
+    sender: NodeSender,
+    limit: ConnectionLimit,
+) {
+    serve_with_auth_timeout(listener, config, (sender, limit), AUTH_TIMEOUT).await;
+}
+
+/// Like [`serve`], with `timeout` as the timeout for authentication.
+pub(crate) async fn serve_with_auth_timeout(
+    listener: Listener,
+    config: PublishedConfig,
+    (sender, limit): (NodeSender, ConnectionLimit),
+    timeout: Duration,
+) {
+    let arrivals = ArrivalClock::start();
+    loop {
+        let (incoming, from) = listener.accept().await;
+        if !config.current().takes_clients() {
+            tracing::debug!(%from, "a quorum-only server accepts no clients");
+            continue;
+        }
+        let Some(permit) = limit.try_acquire() else {
+            sender
+                .refused_connections_metric()
+                .count(ConnectionRefusal::ClientsFull);
+            let max = limit.max_connections();
+            tracing::warn!(%from, "the limit of {max} native clients is reached: closing a new connection");
+            continue;
+        };
+        let (config, sender, refused) = (
+            config.clone(),
+            sender.clone(),
+            sender.refused_connections_metric().clone(),
+        );
+        let arrivals = arrivals.clone();
+        drop(spawn(async move {
+            match serve_connection(incoming, from.ip(), (config, sender), arrivals, timeout).await {
+                Ok(()) => {}
+                Err(CloseReason::Stream(error)) => {
+                    refused.count(ConnectionRefusal::ClientBadProtocol);
+                    tracing::warn!(%from, "closing the connection of a client: {error}");
+                }
+                Err(CloseReason::Io(error)) => {
+                    tracing::debug!(%from, %error, "a client disconnected")
+                }
+                Err(error @ (CloseReason::Unauthenticated | CloseReason::Tls)) => {
+                    tracing::debug!(%from, "closing the connection of a client: {error}")
+                }
+                Err(CloseReason::Stopped(_)) => {}
+            }
+            drop(permit);
+        }));
+    }
+}
+
+/// Closes all connections, forever, once this server `waits` for something. So clients go to
+/// another server.
+pub async fn reject_while_not_ready(
+    listener: &Listener,
+    mut waits: watch::Receiver<String>,
+) -> Infallible {
+    let waits = async { waits.wait_for(|reason| !reason.is_empty()).await.is_ok() };
+    if !waits.await {
+        std::future::pending::<()>().await;
+    }
+    loop {
+        let (_, from) = listener.accept().await;
+        tracing::debug!(%from, "this server accepts no clients yet");
+    }
+}
+
+/// The first bytes of a TLS client (RFC 8446, section 5.1). They also are an unknown command, which
+/// a server must skip.
+const TLS_HANDSHAKE: [u8; 2] = [22, 3];
+
+/// Why the server closed a connection.
+#[derive(Debug, thiserror::Error)]
+enum CloseReason {
+    #[error("it did not authenticate")]
+    Unauthenticated,
+    /// On loopback a client tries TLS first, and then connects again without it.
+    #[error("it began a TLS handshake, and this server uses no TLS")]
+    Tls,
+    #[error(transparent)]
+    Stream(#[from] StreamError),
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    #[error(transparent)]
+    Stopped(#[from] tenure_host::Stopped),
+}
+
+/// The state of a connection that the reading task and the node's replies share.
+#[derive(Clone)]
+struct NativeConnection {
+    connection: Arc<Mutex<ServerConnection>>,
+    config: PublishedConfig,
+    writer: WriteEnd,
+    arrivals: ArrivalClock,
+}
+
+impl NativeConnection {
+    /// Passes requests to the node, and refuses those for which it has no room.
+    fn submit_requests(
+        &self,
+        requests: impl Iterator<Item = IncomingRequest>,
+        from: IpAddr,
+        conn: &tenure_host::Conn,
+    ) {
+        let arrived = self.arrivals.earliest_arrival();
+        for IncomingRequest {
+            number,
+            mut request,
+        } in requests
+        {
+            set_default_holder(&mut request, from);
+            request.timing.arrived = Some(arrived);
+            if conn.try_submit(number, request).is_err() {
+                self.reply(number, &Reply::Failed(Failure::Busy));
+            }
+        }
+        self.writer.flush();
+    }
+
+    fn reply(&self, request: u64, reply: &Reply) {
+        let mut connection = lock(&self.connection);
+        let answer = |out: &mut BytesMut| {
+            connection.write_reply(&self.config.current(), request, reply, out);
+        };
+        if !self.writer.try_write(answer) {
+            self.writer.close();
+        }
+    }
+}
+
+impl Replies for NativeConnection {
+    fn deliver(&mut self, request: u64, reply: Reply) {
+        self.reply(request, &reply);
+    }
+
+    fn flush(&mut self) {
+        self.writer.flush();
+    }
+
+    fn is_congested(&mut self) -> bool {
+        self.writer.is_congested(CONGESTED_ABOVE_BYTES)
+    }
+}
+
+async fn serve_connection(
+    incoming: Incoming,
+    from: IpAddr,
+    (config, sender): (PublishedConfig, NodeSender),
+    arrivals: ArrivalClock,
+    timeout: Duration,
+) -> Result<(), CloseReason> {
+    let stream = incoming.handshake().await?;
+    let caller = stream.peer_identity().clone();
+    let user = caller.user();
+    // A client without a certificate may still send an API key.
+    let principal = user.principal();
+    if user == AuthenticatedUser::Root {
+        tracing::info!(target: "audit", user = "root", %from, "an operator with the token key connected");
+    }
+    if let AuthenticatedUser::Refused(reason) = &user {
+        log_refused_credential(Some(from), reason);
+    }
+    let (writer, mut reader) = duplex::split(stream, LIMITS);
+    let mut hello = BytesMut::new();
+    let connection = ServerConnection::new(principal, &config.current(), &mut hello);
+    writer.try_write(|out| out.extend_from_slice(&hello));
+    writer.flush();
+    let shared = NativeConnection {
+        connection: Arc::new(Mutex::new(connection)),
+        config,
+        writer,
+        arrivals,
+    };
+    let conn = sender.open_connection(Box::new(shared.clone())).await?;
+    let ended = read_requests((&shared, &caller), &mut reader, (from, &conn), timeout).await;
+    conn.close().await;
+    if matches!(ended, Err(CloseReason::Stream(_))) {
+        let drained = clock::timeout(CLOSE_TIMEOUT, discard_until_closed(&mut reader));
+        if drained.await.is_none() {
+            tracing::debug!("a client that sent invalid data did not close its connection");
+        }
+    }
+    ended
+}
+
+/// Passes the client's requests to the node until the client disconnects.
+async fn read_requests(
+    (shared, caller): (&NativeConnection, &PeerIdentity),
+    reader: &mut ReadEnd,
+    (from, conn): (IpAddr, &tenure_host::Conn),
+    timeout: Duration,
+) -> Result<(), CloseReason> {
+    let mut input = BytesMut::new();
+    let mut requests: Vec<IncomingRequest> = Vec::new();
+    // When the client must have authenticated, if it has not done so yet.
+    let mut deadline = None;
+    let mut began_as_tls = None;
+    loop {
+        let user = caller.user();
+        let is_anonymous = {
+            let mut connection = lock(&shared.connection);
+            connection.set_principal(user.principal());
+            connection.is_anonymous()
+        };
+        deadline = deadline.filter(|_| is_anonymous);
+        if is_anonymous {
+            deadline.get_or_insert(clock::now().plus(timeout));
+        }
+        let count = select! { biased;
+            () = clock::sleep_until(deadline.unwrap_or(HostTime::MAX)), if is_anonymous => {
+                if lock(&shared.connection).is_anonymous() {
+                    return Err(CloseReason::Unauthenticated);
+                }
+                continue; // the node has accepted its API key meanwhile
+            }
+            () = caller.wait_for_change(&user) => {
+                let mut connection = lock(&shared.connection);
+                let user = caller.user();
+                connection.set_principal(user.principal());
+                if let AuthenticatedUser::Refused(why) = &user {
+                    log_refused_credential(Some(from), why);
+                }
+                // Otherwise its waiting requests could still get locks.
+                if connection.is_anonymous() {
+                    return Err(CloseReason::Unauthenticated);
+                }
+                continue;
+            }
+            () = shared.writer.wait_drained() => {
+                conn.report_drained().await;
+                continue;
+            }
+            heard = reader.read(&mut input) => heard?,
+        };
+        if count == 0 {
+            return Ok(());
+        }
+        let is_tls = *began_as_tls.get_or_insert(input.starts_with(&TLS_HANDSHAKE));
+        let mut read = Ok(());
+        let take = |out: &mut BytesMut| {
+            let mut connection = lock(&shared.connection);
+            connection.set_principal(caller.user().principal());
+            connection.set_time(clock::now());
+            read =
+                connection.read_requests(&shared.config.current(), &mut input, &mut requests, out);
+        };
+        if !shared.writer.try_write(take) {
+            return Err(io::Error::from(io::ErrorKind::ConnectionAborted).into());
+        }
+        shared.submit_requests(requests.drain(..), from, conn);
+        if is_tls && read.is_err() {
+            return Err(CloseReason::Tls);
+        }
+        read?;
+        if count >= TURN_BYTES {
+            yield_now().await;
+        }
+    }
+}
+
+/// Uses the client's address as the name of a holder that did not choose one. A session has a name
+/// already.
+fn set_default_holder(request: &mut Request, from: IpAddr) {
+    request.from = Some(from);
+    if let ClientRequest::Acquire(acquire) = &mut request.ask
+        && acquire.holder.is_empty()
+        && request.principal == Principal::Local
+        && !matches!(request.client, RetryIdentity::Session { .. })
+    {
+        acquire.holder = from.to_string().into();
+    }
+}
+
+/// Reads and ignores data until the client closes the connection. If a socket is closed with unread
+/// data, the client may lose the last answer.
+async fn discard_until_closed(reader: &mut ReadEnd) {
+    let mut ignored = BytesMut::new();
+    while matches!(reader.read(&mut ignored).await, Ok(1..)) {
+        ignored.clear();
+    }
+}

@@ -1,0 +1,20 @@
+//! The command that allows something, for messages to users whose request was refused.
+
+use super::delegation::rule_user_pattern;
+use crate::base::value_parsers::shell_quote;
+use alloc::format;
+use alloc::string::String;
+
+/// The command that gives a user a right in a zone. `*` means all zones.
+pub(crate) fn grant_command_hint(user: &str, right: &str, zone: &str) -> String {
+    let user = shell_quote(&rule_user_pattern(user));
+    let right = match right {
+        "admin" => right.into(),
+        _ => shell_quote(right),
+    };
+    let of_zone = match zone {
+        "default" => String::new(),
+        zone => format!(" --zone {}", shell_quote(zone)),
+    };
+    format!("tenure user allow {user} {right}{of_zone}")
+}

@@ -1,0 +1,94 @@
+//! Finds the locks that a user's rights cover. `node::rights` decides by it about each request.
+
+use super::{Locks, ROOT, Right, Rights, Rule, SERVER, Verb};
+use crate::base::hash::hash64_seeded;
+use crate::base::ids::ZoneId;
+use alloc::vec::Vec;
+
+/// The locks of one zone on which one user may do one thing.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct PermittedLocks<'a> {
+    is_all: bool,
+    patterns: Vec<&'a Locks>,
+}
+
+impl PermittedLocks<'_> {
+    /// All locks.
+    pub const ALL: Self = Self {
+        is_all: true,
+        patterns: Vec::new(),
+    };
+
+    /// Whether it includes the lock with these canonical bytes.
+    pub fn contains(&self, lock: &[u8]) -> bool {
+        self.is_all || self.patterns.iter().any(|locks| locks.contains(lock))
+    }
+
+    /// Whether a rule that includes this lock names one of its pairs.
+    pub(crate) fn has_rule_naming_pair(&self, lock: &[u8], pair: &[u8]) -> bool {
+        let mut rules = self.patterns.iter();
+        rules.any(|locks| locks.contains(lock) && locks.has_pair_named(pair))
+    }
+
+    /// The most patterns with which [`Self::contains`] compares a lock.
+    pub(crate) const fn pattern_count(&self) -> usize {
+        if self.is_all { 0 } else { self.patterns.len() }
+    }
+
+    /// A hash of its patterns.
+    pub(crate) fn fingerprint(&self) -> u64 {
+        self.patterns
+            .iter()
+            .fold(self.is_all.into(), |hash, locks| {
+                let (kind, bytes) = match locks {
+                    Locks::All => (0, &[][..]),
+                    Locks::Under(bytes) => (1, bytes.as_slice()),
+                    Locks::One(bytes) => (2, bytes.as_slice()),
+                    Locks::With(bytes) => (3, bytes.as_slice()),
+                };
+                hash64_seeded(hash64_seeded(hash, &[kind]), bytes)
+            })
+    }
+
+    /// Whether it includes all locks.
+    pub const fn contains_all(&self) -> bool {
+        self.is_all
+    }
+
+    /// Whether it includes no lock.
+    pub const fn is_empty(&self) -> bool {
+        !self.is_all && self.patterns.is_empty()
+    }
+}
+
+impl Rights {
+    pub(super) fn rules_for_user(&self, user: &str) -> impl Iterator<Item = &Rule> {
+        self.rules.iter().filter(move |rule| rule.applies_to(user))
+    }
+
+    /// The rights that rules give to a user.
+    pub fn rights_of(&self, user: &str) -> impl Iterator<Item = &Right> {
+        self.rules_for_user(user).map(|rule| &rule.right)
+    }
+
+    /// The locks of `zone` on which a user may do `verb`. Without a zone, only rules for all zones
+    /// count.
+    pub fn permitted_locks(
+        &self,
+        user: &str,
+        verb: Verb,
+        zone: Option<ZoneId>,
+    ) -> PermittedLocks<'_> {
+        if user == ROOT || user == SERVER && verb == Verb::Read {
+            return PermittedLocks::ALL;
+        }
+        let rights = self.rights_of(user).filter(|right| {
+            right.verb.implies(verb) && (right.zone.is_none() || right.zone == zone)
+        });
+        let some: Vec<&Locks> = rights.map(|right| &right.locks).collect();
+        PermittedLocks {
+            is_all: some.contains(&&Locks::All),
+            patterns: some,
+        }
+    }
+}

@@ -1,0 +1,104 @@
+//! Checks the waiting claims after a change that takes away a right or a server, some in each entry
+//! (rule 42).
+//!
+//! Meanwhile no claim is served unchecked. Its user's rights are checked when its turn comes, when it is
+//! confirmed, and when a lock is transferred to it. Its servers are checked before every offer.
+
+use crate::base::ids::{TicketId, ZoneId};
+use crate::collections::record_table::Ref;
+use crate::config::SharedConfig;
+use crate::machine::store::records::Ticket;
+use crate::machine::{LogPosition, Machine};
+use alloc::vec::Vec;
+use core::ops::Bound::{Excluded, Unbounded};
+
+/// A pass over the waiting claims, in the order of their zones and IDs.
+#[derive(Clone, Copy, Debug, Default)]
+pub(in crate::machine) struct RecheckPass {
+    pub(in crate::machine) rights_lost: bool,
+    /// Whether a server has stopped taking clients.
+    pub(in crate::machine) servers_lost: bool,
+    /// Claims from this ID on were made after the last change.
+    pub(in crate::machine) end_id: TicketId,
+    pub(in crate::machine) last_checked: (ZoneId, TicketId),
+    /// Whether another pass follows, for a change during this one. If each change began anew, many of
+    /// them would keep the pass from its end.
+    pub(in crate::machine) needs_rerun: bool,
+}
+
+impl Machine {
+    /// Begins a pass if the present entry has taken something from the configuration `old`.
+    pub(in crate::machine) fn begin_claim_recheck_if_needed(&mut self, old: &SharedConfig) {
+        let (had, has) = (old.rights(), self.shared.rights());
+        let rights =
+            had.enforcement() != has.enforcement() || !has.rules().starts_with(had.rules());
+        let mut nodes = old.members().iter().map(|member| member.node);
+        let servers = nodes.any(|node| old.takes_clients(node) && !self.shared.takes_clients(node));
+        if rights || servers {
+            let running = self.recheck.unwrap_or_default();
+            self.recheck = Some(RecheckPass {
+                rights_lost: rights || running.rights_lost,
+                servers_lost: servers || running.servers_lost,
+                end_id: LogPosition::first_after(self.applied.next()).ticket_id(),
+                last_checked: running.last_checked,
+                needs_rerun: self.recheck.is_some(),
+            });
+        }
+    }
+
+    /// Checks the next claims, with about as many keys as an entry may free.
+    pub(in crate::machine) fn continue_claim_recheck(&mut self) {
+        let Some(recheck) = self.recheck else {
+            return;
+        };
+        let (mut claims, mut keys, mut last) = (Vec::new(), 0, None);
+        for (at, ticket) in self.unchecked_claims(recheck) {
+            claims.push(at);
+            keys += self.claimed_lock_count(at);
+            if keys >= self.limits.expiry_batch {
+                last = Some((ticket.zone, ticket.id));
+                break;
+            }
+        }
+        self.recheck = (last.is_some() || recheck.needs_rerun).then(|| RecheckPass {
+            last_checked: last.unwrap_or_default(),
+            needs_rerun: last.is_some() && recheck.needs_rerun,
+            ..recheck
+        });
+        if recheck.servers_lost {
+            self.on_servers_removed(&claims, self.stamp);
+        }
+        if recheck.rights_lost {
+            self.end_unauthorized_waits(&claims, self.stamp);
+        }
+    }
+
+    fn unchecked_claims(
+        &self,
+        recheck: RecheckPass,
+    ) -> impl Iterator<Item = (Ref<Ticket>, &Ticket)> {
+        let (first, last) = recheck.last_checked;
+        self.zones.range(first..).flat_map(move |(zone, _)| {
+            let from = if *zone == first {
+                Excluded(&last)
+            } else {
+                Unbounded
+            };
+            let claims = self.tickets.iter_from(*zone, from);
+            claims.take_while(move |(_, ticket)| ticket.id < recheck.end_id)
+        })
+    }
+
+    /// Whether a claim's user may have lost a right without a check.
+    pub(in crate::machine) fn needs_rights_recheck(&self, ticket: &Ticket) -> bool {
+        self.recheck
+            .is_some_and(|recheck| recheck.rights_lost && ticket.id < recheck.end_id)
+    }
+
+    /// Checks the rights for a claim that may be served before the pass reaches it.
+    pub(in crate::machine) fn recheck_claim_rights(&mut self, at: Ref<Ticket>) {
+        if self.recheck.is_some() && self.needs_rights_recheck(self.tickets.at(at)) {
+            self.end_unauthorized_waits(&[at], self.stamp);
+        }
+    }
+}

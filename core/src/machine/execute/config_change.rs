@@ -1,0 +1,87 @@
+//! Applies changes of the shared configuration. They do not depend on locks, so a witness applies
+//! them too.
+
+use crate::base::feature_level::Level;
+use crate::base::time::ClusterTime;
+use crate::config::{AdmissionRules, ConfigVersion, Refused, SharedConfig};
+use crate::machine::{LogPosition, Machine};
+use crate::protocol::answer::{Answer, Refusal};
+use crate::protocol::command::{Command, Configure};
+use alloc::vec::Vec;
+
+impl Machine {
+    /// Applies a change if the configuration is the expected one. This makes a change happen only
+    /// once: a retry finds the change applied, and is told so.
+    pub(in crate::machine) fn apply_config_change(
+        &mut self,
+        origin: LogPosition,
+        command: &Command,
+        configure: &Configure,
+    ) -> Answer {
+        match self.plan_config_change(origin, command, configure) {
+            Ok((_, Some(_))) if self.is_command_outdated(command) => {
+                Answer::Refused(Refusal::Outdated)
+            }
+            Ok((mark, next)) => {
+                if let Some(next) = next {
+                    self.install_config(next, self.stamp);
+                    self.continue_claim_recheck();
+                }
+                Answer::Configured { mark }
+            }
+            Err(refusal) => Answer::Refused(refusal),
+        }
+    }
+
+    /// Replaces the shared configuration at the time `now`.
+    pub(in crate::machine) fn install_config(&mut self, next: SharedConfig, now: ClusterTime) {
+        let old = core::mem::replace(&mut self.shared, next);
+        if self.level >= Level::SENDER_TIME {
+            return self.begin_claim_recheck_if_needed(&old);
+        }
+        let all = |machine: &Self| Vec::from_iter(machine.tickets.iter().map(|(at, _)| at));
+        if old.members() != self.shared.members() && self.level >= Level::IN_TIME {
+            self.on_servers_removed(&all(self), now);
+        }
+        if old.rights() != self.shared.rights() {
+            self.end_unauthorized_waits(&all(self), now);
+        }
+    }
+
+    /// The configuration after a change, without applying it. `None` if the change was applied
+    /// before.
+    pub(in crate::machine) fn plan_config_change(
+        &self,
+        origin: LogPosition,
+        command: &Command,
+        configure: &Configure,
+    ) -> Result<(ConfigVersion, Option<SharedConfig>), Refusal> {
+        let principal = core::str::from_utf8(&command.principal);
+        let by = principal.ok().filter(|name| !name.is_empty());
+        let by = by.unwrap_or(&configure.by);
+        let Configure { expect, change, .. } = configure;
+        if change.is_of_rights() && self.level < Level::IN_TIME {
+            // Servers of the first release cannot decode this change, and refuse it in the same
+            // way.
+            let reason = "some servers run a version without users: upgrade them first";
+            return Err(Refusal::Invalid { what: reason });
+        }
+        let admission = match self.level >= Level::SENDER_TIME {
+            true => AdmissionRules::Strict,
+            false => AdmissionRules::Lenient,
+        };
+        let at = (origin.slot, self.stamp);
+        match self
+            .shared
+            .apply_with_admission_rules(admission, at, by, *expect, change)
+        {
+            Ok(next) => Ok((next.version(), Some(next))),
+            Err(Refused::Moved { now }) => {
+                let made = self.shared.version_made_by(by, *expect, change);
+                let mark = made.ok_or(Refusal::ConfigMoved { now })?;
+                Ok((mark, None))
+            }
+            Err(Refused::Unfit(message)) => Err(Refusal::ConfigUnfit { why: message }),
+        }
+    }
+}

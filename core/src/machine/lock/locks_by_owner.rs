@@ -1,0 +1,104 @@
+//! Finds the locks of a grant, a waiting claim or a session that a request names.
+
+use crate::base::ids::{Fence, SessionId, TicketId, ZoneId};
+use crate::machine::store::records::{Grant, Ticket};
+use crate::machine::{LogPosition, Machine};
+use crate::protocol::key::{Key, is_limit_counter};
+
+/// An item that a request names instead of locks.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum LockOwnerRef {
+    /// A grant.
+    Grant(Fence),
+    /// A waiting claim.
+    Ticket(TicketId),
+    /// A session, with all that it holds and waits for.
+    Session(SessionId),
+    /// What a session holds, without what it waits for.
+    HeldBy(SessionId),
+}
+
+impl Machine {
+    /// A lock of the item for which `is_meant` is false, if there is one.
+    pub(crate) fn find_unmatched_lock(
+        &self,
+        zone: ZoneId,
+        found: LockOwnerRef,
+        is_meant: impl Fn(&[u8]) -> bool,
+    ) -> Option<Key> {
+        let is_other = |lock: &&[u8]| !is_meant(lock);
+        let other = match found {
+            LockOwnerRef::Grant(fence) => {
+                let grant = self.grants.at(self.grant_by_fence(zone, fence)?);
+                self.visible_grant_lock_keys(grant).find(is_other)
+            }
+            LockOwnerRef::Ticket(id) => {
+                let ticket = self.tickets.get(zone, &id)?;
+                self.requested_lock_keys(ticket).find(is_other)
+            }
+            LockOwnerRef::Session(id) | LockOwnerRef::HeldBy(id) => {
+                let session = self.sessions.at(self.find_live_session(zone, id)?);
+                let grants = self.session_grants(session);
+                let held = grants.flat_map(|grant| self.visible_grant_lock_keys(grant));
+                let with_claims = found == LockOwnerRef::Session(id);
+                let tickets = self.tickets.in_session(session).take_while(|_| with_claims);
+                let requested = tickets.flat_map(|ticket| self.requested_lock_keys(ticket));
+                held.chain(requested).find(is_other)
+            }
+        };
+        other.map(Key::copied)
+    }
+
+    /// Whether a grant holds this lock; a claim that waits, or a session, has none to be named by.
+    pub(crate) fn is_grant_holding_lock(
+        &self,
+        zone: ZoneId,
+        found: LockOwnerRef,
+        key: &Key,
+    ) -> bool {
+        match found {
+            LockOwnerRef::Grant(fence) => self.find_grant(zone, key.as_bytes(), fence).is_some(),
+            LockOwnerRef::Ticket(_) | LockOwnerRef::Session(_) | LockOwnerRef::HeldBy(_) => false,
+        }
+    }
+
+    /// Whether it may come yet, by an entry that is not applied here.
+    pub(crate) fn can_owner_appear_later(&self, zone: ZoneId, found: LockOwnerRef) -> bool {
+        match found {
+            LockOwnerRef::Grant(fence) => {
+                let zone = self.zones.get(&zone);
+                fence > zone.map_or(self.fence_floor, |zone| zone.fence)
+            }
+            LockOwnerRef::Ticket(id) => !self.is_ticket_id_applied(id),
+            LockOwnerRef::Session(id) | LockOwnerRef::HeldBy(id) => {
+                id >= self.session_id_for_position(LogPosition::first_after(self.applied))
+            }
+        }
+    }
+
+    /// The keys of a grant, in canonical order, without the counters of limits.
+    pub(in crate::machine) fn visible_grant_lock_keys(
+        &self,
+        grant: &Grant,
+    ) -> impl Iterator<Item = &[u8]> {
+        let holds = self.grants.holds_of(grant);
+        let keys = holds.map(|(_, hold)| &*self.locks.at(hold.lock).key);
+        keys.filter(|key| !is_limit_counter(key))
+    }
+
+    /// The keys that a waiting claim named.
+    pub(in crate::machine) fn requested_lock_keys<'a>(
+        &'a self,
+        ticket: &'a Ticket,
+    ) -> impl Iterator<Item = &'a [u8]> {
+        let requested = ticket
+            .requested_locks()
+            .into_iter()
+            .flat_map(|parts| parts.iter());
+        let claimed = self
+            .claimed_locks(ticket)
+            .filter(|_| ticket.requested_locks().is_none());
+        let claimed = claimed.map(|claimed| &*self.locks.at(claimed.lock).key);
+        requested.map(|part| part.key.as_bytes()).chain(claimed)
+    }
+}

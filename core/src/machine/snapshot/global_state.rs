@@ -1,0 +1,318 @@
+//! The state outside the tables, as bytes. It is small, and is written as a whole when a snapshot
+//! starts.
+
+use super::primitives::{ReadResult, SnapshotReadError, StateReader, StateWriter};
+use super::search_state::{read_limit_review, write_limit_review};
+use crate::base::feature_level::Level;
+use crate::base::ids::{
+    Ballot, Boot, Epoch, Fence, NodeId, Round, SessionId, Slot, TicketId, ZoneId,
+};
+use crate::base::limits::{CONFIG_BYTES_MAX, KILLED_SESSIONS_MAX};
+use crate::base::time::ClusterTime;
+use crate::config::SharedConfig;
+use crate::entry::LeadershipStart;
+use crate::machine::access::claim_recheck::RecheckPass;
+use crate::machine::delivery::applied_commands::AppliedCommands;
+use crate::machine::store::records::{DeferredTask, FailoverGrace, Zone};
+use crate::machine::{Machine, SLOT_MAX, len_to_u64};
+use alloc::collections::VecDeque;
+
+/// The version of the content, its first two bytes. Any change of the format gets a new version,
+/// and what a release wrote can still be read. Version 13 has the numbers of renewals, what
+/// the searches for channels remember, and a pass over the waiting claims.
+pub(super) const VERSION: u16 = 13;
+/// The version with the tables of limits and items. A cluster at the second level writes it.
+const VERSION_WITH_ITEMS: u16 = 12;
+/// The version with the level, users, and the servers of waiting clients. A cluster at the second
+/// level writes it if it has neither limits nor items.
+pub(super) const VERSION_WITH_USERS: u16 = 11;
+/// The version that a cluster at the first level writes, because servers of the first release must
+/// be able to read it.
+const VERSION_OF_FIRST_LEVEL: u16 = 10;
+/// The bits of a server's applied commands are written in groups of this many words, each with a
+/// mask before it.
+const WORDS_PER_MASK: usize = 64;
+/// Marks a pass over the waiting claims, which can only be the first item of work.
+const RECHECK: u8 = 4;
+
+/// The version in which a machine is written.
+pub(super) fn format_version(machine: &Machine) -> u16 {
+    if machine.level == Level::FIRST {
+        VERSION_OF_FIRST_LEVEL
+    } else if machine.level >= Level::SENDER_TIME {
+        VERSION
+    } else if machine.limit_store.len() + machine.items.len() == 0 {
+        VERSION_WITH_USERS
+    } else {
+        VERSION_WITH_ITEMS
+    }
+}
+
+pub(super) fn write_global_state(to: &mut StateWriter<'_>, machine: &Machine) {
+    let is_first = machine.level == Level::FIRST;
+    to.u16(format_version(machine));
+    to.u64(machine.applied.get());
+    to.stamp(machine.stamp);
+    to.u64(machine.digest);
+    to.u64(machine.unreadable_count);
+    to.u64(machine.snapshots.log_bytes_since_due());
+    to.u64(machine.fence_floor.get());
+    write_leadership_start(to, machine.leader_start);
+    write_failover_grace(to, &machine.grace);
+    write_shared_config(to, &machine.shared);
+    if !is_first {
+        to.u16(machine.level.get());
+    }
+    to.list_len(machine.zones.len());
+    for (id, zone) in &machine.zones {
+        to.u32(id.get());
+        to.u64(zone.fence.get());
+        to.list_len(zone.killed.len());
+        zone.killed.iter().for_each(|id| to.u128(id.get()));
+    }
+    to.list_len(machine.applied_commands.len());
+    for (node, window) in &machine.applied_commands {
+        to.u64(node.get());
+        write_applied_commands(to, window, !is_first);
+    }
+    to.list_len(usize::from(machine.recheck.is_some()) + machine.deferred.len());
+    machine
+        .recheck
+        .iter()
+        .for_each(|it| write_recheck_pass(to, it));
+    for work in machine.deferred.iter() {
+        write_deferred_task(to, machine, *work);
+    }
+}
+
+fn write_leadership_start(to: &mut StateWriter<'_>, start: LeadershipStart) {
+    to.u64(start.ballot.epoch.get());
+    to.u64(start.ballot.round.get());
+    to.u64(start.ballot.node.get());
+    to.u64(start.slot.get());
+}
+
+fn read_leadership_start(from: &mut StateReader<'_>) -> ReadResult<LeadershipStart> {
+    let ballot = Ballot {
+        epoch: Epoch::new(from.counter()?),
+        round: Round::new(from.counter()?),
+        node: NodeId::new(from.u64()?),
+    };
+    let slot = Slot::new(from.u64()?);
+    Ok(LeadershipStart { ballot, slot })
+}
+
+fn write_failover_grace(to: &mut StateWriter<'_>, grace: &FailoverGrace) {
+    to.stamp(grace.from);
+    to.stamp(grace.until);
+    to.bool(grace.started_at.is_some());
+    to.stamp(grace.started_at.unwrap_or_default());
+}
+
+/// Reads the numbers, which come first.
+pub(super) fn read_version_and_globals(
+    from: &mut StateReader<'_>,
+    machine: &mut Machine,
+) -> ReadResult<()> {
+    let found = from.u16()?;
+    if !(VERSION_OF_FIRST_LEVEL..=VERSION).contains(&found) {
+        return Err(SnapshotReadError::UnknownVersion { found });
+    }
+    from.version = found;
+    machine.applied = Slot::new(from.u64()?);
+    if machine.applied > SLOT_MAX {
+        return from.invalid_value_error(8, "a slot below 2^51", machine.applied.get());
+    }
+    machine.stamp = from.stamp()?;
+    machine.digest = from.u64()?;
+    machine.unreadable_count = from.counter()?;
+    machine.snapshots.log_bytes = from.counter()?;
+    machine.fence_floor = Fence::new(from.counter()?);
+    machine.leader_start = read_leadership_start(from)?;
+    if machine.leader_start.slot > machine.applied {
+        return from.invalid_value_error(
+            8,
+            "a slot that was applied",
+            machine.leader_start.slot.get(),
+        );
+    }
+    machine.grace = read_failover_grace(from)?;
+    machine.shared = read_shared_config(from)?;
+    machine.level = read_cluster_level(from)?;
+    Ok(())
+}
+
+fn read_cluster_level(from: &mut StateReader<'_>) -> ReadResult<Level> {
+    if from.version < 11 {
+        return Ok(Level::FIRST);
+    }
+    let number = from.u16()?;
+    match Level::new(number).filter(|level| *level > Level::FIRST) {
+        Some(level) if (level >= Level::SENDER_TIME) == (from.version >= 13) => Ok(level),
+        Some(_) => from.invalid_value_error(2, "a level that writes this version", number.into()),
+        None => from.invalid_value_error(2, "a level that this program supports", number.into()),
+    }
+}
+
+/// A machine outside a cluster, as in tests, has no configuration.
+fn write_shared_config(to: &mut StateWriter<'_>, shared: &SharedConfig) {
+    if shared.members().is_empty() {
+        to.long_string(&[]);
+    } else {
+        to.long_string(&shared.encode());
+    }
+}
+
+fn read_shared_config(from: &mut StateReader<'_>) -> ReadResult<SharedConfig> {
+    let bytes = from.long_string(CONFIG_BYTES_MAX)?;
+    if bytes.is_empty() {
+        return Ok(SharedConfig::default());
+    }
+    let len = bytes.len();
+    SharedConfig::parse(bytes)
+        .or_else(|_| from.invalid_value_error(len, "a shared configuration", len_to_u64(len)))
+}
+
+fn read_failover_grace(from: &mut StateReader<'_>) -> ReadResult<FailoverGrace> {
+    let (from_stamp, until) = (from.stamp()?, from.stamp()?);
+    let has_started = from.bool()?;
+    let started_at = from.stamp()?;
+    if !has_started && started_at != ClusterTime::ZERO {
+        return from.invalid_value_error(8, "zero, for no grace was given", started_at.as_nanos());
+    }
+    Ok(FailoverGrace {
+        from: from_stamp,
+        until,
+        started_at: has_started.then_some(started_at),
+    })
+}
+
+/// Reads one zone. Zones are ordered by number.
+pub(super) fn read_zone(from: &mut StateReader<'_>, machine: &mut Machine) -> ReadResult<()> {
+    let id = ZoneId::new(from.u32()?);
+    if machine.zones.keys().next_back() >= Some(&id) {
+        return from.invalid_value_error(4, "a zone after the one before", id.get().into());
+    }
+    let zone = Zone {
+        fence: Fence::new(from.counter()?),
+        killed: read_killed_sessions(from)?,
+    };
+    machine.zones.insert(id, zone);
+    Ok(())
+}
+
+/// Reads the last sessions that operators ended.
+fn read_killed_sessions(from: &mut StateReader<'_>) -> ReadResult<VecDeque<SessionId>> {
+    let count = from.list_len(len_to_u64(KILLED_SESSIONS_MAX), "as many as are remembered")?;
+    let killed = (0..count).map(|_| from.u128().map(SessionId::new));
+    killed.collect()
+}
+
+/// A zero word of the window takes only a bit in its group's mask.
+fn write_applied_commands(to: &mut StateWriter<'_>, window: &AppliedCommands, with_status: bool) {
+    to.u64(window.boot.get());
+    to.u64(window.highest);
+    if with_status {
+        to.bool(window.unresponsive);
+    }
+    for words in window.seen.chunks(WORDS_PER_MASK) {
+        let marks = (0..).zip(words).filter(|(_, word)| **word != 0);
+        to.u64(marks.fold(0, |mask, (bit, _)| mask | 1 << bit));
+        let marked = words.iter().filter(|word| **word != 0);
+        marked.for_each(|word| to.u64(*word));
+    }
+}
+
+/// Reads one server's window. Windows are ordered by server number.
+pub(super) fn read_applied_commands(
+    from: &mut StateReader<'_>,
+    machine: &mut Machine,
+) -> ReadResult<()> {
+    let node = NodeId::new(from.u64()?);
+    if machine.applied_commands.keys().next_back() >= Some(&node) {
+        return from.invalid_value_error(8, "a server after the one before", node.get());
+    }
+    let mut window = AppliedCommands {
+        boot: Boot::new(from.u64()?),
+        highest: from.u64()?,
+        unresponsive: from.version >= 11 && from.bool()?,
+        ..AppliedCommands::default()
+    };
+    for words in window.seen.chunks_mut(WORDS_PER_MASK) {
+        let mask = from.u64()?;
+        for (bit, word) in (0..).zip(words) {
+            if mask >> bit & 1 == 1 {
+                *word = from.u64()?;
+                if *word == 0 {
+                    return from.invalid_value_error(8, "a word that is not zero", 0);
+                }
+            }
+        }
+    }
+    machine.applied_commands.insert(node, window);
+    Ok(())
+}
+
+fn write_deferred_task(to: &mut StateWriter<'_>, machine: &Machine, work: DeferredTask) {
+    match work {
+        DeferredTask::Queue(queue) => {
+            to.u8(1);
+            to.record_ref(queue);
+        }
+        DeferredTask::Session(session) => {
+            to.u8(2);
+            to.record_ref(session);
+        }
+        DeferredTask::Review(limit) => {
+            to.u8(3);
+            write_limit_review(to, machine, limit);
+        }
+    }
+}
+
+fn write_recheck_pass(to: &mut StateWriter<'_>, recheck: &RecheckPass) {
+    to.u8(RECHECK);
+    to.bool(recheck.rights_lost);
+    to.bool(recheck.servers_lost);
+    to.u64(recheck.end_id.get());
+    to.u32(recheck.last_checked.0.get());
+    to.u64(recheck.last_checked.1.get());
+    to.bool(recheck.needs_rerun);
+}
+
+fn read_recheck_pass(from: &mut StateReader<'_>) -> ReadResult<RecheckPass> {
+    Ok(RecheckPass {
+        rights_lost: from.bool()?,
+        servers_lost: from.bool()?,
+        end_id: TicketId::new(from.u64()?),
+        last_checked: (ZoneId::new(from.u32()?), TicketId::new(from.u64()?)),
+        needs_rerun: from.bool()?,
+    })
+}
+
+/// Reads one item of pending work. Items are in the order in which they will be done.
+pub(super) fn read_deferred_task(
+    from: &mut StateReader<'_>,
+    machine: &mut Machine,
+) -> ReadResult<()> {
+    let work = match from.u8()? {
+        1 => DeferredTask::Queue(from.record_ref()?),
+        2 => DeferredTask::Session(from.record_ref()?),
+        RECHECK
+            if from.version >= 13 && machine.recheck.is_none() && machine.deferred.is_empty() =>
+        {
+            machine.recheck = Some(read_recheck_pass(from)?);
+            return Ok(());
+        }
+        3 if from.version >= 13 => read_limit_review(from, machine)?,
+        other => {
+            return from.invalid_value_error(
+                1,
+                "a kind of work that this version has",
+                other.into(),
+            );
+        }
+    };
+    machine.deferred.push(ZoneId::default(), work);
+    Ok(())
+}

@@ -1,0 +1,103 @@
+//! The order in which waiting claims are served (rule 35).
+
+use super::records::Ticket;
+use crate::base::ids::TicketId;
+use crate::base::limits::{PRIORITY_MAX, PRIORITY_STEP};
+use crate::base::time::ClusterTime;
+
+/// The position of a claim in the order of all its queues. The lowest is served first. It is the
+/// same in each queue, so there is always a claim that is first in all of its queues, and claims
+/// can't block each other in a cycle. It does not change while the claim waits and has a client. So
+/// a claim with a priority can only overtake claims that came up to a fixed time earlier.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(in crate::machine) struct QueueKey {
+    class: QueueClass,
+    arrival: ClusterTime,
+    ticket: TicketId,
+}
+
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+enum QueueClass {
+    /// It was offered its locks, and its client has not confirmed yet. Ordered by the end of the
+    /// offer.
+    Offered,
+    /// It holds the lock that it waits for. Other claims must not go first, or both could wait
+    /// forever.
+    Converting,
+    /// It holds nothing of what it waits for.
+    Waiting,
+    /// It has no client at the moment. All others go first until it has one again.
+    PassedOver,
+}
+
+impl QueueKey {
+    /// The turn of a conversion.
+    pub(in crate::machine) const fn for_conversion(arrival: ClusterTime, ticket: TicketId) -> Self {
+        Self {
+            class: QueueClass::Converting,
+            arrival,
+            ticket,
+        }
+    }
+
+    /// The turn of a claim. Each level of priority counts like an arrival one step earlier. Here
+    /// each level below the highest adds a step instead, which gives the same order and never goes
+    /// below time zero.
+    pub(in crate::machine) fn for_claim(
+        arrival: ClusterTime,
+        priority: u8,
+        ticket: TicketId,
+    ) -> Self {
+        let below = u32::from(PRIORITY_MAX.saturating_sub(priority));
+        Self {
+            class: QueueClass::Waiting,
+            arrival: arrival.plus(PRIORITY_STEP * below),
+            ticket,
+        }
+    }
+
+    /// The turn of a claim with the result of [`Self::to_numbers`].
+    pub(in crate::machine) const fn from_numbers(arrival: ClusterTime, ticket: TicketId) -> Self {
+        let rank = QueueClass::Waiting;
+        Self {
+            class: rank,
+            arrival,
+            ticket,
+        }
+    }
+
+    /// What orders the claims that hold nothing and have a client, for snapshots.
+    pub(in crate::machine) const fn to_numbers(self) -> (ClusterTime, TicketId) {
+        (self.arrival, self.ticket)
+    }
+}
+
+impl Ticket {
+    /// Its present turn.
+    pub(in crate::machine) fn queue_key(&self) -> QueueKey {
+        if self.offered {
+            return QueueKey {
+                class: QueueClass::Offered,
+                arrival: self.deadline,
+                ticket: self.id,
+            };
+        }
+        let queue_key = self.queue_key_when_connected();
+        if self.is_passed_over() {
+            let rank = QueueClass::PassedOver;
+            return QueueKey {
+                class: rank,
+                ..queue_key
+            };
+        }
+        queue_key
+    }
+
+    /// Its turn while it has a client.
+    pub(in crate::machine) fn queue_key_when_connected(&self) -> QueueKey {
+        match self.options() {
+            Some(options) => QueueKey::for_claim(self.since, options.priority, self.id),
+            None => QueueKey::for_conversion(self.since, self.id),
+        }
+    }
+}

@@ -1,0 +1,555 @@
+//! The events of a zone's locks, in the order of the log, as far back as there is room.
+//!
+//! Each server records them by itself from the entries that it applies, and they are not part of
+//! snapshots. Two servers may remember a different number of events, but never different ones. The
+//! only exception is the name of an operator who ended a session before the snapshot that one of
+//! them began with. A [`EventId`] means the same on all servers.
+
+use crate::base::ids::{Fence, SessionId, Slot, TicketId, ZoneId};
+use crate::base::limits::{CLAIM_KEYS_MAX, HISTORY_BYTES_MAX, HISTORY_PAGE_BYTES, PACE_GRANTS};
+use crate::base::time::ClusterTime;
+use crate::collections::record_table::Ref;
+use crate::collections::visit_counter::VisitCounter;
+use crate::machine::Machine;
+use crate::machine::store::records::{Grant, Lock, Ticket};
+use crate::protocol::command::{Cause, Command, Mode, Write};
+use crate::protocol::key::{Key, is_limit_counter};
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::string::String;
+use alloc::vec::Vec;
+use bytes::Bytes;
+use core::fmt;
+use core::fmt::{Display, Formatter};
+use core::time::Duration;
+pub(crate) use search::EventSearch;
+
+mod search;
+
+/// The position of an event in the log.
+#[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
+pub struct EventId {
+    /// The slot of the log entry.
+    pub slot: Slot,
+    /// The number of the event among those of the entry in one zone, from 1.
+    pub number: u32,
+}
+
+impl EventId {
+    /// The position after all events of this entry.
+    pub const fn end_of(slot: Slot) -> Self {
+        let number = u32::MAX;
+        Self { slot, number }
+    }
+}
+
+/// Writes `4711.2`, or `4711` for the end of an entry. Every answer names its slot in the second
+/// form.
+impl Display for EventId {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        if *self == Self::end_of(self.slot) {
+            return write!(f, "{}", self.slot);
+        }
+        write!(f, "{}.{}", self.slot, self.number)
+    }
+}
+
+impl EventId {
+    /// Parses the text that `Display` writes.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (slot, number) = match text.split_once('.') {
+            Some((slot, number)) => (slot, number.parse().ok()?),
+            None => (text, u32::MAX),
+        };
+        let slot = Slot::new(slot.parse().ok()?);
+        Some(Self { slot, number })
+    }
+}
+
+/// The kinds of events of a lock.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum LockEventKind {
+    /// A claim began to wait for the lock.
+    Waits,
+    /// A claim stopped waiting. If it got the lock, that event comes next.
+    Left,
+    /// A claim got the lock.
+    Granted,
+    /// The holder released the lock, or closed its session.
+    Released,
+    /// The holder changed its mode and kept its fence.
+    Converted,
+    /// The holder converted its grant to more. The new grant is the next event.
+    Replaced,
+    /// An operator revoked the grant. Its holder may finish.
+    Revoked,
+    /// The holder's time ended.
+    Expired,
+    /// An operator took the lock.
+    Forced,
+    /// An operator ended the session that held the lock.
+    Killed,
+    /// The lock delay after one of the last three events ended.
+    Freed,
+    /// Data was written on the lock.
+    Written,
+}
+
+impl LockEventKind {
+    /// The name of the event.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Waits => "waits",
+            Self::Left => "left",
+            Self::Granted => "granted",
+            Self::Released => "released",
+            Self::Converted => "converted",
+            Self::Replaced => "replaced",
+            Self::Revoked => "revoked",
+            Self::Expired => "expired",
+            Self::Forced => "forced",
+            Self::Killed => "killed",
+            Self::Freed => "freed",
+            Self::Written => "written",
+        }
+    }
+}
+
+/// An event of one lock.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct LockEvent {
+    /// The position of the event in the log.
+    pub moment: EventId,
+    /// The agreed time of the event.
+    pub stamp: ClusterTime,
+    /// The lock.
+    pub key: Key,
+    /// The kind of the event.
+    pub what: LockEventKind,
+    /// The claim that the event is about. For written data it is the grant that wrote, or fence
+    /// zero.
+    pub claim: Claim,
+    /// The claim's mode.
+    pub mode: Mode,
+    /// After a loss, the lock delay in milliseconds.
+    pub delay_ms: u64,
+    /// The name of the holder or waiter.
+    pub holder: Bytes,
+    /// The operator's name and reason, if an operator caused the event. If a worker released an item
+    /// whose attempt failed, only the reason.
+    pub cause: Option<Cause>,
+}
+
+/// The events that a server remembers of some locks.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct EventPage {
+    /// The events, in the order of the log.
+    pub transitions: Vec<LockEvent>,
+    /// The position to continue from. A client that asks for later events misses none.
+    pub upto: EventId,
+    /// Whether events may be missing between the requested position, or the beginning, and the
+    /// first event. The server may have forgotten them. Or they are of a kind that the client's
+    /// version does not know.
+    pub is_cut: bool,
+}
+
+/// A grant or a waiting claim.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub enum Claim {
+    /// A grant with this fence.
+    Grant(Fence),
+    /// A waiting claim with this ticket.
+    Ticket(TicketId),
+}
+
+/// An event without its texts.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct EventHeader {
+    pub(crate) id: EventId,
+    stamp: ClusterTime,
+    kind: LockEventKind,
+    claim: Claim,
+    mode: Mode,
+    delay_ms: u16,
+    /// The position of its texts: the page, and the offset in it.
+    page: usize,
+    offset: usize,
+    /// The lengths of the key, the holder, the operator's name and the reason.
+    lens: [u16; 4],
+}
+
+/// The events of one zone. Adding one allocates memory only when it starts a new page.
+#[derive(Debug, Default)]
+pub(crate) struct ZoneEventLog {
+    headers: VecDeque<EventHeader>,
+    /// The texts, in the same order.
+    pages: VecDeque<Vec<u8>>,
+    first_page: usize,
+    last_evicted: EventId,
+    /// The number of recorded events, including forgotten ones.
+    recorded: u64,
+    visits: VisitCounter,
+}
+
+/// The events of all zones. The zones have equal shares of the room, so none makes another one
+/// forget.
+#[derive(Debug, Default)]
+pub(in crate::machine) struct ZoneEventLogs {
+    by_zone: BTreeMap<ZoneId, ZoneEventLog>,
+    /// Events up to here are unknown.
+    since: EventId,
+    /// The operators who ended sessions, with their reasons, while such a session has locks left to
+    /// remove.
+    killed: BTreeMap<SessionId, Cause>,
+    /// The number of recorded events in all zones.
+    recorded: u64,
+}
+
+impl EventHeader {
+    pub(crate) fn text_len(&self) -> usize {
+        self.lens.iter().map(|len| usize::from(*len)).sum()
+    }
+}
+
+impl ZoneEventLogs {
+    /// An empty record for a machine that was restored at this slot.
+    pub(in crate::machine) const fn starting_at(slot: Slot) -> Self {
+        Self {
+            by_zone: BTreeMap::new(),
+            killed: BTreeMap::new(),
+            since: EventId::end_of(slot),
+            recorded: 0,
+        }
+    }
+
+    pub(in crate::machine) fn event_visit_count(&self) -> u64 {
+        let read = self.by_zone.values().map(|history| history.visits.get());
+        self.recorded + read.sum::<u64>()
+    }
+
+    /// Limits a zone to its share of the room. That is at least two pages, so that not everything
+    /// is forgotten at once.
+    fn trim(&mut self, zone: ZoneId, most: usize) {
+        let parts = self.by_zone.len().max(1);
+        let pages = HISTORY_BYTES_MAX / HISTORY_PAGE_BYTES / parts;
+        if let Some(history) = self.by_zone.get_mut(&zone) {
+            history.trim((most / parts).max(1), pages.max(2));
+        }
+    }
+}
+
+impl ZoneEventLog {
+    pub(crate) const fn last_evicted_event(&self) -> EventId {
+        self.last_evicted
+    }
+
+    pub(crate) fn events_after(
+        &self,
+        moment: EventId,
+    ) -> impl DoubleEndedIterator<Item = &EventHeader> {
+        let first = self.headers.partition_point(|head| head.id <= moment);
+        self.headers.range(first..)
+    }
+
+    /// The average time between the last grants of a lock, and the time of the latest one. It
+    /// checks at most `scan_max` events.
+    pub(crate) fn average_grant_interval(
+        &self,
+        key: &[u8],
+        scan_max: usize,
+    ) -> Option<(Duration, ClusterTime)> {
+        let last = self.headers.iter().rev().take(scan_max);
+        let last = last.inspect(|_| self.visits.add(1));
+        let granted = last
+            .filter(|head| head.kind == LockEventKind::Granted && self.event_lock_key(head) == key);
+        let mut granted = granted.map(|head| head.stamp).take(PACE_GRANTS);
+        let newest = granted.next()?;
+        let (mut count, mut oldest) = (0, newest);
+        for stamp in granted {
+            (count, oldest) = (count + 1, stamp);
+        }
+        // Readers that got the lock together give no information.
+        (newest > oldest).then(|| (newest.since(oldest) / count, newest))
+    }
+
+    /// The key of an event's lock, in canonical bytes.
+    pub(crate) fn event_lock_key(&self, head: &EventHeader) -> &[u8] {
+        let [key, ..] = self.event_texts(head);
+        key
+    }
+
+    fn event_texts(&self, head: &EventHeader) -> [&[u8]; 4] {
+        self.visits.add(1);
+        let page = self.pages.get(head.page.wrapping_sub(self.first_page));
+        let mut rest = page.and_then(|page| page.get(head.offset..)).unwrap_or(&[]);
+        head.lens.map(|len| {
+            let (text, behind) = rest.split_at_checked(len.into()).unwrap_or((&[], &[]));
+            rest = behind;
+            text
+        })
+    }
+
+    /// An event with its texts.
+    pub(crate) fn to_event(&self, head: &EventHeader) -> LockEvent {
+        let [key, holder, by, reason] = self.event_texts(head);
+        let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
+        LockEvent {
+            moment: head.id,
+            stamp: head.stamp,
+            key: Key::copied(key),
+            what: head.kind,
+            claim: head.claim,
+            mode: head.mode,
+            delay_ms: head.delay_ms.into(),
+            holder: Bytes::copy_from_slice(holder),
+            cause: (!reason.is_empty()).then(|| Cause {
+                by: text(by),
+                reason: text(reason),
+            }),
+        }
+    }
+
+    /// Adds the event of a claim for one of its locks.
+    fn push(&mut self, event: &ClaimEvent<'_>, key: &[u8], mode: Mode, machine: &Machine) {
+        let cause = event.cause;
+        let (by, reason) = cause.map_or(("", ""), |cause| (&cause.by, &cause.reason));
+        let texts = [key, event.holder, by.as_bytes(), reason.as_bytes()];
+        self.recorded += 1;
+        let last = self
+            .headers
+            .back()
+            .map_or(self.last_evicted, |head| head.id);
+        let slot = machine.applied.next();
+        let number = if last.slot == slot {
+            last.number + 1
+        } else {
+            1
+        };
+        let len: usize = texts.iter().map(|text| text.len()).sum();
+        let fits = |page: &Vec<u8>| page.len() + len <= HISTORY_PAGE_BYTES;
+        if !self.pages.back().is_some_and(fits) {
+            // Only the first page grows, since most zones have few events.
+            let capacity = self.pages.back().map_or(0, |_| HISTORY_PAGE_BYTES);
+            self.pages.push_back(Vec::with_capacity(capacity));
+        }
+        let page = self.first_page + self.pages.len() - 1;
+        let mut at = 0;
+        if let Some(text) = self.pages.back_mut() {
+            at = text.len();
+            texts.iter().for_each(|bytes| text.extend_from_slice(bytes));
+        }
+        self.headers.push_back(EventHeader {
+            id: EventId { slot, number },
+            stamp: machine.stamp,
+            kind: event.kind,
+            claim: event.claim,
+            mode,
+            delay_ms: event.delay_ms,
+            page,
+            offset: at,
+            lens: texts.map(|text| u16::try_from(text.len()).unwrap_or_default()),
+        });
+    }
+
+    /// Forgets the oldest events beyond `most`, and those whose texts exceed `pages`.
+    fn trim(&mut self, most: usize, pages: usize) {
+        while self.headers.len() > most || self.pages.len() > pages {
+            let Some(head) = self.headers.pop_front() else {
+                return;
+            };
+            self.last_evicted = head.id;
+            let first = self.headers.front().map_or(head.page, |head| head.page);
+            self.pages.drain(..first - self.first_page);
+            self.first_page = first;
+        }
+    }
+}
+
+/// An event of a claim, which is the same for each of its locks.
+struct ClaimEvent<'a> {
+    kind: LockEventKind,
+    claim: Claim,
+    delay_ms: u16,
+    holder: &'a [u8],
+    cause: Option<&'a Cause>,
+}
+
+impl Machine {
+    /// Records an event for all locks of a grant.
+    pub(in crate::machine) fn record_grant_event(
+        &mut self,
+        at: Ref<Grant>,
+        kind: LockEventKind,
+        cause: Option<&Cause>,
+    ) {
+        self.record_grant_event_filtered(at, kind, cause, |_| true);
+        self.record_hold_time(at, kind);
+    }
+
+    /// Records an event for some locks of a grant.
+    pub(in crate::machine) fn record_grant_event_filtered(
+        &mut self,
+        at: Ref<Grant>,
+        kind: LockEventKind,
+        cause: Option<&Cause>,
+        which: impl Fn(Ref<Lock>) -> bool,
+    ) {
+        let zone = self.grants.at(at).zone;
+        self.append_to_zone_event_log(zone, |machine, history| {
+            let grant = machine.grants.at(at);
+            let is_lost = matches!(
+                kind,
+                LockEventKind::Expired | LockEventKind::Forced | LockEventKind::Killed
+            );
+            let event = ClaimEvent {
+                kind,
+                claim: Claim::Grant(grant.fence),
+                delay_ms: if is_lost { grant.delay_ms } else { 0 },
+                holder: machine.holder_name(grant),
+                cause,
+            };
+            let holds = machine.grants.holds_of(grant).map(|(_, hold)| hold);
+            for hold in holds.filter(|hold| which(hold.lock)) {
+                let lock = machine.locks.at(hold.lock);
+                // An event for each limit would take most of a claim's time, and of the history.
+                if !is_limit_counter(&lock.key) {
+                    let mode = machine.locks.mode_of(lock, hold.packed_mode);
+                    history.push(&event, &lock.key, mode, machine);
+                }
+            }
+        });
+    }
+
+    /// Records which operator ended a session, for the events of its locks.
+    pub(in crate::machine) fn record_session_kill_cause(
+        &mut self,
+        session: SessionId,
+        cause: &Cause,
+    ) {
+        self.event_logs.killed.insert(session, cause.clone());
+    }
+
+    /// Forgets that operator, because the session has no locks left.
+    pub(in crate::machine) fn remove_session_kill_cause(&mut self, session: SessionId) {
+        self.event_logs.killed.remove(&session);
+    }
+
+    /// The operator who ended the session of a grant, with the reason, if this server applied that
+    /// command.
+    pub(in crate::machine) fn session_kill_cause(&self, grant: &Grant) -> Option<Cause> {
+        let session = self.sessions.at(grant.session()?);
+        self.event_logs.killed.get(&session.id).cloned()
+    }
+
+    pub(in crate::machine) fn record_metadata_write_event(
+        &mut self,
+        command: &Command,
+        write: &Write,
+    ) {
+        self.append_to_zone_event_log(command.zone, |machine, history| {
+            let grant = write
+                .fence
+                .and_then(|fence| machine.grant_by_fence(command.zone, fence));
+            let holder = grant.map(|at| machine.holder_name(machine.grants.at(at)));
+            let event = ClaimEvent {
+                kind: LockEventKind::Written,
+                claim: Claim::Grant(write.fence.unwrap_or_default()),
+                delay_ms: 0,
+                holder: holder.unwrap_or(&command.principal),
+                cause: None,
+            };
+            history.push(&event, write.key.as_bytes(), Mode::Null, machine);
+        });
+    }
+
+    /// Records an event for all locks of a waiting claim.
+    pub(in crate::machine) fn record_ticket_event(&mut self, at: Ref<Ticket>, kind: LockEventKind) {
+        self.record_ticket_event_filtered(at, kind, |_| true);
+    }
+
+    /// Records an event for some locks of a waiting claim.
+    pub(in crate::machine) fn record_ticket_event_filtered(
+        &mut self,
+        at: Ref<Ticket>,
+        kind: LockEventKind,
+        which: impl Fn(Ref<Lock>) -> bool,
+    ) {
+        let zone = self.tickets.at(at).zone;
+        self.append_to_zone_event_log(zone, |machine, history| {
+            let ticket = machine.tickets.at(at);
+            let event = ClaimEvent {
+                kind,
+                claim: Claim::Ticket(ticket.id),
+                delay_ms: 0,
+                holder: machine.waiter_name(ticket),
+                cause: None,
+            };
+            if let Some(requested) = ticket
+                .requested_locks()
+                .filter(|requested| requested.indirect().is_some())
+            {
+                for part in requested.iter() {
+                    history.push(&event, part.key.as_bytes(), part.mode, machine);
+                }
+                return;
+            }
+            let claimed = machine.claimed_locks(ticket);
+            for claimed in claimed.filter(|claimed| which(claimed.lock)) {
+                let lock = machine.locks.at(claimed.lock);
+                let mode = machine.locks.mode_of(lock, claimed.packed_mode);
+                history.push(&event, &lock.key, mode, machine);
+            }
+        });
+    }
+
+    fn append_to_zone_event_log(
+        &mut self,
+        zone: ZoneId,
+        append: impl FnOnce(&Self, &mut ZoneEventLog),
+    ) {
+        let mut histories = core::mem::take(&mut self.event_logs);
+        let (forgotten, zones) = (histories.since, histories.by_zone.len());
+        // This is the final size, plus one claim. Growing in the middle of an entry would take
+        // milliseconds.
+        let capacity = self.limits.history / (zones + 1) + CLAIM_KEYS_MAX;
+        let begin = || ZoneEventLog {
+            headers: VecDeque::with_capacity(capacity),
+            last_evicted: forgotten,
+            ..ZoneEventLog::default()
+        };
+        let history = histories.by_zone.entry(zone).or_insert_with(begin);
+        let before = history.recorded;
+        append(self, history);
+        histories.recorded += history.recorded - before;
+        if histories.by_zone.len() > zones {
+            // With another zone, each one has a smaller share.
+            for zone in histories.by_zone.keys().copied().collect::<Vec<ZoneId>>() {
+                histories.trim(zone, self.limits.history);
+            }
+        } else {
+            histories.trim(zone, self.limits.history);
+        }
+        self.event_logs = histories;
+    }
+
+    /// How many events of locks were recorded since this server began to apply the log.
+    pub const fn recorded_event_count(&self) -> u64 {
+        self.event_logs.recorded
+    }
+
+    /// The events of a zone. `None` if there were none, as far as is known.
+    pub(crate) fn zone_event_log(&self, zone: ZoneId) -> Option<&ZoneEventLog> {
+        self.event_logs.by_zone.get(&zone)
+    }
+
+    /// Whether a zone has events after a position, or may have had.
+    pub(crate) fn has_lock_events_after(&self, zone: ZoneId, moment: EventId) -> bool {
+        let history = self.zone_event_log(zone);
+        let last = history.map(|it| it.headers.back().map_or(it.last_evicted, |head| head.id));
+        last.unwrap_or(self.event_logs.since) > moment
+    }
+
+    pub(crate) fn zone_event_logs(&self) -> impl Iterator<Item = (ZoneId, &ZoneEventLog)> {
+        let all = self.event_logs.by_zone.iter();
+        all.map(|(zone, history)| (*zone, history))
+    }
+}

@@ -1,0 +1,131 @@
+//! Shows which claims wait for which others, for people who want to find the cause of a wait.
+//!
+//! The whole list is made at one position of the log. If each lock were read separately, the
+//! answers could show a cycle that never existed.
+
+use super::lock_events::Claim;
+use super::sessions::WaitingView;
+use crate::base::ids::{SessionId, TicketId, ZoneId};
+use crate::base::limits::{BLOCKERS_SHOWN_MAX, BLOCKERS_SOUGHT_MAX};
+use crate::base::time::ClusterTime;
+use crate::collections::record_table::Ref;
+use crate::machine::Machine;
+use crate::machine::lock::grant::ClaimedLock;
+use crate::machine::store::records::{QueueEntry, Ticket};
+use crate::protocol::answer::LimitFull;
+use crate::protocol::key::{Key, LIMIT_NAME, is_limit_counter, reserved_pair_text};
+use alloc::vec::Vec;
+use bytes::Bytes;
+
+/// A waiting claim and what it waits for.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct BlockedView {
+    /// The waiting claim.
+    pub claim: WaitingView,
+    /// The session that waits, if any.
+    pub session: Option<SessionId>,
+    /// The claims that block it; at most `BLOCKERS_SHOWN_MAX`. Empty while its locks are offered to
+    /// it.
+    pub by: Vec<BlockerView>,
+    /// The limit for which it waits, if any.
+    pub limit: Option<LimitFull>,
+}
+
+/// A claim that keeps another one from a lock, because it holds the lock or will get it first.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct BlockerView {
+    /// The lock's key.
+    pub key: Key,
+    /// The name of its holder or client, for people.
+    pub holder: Bytes,
+    /// The session of the blocking claim, if any.
+    pub session: Option<SessionId>,
+    /// The grant that holds the lock. If the lock is free, the ticket just before the waiting one.
+    pub claim: Claim,
+}
+
+impl Machine {
+    /// Returns a waiting claim and the claims that block it, with times counted from `now`.
+    pub(crate) fn blocked_view(
+        &self,
+        zone: ZoneId,
+        id: TicketId,
+        now: ClusterTime,
+    ) -> Option<BlockedView> {
+        let ticket = self.tickets.get(zone, &id)?;
+        Some(BlockedView {
+            claim: self.waiting_view(zone, id, now)?,
+            session: self.ticket_session_id(ticket),
+            by: self.ticket_blockers(ticket),
+            limit: self.blocking_limit(ticket),
+        })
+    }
+
+    fn blocking_limit(&self, ticket: &Ticket) -> Option<LimitFull> {
+        let at = self.claimed_locks(ticket).next()?.lock;
+        let key =
+            Some(&self.locks.at(at).key).filter(|key| is_limit_counter(key) && !ticket.offered)?;
+        let limit = self.find_limit(ticket.zone, reserved_pair_text(key, LIMIT_NAME))?;
+        Some(LimitFull {
+            counter: Key::copied(key),
+            max: limit.capacity(),
+            used: self.locks.permits_taken(at),
+        })
+    }
+
+    fn ticket_blockers(&self, ticket: &Ticket) -> Vec<BlockerView> {
+        if ticket.offered {
+            return Vec::new();
+        }
+        let entries = self.queues.entries_of(ticket);
+        let by = entries.flat_map(|(at, entry)| self.queue_entry_blockers(ticket, at, entry));
+        by.take(BLOCKERS_SHOWN_MAX).collect()
+    }
+
+    /// The claims that keep this one from one of its locks.
+    fn queue_entry_blockers(
+        &self,
+        ticket: &Ticket,
+        at: Ref<QueueEntry>,
+        entry: &QueueEntry,
+    ) -> Vec<BlockerView> {
+        let claimed = ClaimedLock {
+            lock: self.queues.at(entry.queue).lock,
+            packed_mode: entry.packed_mode,
+            held_mode: entry.held_mode,
+        };
+        if self.can_take_lock_now(ticket.queue_key(), claimed) {
+            return Vec::new();
+        }
+        let lock = self.locks.at(claimed.lock);
+        let holders = self.grants.holders(lock).take(BLOCKERS_SOUGHT_MAX);
+        let others = holders.filter(|(grant, hold)| {
+            Some(hold.grant) != ticket.converted_grant() && self.is_grant_alive(grant)
+        });
+        let others = others.map(|(grant, _)| BlockerView {
+            key: Key::copied(&lock.key),
+            holder: Bytes::copy_from_slice(self.holder_name(grant)),
+            session: grant.session().map(|at| self.sessions.at(at).id),
+            claim: Claim::Grant(grant.fence),
+        });
+        let mut by: Vec<_> = others.take(BLOCKERS_SHOWN_MAX).collect();
+        if by.is_empty() {
+            // The lock is free, but the claim before this one also waits for other locks.
+            let next = self.queues.previous_entry(at);
+            by.extend(next.map(|next| {
+                let next = self.ticket_of_queue_entry(next);
+                BlockerView {
+                    key: Key::copied(&lock.key),
+                    holder: Bytes::copy_from_slice(self.waiter_name(next)),
+                    session: self.ticket_session_id(next),
+                    claim: Claim::Ticket(next.id),
+                }
+            }));
+        }
+        by
+    }
+
+    fn ticket_session_id(&self, ticket: &Ticket) -> Option<SessionId> {
+        ticket.session().map(|at| self.sessions.at(at).id)
+    }
+}

@@ -1,0 +1,506 @@
+//! Checks callers' requests and their proofs, and turns them into commands, queries or immediate
+//! answers.
+
+use super::Node;
+use super::input::{
+    Admin, ClientRequest, Convert, Proof, Query, Request, Watch, write_signing_text,
+};
+use super::output::{BadProofTarget, Failure, OperatorEvent, Reply};
+use super::pending_commands::{ProposedCommand, ReplyTo};
+use super::rights::RateLimit;
+use crate::base::feature_level::Level;
+use crate::base::ids::{Tag, TraceId, ZoneId};
+use crate::base::limits::REQUEST_TIMEOUT;
+use crate::base::time::{ClusterTime, HostTime};
+use crate::base::token::SignedAction;
+use crate::collections::fair_queue::Lane;
+use crate::config::{Identity, Principal};
+use crate::protocol::command::{self, Command, Operation, RetryIdentity, Validity};
+use crate::protocol::log_codec;
+use crate::protocol::schema::schema;
+use crate::protocol::session_name::canonicalize;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use bytes::Bytes;
+use deadlines::Deadline;
+
+pub(super) mod deadlines;
+pub(super) mod leader_loss;
+pub(super) mod rate_limiter;
+pub(super) mod readiness;
+pub(super) mod token_authority;
+
+const NOT_EXPLAINED: &str = "only a request that changes something can be explained";
+
+impl Node {
+    pub(super) fn on_request(&mut self, tag: Tag, request: Box<Request>) {
+        let zone = request.zone;
+        let copy = self.is_sole_voter_starting().then(|| request.clone());
+        let before = self.out.len();
+        match (self.admit_request(tag, request), copy) {
+            (Ok(()), _) => {}
+            (Err(RejectReason::Failed(Failure::NoQuorum)), Some(mut request)) => {
+                self.out.truncate(before); // the audit log gets the second attempt
+                request.timing.arrived = Some(self.arrival_time(&request));
+                self.defer_early_request(tag, request);
+            }
+            (Err(stop), _) => self.reject_request(tag, zone, stop),
+        }
+    }
+
+    /// Whether the cluster has one voter, and this server has applied no new entry since its start. It
+    /// does not know the level and the users yet, but will soon, and no other server knows them earlier.
+    fn is_sole_voter_starting(&self) -> bool {
+        self.config.quorum() == 1 && self.machine.applied() <= self.readiness.decided_slot_at_boot()
+    }
+
+    fn admit_request(&mut self, tag: Tag, request: Box<Request>) -> Result<(), RejectReason> {
+        self.check_request_age(&request)?;
+        let deadline = self.request_deadline(&request);
+        let user = if deadline == Deadline::MISSED {
+            self.authorize_unlogged(&request)?
+        } else {
+            self.authorize(&request)?
+        };
+        if deadline == Deadline::MISSED && self.has_recent_entry() {
+            return Err(self.too_late_failure().into());
+        }
+        // After the rights, so that a stranger cannot make the server check signatures.
+        if request.has_bad_signature() {
+            return Err(Failure::BadProof.into());
+        }
+        if let ClientRequest::Explain {
+            ask: inner,
+            is_stale,
+        } = request.ask
+        {
+            let inner = *inner;
+            self.dry_run_request(
+                tag,
+                (
+                    Request {
+                        ask: inner,
+                        ..*request
+                    },
+                    user,
+                ),
+                is_stale,
+            )
+        } else {
+            self.route_request(tag, (request, user), deadline)
+        }
+    }
+
+    /// Checks the rights of a request, but writes only a refusal to the audit log.
+    fn authorize_unlogged(&mut self, request: &Request) -> Result<Bytes, RejectReason> {
+        let before = self.out.len();
+        let user = self.authorize(request)?;
+        self.out.truncate(before);
+        Ok(user)
+    }
+
+    /// Answers a request that is not proposed.
+    fn reject_request(&mut self, tag: Tag, zone: ZoneId, stop: RejectReason) {
+        let reply = match stop {
+            RejectReason::Failed(failure) => Reply::Failed(failure),
+            RejectReason::Answered(reply) => *reply,
+            RejectReason::UnappliedId(request) => {
+                return self.defer_unapplied_id_reply(tag, request);
+            }
+            RejectReason::Unchecked(request) => return self.queue_for_session_check(tag, request),
+            RejectReason::BadProof(of) => {
+                self.report_bad_proof(zone, of);
+                Reply::Failed(Failure::BadProof)
+            }
+        };
+        self.reply(tag, reply);
+    }
+
+    fn route_request(
+        &mut self,
+        tag: Tag,
+        (request, user): (Box<Request>, Bytes),
+        deadline: Deadline,
+    ) -> Result<(), RejectReason> {
+        let (arrived, lane) = (self.arrival_time(&request), request.lane());
+        let Request {
+            zone,
+            ask: client_request,
+            ..
+        } = &*request;
+        let zone = *zone;
+        if let ClientRequest::Admin(Admin::HandOver { to }) = client_request {
+            self.replica
+                .on_hand_over_request(self.now, *to, &mut self.effects);
+        }
+        let rates = if deadline == Deadline::MISSED {
+            Vec::new() // its retry counts
+        } else {
+            self.rate_limits_for(
+                &user,
+                (zone, user_scoped_client(&user, request.client)),
+                client_request,
+            )
+        };
+        self.attach_session_early(zone, tag, client_request);
+        let identity = request.identity();
+        let by = (&identity, zone);
+        let to_check = request.depends_on_rights().then(|| request.clone());
+        match self.plan_request(by, request.ask)? {
+            RequestPlan::Propose(operation) => {
+                let caller = ReplyTo {
+                    tag: Some(tag),
+                    zone,
+                    lane,
+                    client: user_scoped_client(&user, request.client),
+                    identity,
+                    recheck: to_check,
+                    deadline,
+                    follows: request.timing.follows,
+                    is_request: true,
+                    converts: matches!(operation, Operation::Convert(_)),
+                    returns: false,
+                    trace: request.trace,
+                };
+                self.propose_request(caller, user, (operation, rates), arrived)?;
+            }
+            RequestPlan::Read(query) => self.begin_linearizable_read(tag, by, query)?,
+            RequestPlan::StaleRead(query) => self.serve_query(tag, by, query, self.machine.stamp()),
+            RequestPlan::Watch(watch) => self.begin_watch(tag, by, watch)?,
+            RequestPlan::Reply(reply) => self.reply(tag, reply),
+        }
+        Ok(())
+    }
+
+    /// Plans a request as usual, but queries the result that it would have instead of proposing it.
+    fn dry_run_request(
+        &mut self,
+        tag: Tag,
+        (request, user): (Request, Bytes),
+        is_stale: bool,
+    ) -> Result<(), RejectReason> {
+        let zone = request.zone;
+        let identity = request.identity();
+        let by = (&identity, zone);
+        let RequestPlan::Propose(operation) = self.plan_request(by, request.ask)? else {
+            return Err(Failure::Invalid(NOT_EXPLAINED).into());
+        };
+        let client = user_scoped_client(&user, request.client);
+        let command = self.build_command(zone, (user, client), operation)?;
+        let query = Query::Explain(Box::new(command));
+        if is_stale {
+            self.serve_query(tag, by, query, self.machine.stamp());
+        } else {
+            self.begin_linearizable_read(tag, by, query)?;
+        }
+        Ok(())
+    }
+
+    /// The command for a caller's request, as the log would have it. Before it is proposed, it gets
+    /// its own `command_id`.
+    fn build_command(
+        &self,
+        zone: ZoneId,
+        (principal, client): (Bytes, RetryIdentity),
+        operation: Operation,
+    ) -> Result<Command, Failure> {
+        let command = Command {
+            zone,
+            principal,
+            client,
+            command_id: self.pending.last_command_id(),
+            validity: Validity::ALWAYS,
+            operation,
+        };
+        command.check().map_err(Failure::Invalid)?;
+        Ok(command)
+    }
+
+    /// Decides how to handle `request`. Proofs are checked here, before anything is proposed. So the
+    /// log gets no invalid commands, and applying an entry only compares values (rule 24).
+    pub(super) fn plan_request(
+        &self,
+        (identity, zone): (&Identity, ZoneId),
+        mut request: ClientRequest,
+    ) -> Result<RequestPlan, RejectReason> {
+        if let ClientRequest::OpenSession { identifier, .. } = &mut request {
+            *identifier = canonicalize(identifier);
+        }
+        self.check_accepts_request(&request)?;
+        if let Some((proof, act)) = request.proof() {
+            self.check_grant_proof(zone, proof, act)?;
+        }
+        let operation = schema!(to_operation [match request] {
+            ClientRequest::Acquire(acquire) => Operation::Acquire(acquire),
+            ClientRequest::Convert(convert) => {
+                let said = convert.bound.is_some().then(|| convert.said());
+                let act = SignedAction::Convert(said.as_deref().unwrap_or_default());
+                self.check_grant_proof(zone, &convert.proof(), act)?;
+                let Convert { fence, parts, wait_ms, .. } = convert;
+                Operation::Convert(command::Convert { fence, parts, wait_ms })
+            }
+            ClientRequest::ReportFailure { proof: Proof { key, fence, .. }, exit_status, reason } => {
+                match self.machine.level() >= Level::SENDER_TIME {
+                    true => Operation::ReportFailure { key, fence, exit_status, reason },
+                    false => Operation::FailAttempt { key, fence },
+                }
+            }
+            ClientRequest::Force(force) => Operation::Force(force),
+            ClientRequest::Kill(kill) => Operation::Kill(kill),
+            ClientRequest::Write { write, proof } => {
+                if let Some(proof) = &proof {
+                    let said = proof.bound.is_some().then(|| write_signing_text(&write));
+                    self.check_grant_proof(zone, proof, SignedAction::Write(said.as_deref().unwrap_or_default()))?;
+                }
+                let fence = proof.map(|proof| proof.fence);
+                Operation::Write(command::Write { fence, ..*write })
+            }
+            ClientRequest::Admin(Admin::Configure(configure)) => Operation::Configure(configure),
+            ClientRequest::Admin(Admin::Unheard(unheard)) => Operation::Unheard(unheard),
+            ClientRequest::Resume { session, secret } => {
+                let is_right = self.tokens.is_valid_session_secret(zone, session, &secret);
+                let resumed = is_right.then_some(RequestPlan::Reply(Reply::Resumed));
+                return resumed.ok_or(RejectReason::BadProof(BadProofTarget::Session(session)));
+            }
+            ClientRequest::Read(query) => return Ok(RequestPlan::Read(query)),
+            ClientRequest::Watch(watch) => return Ok(RequestPlan::Watch(watch)),
+            ClientRequest::Explain { .. } => return Err(Failure::Invalid(NOT_EXPLAINED).into()),
+            ClientRequest::Stale(query) => return Ok(RequestPlan::StaleRead(query)),
+            ClientRequest::Servers | ClientRequest::Admin(Admin::HandOver { .. }) => {
+                return Ok(RequestPlan::Reply(self.server_list_reply()));
+            }
+            ClientRequest::Me => return Ok(RequestPlan::Reply(self.whoami_reply(identity))),
+            ClientRequest::Elsewhere { ask: request, .. } => return self.plan_for_unknown_zone(identity, request.inner()),
+        });
+        self.check_cluster_level(operation.required_level())?;
+        Ok(RequestPlan::Propose(operation))
+    }
+
+    /// The answer to a request for a zone that does not exist. A request that needs no rule gets
+    /// the same answer as in an existing zone.
+    fn plan_for_unknown_zone(
+        &self,
+        identity: &Identity,
+        request: &ClientRequest,
+    ) -> Result<RequestPlan, RejectReason> {
+        let is_proof = request.gives_back().is_some()
+            || matches!(
+                request,
+                ClientRequest::Resume { .. }
+                    | ClientRequest::CloseSession { .. }
+                    | ClientRequest::Read(Query::SessionContents { .. })
+            );
+        if *request == ClientRequest::Me {
+            Ok(RequestPlan::Reply(self.whoami_reply(identity)))
+        } else if *request == ClientRequest::Servers {
+            Ok(RequestPlan::Reply(self.server_list_reply()))
+        } else if is_proof {
+            Err(Failure::BadProof.into())
+        } else {
+            Err(Failure::NoSuchZone.into())
+        }
+    }
+
+    /// Whether this server accepts such a request at the moment, as far as it can tell without
+    /// looking at locks.
+    fn check_accepts_request(&self, request: &ClientRequest) -> Result<(), Failure> {
+        if let Some(reason) = self.not_ready_reason()
+            && reason.refuses(request)
+        {
+            return Err(Failure::NotReady(reason));
+        }
+        if self.lacks_disk_space_for(request) {
+            return Err(Failure::DiskFull);
+        }
+        Ok(())
+    }
+
+    fn check_grant_proof(
+        &self,
+        zone: ZoneId,
+        proof: &Proof,
+        act: SignedAction<'_>,
+    ) -> Result<(), RejectReason> {
+        if self.tokens.is_valid_proof(zone, proof, act) {
+            Ok(())
+        } else {
+            let (key, fence) = (proof.key.clone(), proof.fence);
+            Err(RejectReason::BadProof(BadProofTarget::Grant { key, fence }))
+        }
+    }
+
+    /// Reports a wrong proof to the operator. Further ones are reported at most once per second.
+    pub(super) fn report_bad_proof(&mut self, zone: ZoneId, of: BadProofTarget) {
+        if let Some(times) = self.bad_proof_alarms.record_and_take_count(zone, self.now) {
+            self.report_operator_event(OperatorEvent::WrongProof { of, times });
+        }
+    }
+
+    fn server_list_reply(&self) -> Reply {
+        let members = self.config.members().iter();
+        Reply::Servers {
+            nodes: members.map(|member| member.node).collect(),
+            leader: self.replica.leader(),
+            applied: self.machine.applied(),
+            digest: self.machine.digest(),
+        }
+    }
+
+    fn propose_request(
+        &mut self,
+        caller: ReplyTo,
+        user: Bytes,
+        (operation, rates): (Operation, Vec<RateLimit>),
+        arrived: HostTime,
+    ) -> Result<(), Failure> {
+        self.check_leader_available()?;
+        let queues = &self.limits.queues;
+        if !self.pending.has_capacity(caller.lane, &operation, queues) {
+            let leader = self.replica.leader();
+            return Err(leader.map_or(Failure::NoQuorum, |_| Failure::Busy));
+        }
+        let command = self.build_command(caller.zone, (user, caller.client), operation)?;
+        self.consume_rate_limits(caller.zone, rates)?;
+        self.propose_with_deadline(command, caller, arrived);
+        Ok(())
+    }
+
+    /// Proposes a request that arrived at `born`. It takes effect before the caller gives up, or
+    /// never.
+    fn propose_with_deadline(&mut self, mut command: Command, caller: ReplyTo, born: HostTime) {
+        command.command_id = self.pending.next_command_id();
+        command.validity = self.command_validity(&command, &caller, born);
+        let proposal = self.pending.add(&command, caller, born, self.now);
+        self.replica.propose([proposal]);
+    }
+
+    fn command_validity(&self, command: &Command, caller: &ReplyTo, born: HostTime) -> Validity {
+        if self.machine.level() < Level::IN_TIME {
+            return Validity::ALWAYS;
+        }
+        let agreed = self.agreed_time();
+        let left = REQUEST_TIMEOUT.saturating_sub(self.now.since(born));
+        let renews = matches!(command.operation, Operation::Renew { .. });
+        let counts_renewals = self.machine.level() >= Level::SENDER_TIME;
+        let known = self.machine.shared_config().version().change;
+        Validity {
+            until: agreed.plus(left).min(caller.deadline.time()),
+            // No lease has this end, so the earlier rules never shorten one.
+            follows: (renews && !counts_renewals).then_some(ClusterTime::ZERO),
+            renewal: caller.follows.filter(|_| renews && counts_renewals),
+            checked_config: caller.recheck.is_some().then_some(known),
+            checked_fence: self.rights_checked_fence(command),
+        }
+    }
+
+    /// Handles a command that reached the log too late and changed nothing. Its caller is still
+    /// connected, so it is proposed again if there is time, and if the caller still has the right.
+    pub(super) fn repropose_late_command(&mut self, tag: Tag, waiting: &ProposedCommand) {
+        let (caller, born) = (&waiting.caller, waiting.arrived_at);
+        let request = caller.recheck.as_ref();
+        let checked = request.map(|request| self.recheck_request(request));
+        let is_in_time = self.now.since(born) < REQUEST_TIMEOUT;
+        match (checked, log_codec::decode(&waiting.command)) {
+            (Some(Err(stop)), _) => self.reject_request(tag, caller.zone, stop),
+            _ if caller.deadline.time() < self.machine.stamp() => {
+                self.reject_request(tag, caller.zone, self.too_late_failure().into());
+            }
+            (_, Ok(command)) if is_in_time => {
+                self.propose_with_deadline(command, caller.clone(), born);
+            }
+            _ => self.reject_request(tag, caller.zone, Failure::NoQuorum.into()),
+        }
+    }
+
+    /// Checks a request as if it were new, but writes only a refusal to the audit log.
+    fn recheck_request(&mut self, request: &Request) -> Result<(), RejectReason> {
+        self.authorize_unlogged(request)?;
+        // `authorize` passes what `plan_request` refuses.
+        let by = (&request.identity(), request.zone);
+        self.plan_request(by, request.ask.clone()).map(drop)
+    }
+
+    /// Proposes a command of this server's own, for example for a caller that disconnected. No
+    /// caller waits for the answer, but the command is repeated until there is one.
+    pub(super) fn propose_internal(&mut self, zone: ZoneId, operation: Operation) {
+        let command_id = self.pending.next_command_id();
+        let command = Command {
+            zone,
+            principal: Bytes::new(),
+            client: RetryIdentity::None,
+            command_id,
+            validity: Validity::ALWAYS,
+            operation,
+        };
+        let caller = ReplyTo {
+            tag: None,
+            zone,
+            lane: Lane::new(zone, false),
+            client: RetryIdentity::None,
+            identity: Identity {
+                principal: Principal::Itself,
+                on_behalf_of: None,
+            },
+            recheck: None,
+            deadline: Deadline::NONE,
+            follows: None,
+            is_request: false,
+            converts: false,
+            returns: false,
+            trace: TraceId::default(),
+        };
+        let proposal = self.pending.add(&command, caller, self.now, self.now);
+        self.replica.propose([proposal]);
+    }
+
+    fn begin_linearizable_read(
+        &mut self,
+        tag: Tag,
+        (identity, zone): (&Identity, ZoneId),
+        query: Query,
+    ) -> Result<(), Failure> {
+        self.check_leader_available()?;
+        if self.reads.len() >= self.limits.queues.reads {
+            return Err(Failure::Busy);
+        }
+        self.reads
+            .add_query(tag, (identity.clone(), zone), query, self.now);
+        Ok(())
+    }
+}
+
+/// Why a request is not proposed.
+pub(super) enum RejectReason {
+    Failed(Failure),
+    /// The answer is known already.
+    Answered(Box<Reply>),
+    /// The request names a ticket, session or fence that this server does not know yet.
+    UnappliedId(Box<Request>),
+    /// The request needs rights for many locks of a session, which are checked in later rounds.
+    Unchecked(Box<Request>),
+    /// The proof that the caller showed is wrong.
+    BadProof(BadProofTarget),
+}
+
+/// The client as the log knows it. The request keys of different users never collide.
+fn user_scoped_client(user: &[u8], client: RetryIdentity) -> RetryIdentity {
+    match client {
+        RetryIdentity::Key(id) if !user.is_empty() => RetryIdentity::Key(id.of_user(user)),
+        RetryIdentity::Key(_) | RetryIdentity::Session { .. } | RetryIdentity::None => client,
+    }
+}
+
+impl From<Failure> for RejectReason {
+    fn from(failure: Failure) -> Self {
+        Self::Failed(failure)
+    }
+}
+
+pub(super) enum RequestPlan {
+    Propose(Operation),
+    Read(Query),
+    /// Answered from this server's own state.
+    StaleRead(Query),
+    Watch(Watch),
+    Reply(Reply),
+}

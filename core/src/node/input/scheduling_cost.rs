@@ -1,0 +1,38 @@
+//! What a host needs to share a round among requests.
+
+use super::{ClientRequest, Request};
+use crate::collections::fair_queue::Lane;
+
+/// Checking a signature takes as long as this many plain requests.
+const SIGNATURE_COST: usize = 16;
+/// The keys of a claim that take as long as a plain request.
+const KEYS_A_UNIT: usize = 8;
+
+impl Request {
+    /// The lane in which the request waits for the node.
+    pub const fn lane(&self) -> Lane {
+        let is_renewal = matches!(
+            self.ask,
+            ClientRequest::Renew { .. } | ClientRequest::KeepAlive { .. }
+        );
+        Lane::new(self.zone, is_renewal)
+    }
+
+    /// What it takes to check and propose the request. A plain one costs 1. Queries have a budget in
+    /// the node.
+    pub fn cost(&self) -> usize {
+        let request = self.ask.inner();
+        let is_signed = self.claimant.is_some()
+            || request
+                .proof()
+                .is_some_and(|(proof, _)| proof.bound.is_some())
+            || matches!(request, ClientRequest::Convert(convert) if convert.bound.is_some())
+            || matches!(request, ClientRequest::Write { proof: Some(proof), .. } if proof.bound.is_some());
+        let keys = if let ClientRequest::Acquire(acquire) = request {
+            acquire.parts.count()
+        } else {
+            0
+        };
+        1 + keys / KEYS_A_UNIT + usize::from(is_signed) * SIGNATURE_COST
+    }
+}

@@ -1,0 +1,197 @@
+//! Builds the answer to a query, as far as its reader may see.
+
+use super::backlog::ReadyQuery;
+use crate::base::ids::ZoneId;
+use crate::base::limits::PACE_EVENTS_MAX;
+use crate::base::time::ClusterTime;
+use crate::config::{Identity, PermittedLocks};
+use crate::machine::ReadBudget;
+use crate::node::Node;
+use crate::node::input::{Query, Verify};
+use crate::node::output::{Failure, Reply};
+use crate::node::rights::{redact_lock_view, redact_refusal};
+use crate::protocol::answer::Refusal;
+use crate::protocol::command::{Command, Operation};
+use crate::query::{self, DryRun, QueryProgress, QueryReader, SessionContents};
+use alloc::boxed::Box;
+use core::task::{Poll, ready};
+
+/// The work of any slice: its turn, the check of its rights, and a small reply.
+const SLICE_WORK: usize = 32;
+/// The work of copying a large configuration.
+const CONFIG_WORK: usize = 1024;
+/// The work of computing a token.
+const TOKEN_WORK: usize = 16;
+
+impl Node {
+    /// Does one slice of a query.
+    pub(super) fn resume_query(
+        &self,
+        ready: &mut ReadyQuery,
+        budget: &mut ReadBudget,
+    ) -> Poll<Reply> {
+        budget.charge(SLICE_WORK);
+        let (identity, zone) = (&ready.requester.0, ready.requester.1);
+        let sight = match self.visible_locks_for_query((identity, zone), &ready.query) {
+            Ok(sight) => sight,
+            Err(failure) => return Poll::Ready(Reply::Failed(failure)),
+        };
+        // The reader may have lost the right to see what the search has found.
+        let change = self.machine.shared_config().version().change;
+        ready.progress.take_if(|(under, _)| *under != change);
+        let (_, progress) = ready
+            .progress
+            .get_or_insert_with(|| (change, Box::default()));
+        let reader = QueryReader {
+            machine: &self.machine,
+            zone,
+            visible: &sight,
+            now: ready.stamp.max(self.machine.stamp()),
+        };
+        self.answer_query((identity, reader), &ready.query, progress, budget)
+    }
+
+    fn answer_query(
+        &self,
+        (identity, reader): (&Identity, QueryReader<'_>),
+        query: &Query,
+        progress: &mut QueryProgress,
+        budget: &mut ReadBudget,
+    ) -> Poll<Reply> {
+        let (zone, sight) = (reader.zone, reader.visible);
+        let (slot, stamp) = (self.machine.applied(), reader.now);
+        Poll::Ready(match query {
+            Query::Config => self.config_reply(stamp, budget),
+            Query::Snapshot => self.backup_reply(),
+            Query::Inspect { key } => {
+                let mut view = ready!(reader.poll_lock_view(key, progress, budget));
+                budget.charge_row(query::lock_text_bytes(&view));
+                redact_lock_view(&mut view, sight);
+                Reply::Lock { view, slot, stamp }
+            }
+            Query::Verify(verify) => {
+                budget.charge_row(verify.key.as_bytes().len());
+                self.grant_verification_reply((zone, sight), verify, stamp)
+            }
+            Query::Position { ticket } => {
+                budget.charge(PACE_EVENTS_MAX / 4);
+                let position = self.machine.position_view(zone, *ticket, stamp);
+                let position =
+                    position.filter(|_| !self.is_ticket_hidden((identity, zone), *ticket));
+                Reply::Position {
+                    place: position,
+                    slot,
+                    stamp,
+                }
+            }
+            Query::Explain(command) => {
+                ready!(self.dry_run_reply(command, reader, progress, budget))
+            }
+            Query::Sessions(query) => {
+                let page = ready!(reader.poll_session_list(query, progress, budget));
+                Reply::Sessions { page, slot }
+            }
+            Query::SessionContents { session, after } => {
+                let contents =
+                    ready!(reader.poll_session_contents((*session, *after), progress, budget));
+                self.session_contents_reply(contents, budget)
+            }
+            Query::Waiting(query) => {
+                let page = ready!(reader.poll_waiting_claims(query, progress, budget));
+                Reply::Waiting { page, slot }
+            }
+            Query::Limits(query) => {
+                let page = ready!(reader.poll_limit_list(query, progress, budget));
+                Reply::Limits { page, slot, stamp }
+            }
+            Query::Items(query) => {
+                let page = ready!(reader.poll_item_list(query, progress, budget));
+                Reply::Items { page, slot, stamp }
+            }
+            Query::Queues(paging) => {
+                let page = ready!(reader.poll_queue_list(paging, progress, budget));
+                Reply::Queues { page, slot, stamp }
+            }
+            Query::Events(query) => {
+                let page = ready!(reader.poll_lock_events(query, progress, budget));
+                Reply::Events { page, slot, stamp }
+            }
+            Query::List(listing) => {
+                let mut page = ready!(reader.poll_lock_list(listing, progress, budget));
+                for view in &mut page.locks {
+                    redact_lock_view(view, sight);
+                }
+                Reply::Locks { page, slot, stamp }
+            }
+        })
+    }
+
+    fn config_reply(&self, stamp: ClusterTime, budget: &mut ReadBudget) -> Reply {
+        budget.charge(CONFIG_WORK);
+        Reply::Config {
+            shared: self.machine.shared_config().clone(),
+            slot: self.machine.applied(),
+            stamp,
+            used: self.machine.zone_usage(),
+        }
+    }
+
+    fn session_contents_reply(
+        &self,
+        contents: Result<SessionContents, Refusal>,
+        budget: &mut ReadBudget,
+    ) -> Reply {
+        let grants = contents.iter().flat_map(|of| &of.grants);
+        let grants = grants.inspect(|_| budget.charge(TOKEN_WORK));
+        Reply::SessionContents {
+            tokens: grants.map(|grant| self.tokens.grant_token(grant)).collect(),
+            contents,
+            slot: self.machine.applied(),
+        }
+    }
+
+    fn grant_verification_reply(
+        &self,
+        (zone, sight): (ZoneId, &PermittedLocks<'_>),
+        verify: &Verify,
+        stamp: ClusterTime,
+    ) -> Reply {
+        let (key, fence) = (&verify.key, verify.fence);
+        if !self
+            .tokens
+            .is_presented_token_valid(&self.machine, zone, verify)
+        {
+            return Reply::Failed(Failure::BadProof);
+        }
+        let mut verdict = query::verify_fence(&self.machine, zone, key, fence, stamp);
+        if let Some(held) = &mut verdict.held {
+            held.others.retain(|key| sight.contains(key.as_bytes()));
+        }
+        Reply::Verdict {
+            verdict,
+            slot: self.machine.applied(),
+            stamp,
+        }
+    }
+
+    fn dry_run_reply(
+        &self,
+        command: &Command,
+        reader: QueryReader<'_>,
+        progress: &mut QueryProgress,
+        budget: &mut ReadBudget,
+    ) -> Poll<Reply> {
+        if matches!(command.operation, Operation::Configure(_)) {
+            budget.charge(CONFIG_WORK);
+        }
+        let mut outcome = ready!(reader.poll_dry_run(command, progress, budget));
+        if let DryRun::Fail(refusal) = &mut outcome {
+            redact_refusal(refusal, reader.visible);
+        }
+        Poll::Ready(Reply::DryRun {
+            outcome,
+            slot: self.machine.applied(),
+            stamp: reader.now,
+        })
+    }
+}

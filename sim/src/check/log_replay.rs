@@ -1,0 +1,595 @@
+//! What the log means: the chosen entries in order, applied to the checkers' own machine, and all checks that follow from its
+//! answers.
+
+mod allowed_effects;
+mod claim_matching;
+mod closed_zones;
+mod command_decoding;
+mod convert;
+mod dry_runs;
+mod forced_releases;
+mod limits_and_queues;
+mod lock_event_pages;
+mod lock_updates;
+mod metadata;
+mod reentry;
+mod refusals;
+mod replies;
+mod undelivered_grants;
+
+use super::Violations;
+use super::dedup::DedupChecker;
+use super::delivered_grants::GrantChecker;
+use super::lease_end::LeaseEndChecker;
+use super::lease_validity::LeaseValidityChecker;
+use super::limit_permits::LimitChecker;
+use super::locks::LockChecker;
+use super::not_applied_replies::NotAppliedChecker;
+use super::queue_order::QueueOrderChecker;
+use super::reads::ReadChecker;
+use super::request_deadlines::DeadlineChecker;
+use super::rights::RightsChecker;
+use super::snapshots::SnapshotChecker;
+use super::static_grants::StaticGrantChecker;
+use super::votes::VoteChecker;
+use super::work_items::ItemChecker;
+use crate::Nanos;
+use crate::run::coverage::{Mark, Marks};
+use bytes::Bytes;
+use claim_matching::{is_granted_as_requested, record_mode_coverage};
+use command_decoding::{decode_commands, is_answer_remembered};
+use convert::converted_fence;
+use std::collections::BTreeMap;
+use tenure_core::base::ids::{ChangeId, Fence, Slot, TicketId, ZoneId};
+use tenure_core::base::limits::HISTORY_MAX;
+use tenure_core::base::time::ClusterTime;
+use tenure_core::config::{self, SharedConfig};
+use tenure_core::entry::{Entry, EntryKind, LeadershipStart};
+use tenure_core::machine::{Limits, Machine};
+use tenure_core::protocol::answer::{Answer, Event, Grant, Loss, Refusal};
+use tenure_core::protocol::command::{Acquire, Command, CommandId, Operation};
+use tenure_core::protocol::lock_set::LockSet;
+
+/// The effect of one entry.
+#[derive(Debug)]
+pub struct AppliedEntry {
+    digest: u64,
+    stamp: ClusterTime,
+    config_version: config::ConfigVersion,
+    started: LeadershipStart,
+    events: Vec<Event>,
+}
+
+/// A claim that is not decided yet.
+#[derive(Clone, Debug)]
+struct PendingClaim {
+    command: Command,
+    parts: LockSet,
+}
+
+/// The checkers' own replay of the log.
+#[derive(Debug)]
+pub struct LogReplay {
+    machine: Machine,
+    limits: Limits,
+    slots: Vec<AppliedEntry>,
+    tickets: BTreeMap<TicketId, PendingClaim>,
+    released: BTreeMap<(ZoneId, Fence), Nanos>,
+    /// Grants that end with the client's connection, with the names of their holders.
+    owners: BTreeMap<(ZoneId, Fence), Bytes>,
+    forced: forced_releases::ForcedGrants,
+    /// The grants and their holders.
+    pub locks: LockChecker,
+    grants: GrantChecker,
+    permits: LimitChecker,
+    /// The items of work queues.
+    pub items: ItemChecker,
+    /// Whether a command has used limits or work queues.
+    has_work: bool,
+    /// The static grants of which no client has heard.
+    pub static_grants: StaticGrantChecker,
+    /// The requests, and what servers promised about them.
+    pub not_applied: NotAppliedChecker,
+    /// The times by which requests must take effect.
+    pub deadlines: DeadlineChecker,
+    /// The holders over time, to check reads.
+    pub reads: ReadChecker,
+    metadata: metadata::MetadataLedger,
+    closed: closed_zones::ClosedZones,
+    rights: RightsChecker,
+    /// The leases in true time.
+    pub lease_ends: LeaseEndChecker,
+    /// The expected snapshots.
+    pub snapshots: SnapshotChecker,
+    dedup: DedupChecker,
+    queue_order: QueueOrderChecker,
+    first_stamp: Option<(Nanos, ClusterTime)>,
+    stamp: ClusterTime,
+    /// The last change of the shared configuration.
+    last_change: ChangeId,
+    changes: Vec<refusals::AppliedConfigChange>,
+}
+
+impl LogReplay {
+    /// The shared configuration after the last chosen entry that was read.
+    pub const fn shared_config(&self) -> &SharedConfig {
+        self.machine.shared_config()
+    }
+
+    /// The history of a cluster that begins with `genesis`, and whose machines have `limits`.
+    pub fn new(genesis: SharedConfig, limits: Limits) -> Self {
+        Self {
+            machine: Machine::with_limits(Limits {
+                history: HISTORY_MAX,
+                ..limits
+            })
+            .with_genesis(genesis),
+            limits,
+            slots: Vec::new(),
+            tickets: BTreeMap::new(),
+            released: BTreeMap::new(),
+            owners: BTreeMap::new(),
+            forced: forced_releases::ForcedGrants::default(),
+            locks: LockChecker::default(),
+            grants: GrantChecker::default(),
+            permits: LimitChecker::default(),
+            items: ItemChecker::default(),
+            has_work: false,
+            static_grants: StaticGrantChecker::default(),
+            not_applied: NotAppliedChecker::default(),
+            deadlines: DeadlineChecker::default(),
+            reads: ReadChecker::default(),
+            metadata: metadata::MetadataLedger::default(),
+            closed: closed_zones::ClosedZones::default(),
+            rights: RightsChecker::default(),
+            lease_ends: LeaseEndChecker::default(),
+            snapshots: SnapshotChecker::default(),
+            dedup: DedupChecker::default(),
+            queue_order: QueueOrderChecker::default(),
+            first_stamp: None,
+            stamp: ClusterTime::ZERO,
+            last_change: ChangeId::new(0),
+            changes: Vec::new(),
+        }
+    }
+}
+
+/// A command of an entry, and its answer.
+struct AnsweredCommand<'a> {
+    stamp: ClusterTime,
+    command: &'a Command,
+    answer: &'a Answer,
+}
+
+impl LogReplay {
+    /// The slot of the last entry that was read.
+    pub const fn applied_slot(&self) -> Slot {
+        Slot::new(self.slots.len() as u64)
+    }
+
+    /// Agreed time at the last entry.
+    pub const fn stamp(&self) -> ClusterTime {
+        self.stamp
+    }
+
+    /// A hash of the state of the checkers' machine.
+    pub fn state_hash(&self) -> u64 {
+        self.machine.state_hash()
+    }
+
+    /// Reads all chosen entries that were not read yet.
+    pub fn apply_chosen(
+        &mut self,
+        votes: &VoteChecker,
+        beliefs: &mut LeaseValidityChecker,
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) {
+        while self.applied_slot() < votes.chosen_through() {
+            let slot = self.applied_slot().next();
+            let Some(chosen) = votes.chosen_value(slot) else {
+                return;
+            };
+            let entry = chosen.entry.clone();
+            self.apply(slot, &entry, beliefs, errors, marks);
+        }
+    }
+
+    fn apply(
+        &mut self,
+        slot: Slot,
+        entry: &Entry,
+        beliefs: &mut LeaseValidityChecker,
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) {
+        let before = self.stamp;
+        let remembered = self.machine.requests_len();
+        let mut events = Vec::new();
+        self.machine.apply(slot, entry, &mut events);
+        if self.machine.snapshot_due().is_some() {
+            self.snapshots.record_expected_snapshot(&mut self.machine);
+        }
+        self.stamp = self.machine.stamp();
+        errors.check(self.stamp >= before, "agreed time never goes back", || {
+            format!("{before:?} then {:?} at slot {slot}", self.stamp)
+        });
+        self.deadlines.on_entry_chosen(self.stamp);
+        if entry.kind() == EntryKind::Stop {
+            self.last_change = ChangeId::new(slot.get());
+        }
+        if entry.kind() == EntryKind::LeaderStart {
+            self.locks.on_new_leader(before, self.stamp);
+            self.lease_ends.on_new_leader();
+        }
+        let commands = decode_commands(entry, errors);
+        self.grants.on_entry(slot, entry.stamp(), commands.values());
+        self.has_work |= commands
+            .values()
+            .any(limits_and_queues::is_limit_or_item_command);
+        self.rights
+            .check_entry_commands(self.stamp, &commands, errors);
+        self.rights
+            .record_rights(self.stamp, self.machine.shared_config());
+        // Forgetting an answer also uses up room in an entry, without an event. Each new key is one more answer to remember.
+        let keyed = commands
+            .values()
+            .filter(|command| is_answer_remembered(command));
+        let mut spent = (remembered + keyed.count()).saturating_sub(self.machine.requests_len());
+        // The machine reports a transferred grant after the grant of its new holder.
+        for event in &events {
+            if let Event::Answered {
+                answer: Answer::Transferred { to, .. },
+                ..
+            } = event
+            {
+                self.queue_order.on_transferred(*to);
+            }
+        }
+        for event in &events {
+            spent += self.event_budget_cost(event);
+            self.check_zone_open(event, &commands, errors, marks);
+            self.track_limit_or_item_event(event, marks);
+            self.on_machine_event(slot, event, &commands, beliefs, errors, marks);
+        }
+        self.track_static_grants(&commands, &events, marks);
+        let budget = self.remaining_entry_budget(spent, commands.len());
+        self.locks.on_entry_applied(self.stamp, budget, errors);
+        let entry = (&events[..], self.stamp);
+        self.permits
+            .on_entry_applied(entry, &self.locks, errors, marks);
+        self.lease_ends.check_no_overdue_lease(errors);
+        for (zone, key) in self.locks.take_changed_locks() {
+            self.reads.on_holders_changed(slot, zone, &key, &self.locks);
+        }
+        self.slots.push(AppliedEntry {
+            digest: self.machine.digest(),
+            stamp: self.stamp,
+            config_version: self.machine.shared_config().version(),
+            started: self.machine.last_leader_start(),
+            events,
+        });
+    }
+
+    fn on_machine_event(
+        &mut self,
+        slot: Slot,
+        event: &Event,
+        commands: &BTreeMap<CommandId, Command>,
+        beliefs: &mut LeaseValidityChecker,
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) {
+        let stamp = self.stamp;
+        match event {
+            Event::Answered { command_id, answer } => {
+                let Some(command) = commands.get(command_id) else {
+                    errors.record(
+                        "an answer belongs to a command of its entry",
+                        format!("{command_id:?}"),
+                    );
+                    return;
+                };
+                let case = AnsweredCommand {
+                    stamp,
+                    command,
+                    answer,
+                };
+                self.on_answered(&case, beliefs, errors, marks);
+            }
+            Event::Offered { ticket } => self.queue_order.on_served(*ticket, errors),
+            Event::PassedOver { ticket } => {
+                marks.hit(Mark::PassedOver);
+                self.queue_order.on_waiter_disconnected(*ticket);
+            }
+            Event::Ended { ticket, answer } => {
+                self.on_ticket_ended(*ticket, answer, beliefs, errors, marks);
+            }
+            Event::Lost {
+                zone,
+                keys,
+                fence,
+                loss: Loss::Forced(_),
+                ..
+            } => {
+                beliefs.on_forced(*zone, *fence, slot);
+                self.on_forced_end(*zone, keys, *fence, errors);
+            }
+            Event::Lost { zone, fence, .. } => {
+                let grant_id = (*zone, *fence);
+                marks.hit_if(self.locks.is_revoked(grant_id), Mark::LostAfterAll);
+                self.locks.on_grant_lost(*zone, *fence, stamp, errors);
+                self.lease_ends.on_ended(grant_id);
+                marks.hit(Mark::LeaseExpired);
+                errors.check(
+                    !beliefs.is_relied_on(errors.now, *zone, *fence),
+                    "nothing ends while its holder relies on it",
+                    || format!("fence {fence} was lost at slot {slot}"),
+                );
+            }
+            Event::Revoked {
+                zone, fence, until, ..
+            } => {
+                marks.hit(Mark::WantedBack);
+                self.on_revoked((*zone, *fence), *until, errors);
+            }
+            Event::SessionExpired { session } => {
+                self.locks.on_session_expired(*session, stamp, errors);
+                marks.hit(Mark::SessionExpired);
+            }
+            Event::SessionKilled { session, .. } => {
+                self.on_session_killed(slot, *session, beliefs, errors);
+            }
+        }
+    }
+
+    fn record_answer(&mut self, case: &AnsweredCommand<'_>, errors: &mut Violations) {
+        let (command, answer, stamp) = (case.command, case.answer, case.stamp);
+        self.check_effect_allowed(case, errors);
+        self.dedup.on_answer(command, answer, stamp, errors);
+        self.locks.on_answer(command, answer, stamp, errors);
+        if let Answer::Released {
+            fence,
+            already,
+            entered,
+        } = *answer
+        {
+            let all = matches!(command.operation, Operation::Release { all: true, .. });
+            let grant_id = (command.zone, fence);
+            self.locks
+                .on_released(grant_id, (already, entered), all, errors);
+            self.lease_ends.on_ended(grant_id);
+        } else if let Answer::Transferred { fence, .. } = *answer {
+            let grant_id = (command.zone, fence);
+            self.locks.on_released(grant_id, (false, 0), true, errors);
+            self.lease_ends.on_ended(grant_id);
+        } else if let Answer::Renewed {
+            fence,
+            ttl_ms,
+            remaining_ms,
+            ..
+        } = *answer
+        {
+            let (grant_id, left_ms) = ((command.zone, fence), remaining_ms.unwrap_or(ttl_ms));
+            self.lease_ends.on_lease_set(grant_id, left_ms, errors);
+        }
+    }
+
+    fn on_answered(
+        &mut self,
+        case: &AnsweredCommand<'_>,
+        beliefs: &mut LeaseValidityChecker,
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) {
+        let command = case.command;
+        if self.dedup.is_replayed_answer(command, case.answer, errors) {
+            return;
+        }
+        self.record_answer(case, errors);
+        match (case.answer, &command.operation) {
+            (Answer::Granted(grant), _) if grant.replayed => {
+                marks.hit(Mark::GrantReplayed);
+                self.on_grant_replayed(grant, errors);
+            }
+            (Answer::Granted(grant), Operation::Acquire(_)) if self.is_live_grant(grant) => {
+                marks.hit(Mark::Reentered);
+                self.on_reentered(command, grant, errors);
+            }
+            (Answer::Granted(grant), Operation::Acquire(acquire)) => {
+                self.check_taints(command, acquire, errors);
+                let got = claim_matching::narrow_to_grant(acquire, grant);
+                self.queue_order
+                    .on_granted_at_once(command.zone, (&got, case.stamp), errors);
+                marks.hit_if(grant.parts.count() > 1, Mark::ClaimOfMany);
+                record_mode_coverage(&grant.parts, marks);
+                self.track_returnable_grant(command, grant);
+                self.on_granted(grant, true, beliefs, errors);
+            }
+            (Answer::Queued { ticket, .. }, Operation::Acquire(acquire)) => {
+                let goes_before = self.on_queued(command, acquire, *ticket, errors);
+                marks.hit_if(goes_before, Mark::WentBefore);
+            }
+            (
+                Answer::Converted { .. } | Answer::Granted(_) | Answer::Queued { .. },
+                Operation::Convert(convert),
+            ) => self.on_converted(convert, case, beliefs, errors, marks),
+            (Answer::Cancelled { ticket }, _) => self.queue_order.on_ticket_ended(*ticket),
+            (Answer::KeptAlive { .. }, Operation::Detach { .. }) => marks.hit(Mark::Detached),
+            (Answer::Transferred { fence, .. }, _) => {
+                self.check_release_proof(case, *fence, beliefs, errors);
+            }
+            (Answer::Released { fence, entered, .. }, Operation::Release { .. }) => {
+                marks.hit_if(*entered > 0, Mark::LeftOnce);
+                self.check_release_proof(case, *fence, beliefs, errors);
+            }
+            (Answer::Refused(refusal @ Refusal::Quota { .. }), _) => {
+                self.on_refused(command, refusal, errors, marks);
+            }
+            (_, Operation::Configure(configure)) => {
+                self.on_configure_answered(configure, case, errors, marks);
+            }
+            (Answer::Refused(refusal), _) => self.on_refused(command, refusal, errors, marks),
+            (
+                Answer::Granted(_)
+                | Answer::Queued { .. }
+                | Answer::Offered { .. }
+                | Answer::Released { .. }
+                | Answer::Renewed { .. }
+                | Answer::SessionOpened { .. }
+                | Answer::KeptAlive { .. }
+                | Answer::Converted { .. }
+                | Answer::Configured { .. }
+                | Answer::SessionClosed { .. },
+                _,
+            ) => {}
+            _ if self.on_limit_or_item_answered(case, beliefs, errors, marks) => {}
+            _ => self.on_lock_update_answered(case, errors, marks),
+        }
+    }
+
+    fn on_grant_replayed(&mut self, grant: &Grant, errors: &mut Violations) {
+        self.locks.on_grant_replayed(grant);
+        let stands = self.locks.live_grant(grant.zone, grant.fence);
+        let stands = stands.is_some_and(|live| live.entered == grant.entered);
+        errors.check(stands, "a replayed grant still stands", || {
+            format!("fence {}", grant.fence)
+        });
+    }
+
+    /// Checks a release: the client had the proof, or the server released a grant that no client was told of.
+    fn check_release_proof(
+        &self,
+        case: &AnsweredCommand<'_>,
+        fence: Fence,
+        beliefs: &LeaseValidityChecker,
+        errors: &mut Violations,
+    ) {
+        if matches!(case.answer, Answer::Released { already: true, .. }) {
+            return;
+        }
+        let grant_id = (case.command.zone, fence);
+        // A server releases grants that no client was told of.
+        let undelivered = self.owners.contains_key(&grant_id)
+            && !beliefs.is_relied_on(errors.now, case.command.zone, fence);
+        let proved = self.released.contains_key(&grant_id);
+        errors.check(
+            proved || undelivered,
+            "only a client with the proof releases",
+            || format!("fence {fence} was released, and its holder never asked"),
+        );
+    }
+
+    fn on_queued(
+        &mut self,
+        command: &Command,
+        acquire: &Acquire,
+        ticket: TicketId,
+        errors: &mut Violations,
+    ) -> bool {
+        let (zone, parts) = (command.zone, &acquire.parts);
+        let claim = (acquire, self.stamp);
+        let goes_before = self.queue_order.on_queued(zone, ticket, claim, errors);
+        if self.tickets.contains_key(&ticket) {
+            return false;
+        }
+        self.check_taints(command, acquire, errors);
+        self.locks.on_queued(zone, parts);
+        self.check_no_self_wait(command, acquire, errors);
+        let claim = PendingClaim {
+            command: command.clone(),
+            parts: parts.clone(),
+        };
+        self.tickets.insert(ticket, claim);
+        goes_before
+    }
+
+    fn on_ticket_ended(
+        &mut self,
+        ticket: TicketId,
+        answer: &Answer,
+        beliefs: &mut LeaseValidityChecker,
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) {
+        let claim = self.tickets.remove(&ticket);
+        errors.check(claim.is_some(), "a ticket ends once", || {
+            format!("ticket {ticket}")
+        });
+        match answer {
+            Answer::Granted(grant) if self.is_live_grant(grant) => {
+                marks.hit(Mark::ReenteredFromLine);
+                self.queue_order.on_served(ticket, errors);
+                self.queue_order.on_ticket_ended(ticket);
+                if let Some(claim) = &claim {
+                    self.on_reentered(&claim.command, grant, errors);
+                }
+            }
+            Answer::Granted(grant) => {
+                marks.hit(Mark::GrantedAfterWait);
+                // The permits were counted when the waiter got the offer, or come from a holder that transferred them.
+                let at_once = !self.queue_order.is_served(ticket);
+                self.queue_order.on_served(ticket, errors);
+                self.queue_order.on_ticket_ended(ticket);
+                marks.hit_if(grant.parts.count() > 1, Mark::ClaimOfManyWaited);
+                record_mode_coverage(&grant.parts, marks);
+                let old = claim
+                    .as_ref()
+                    .and_then(|claim| converted_fence(&claim.command));
+                if let Some(claim) = claim {
+                    if old.is_none() {
+                        self.rights
+                            .check_claim_still_allowed(self.stamp, &claim.command, errors);
+                    }
+                    self.track_returnable_grant(&claim.command, grant);
+                    errors.check(
+                        is_granted_as_requested(&claim, &grant.parts),
+                        "a grant is what was asked for",
+                        || format!("ticket {ticket} of {:?}", claim.command),
+                    );
+                }
+                marks.hit_if(old.is_some(), Mark::HadMore);
+                match old {
+                    Some(old) => self.on_upgraded((old, grant), at_once, beliefs, errors),
+                    None => self.on_granted(grant, at_once, beliefs, errors),
+                }
+            }
+            Answer::Refused(refusal) => {
+                marks.hit_if(*refusal == Refusal::Cancelled, Mark::OfferLapsed);
+                marks.hit_if(
+                    matches!(refusal, Refusal::WaitTimeout { .. }),
+                    Mark::WaitTimeout,
+                );
+                // A retry gets the same refusal from memory.
+                if let Some(claim) = &claim {
+                    self.dedup.is_first_refusal(&claim.command);
+                    self.check_reentry_refusal(&claim.command, refusal, errors, marks);
+                }
+                let is_beyond = matches!(refusal, Refusal::HasCapacity { .. });
+                marks.hit_if(is_beyond, Mark::BeyondCapacity);
+                self.queue_order.on_ticket_ended(ticket);
+            }
+            _ => self.queue_order.on_ticket_ended(ticket),
+        }
+    }
+
+    fn on_granted(
+        &mut self,
+        grant: &Grant,
+        at_once: bool,
+        beliefs: &LeaseValidityChecker,
+        errors: &mut Violations,
+    ) {
+        self.locks.on_grant(grant, self.stamp, at_once, errors);
+        if let Some(ms) = claim_matching::grant_ttl_ms(grant) {
+            let grant_id = (grant.zone, grant.fence);
+            self.lease_ends.on_lease_set(grant_id, ms, errors);
+        }
+        beliefs.on_granted(errors.now, grant, errors);
+    }
+
+    /// A holder that has the proof asks to release its grant.
+    pub fn on_release_requested(&mut self, now: Nanos, zone: ZoneId, fence: Fence) {
+        self.released.entry((zone, fence)).or_insert(now);
+    }
+}

@@ -1,0 +1,28 @@
+//! Compares the effects of commands with what their clients were told.
+
+use super::super::Violations;
+use super::{AnsweredCommand, LogReplay};
+use tenure_core::protocol::answer::Answer;
+
+impl LogReplay {
+    /// A command was answered. If it took effect, its client must not have been told that it would
+    /// not.
+    pub(super) fn check_effect_allowed(
+        &mut self,
+        case: &AnsweredCommand<'_>,
+        errors: &mut Violations,
+    ) {
+        let did_something = match case.answer {
+            Answer::Refused(_) | Answer::Offered { .. } => false,
+            Answer::Granted(grant) => !grant.replayed,
+            Answer::Queued { ticket, .. } => !self.tickets.contains_key(ticket),
+            Answer::Released { already, .. } => !already,
+            _ => true,
+        };
+        if did_something {
+            self.not_applied.on_command_applied(case.command, errors);
+            self.deadlines
+                .on_command_applied(case.command, case.stamp, errors);
+        }
+    }
+}

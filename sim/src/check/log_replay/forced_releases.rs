@@ -1,0 +1,142 @@
+//! Grants and sessions that operators end, by the log.
+
+use super::super::Violations;
+use super::super::lease_validity::LeaseValidityChecker;
+use super::LogReplay;
+use crate::run::coverage::{Mark, Marks};
+use std::collections::BTreeSet;
+use tenure_core::base::ids::{Fence, SessionId, Slot, ZoneId};
+use tenure_core::base::time::ClusterTime;
+use tenure_core::protocol::answer::Blocker;
+use tenure_core::protocol::command::{Command, Force, Kill, Operation};
+use tenure_core::protocol::key::Key;
+
+/// What operators took or revoked.
+#[derive(Debug, Default)]
+pub(super) struct ForcedGrants {
+    all: BTreeSet<(ZoneId, Fence)>,
+    /// Grants that operators revoked with a delay.
+    revoked: BTreeSet<(ZoneId, Fence)>,
+    /// Taken grants that were not passed to the other checkers yet.
+    unreported: Vec<(Key, Fence)>,
+    /// Sessions that operators ended.
+    sessions: BTreeSet<SessionId>,
+}
+
+impl LogReplay {
+    /// A grant ended because an operator took it.
+    pub(super) fn on_forced_end(
+        &mut self,
+        zone: ZoneId,
+        keys: &[Key],
+        fence: Fence,
+        errors: &mut Violations,
+    ) {
+        self.locks.on_forced(zone, fence, self.stamp, errors);
+        self.lease_ends.on_ended((zone, fence));
+        self.forced.all.insert((zone, fence));
+        let news = keys.iter().map(|key| (key.clone(), fence));
+        self.forced.unreported.extend(news);
+    }
+
+    /// An operator revoked a grant: its holder keeps it until `last` at most.
+    pub(super) fn on_revoked(
+        &mut self,
+        grant_id: (ZoneId, Fence),
+        last: ClusterTime,
+        errors: &mut Violations,
+    ) {
+        self.forced.revoked.insert(grant_id);
+        self.locks.on_revoked(grant_id, last, errors);
+    }
+
+    /// Whether an operator revoked a grant.
+    pub fn is_revoked(&self, zone: ZoneId, fence: Fence) -> bool {
+        self.forced.revoked.contains(&(zone, fence))
+    }
+
+    /// A session ended because an operator killed it. All its grants are dead at once, though their
+    /// events may follow in later entries, as far as those have room.
+    pub(super) fn on_session_killed(
+        &mut self,
+        slot: Slot,
+        session: SessionId,
+        beliefs: &mut LeaseValidityChecker,
+        errors: &mut Violations,
+    ) {
+        for (zone, fence) in self.locks.on_session_killed(session, errors) {
+            beliefs.on_forced(zone, fence, slot);
+        }
+        self.forced.sessions.insert(session);
+    }
+
+    /// An operator was told that a session ended. Checks that it is the named session, and that it
+    /// has ended.
+    pub(super) fn on_kill_answered(
+        &self,
+        kill: &Kill,
+        session: SessionId,
+        errors: &mut Violations,
+    ) {
+        let is_so = self.is_session_killed(session) && kill.session == session;
+        errors.check(is_so, "what is taken is what was looked at", || {
+            format!("{kill:?} was answered {session}")
+        });
+    }
+
+    /// Whether an operator ended a session.
+    pub fn is_session_killed(&self, session: SessionId) -> bool {
+        self.forced.sessions.contains(&session)
+    }
+
+    /// An operator was told that a grant was taken or revoked. Checks that it is the grant that the
+    /// operator looked at, and that it has ended or has an end.
+    pub(super) fn on_force_answered(
+        &self,
+        zone: ZoneId,
+        force: &Force,
+        (fence, hard): (Fence, bool),
+        errors: &mut Violations,
+    ) {
+        let is_gone = self.forced.all.contains(&(zone, fence));
+        let stands = self.locks.live_grant(zone, fence).is_some();
+        let is_so = if hard {
+            is_gone && !stands
+        } else {
+            stands && self.is_revoked(zone, fence)
+        };
+        errors.check(
+            is_so && force.fence == fence && hard == force.after_ms.is_none(),
+            "what is taken is what was looked at",
+            || format!("{force:?} was answered {fence}; taken {is_gone}, standing {stands}"),
+        );
+    }
+
+    /// An operator was told that the grant changed meanwhile. Checks that the old grant is gone,
+    /// and that the reported holders exist.
+    pub(super) fn check_grant_changed_refusal(
+        &self,
+        command: &Command,
+        by: &[Blocker],
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) {
+        marks.hit(Mark::FenceChanged);
+        let Operation::Force(force) = &command.operation else {
+            return;
+        };
+        let (zone, key) = (command.zone, &force.key);
+        let live = self.locks.live_grant(zone, force.fence);
+        let stands = live.is_some_and(|live| live.parts.of(key).is_some());
+        let mut by_all = by.iter();
+        let is_so = !stands && by_all.all(|one| self.locks.is_blocking(zone, one.fence, key));
+        errors.check(is_so, "no refusal without its reason", || {
+            format!("{force:?} was refused because of {by:?}")
+        });
+    }
+
+    /// The taken grants since the last call, by lock.
+    pub fn drain_forced_grants(&mut self) -> Vec<(Key, Fence)> {
+        std::mem::take(&mut self.forced.unreported)
+    }
+}

@@ -1,0 +1,48 @@
+//! The event history that servers report: it tells what happened, without gaps.
+
+use super::LogReplay;
+use crate::check::Violations;
+use crate::workload::ZONE;
+use tenure_core::config::PermittedLocks;
+use tenure_core::query::{EventId, EventPage, EventQuery, LockEvent, list_lock_events};
+
+impl LogReplay {
+    /// A client got a page of the history of some locks.
+    pub fn check_event_page(&self, query: &EventQuery, page: &EventPage, errors: &mut Violations) {
+        let query_after = query.after.unwrap_or_default();
+        let first = page.transitions.first().map(|first| first.moment);
+        let after = match first {
+            // The server may have forgotten earlier events. It says so.
+            Some(first) if page.is_cut => EventId {
+                number: first.number - 1,
+                ..first
+            },
+            _ => query_after,
+        };
+        errors.check(
+            page.upto >= query_after,
+            "a watcher never goes back",
+            || format!("after {query_after}, upto {}", page.upto),
+        );
+        let truth = list_lock_events(
+            &self.machine,
+            ZONE,
+            &EventQuery {
+                of: query.of.clone(),
+                after: Some(after),
+                limit: page.transitions.len() + 1,
+            },
+            &PermittedLocks::ALL,
+        );
+        if truth.is_cut || page.is_cut && first.is_none() {
+            return;
+        }
+        let truth = truth.transitions.into_iter();
+        let truth: Vec<LockEvent> = truth.filter(|one| one.moment <= page.upto).collect();
+        errors.check(
+            truth == page.transitions,
+            "what is told of the past is all that happened",
+            || format!("{query:?}: told {page:?}, the log says {truth:?}"),
+        );
+    }
+}

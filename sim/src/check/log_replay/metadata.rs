@@ -1,0 +1,183 @@
+//! What is written on locks: the metadata of each lock, and taints that keep claims out.
+
+use super::super::Violations;
+use super::LogReplay;
+use crate::run::coverage::{Mark, Marks};
+use std::collections::BTreeMap;
+use tenure_core::base::ids::{Fence, Slot, Version, ZoneId};
+use tenure_core::protocol::answer::Refusal;
+use tenure_core::protocol::command::{Acquire, Command, Operation, Write};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::tags::Tags;
+use tenure_core::query::LockView;
+
+/// The versions and taints written on a lock, each with the slot of its entry.
+type MetadataWrites = Vec<(Slot, Version, Tags)>;
+
+/// All metadata and fence limits of locks.
+#[derive(Debug, Default)]
+pub(super) struct MetadataLedger(BTreeMap<(ZoneId, Key), MetadataWrites>, MinFences);
+
+/// The lowest fence that each lock still accepts.
+type MinFences = BTreeMap<(ZoneId, Key), Fence>;
+
+impl MetadataLedger {
+    fn latest(&self, zone: ZoneId, key: &Key) -> (Version, Tags) {
+        let all = self.0.get(&(zone, key.clone()));
+        let last = all.and_then(|all| all.last());
+        last.map_or_else(Default::default, |(_, version, taints)| {
+            (*version, taints.clone())
+        })
+    }
+
+    fn min_fence(&self, zone: ZoneId, key: &Key) -> Fence {
+        let gate = self.1.get(&(zone, key.clone()));
+        gate.copied().unwrap_or_default()
+    }
+
+    fn version_at(&self, slot: Slot, zone: ZoneId, key: &Key) -> Version {
+        let all = self.0.get(&(zone, key.clone())).map_or(&[][..], |all| all);
+        let known = all.partition_point(|(when, ..)| *when <= slot);
+        known
+            .checked_sub(1)
+            .map_or(Version::default(), |last| all[last].1)
+    }
+}
+
+impl LogReplay {
+    /// A client wrote metadata on a lock.
+    pub(super) fn on_metadata_written(
+        &mut self,
+        command: &Command,
+        write: &Write,
+        version: Version,
+        errors: &mut Violations,
+    ) {
+        let (zone, slot) = (command.zone, self.applied_slot().next());
+        let (before, taints) = self.metadata.latest(zone, &write.key);
+        let follows = write.expect.is_none_or(|expect| expect == before);
+        errors.check(
+            follows && version > before,
+            "a write follows what its writer saw",
+            || format!("{write:?} made {version} of {before}"),
+        );
+        let has_it = |fence| self.locks.live_grant(zone, fence).is_some();
+        errors.check(
+            write.fence.is_none_or(has_it),
+            "only the holder writes with its token",
+            || format!("{write:?}"),
+        );
+        let taints = write.taints.clone().unwrap_or(taints);
+        let all = self
+            .metadata
+            .0
+            .entry((zone, write.key.clone()))
+            .or_default();
+        all.push((slot, version, taints));
+    }
+
+    /// A lock's lowest accepted fence was raised, or removed.
+    pub(super) fn on_min_fence_changed(
+        &mut self,
+        (zone, key): (ZoneId, &Key),
+        fence: Option<Fence>,
+        gate: Fence,
+        errors: &mut Violations,
+    ) {
+        let before = self.metadata.min_fence(zone, key);
+        let is_right = gate == fence.unwrap_or_default() && fence.is_none_or(|_| gate >= before);
+        errors.check(is_right, "no fence passes after a higher one", || {
+            format!("{key}: {fence:?} made it {gate}, after {before}")
+        });
+        self.metadata.1.insert((zone, key.clone()), gate);
+    }
+
+    /// A claim was granted or queued. Checks that no taint keeps it out.
+    pub(super) fn check_taints(
+        &self,
+        command: &Command,
+        acquire: &Acquire,
+        errors: &mut Violations,
+    ) {
+        self.rights
+            .check_claim_still_allowed(self.stamp, command, errors);
+        let is_open = self.are_taints_tolerated(command.zone, acquire);
+        errors.check(
+            is_open,
+            "no claim gets a lock that is tainted for it",
+            || format!("{acquire:?}"),
+        );
+    }
+
+    /// Whether the claim tolerates the taints of its locks: of all, or of at least one if it is for
+    /// any of them.
+    fn are_taints_tolerated(&self, zone: ZoneId, acquire: &Acquire) -> bool {
+        let mut parts = acquire.parts.iter();
+        let is_open = |key: &Key| {
+            let (_, taints) = self.metadata.latest(zone, key);
+            let tolerated = acquire.tolerates.pairs();
+            taints.pairs().iter().all(|taint| tolerated.contains(taint))
+        };
+        if acquire.any.is_some() {
+            parts.any(|part| is_open(&part.key))
+        } else {
+            parts.all(|part| is_open(&part.key))
+        }
+    }
+
+    /// A claim or a write was refused because of what is written on a lock.
+    pub(super) fn check_metadata_refusal(
+        &mut self,
+        command: &Command,
+        refusal: &Refusal,
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) {
+        if !self.dedup.is_first_refusal(command) {
+            return;
+        }
+        let is_so = match (refusal, &command.operation) {
+            (Refusal::Tainted { .. }, Operation::Acquire(acquire)) => {
+                marks.hit(Mark::Tainted);
+                !self.are_taints_tolerated(command.zone, acquire)
+            }
+            (Refusal::VersionMoved { now }, Operation::Write(write)) => {
+                marks.hit(Mark::VersionMoved);
+                let (last, _) = self.metadata.latest(command.zone, &write.key);
+                *now == last && write.expect.is_some_and(|expect| expect != last)
+            }
+            (Refusal::FenceBehind { gate }, Operation::Pass { key, fence }) => {
+                marks.hit(Mark::LateAtTheGate);
+                let last = self.metadata.min_fence(command.zone, key);
+                *gate == last && fence.is_some_and(|fence| fence < last)
+            }
+            _ => false,
+        };
+        errors.check(is_so, "no refusal without its reason", || {
+            format!("{command:?}: {refusal:?}")
+        });
+    }
+
+    /// A client read a lock at this position of the log.
+    pub fn check_metadata_read(
+        &self,
+        slot: Slot,
+        zone: ZoneId,
+        view: &LockView,
+        errors: &mut Violations,
+    ) {
+        let written = self.metadata.version_at(slot, zone, &view.key);
+        let metadata = view.card.as_ref();
+        let reported = metadata.map_or(Version::default(), |metadata| metadata.version);
+        errors.check(
+            reported == written,
+            "a read tells what the log says",
+            || {
+                format!(
+                    "{:?} at {slot}: told {metadata:?}, the log has {written}",
+                    view.key
+                )
+            },
+        );
+    }
+}

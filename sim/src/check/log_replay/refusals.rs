@@ -1,0 +1,293 @@
+//! Refusals have a valid reason, and a change of the configuration follows the version that its
+//! author saw.
+
+use super::super::Violations;
+use super::{AnsweredCommand, LogReplay};
+use crate::run::coverage::{Mark, Marks};
+use tenure_core::base::ids::ChangeId;
+use tenure_core::base::limits::DEDUPE_MAX;
+use tenure_core::config::{Access, Change, ChangeConflict};
+use tenure_core::machine::Limits;
+use tenure_core::protocol::answer::Blocker;
+use tenure_core::protocol::answer::{Answer, Refusal, Table};
+use tenure_core::protocol::command::{Acquire, Command, Configure, Convert, Operation};
+
+impl LogReplay {
+    pub(super) fn on_refused(
+        &mut self,
+        command: &Command,
+        refusal: &Refusal,
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) {
+        match refusal {
+            Refusal::Held { by } => {
+                self.on_held_refusal(command, by, errors, marks);
+            }
+            Refusal::WaitTimeout { .. } => marks.hit(Mark::WaitTimeout),
+            Refusal::Quota { what: table } => {
+                self.check_table_full_refusal(command, *table, errors, marks)
+            }
+            Refusal::RequestIdReused | Refusal::Invalid { .. } | Refusal::UserFull(_) => {
+                errors.record("no refusal without its reason", format!("{refusal:?}"));
+            }
+            Refusal::ZoneClosed => self.check_zone_closed_refusal(command, errors, marks),
+            Refusal::HasCapacity { capacity } => {
+                marks.hit(Mark::HasCapacity);
+                if self.dedup.is_first_refusal(command) {
+                    self.check_refused_capacity(command, *capacity, errors);
+                }
+            }
+            Refusal::NoPermits => marks.hit(Mark::NoPermits),
+            Refusal::NotCovered { .. } => {
+                if self.dedup.is_first_refusal(command) {
+                    self.check_reentry_refusal(command, refusal, errors, marks);
+                }
+            }
+            Refusal::FenceChanged { by } => {
+                if self.dedup.is_first_refusal(command) {
+                    self.check_grant_changed_refusal(command, by, errors, marks);
+                }
+            }
+            Refusal::Deadlock { by } => {
+                if self.dedup.is_first_refusal(command) {
+                    self.check_deadlock_refusal(command, by, errors, marks);
+                }
+            }
+            Refusal::Tainted { .. }
+            | Refusal::VersionMoved { .. }
+            | Refusal::FenceBehind { .. } => {
+                self.check_metadata_refusal(command, refusal, errors, marks);
+            }
+            Refusal::UpgradeDeadlock { by } => {
+                self.check_upgrade_refusal(command, by, errors, marks)
+            }
+            Refusal::SearchLimit => marks.hit(Mark::SearchLimit),
+            Refusal::SessionBusy => marks.hit(Mark::SessionBusy),
+            Refusal::NotHeld => marks.hit(Mark::NotHeld),
+            Refusal::Over => marks.hit(Mark::RetriedAfterTheEnd),
+            Refusal::NotLeased => marks.hit(Mark::NotLeased),
+            Refusal::NoSuchTicket => marks.hit(Mark::NoSuchTicket),
+            Refusal::NoSuchSession => marks.hit(Mark::NoSuchSession),
+            Refusal::Entered { .. } => marks.hit(Mark::Entered),
+            Refusal::Converting => marks.hit(Mark::Converting),
+            Refusal::Revoked => marks.hit(Mark::Revoked),
+            Refusal::IdentifierInUse => marks.hit(Mark::IdentifierInUse),
+            Refusal::Forgotten => marks.hit(Mark::Forgotten),
+            Refusal::Outdated => marks.hit(Mark::CameTooLate),
+            Refusal::Limited { .. }
+            | Refusal::NoSuchLimit
+            | Refusal::GroupInUse { .. }
+            | Refusal::OtherGroup
+            | Refusal::NoItem
+            | Refusal::NoSuchItem
+            | Refusal::ItemTaken => self.on_limit_or_item_refused(command, refusal, errors, marks),
+            Refusal::Cancelled
+            | Refusal::SessionGone
+            | Refusal::SessionKilled
+            | Refusal::ConfigMoved { .. }
+            | Refusal::ConfigUnfit { .. } => {}
+        }
+    }
+
+    fn on_held_refusal(
+        &mut self,
+        command: &Command,
+        by: &[Blocker],
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) {
+        marks.hit(Mark::HeldRefusal);
+        marks.hit_if(by.iter().any(|one| one.delay_ms.is_some()), Mark::KeptOut);
+        if let Operation::Acquire(acquire) = &command.operation
+            && self.dedup.is_first_refusal(command)
+        {
+            self.check_no_self_wait(command, acquire, errors);
+        }
+    }
+
+    /// A command was refused because a table is full.
+    fn check_table_full_refusal(
+        &mut self,
+        command: &Command,
+        table: Table,
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) {
+        marks.hit(Mark::QuotaRefused);
+        marks.hit_if(table == Table::Entries, Mark::EntriesFull);
+        marks.hit_if(table == Table::QueueItems, Mark::QueueFull);
+        let stands = !self.dedup.is_first_refusal(command) || self.is_table_full(command, table);
+        errors.check(stands, "no refusal without its reason", || {
+            format!("{table} are not full")
+        });
+    }
+
+    /// Checks that a lock of the command has this capacity.
+    fn check_refused_capacity(&self, command: &Command, capacity: u32, errors: &mut Violations) {
+        let is_so = match &command.operation {
+            Operation::Acquire(Acquire { parts, .. })
+            | Operation::Convert(Convert { parts, .. }) => {
+                self.locks.has_capacity(command.zone, parts, capacity)
+            }
+            _ => false,
+        };
+        errors.check(is_so, "no refusal without its reason", || {
+            format!("{command:?}: no lock of it has a capacity of {capacity}")
+        });
+    }
+
+    /// Whether a table is full, by the checkers' own counts. They count neither remembered answers nor
+    /// the counters of limits: if their table is tiny, a refusal for too many of them is believed.
+    fn is_table_full(&self, command: &Command, table: Table) -> bool {
+        let (limits, waiting) = (&self.limits, self.queue_order.entry_count());
+        let more = match &command.operation {
+            Operation::Acquire(acquire) => acquire.parts.count(),
+            _ => 1,
+        };
+        match table {
+            Table::Locks if self.has_work => limits.locks < Limits::default().locks,
+            Table::Tickets if self.has_work => limits.tickets < Limits::default().tickets,
+            Table::Locks => {
+                let held = self.locks.occupied_lock_count() + self.locks.pending_cleanup_count();
+                held + waiting + more > limits.locks
+            }
+            Table::Tickets => waiting + more > limits.tickets,
+            Table::Sessions => self.locks.session_count() >= limits.sessions,
+            Table::Answers => limits.answers < DEDUPE_MAX,
+            Table::QueueItems => match &command.operation {
+                Operation::Push { channel, .. } => {
+                    self.items.item_count_bound(channel.queue()) >= limits.queue_items
+                }
+                _ => false,
+            },
+            Table::Zones
+            | Table::Cards
+            | Table::Rules
+            | Table::Applying
+            | Table::QueueBytes
+            | Table::ItemBytes
+            | Table::Selectors => false,
+            Table::Taken => match &command.operation {
+                Operation::Force(force) => {
+                    let taken = self
+                        .locks
+                        .forced_count_in_session(command.zone, force.fence);
+                    taken.is_some_and(|taken| taken >= limits.taken)
+                }
+                _ => false,
+            },
+            Table::Entries => match (self.reentered_grant(command), &command.operation) {
+                (Some(live), Operation::Acquire(_)) => live.entered >= limits.entries,
+                (Some(_) | None, _) => false,
+            },
+        }
+    }
+
+    /// A change of the shared configuration was answered. It is a compare-and-set.
+    pub(super) fn on_configure_answered(
+        &mut self,
+        configure: &Configure,
+        case: &AnsweredCommand<'_>,
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) {
+        let (last, answer) = (self.last_change, case.answer);
+        let detail = || format!("{configure:?} after {last} was answered {answer:?}");
+        let by = String::from_utf8_lossy(&case.command.principal);
+        let by = if by.is_empty() {
+            configure.by.as_str().into()
+        } else {
+            by
+        };
+        let made = self.changes.iter().find(|made| {
+            let same = (made.expect, made.by.as_str()) == (configure.expect, &*by);
+            same && made.change == configure.change
+        });
+        match answer {
+            Answer::Configured { mark } if mark.change > last => {
+                marks.hit(Mark::Configured);
+                if let Some(mark) = coverage_mark_for_change(&configure.change) {
+                    marks.hit(mark);
+                }
+                let is_next = configure.expect == last;
+                errors.check(is_next, "a change follows the state that was seen", detail);
+                self.last_change = mark.change;
+                let shared = self.machine.shared_config();
+                self.closed.on_config_changed(shared, &configure.change);
+                self.changes.push(AppliedConfigChange {
+                    expect: configure.expect,
+                    by: by.into_owned(),
+                    change: configure.change.clone(),
+                    version: *mark,
+                });
+            }
+            Answer::Configured { mark } => {
+                marks.hit(Mark::ConfiguredAgain);
+                let is_this = made.is_some_and(|made| made.version == *mark);
+                errors.check(is_this, "a retry gets its answer", detail);
+            }
+            Answer::Refused(Refusal::ConfigMoved { now }) => {
+                marks.hit(Mark::ConfigMoved);
+                let is_late = configure.expect != last && now.change == last;
+                errors.check(is_late, "only a late change is refused as late", detail);
+                // The machine forgets old changes.
+                let history = self.machine.shared_config().history();
+                let mut marks = history.map(|past| past.mark.change);
+                let is_known = marks.any(|change| change == configure.expect);
+                let is_answered = made.is_none() || !is_known;
+                errors.check(is_answered, "a retry gets its answer", detail);
+            }
+            Answer::Refused(Refusal::ConfigUnfit { why: reason }) => {
+                marks.hit_if(
+                    *reason == ChangeConflict::NotInvited,
+                    Mark::UninvitedRefused,
+                );
+                let is_clients = matches!(configure.change, Change::Policy(_));
+                errors.check(!is_clients, "clients ask for what fits", detail);
+            }
+            // The command reached the log after its deadline.
+            Answer::Refused(Refusal::Outdated) => marks.hit(Mark::CameTooLate),
+            _ => errors.record("a change is made or refused", detail()),
+        }
+    }
+}
+
+/// The mark of an operator's change, if it has one.
+const fn coverage_mark_for_change(change: &Change) -> Option<Mark> {
+    match change {
+        Change::Add(_) => Some(Mark::Adds),
+        Change::Remove { .. } => Some(Mark::Removes),
+        Change::Replace { .. } => Some(Mark::Replaces),
+        Change::Invite { .. } => Some(Mark::Invites),
+        Change::Join { .. } => Some(Mark::Joins),
+        Change::Approve { .. } => Some(Mark::Approves),
+        Change::Access {
+            access: Access::Draining | Access::Frozen,
+            ..
+        } => Some(Mark::Closes),
+        Change::Member(_)
+        | Change::Zone { .. }
+        | Change::Policy(_)
+        | Change::Role { .. }
+        | Change::Uninvite { .. }
+        | Change::Epoch(_)
+        | Change::Drain { .. }
+        | Change::Access { .. }
+        | Change::Rate { .. }
+        | Change::Enforce(_)
+        | Change::ApiKey { .. }
+        | Change::Allow(_)
+        | Change::Disallow(_)
+        | Change::RemoveUser(_) => None,
+    }
+}
+
+/// A change that was made, and the version that it followed.
+#[derive(Debug)]
+pub(super) struct AppliedConfigChange {
+    expect: ChangeId,
+    by: String,
+    change: Change,
+    version: tenure_core::config::ConfigVersion,
+}

@@ -1,0 +1,121 @@
+//! Compares what servers say about the log with the log.
+
+use super::super::Violations;
+use super::LogReplay;
+use crate::hardware::clock::DRIFT_PPM_MAX;
+use tenure_core::base::ids::{Boot, NodeId, Slot};
+use tenure_core::base::time::ClusterTime;
+use tenure_core::config::{self, ConfigRelation};
+use tenure_core::machine::{Machine, StateScope};
+use tenure_core::protocol::answer::{Answer, Event, Refusal};
+
+impl LogReplay {
+    /// Checks that the configuration of a server is one that the log produced.
+    pub fn check_config_version(
+        &self,
+        index: usize,
+        mark: config::ConfigVersion,
+        errors: &mut Violations,
+    ) {
+        let standing = self.machine.shared_config().relation_of(mark);
+        let is_known = matches!(standing, ConfigRelation::Same | ConfigRelation::Behind);
+        errors.check(
+            is_known,
+            "every configuration is one that the log made",
+            || format!("server {} is at {mark}: {standing:?}", index + 1),
+        );
+    }
+
+    /// Checks the machine of a server. Every machine must have the same configuration and time as
+    /// the log, and a full one also the same rolling digest.
+    pub fn check_server_machine(&self, server: usize, machine: &Machine, errors: &mut Violations) {
+        let slot = machine.applied();
+        let Some(index) = slot.get().checked_sub(1) else {
+            return;
+        };
+        let Some(mine) = self.slots.get(index as usize) else {
+            errors.record(
+                "applied only what is chosen",
+                format!("server {} applied {slot}", server + 1),
+            );
+            return;
+        };
+        let detail = || format!("server {} at slot {slot}", server + 1);
+        let is_full = machine.scope() == StateScope::Full;
+        let is_same = !is_full || mine.digest == machine.digest();
+        errors.check(is_same, "equal logs give equal digests", detail);
+        let known = (
+            machine.shared_config().version(),
+            machine.stamp(),
+            machine.last_leader_start(),
+        );
+        let is_same = known == (mine.config_version, mine.stamp, mine.started);
+        errors.check(is_same, "equal logs give equal configurations", detail);
+    }
+
+    /// A server answers a client with `answer`, decided at `slot`.
+    pub fn on_reply(
+        &mut self,
+        (node, boot): (NodeId, Boot),
+        slot: Slot,
+        answer: &Answer,
+        errors: &mut Violations,
+    ) {
+        self.reads.answered = self.reads.answered.max(slot);
+        let index = slot.get().saturating_sub(1) as usize;
+        let Some(applied) = self.slots.get(index) else {
+            errors.record(
+                "nothing is acknowledged before it is chosen",
+                format!("slot {slot}"),
+            );
+            return;
+        };
+        let is_logged = applied.events.iter().any(|event| match event {
+            Event::Answered {
+                command_id,
+                answer: other,
+            } => command_id.node == node && command_id.boot == boot && other == answer,
+            Event::Ended { answer: other, .. } => other == answer,
+            Event::Offered { .. }
+            | Event::PassedOver { .. }
+            | Event::Lost { .. }
+            | Event::SessionExpired { .. }
+            | Event::Revoked { .. }
+            | Event::SessionKilled { .. } => false,
+        });
+        let is_over = *answer == Answer::Refused(Refusal::Over);
+        let is_logged = is_logged || is_over && self.has_ended_item_attempt(&applied.events);
+        errors.check(is_logged, "what is acknowledged is in the log", || {
+            format!(
+                "server {node} answered {answer:?}; slot {slot} did {:?}",
+                applied.events
+            )
+        });
+        self.grants.on_reply(slot, answer, errors);
+        if let Answer::Granted(grant) = answer {
+            self.static_grants.on_delivered(grant);
+        }
+    }
+
+    /// A leader proposes at agreed time `stamp`, which must not be ahead of true time.
+    pub fn check_stamp_not_ahead(&mut self, stamp: ClusterTime, errors: &mut Violations) {
+        self.deadlines.on_proposed(stamp, errors.now);
+        let drift_ppm = DRIFT_PPM_MAX.unsigned_abs();
+        let (began, base) = *self.first_stamp.get_or_insert((errors.now, stamp));
+        let elapsed = errors.now - began;
+        let drift = elapsed / 1_000_000 * drift_ppm;
+        let most = elapsed + drift + 1_000_000 + errors.clock_slack;
+        let agreed = stamp.since(base).as_nanos() as u64;
+        errors.check(
+            agreed <= most,
+            "agreed time is never ahead of true time",
+            || {
+                format!(
+                    "{} ms agreed in {} ms",
+                    agreed / 1_000_000,
+                    elapsed / 1_000_000
+                )
+            },
+        );
+    }
+}
