@@ -167,7 +167,7 @@ pub enum ClientCall {
     /// client holds the grant, it takes note: it stops relying on what it releases, and it goes on
     /// if a transfer is refused. A conversion to more gives a new grant, which belongs to the caller
     /// with its token.
-    Ask(ClientRequest),
+    Request(ClientRequest),
 }
 
 /// An event that the caller passes to the client.
@@ -182,7 +182,7 @@ pub enum Input {
         /// The caller's number for the call.
         call: CallId,
         /// The request.
-        want: ClientCall,
+        request: ClientCall,
     },
     /// The caller gives a call up. A claim leaves its queue, and is released if it is granted all
     /// the same.
@@ -441,7 +441,7 @@ impl Client {
             Input::Flush => self.flush_outgoing_bytes(),
             Input::Call {
                 call,
-                want: client_call,
+                request: client_call,
             } => self.on_call(call, client_call),
             Input::Abandon { call } => self.abandon_call(call),
             Input::Check { fence } => self.recheck_grant(fence),

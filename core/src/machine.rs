@@ -106,7 +106,7 @@ pub struct Limits {
     /// Sessions of one zone.
     pub sessions: usize,
     /// Bytes of data written on the locks of one zone.
-    pub cards: usize,
+    pub metadata_bytes: usize,
     /// Remembered answers of one zone.
     pub answers: usize,
     /// Unconfirmed answers of one session.
@@ -149,7 +149,7 @@ impl Default for Limits {
             locks: limits::LOCKS_MAX,
             tickets: limits::TICKETS_MAX,
             sessions: limits::SESSIONS_MAX,
-            cards: limits::METADATA_BYTES_MAX,
+            metadata_bytes: limits::METADATA_BYTES_MAX,
             answers: limits::DEDUPE_MAX,
             session_window: limits::SESSION_WINDOW,
             entries: limits::ENTRIES_MAX,

@@ -205,12 +205,12 @@ pub struct NodeView<'a> {
 
 /// An invariant that is broken, which is a bug.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("{room}: {what}")]
+#[error("{component}: {invariant}")]
 pub struct Violation {
     /// The part of the server that found it.
-    pub room: &'static str,
+    pub component: &'static str,
     /// The invariant.
-    pub what: String,
+    pub invariant: String,
 }
 
 impl Node {
@@ -392,16 +392,16 @@ impl Node {
     pub fn audit(&self) -> Result<(), Violation> {
         let violation = |component: &'static str| {
             move |message: &str| Violation {
-                room: component,
-                what: message.into(),
+                component,
+                invariant: message.into(),
             }
         };
         self.replica.audit().map_err(violation("replica"))?;
         self.pending.audit().map_err(violation("node"))?;
         self.watches.audit().map_err(violation("node"))?;
         self.machine.audit().map_err(|message| Violation {
-            room: "machine",
-            what: alloc::format!("{message}"),
+            component: "machine",
+            invariant: alloc::format!("{message}"),
         })
     }
 
@@ -559,8 +559,8 @@ impl Node {
                     self.on_new_leader();
                 }
             }
-            Effect::HandingOver { to, reason: why } => {
-                self.report_operator_event(OperatorEvent::HandingOver { to, why })
+            Effect::HandingOver { to, reason } => {
+                self.report_operator_event(OperatorEvent::HandingOver { to, why: reason })
             }
             Effect::ClockSkew { node, ahead_ms } => {
                 self.report_operator_event(OperatorEvent::ClockOff { node, ahead_ms })

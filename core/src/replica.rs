@@ -296,18 +296,18 @@ impl Replica {
                 self.on_pre_vote_reply(from, ballot, granted, promised, out),
             Message::Prepare { ballot, from: first, goes_on } =>
                 self.on_prepare(from, ballot, (first, goes_on), out),
-            Message::Promise { ballot, first, next, decided, heard: observed, started, reports } =>
+            Message::Promise { ballot, first, next, decided, observed, started, reports } =>
                 self.on_promise(from, ballot, PromisePart { first, next, decided, observed, started, reports }, out),
             Message::Accept { ballot, base, first, entries, commit } =>
                 self.on_accept(from, AcceptHeader { ballot, base, first, commit }, entries, out),
             Message::Accepted { ballot, upto } => self.on_accepted(from, ballot, upto, out),
-            Message::Nack { ballot, promised, want: missing } =>
+            Message::Nack { ballot, promised, first_missing: missing } =>
                 self.on_nack(from, ballot, promised, missing, out),
             Message::CatchUp { from: slot } => self.on_catch_up_request(from, slot, out),
             Message::Decided { first, entries, decided } =>
                 self.on_decided_entries(from, first, entries, decided, out),
             Message::SnapshotOffer { id, chunks } => self.on_snapshot_offer(from, id, chunks, out),
-            Message::SnapshotWanted { from: first } => self.offer_snapshot(from, first, out),
+            Message::SnapshotNeeded { from: first } => self.offer_snapshot(from, first, out),
             Message::SnapshotGet { id, index } => self.on_chunk_request(from, id, index, out),
             Message::SnapshotChunk { id, index, bytes } =>
                 self.on_snapshot_chunk(from, id, index, bytes, out),

@@ -440,7 +440,7 @@ impl Plan {
                 keys: rand.range(2, 8) as usize,
                 think: rand.log_uniform(20 * MS, 150 * MS),
                 hold: rand.log_uniform(30 * MS, 600 * MS),
-                patience: 600 * MS,
+                timeout: 600 * MS,
                 ttl_ms: (600, 6_000),
                 wait_ppm: 500_000,
                 shared_ppm: 250_000,
@@ -553,7 +553,7 @@ impl Plan {
         self.load.clients = 12;
         self.load.think = 20 * MS;
         self.load.hold = 30 * MS;
-        self.load.patience = 200 * MS;
+        self.load.timeout = 200 * MS;
         self.load.crash_ppm = 0;
         self.nemesis.down_mean = 3_600 * SECOND;
     }
@@ -562,7 +562,7 @@ impl Plan {
         self.set_up_crashes_only(rand);
         self.nemesis.every = self.nemesis.every.map(|every| every.max(2 * SECOND));
         self.net.distance = FAR;
-        self.load.patience = 2 * SECOND;
+        self.load.timeout = 2 * SECOND;
         self.servers = if rand.chance(500_000) { 3 } else { 5 };
         // A promise needs four syncs, so elections take longer than voters wait.
         let mut disk = || {

@@ -34,7 +34,7 @@ use tenure_core::base::ids::{
 use tenure_core::config::{KeyHash, Principal};
 use tenure_core::node::input::{Proof, Request, Token};
 use tenure_core::protocol::answer::{Grant, TakenGrant};
-use tenure_core::protocol::command::{Lifetime, RetryIdentity as Named};
+use tenure_core::protocol::command::{Lifetime, RetryIdentity};
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::EventId;
@@ -59,7 +59,7 @@ pub struct LoadKnobs {
     /// The mean time for which a lock is held.
     pub hold: Nanos,
     /// The mean time that a client waits for the answer to one attempt.
-    pub patience: Nanos,
+    pub timeout: Nanos,
     /// The shortest and the longest time to live, in milliseconds.
     pub ttl_ms: (u64, u64),
     /// How often a claim waits in the queue.
@@ -417,22 +417,22 @@ impl Client {
     }
 
     /// The name of a new request, by the kind of this client.
-    fn next_identity(&mut self) -> Named {
+    fn next_identity(&mut self) -> RetryIdentity {
         match (self.naming, &self.session) {
             (RequestNaming::Session, Some(session)) => {
                 let id = session.id;
                 self.next_seq += 1;
                 self.open_seqs.insert(self.next_seq);
                 let first_open = self.open_seqs.first().copied().unwrap_or(1);
-                Named::Session {
+                RetryIdentity::Session {
                     id,
                     seq: RequestSeq::new(self.next_seq),
                     done_through: RequestSeq::new(first_open - 1),
                 }
             }
-            (RequestNaming::Anonymous, _) => Named::None,
+            (RequestNaming::Anonymous, _) => RetryIdentity::None,
             (RequestNaming::Session | RequestNaming::Keyed, _) => {
-                Named::Key(self.next_request_id())
+                RetryIdentity::Key(self.next_request_id())
             }
         }
     }

@@ -55,7 +55,7 @@ fn is_wider(bound: &str, wide: Option<&Value>, narrow: Option<&Value>) -> bool {
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Direction {
     Request,
-    Answered,
+    Response,
 }
 
 /// Two documents, and what the second one lacks.
@@ -183,7 +183,7 @@ impl Comparison<'_> {
         for (status, old) in members(&old["responses"]) {
             let location = format!("{location} {status}");
             match new["responses"].get(status) {
-                Some(new) => self.content(&location, old, new, Direction::Answered),
+                Some(new) => self.content(&location, old, new, Direction::Response),
                 None => self.require(false, &location, "is gone"),
             }
         }
@@ -210,7 +210,7 @@ impl Comparison<'_> {
         // most those that it contained.
         let (wide, narrow) = match way {
             Direction::Request => (new, old),
-            Direction::Answered => (old, new),
+            Direction::Response => (old, new),
         };
         for bound in BOUNDS {
             let holds = is_wider(bound, wide.get(bound), narrow.get(bound));

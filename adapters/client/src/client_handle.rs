@@ -198,7 +198,7 @@ impl Client {
     ) -> Result<Option<(Grant, Proof)>, Error> {
         let convert = proof.convert(parts, millis(wait));
         let reply = self
-            .call(ClientCall::Ask(ClientRequest::Convert(convert)))
+            .call(ClientCall::Request(ClientRequest::Convert(convert)))
             .await?;
         let ServerMessage::Decided { answer, token, .. } = reply.message else {
             return Err(Error::Confused);
@@ -431,7 +431,7 @@ impl Client {
     }
 
     pub(crate) async fn submit_change(&self, request: ClientRequest) -> Result<Answer, Error> {
-        self.call(ClientCall::Ask(request)).await?.into_answer()
+        self.call(ClientCall::Request(request)).await?.into_answer()
     }
 
     /// Makes a call and waits for its result. If the caller drops the future, a waiting claim

@@ -354,8 +354,8 @@ impl Driver {
             } => {
                 drop(permit);
                 let gives_back = match &*request {
-                    ClientCall::Ask(ClientRequest::Transfer { proof, .. }) => Some(proof.fence),
-                    ClientCall::Ask(client_request) => {
+                    ClientCall::Request(ClientRequest::Transfer { proof, .. }) => Some(proof.fence),
+                    ClientCall::Request(client_request) => {
                         client_request.gives_back().map(|proof| proof.fence)
                     }
                     _ => None,
@@ -363,12 +363,12 @@ impl Driver {
                 let waiting = CallWaiter {
                     answer,
                     releases: gives_back,
-                    is_watch: matches!(*request, ClientCall::Ask(ClientRequest::Watch(_))),
+                    is_watch: matches!(*request, ClientCall::Request(ClientRequest::Watch(_))),
                 };
                 self.waiters.insert(call, waiting);
                 self.step_core(Input::Call {
                     call,
-                    want: *request,
+                    request: *request,
                 });
             }
             DriverMessage::Abandon(call) => {
@@ -377,7 +377,7 @@ impl Driver {
             }
             DriverMessage::Release(fence) => self.release(fence),
             DriverMessage::Fail(fence, client_request) => {
-                self.end_grant_with_call(fence, ClientCall::Ask(*client_request))
+                self.end_grant_with_call(fence, ClientCall::Request(*client_request))
             }
             DriverMessage::Check(fence) => self.step_core(Input::Check { fence }),
             DriverMessage::Forget(fence) => {
@@ -419,10 +419,7 @@ impl Driver {
     fn start_internal_call(&mut self, request: ClientCall) {
         self.internal_call_id -= 1;
         let call = CallId(self.internal_call_id);
-        self.step_core(Input::Call {
-            call,
-            want: request,
-        });
+        self.step_core(Input::Call { call, request });
     }
 
     fn on_link_down(&mut self, link: LinkId) {

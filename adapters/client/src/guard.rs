@@ -279,7 +279,7 @@ impl Guard {
         request: ClientRequest,
     ) -> Result<Answer, Error> {
         let is_lost = matches!(self.news(), GrantEvent::Lost(_));
-        let call = self.client.start_call(ClientCall::Ask(request)).await?;
+        let call = self.client.start_call(ClientCall::Request(request)).await?;
         self.held = false; // before that, dropping the guard releases it
         if !is_lost {
             return call.await_result().await?.into_answer();

@@ -45,7 +45,7 @@ pub struct Servers {
 /// Sends a query, and takes the value out of the message that answers it.
 macro_rules! seen {
     ($client:expr, $ask:expr, $message:ident) => {
-        match $client.call(ClientCall::Ask($ask)).await?.message {
+        match $client.call(ClientCall::Request($ask)).await?.message {
             ServerMessage::$message(at, value) => Ok(Seen {
                 value,
                 slot: at.slot,
@@ -204,7 +204,7 @@ impl Client {
         request: ClientRequest,
     ) -> Result<Seen<EventPage>, Error> {
         let is_stale = matches!(request, ClientRequest::Stale(_) | ClientRequest::Watch(_));
-        match self.call(ClientCall::Ask(request)).await?.message {
+        match self.call(ClientCall::Request(request)).await?.message {
             ServerMessage::Events { page, slot, stamp } => Ok(Seen {
                 value: page,
                 slot,
@@ -222,7 +222,7 @@ impl Client {
     /// No server answered.
     pub async fn servers(&self) -> Result<Servers, Error> {
         match self
-            .call(ClientCall::Ask(ClientRequest::Servers))
+            .call(ClientCall::Request(ClientRequest::Servers))
             .await?
             .message
         {

@@ -48,7 +48,7 @@ impl Client {
             let session = session.session;
             let query = Query::SessionContents { session, after };
             let reply = client
-                .call(ClientCall::Ask(ClientRequest::Read(query)))
+                .call(ClientCall::Request(ClientRequest::Read(query)))
                 .await?;
             let ServerMessage::SessionContents {
                 contents,

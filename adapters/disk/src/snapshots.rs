@@ -32,7 +32,7 @@ pub(crate) const FOLDER: &str = "snap";
 /// The folder of a snapshot that is being written.
 pub(crate) const UNFINISHED: &str = "tmp";
 /// How many snapshots are kept: the newest, and the one before, from which the log continues.
-const KEPT: usize = 2;
+const RETAINED_SNAPSHOTS: usize = 2;
 /// A snapshot is synced in steps while it is written. The sync of a group goes to the same disk, so
 /// it waits for at most one step.
 const SYNC_EVERY: u64 = 1 << 20;
@@ -214,7 +214,7 @@ impl SnapshotFiles {
         self.damaged.remove(&id);
         self.verified.insert(id, contents);
         self.shared.on_snapshot_durable(id.slot);
-        let pruned = self.prune_old_snapshots(KEPT, keep);
+        let pruned = self.prune_old_snapshots(RETAINED_SNAPSHOTS, keep);
         self.shared
             .poison_on_error(pruned)
             .map(|()| SnapshotOutcome::Durable)

@@ -347,7 +347,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                 } => self.queue_chunk_write((slot, index), bytes, received),
                 // If the thread has too many jobs, the machine is dropped here.
                 Output::Retire(machine) => {
-                    drop(self.snapshots.try_queue_job(SnapshotJob::Retire(machine)))
+                    self.snapshots.try_queue_job(SnapshotJob::Retire(machine));
                 }
                 // If the thread does not take this job, the next snapshot drops the abandoned one.
                 Output::SnapshotAbandoned => drop(self.snapshots.try_queue_job(SnapshotJob::Abort)),

@@ -39,7 +39,7 @@ impl Client {
             return Err(Failed::Invalid(reason));
         }
         let mut terms = RequestOptions {
-            needs_dedup: matches!(&client_call, ClientCall::Ask(request) if needs_dedup(request)),
+            needs_dedup: matches!(&client_call, ClientCall::Request(request) if needs_dedup(request)),
             ..RequestOptions::default()
         };
         let request = self.request_for_call(client_call, &mut terms)?;
@@ -70,7 +70,7 @@ impl Client {
         match client_call {
             ClientCall::CloseSession => false,
             ClientCall::Release { fence } => !self.grants.contains_key(fence) && is_full,
-            ClientCall::Ask(request) => {
+            ClientCall::Request(request) => {
                 let proof = request.gives_back();
                 is_full && proof.is_none_or(|proof| !self.grants.contains_key(&proof.fence))
             }
@@ -117,12 +117,12 @@ impl Client {
             } => {
                 terms.follows = follows;
                 self.request_for_call(
-                    ClientCall::Ask(ClientRequest::Renew { proof, ttl_ms }),
+                    ClientCall::Request(ClientRequest::Renew { proof, ttl_ms }),
                     terms,
                 )
             }
             ClientCall::CloseSession => self.begin_session_close(),
-            ClientCall::Ask(request) => {
+            ClientCall::Request(request) => {
                 self.prepare_grant_for_request(&request, terms)?;
                 Ok(request)
             }
@@ -591,7 +591,7 @@ fn find_invalid_argument(client_call: &ClientCall) -> Option<&'static str> {
             (acquire.priority > PRIORITY_MAX).then_some("the priority is above 9")
         };
     }
-    let ClientCall::Ask(request) = client_call else {
+    let ClientCall::Request(request) = client_call else {
         return None;
     };
     let request = request.inner();

@@ -231,10 +231,7 @@ impl World {
     fn call(&mut self, request: ClientCall) -> CallId {
         self.calls += 1;
         let call = CallId(self.calls);
-        self.step(Input::Call {
-            call,
-            want: request,
-        });
+        self.step(Input::Call { call, request });
         call
     }
 

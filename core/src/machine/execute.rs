@@ -12,7 +12,7 @@ use super::work_queue::{FailureReport, PushFields};
 use super::{LogPosition, Machine};
 use crate::base::ids::{Fence, TicketId, ZoneId};
 use crate::collections::record_table::Ref;
-use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
+use crate::protocol::answer::{Answer, Event, Refusal, Table as QuotaTable};
 use crate::protocol::command::{
     Acquire, Command, CommandId, Kill, Lifetime, Mode, Operation, RetryIdentity,
 };
@@ -416,17 +416,17 @@ impl Machine {
         zone: ZoneId,
         keys: usize,
         free: bool,
-    ) -> Option<Limited> {
+    ) -> Option<QuotaTable> {
         let quota = self.shared.quota(zone);
         self.zones.get(&zone)?;
         let waiting = self.queues.awaited_lock_count_in(zone) + keys;
         if self.grants.held_lock_count_in(zone) + waiting
             > min_of_limit_and_quota(self.limits.locks, quota.locks)
         {
-            return Some(Limited::Locks);
+            return Some(QuotaTable::Locks);
         }
         let tickets_max = min_of_limit_and_quota(self.limits.tickets, quota.tickets);
-        (!free && waiting > tickets_max).then_some(Limited::Tickets)
+        (!free && waiting > tickets_max).then_some(QuotaTable::Tickets)
     }
 
     /// The holder's name to store. It is the name in the claim, the identifier of the session, the

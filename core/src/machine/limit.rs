@@ -15,7 +15,7 @@ use crate::base::ids::ZoneId;
 use crate::base::limits::PERMITS_MAX;
 use crate::base::raw_key_pairs::RawPair;
 use crate::collections::record_table::Ref;
-use crate::protocol::answer::{Answer, Event, LimitFull, Refusal, Table as Limited};
+use crate::protocol::answer::{Answer, Event, LimitFull, Refusal, Table as QuotaTable};
 use crate::protocol::command::Mode;
 use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, reserved_pair_text};
 use crate::protocol::limit_group::Group;
@@ -146,7 +146,7 @@ impl Machine {
             return Err(Refusal::GroupInUse { by });
         }
         if self.limit_store.count_in(zone) >= self.limits.rules {
-            let quota = Limited::Rules;
+            let quota = QuotaTable::Rules;
             return Err(Refusal::Quota { what: quota });
         }
         Ok((new, true))

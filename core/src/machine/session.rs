@@ -11,7 +11,7 @@ use crate::base::ids::{RequestSeq, SessionId, ZoneId};
 use crate::base::time::ClusterTime;
 use crate::collections::record_table::Ref;
 use crate::config::Access;
-use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
+use crate::protocol::answer::{Answer, Event, Refusal, Table as QuotaTable};
 use crate::protocol::command::{Command, Operation};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -90,7 +90,7 @@ impl Machine {
             min_of_limit_and_quota(self.limits.sessions, self.shared.quota(zone).sessions);
         let sessions = self.sessions.open_count_in(zone);
         if sessions - usize::from(namesake.is_some()) >= sessions_max {
-            let quota = Limited::Sessions;
+            let quota = QuotaTable::Sessions;
             return Err(Refusal::Quota { what: quota });
         }
         Ok(namesake)

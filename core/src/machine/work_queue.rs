@@ -15,7 +15,7 @@ use crate::base::time::ClusterTime;
 use crate::collections::record_table::Ref;
 use crate::config::Access;
 use crate::machine::lock::grant::millis_rounded_down;
-use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
+use crate::protocol::answer::{Answer, Event, Refusal, Table as QuotaTable};
 use crate::protocol::command::Operation;
 use crate::protocol::key::{Key, KeyKind};
 use alloc::boxed::Box;
@@ -131,11 +131,11 @@ impl Machine {
             .quota_bytes()
             .saturating_sub(old.map_or(0, Item::quota_bytes));
         let quota = if old.is_none() && counts.items >= self.limits.queue_items {
-            Limited::QueueItems
+            QuotaTable::QueueItems
         } else if counts.bytes + more > self.limits.queue_bytes {
-            Limited::QueueBytes
+            QuotaTable::QueueBytes
         } else if self.items.bytes_in(new.zone) + more > self.limits.item_bytes {
-            Limited::ItemBytes
+            QuotaTable::ItemBytes
         } else {
             return Ok(());
         };

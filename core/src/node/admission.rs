@@ -233,8 +233,8 @@ impl Node {
         let operation = schema!(to_operation [match request] {
             ClientRequest::Acquire(acquire) => Operation::Acquire(acquire),
             ClientRequest::Convert(convert) => {
-                let said = convert.bound.is_some().then(|| convert.said());
-                let act = SignedAction::Convert(said.as_deref().unwrap_or_default());
+                let text = convert.bound.is_some().then(|| convert.signing_text());
+                let act = SignedAction::Convert(text.as_deref().unwrap_or_default());
                 self.check_grant_proof(zone, &convert.proof(), act)?;
                 let Convert { fence, parts, wait_ms, .. } = convert;
                 Operation::Convert(command::Convert { fence, parts, wait_ms })
@@ -249,8 +249,8 @@ impl Node {
             ClientRequest::Kill(kill) => Operation::Kill(kill),
             ClientRequest::Write { write, proof } => {
                 if let Some(proof) = &proof {
-                    let said = proof.bound.is_some().then(|| write_signing_text(&write));
-                    self.check_grant_proof(zone, proof, SignedAction::Write(said.as_deref().unwrap_or_default()))?;
+                    let text = proof.bound.is_some().then(|| write_signing_text(&write));
+                    self.check_grant_proof(zone, proof, SignedAction::Write(text.as_deref().unwrap_or_default()))?;
                 }
                 let fence = proof.map(|proof| proof.fence);
                 Operation::Write(command::Write { fence, ..*write })

@@ -482,7 +482,7 @@ impl Replica {
             let message = Message::Nack {
                 ballot,
                 promised,
-                want: missing,
+                first_missing: missing,
             };
             out.push(Effect::Send {
                 to,

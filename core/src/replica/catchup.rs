@@ -186,7 +186,7 @@ impl Replica {
             | Message::Nack { .. }
             | Message::CatchUp { .. }
             | Message::SnapshotGet { .. }
-            | Message::SnapshotWanted { .. }
+            | Message::SnapshotNeeded { .. }
             | Message::ReadIndex { .. }
             | Message::ReadAt { .. }
             | Message::Forward { .. }

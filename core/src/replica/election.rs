@@ -296,7 +296,7 @@ impl Replica {
         let gone = self.election.freshest.ballot.node;
         let better = |(node, peer): &(NodeId, &Peer)| {
             let fit = is_new || peer.fitness.is_fit();
-            let can_try = is_new || peer.fitness.hears_quorum;
+            let can_try = is_new || peer.fitness.reaches_quorum;
             let can_try = can_try && self.config.can_lead(*node);
             let is_there = *node != gone && self.is_reachable(peer) && can_try;
             is_there && rank(fit, peer.decided, *node) > me

@@ -44,7 +44,7 @@ pub enum DiskSpace {
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Serialize, Deserialize)]
 pub struct Fitness {
     /// Whether a majority, including this server, answers it.
-    pub hears_quorum: bool,
+    pub reaches_quorum: bool,
     /// The free space on its disk.
     pub space: DiskSpace,
     /// Whether it is about to stop.
@@ -57,7 +57,7 @@ pub struct Fitness {
 impl Fitness {
     /// Whether the server can lead well, as far as it knows.
     pub(super) fn is_fit(self) -> bool {
-        self.hears_quorum && self.space == DiskSpace::Enough && !self.stops
+        self.reaches_quorum && self.space == DiskSpace::Enough && !self.stops
     }
 
     pub(super) fn is_much_slower_than(self, other: Self) -> bool {
@@ -174,7 +174,7 @@ impl Replica {
         let (disk, now) = (&self.disk, self.now);
         let takes = disk.write_latency(now).max(disk.read_hang_time(now));
         Fitness {
-            hears_quorum: self.can_reach_quorum(),
+            reaches_quorum: self.can_reach_quorum(),
             space: self.space,
             stops: self.is_stopping,
             disk_us: u32::try_from(takes.as_micros()).unwrap_or(u32::MAX),

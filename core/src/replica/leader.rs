@@ -75,7 +75,7 @@ pub(super) struct LeaderState {
     queue: ProposalQueue,
     batching: BatchingStats,
     /// Whether the node wants an entry even without commands, because agreed time must be written.
-    wants_entry: bool,
+    needs_entry: bool,
     /// Whether the node has decided entries to apply first.
     is_held: bool,
     /// Since when commands wait, and no entry could be proposed.
@@ -127,7 +127,7 @@ impl LeaderState {
             progress: peers.map(progress).collect(),
             queue: ProposalQueue::default(),
             batching: BatchingStats::default(),
-            wants_entry: false,
+            needs_entry: false,
             is_held: false,
             blocked_since: None,
             clock,
@@ -358,7 +358,7 @@ impl Replica {
     /// Asks for an entry at the next flush, even without commands, because a deadline is due.
     pub fn request_time_entry(&mut self) {
         if let Role::Leading(leading) = &mut self.role {
-            leading.wants_entry = true;
+            leading.needs_entry = true;
         }
     }
 
@@ -444,7 +444,7 @@ impl Replica {
             let Role::Leading(leading) = &mut self.role else {
                 return;
             };
-            let has_work = leading.wants_entry || !leading.queue.is_empty();
+            let has_work = leading.needs_entry || !leading.queue.is_empty();
             let may = leading.can_propose(self.now, &self.bounds) && self.space != DiskSpace::Full;
             let gathers = proposed == 0 && leading.batching_deadline(self.now).is_some();
             if !has_work || !may || leading.unsynced.len() > proposed || gathers {
@@ -458,10 +458,10 @@ impl Replica {
                 blocked_since.is_some_and(|at| self.now.since(at) >= ELECTION_TIMEOUT);
             let most = self.bounds.entry_commands;
             let (builder, traces) = leading.queue.take_entry_batch(most, was_stalled);
-            if builder.is_empty() && !leading.wants_entry {
+            if builder.is_empty() && !leading.needs_entry {
                 return;
             }
-            leading.wants_entry = false;
+            leading.needs_entry = false;
             leading.batching.on_proposed(builder.len());
             let stamp = leading.clock.read(self.now);
             self.propose_entry(builder.finish(EntryKind::Batch, stamp), out);

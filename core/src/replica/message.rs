@@ -149,7 +149,7 @@ pub enum Message {
         /// The slot up to which everything is decided. These slots are not reported.
         decided: Slot,
         /// The agreed time that the voter heard of (rule 19).
-        heard: ObservedTime,
+        observed: ObservedTime,
         /// The latest leader whose `LeaderStart` is in the voter's log, decided or not.
         started: LeadershipStart,
         /// The entries that the voter accepted in the slots that this part covers.
@@ -185,7 +185,7 @@ pub enum Message {
         /// only lacks earlier slots.
         promised: Ballot,
         /// The first slot that the sender lacks.
-        want: Slot,
+        first_missing: Slot,
     },
     /// Asks for decided entries.
     CatchUp {
@@ -228,7 +228,7 @@ pub enum Message {
     },
     /// Asks for a snapshot of this slot or of a later one. The sender does not need it to go on. It
     /// cannot make snapshots, and keeps this one for other servers.
-    SnapshotWanted {
+    SnapshotNeeded {
         /// The lowest slot that the snapshot may have.
         from: Slot,
     },

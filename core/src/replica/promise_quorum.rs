@@ -38,7 +38,7 @@ impl PromisePart {
             first: self.first,
             next: self.next,
             decided: self.decided,
-            heard: self.observed,
+            observed: self.observed,
             started: self.started,
             reports: self.reports,
         }

@@ -484,7 +484,7 @@ impl Replica {
             from, last_peer, ..
         } = *request;
         if let Some(peer) = last_peer {
-            out.push(Effect::send(peer, Message::SnapshotWanted { from }));
+            out.push(Effect::send(peer, Message::SnapshotNeeded { from }));
         }
     }
 

@@ -275,7 +275,7 @@ impl Ledger {
             let within = held + waiting <= self.limits.locks
                 && waiting <= self.limits.tickets
                 && sessions <= self.limits.sessions
-                && self.metadata_bytes(*zone) <= self.limits.cards;
+                && self.metadata_bytes(*zone) <= self.limits.metadata_bytes;
             ensure(within, "limits hold", || {
                 format!("{held} held, {waiting} waited for, {sessions} sessions")
             })?;

@@ -35,7 +35,7 @@ pub(crate) fn tight_limits() -> Limits {
         session_window: 4,
         entries: 2,
         taken: 2,
-        cards: 600,
+        metadata_bytes: 600,
         zones: ZONES.len(),
         ..Limits::default()
     }

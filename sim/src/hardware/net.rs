@@ -361,7 +361,7 @@ fn entry_bytes(message: &Message) -> usize {
         | Message::CatchUp { .. }
         | Message::SnapshotOffer { .. }
         | Message::SnapshotGet { .. }
-        | Message::SnapshotWanted { .. }
+        | Message::SnapshotNeeded { .. }
         | Message::ReadIndex { .. }
         | Message::ReadAt { .. }
         | Message::HandOver { .. }

@@ -149,7 +149,7 @@ pub fn describe_message(message: &Message) -> Option<String> {
     if let Message::Nack {
         ballot,
         promised,
-        want,
+        first_missing: want,
     } = message
     {
         return Some(if ballot == promised {

@@ -89,7 +89,7 @@ impl Plan {
         load.keys = rand.range(3, 8) as usize;
         load.think = SECOND;
         load.hold = 4 * SECOND;
-        load.patience = 300 * MS;
+        load.timeout = 300 * MS;
         load.renew_ppm = 600_000;
         load.work_ppm = 400_000;
     }

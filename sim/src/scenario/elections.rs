@@ -38,7 +38,7 @@ impl Plan {
         self.load.keys = 2;
         self.load.think = 10 * MS;
         self.load.read_ppm = 700_000;
-        self.load.patience = 200 * MS;
+        self.load.timeout = 200 * MS;
         self.load.wait_ppm = 100_000;
         self.load.hold = 20 * MS;
     }

@@ -150,7 +150,7 @@ impl Plan {
         load.clients = rand.range(3, 14) as usize;
         load.keys = rand.log_uniform(1, 16) as usize;
         load.think = rand.log_uniform(10 * MS, 300 * MS);
-        load.patience = rand.log_uniform(100 * MS, 2 * SECOND);
+        load.timeout = rand.log_uniform(100 * MS, 2 * SECOND);
         load.wait_ppm = rand.range(100_000, 900_000);
         load.shared_ppm = rand.range(0, 600_000);
         load.modes_ppm = if rand.chance(500_000) {

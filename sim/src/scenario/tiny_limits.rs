@@ -118,7 +118,7 @@ impl Plan {
     /// get an answer.
     pub(super) fn apply_tiny_limits(&mut self, limits: TinyLimits) {
         if limits.entry_commands.is_some_and(|few| few < COMMANDS_FEW) {
-            self.load.patience = self.load.patience.max(SECOND);
+            self.load.timeout = self.load.timeout.max(SECOND);
             self.host.sync_mean = self.host.sync_mean.min(4 * MS);
         }
         if limits.batch_bytes.is_some_and(|few| few < FRAME_SMALL) {

@@ -9,7 +9,7 @@ use tenure_core::base::hash::hash64;
 use tenure_core::base::ids::{RequestId, Tag, TraceId, ZoneId};
 use tenure_core::config::{Change, Principal};
 use tenure_core::node::input::{ClientRequest, Input, Query, Request, RequestTiming};
-use tenure_core::protocol::command::{Acquire, Lifetime as Term, Mode, RetryIdentity};
+use tenure_core::protocol::command::{Acquire, Lifetime, Mode, RetryIdentity};
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::LockSet;
 
@@ -47,7 +47,7 @@ impl ScriptedCluster {
                 holder: Bytes::copy_from_slice(client.as_bytes()),
                 ..Acquire::of(
                     LockSet::one(self.lock_key(), Mode::Exclusive),
-                    Term::Lease { ttl_ms },
+                    Lifetime::Lease { ttl_ms },
                 )
             }),
         };

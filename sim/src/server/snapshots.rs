@@ -21,7 +21,7 @@ use tenure_core::node::storage::snapshots::RestoredSnapshot;
 use tenure_core::wal::snapshot_file::{ChunkIndex, SnapshotEncoder, SnapshotReader};
 
 /// The number of newest snapshots that are always kept.
-const KEPT: usize = disk_usage::NEWEST;
+const RETAINED_SNAPSHOTS: usize = disk_usage::NEWEST;
 /// An upper bound for the bytes around a chunk and after the last one.
 const HEAD_BYTES: u64 = 64;
 
@@ -325,11 +325,11 @@ impl Server {
         );
         let is_witness = process.node.view().machine.scope() == StateScope::Witness;
         marks.hit_if(is_witness, Mark::OpaqueTaken);
-        process.snapshots.drop_old(disk, KEPT, &keep);
+        process.snapshots.drop_old(disk, RETAINED_SNAPSHOTS, &keep);
         let stored = process.snapshots.stored.len();
         let (whose, usage) = ((index, self.servers), &mut checkers.usage[index]);
         usage.on_snapshot_durable(whose, id.slot, stored, &mut checkers.errors);
-        let is_pinned = stored > KEPT;
+        let is_pinned = stored > RETAINED_SNAPSHOTS;
         marks.hit_if(is_pinned, Mark::SnapshotPinned);
         process.inbox.push_back(match machine {
             Some(machine) => Input::SnapshotRestored { id, machine },

@@ -5,7 +5,7 @@ use super::{Client, ClientAction, ClientContext, WakeReason};
 use crate::Nanos;
 use crate::run::coverage::Mark;
 use tenure_core::base::ids::{Slot, Tag};
-use tenure_core::protocol::command::RetryIdentity as Named;
+use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::Key;
 
 impl Client {
@@ -74,7 +74,7 @@ impl Client {
         }
         let op = self.ops.remove(&id)?;
         op.abandon_converting_grant(scene);
-        if let Named::Session { seq, .. } = op.request.client {
+        if let RetryIdentity::Session { seq, .. } = op.request.client {
             self.open_seqs.remove(&seq.get());
         }
         Some(op)

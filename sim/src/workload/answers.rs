@@ -12,7 +12,7 @@ use tenure_core::config::Principal;
 use tenure_core::node::input::{ClientRequest, Token};
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::protocol::answer::{Answer, Refusal, TakenGrant};
-use tenure_core::protocol::command::{Lifetime, RetryIdentity as Named};
+use tenure_core::protocol::command::{Lifetime, RetryIdentity};
 use tenure_core::protocol::key::Key;
 use tenure_core::query::{LockView, Verdict};
 
@@ -429,7 +429,7 @@ impl Client {
             scene.checkers.validity.on_abandoned(ZONE, held.fence);
         }
         self.held.retain(|held| held.life != Lifetime::Session);
-        let named = |op: &Op| matches!(op.request.client, Named::Session { .. });
+        let named = |op: &Op| matches!(op.request.client, RetryIdentity::Session { .. });
         let ended: Vec<u64> = self
             .ops
             .iter()
@@ -444,7 +444,7 @@ impl Client {
 
     /// Whether the session of a request, if it has one, is still open for the client.
     fn is_op_session_open(&self, op: &Op) -> bool {
-        let Named::Session { id, .. } = op.request.client else {
+        let RetryIdentity::Session { id, .. } = op.request.client else {
             return true;
         };
         let session = self.session.as_ref();
@@ -521,8 +521,8 @@ impl Client {
             (ClientRequest::KeepAlive { session } | ClientRequest::CloseSession { session }, _) => {
                 Some(*session)
             }
-            (_, Named::Session { id, .. }) => Some(id),
-            (_, Named::None | Named::Key(_)) => None,
+            (_, RetryIdentity::Session { id, .. }) => Some(id),
+            (_, RetryIdentity::None | RetryIdentity::Key(_)) => None,
         };
         let Some(session) = &self.session else {
             return;
@@ -536,10 +536,10 @@ impl Client {
             "nothing ends while its holder believes",
             || format!("client {} was told that its session is gone", self.index),
         );
-        let is_told = *refusal == Refusal::SessionKilled;
-        scene.marks.hit_if(is_told, Mark::ToldOfKill);
+        let is_notified = *refusal == Refusal::SessionKilled;
+        scene.marks.hit_if(is_notified, Mark::ToldOfKill);
         errors.check(
-            !is_told || is_killed,
+            !is_notified || is_killed,
             "a client is told that an operator ended its session",
             || format!("client {} was told that an operator did it", self.index),
         );
@@ -608,7 +608,7 @@ impl Client {
             Failure::NoQuorum => scene.marks.hit(Mark::AnsweredNoQuorum),
             Failure::Unknown => scene.marks.hit(Mark::AnsweredUnknown),
         }
-        if op.request.client == Named::None && !op.kind.is_read() {
+        if op.request.client == RetryIdentity::None && !op.kind.is_read() {
             self.abandon_operation(id, scene);
         }
     }

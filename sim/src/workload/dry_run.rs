@@ -7,7 +7,7 @@ use bytes::Bytes;
 use tenure_core::base::ids::{Boot, NodeId, Slot};
 use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::protocol::command::{
-    Command, CommandId, Convert, Operation, RetryIdentity as Named, Validity,
+    Command, CommandId, Convert, Operation, RetryIdentity, Validity,
 };
 use tenure_core::query::{DryRun, Listing, Page};
 
@@ -116,7 +116,7 @@ impl Client {
             ..Listing::default()
         };
         let request = ClientRequest::Read(Query::List(listing));
-        self.start_operation(OpKind::Inspect, Named::None, request, scene);
+        self.start_operation(OpKind::Inspect, RetryIdentity::None, request, scene);
     }
 
     /// A page of a list was answered. Each of its locks is checked like a single read.

@@ -7,7 +7,7 @@ use crate::run::coverage::Mark;
 use tenure_core::base::ids::{Fence, SessionId};
 use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::answer::TakenGrant;
-use tenure_core::protocol::command::{Cause, Force, Kill, RetryIdentity as Named};
+use tenure_core::protocol::command::{Cause, Force, Kill, RetryIdentity};
 use tenure_core::protocol::key::Key;
 
 /// How often an operator ends the session of a grant instead of the grant.
@@ -43,7 +43,7 @@ impl Client {
                 (OpKind::Force, ClientRequest::Force(force))
             }
         };
-        let name = Named::Key(self.next_request_id());
+        let name = RetryIdentity::Key(self.next_request_id());
         self.start_operation(doing, name, request, scene);
         true
     }

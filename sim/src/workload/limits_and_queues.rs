@@ -9,7 +9,7 @@ use bytes::Bytes;
 use tenure_core::base::ids::ItemId;
 use tenure_core::node::input::{ClientRequest, Proof};
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::{Lifetime, Mode, RetryIdentity as Named};
+use tenure_core::protocol::command::{Lifetime, Mode, RetryIdentity};
 use tenure_core::protocol::key::{Key, Value};
 use tenure_core::protocol::lock_set::{LockSet, Part};
 use tenure_core::query::{ChannelOrder, Group, Selector};
@@ -68,7 +68,7 @@ impl Client {
             let max = self.rand.chance(900_000).then_some(max);
             ClientRequest::SetLimit { name, group, max }
         };
-        let name = Named::Key(self.next_request_id());
+        let name = RetryIdentity::Key(self.next_request_id());
         self.start_operation(OpKind::Write, name, request, scene);
     }
 
@@ -198,7 +198,7 @@ impl Client {
         } else {
             ClientRequest::DropItem { queue, item }
         };
-        let name = Named::Key(self.next_request_id());
+        let name = RetryIdentity::Key(self.next_request_id());
         self.start_operation(OpKind::Write, name, request, scene);
     }
 }

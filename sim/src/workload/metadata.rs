@@ -5,7 +5,7 @@ use super::requests::{CAPACITY, is_semaphore};
 use super::{Client, ClientContext};
 use bytes::Bytes;
 use tenure_core::node::input::ClientRequest;
-use tenure_core::protocol::command::{Lifetime, Mode, RetryIdentity as Named, Write};
+use tenure_core::protocol::command::{Lifetime, Mode, RetryIdentity, Write};
 use tenure_core::protocol::key::{Key, Value};
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::tags::Tags;
@@ -28,7 +28,7 @@ impl Client {
             self.rand.range(1, 6) as u32
         };
         let key = self.keys[index].clone();
-        let name = Named::Key(self.next_request_id());
+        let name = RetryIdentity::Key(self.next_request_id());
         self.start_operation(
             OpKind::Write,
             name,
@@ -70,7 +70,7 @@ impl Client {
         let name = match proof {
             // A write with the proof of a session's grant belongs to that session.
             Some(_) => self.next_identity(),
-            None => Named::Key(self.next_request_id()),
+            None => RetryIdentity::Key(self.next_request_id()),
         };
         let write = Box::new(write);
         self.start_operation(
@@ -89,7 +89,7 @@ impl Client {
         let seen = self.seen_grants.iter().find(|(seen, ..)| *seen == key);
         let fence = held.or(seen.map(|(_, fence, _)| *fence));
         let fence = fence.filter(|_| !(self.reads / 15).is_multiple_of(8));
-        let name = Named::Key(self.next_request_id());
+        let name = RetryIdentity::Key(self.next_request_id());
         self.start_operation(
             OpKind::Write,
             name,

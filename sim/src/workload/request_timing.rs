@@ -5,13 +5,13 @@ use super::{Client, ClientContext};
 use crate::run::coverage::Mark;
 use tenure_core::base::ids::Slot;
 use tenure_core::node::input::RequestTiming;
-use tenure_core::protocol::command::RetryIdentity as Named;
+use tenure_core::protocol::command::RetryIdentity;
 
 impl Client {
     /// The timing of the next attempt. Two clients in three date their requests, as Tenure's own do.
     /// The others are like programs that send plain HTTP.
     pub(super) fn attempt_timing(&self, op: &Op) -> RequestTiming {
-        let is_dated = self.index % 3 != 1 && op.request.client != Named::None;
+        let is_dated = self.index % 3 != 1 && op.request.client != RetryIdentity::None;
         let follows = match op.kind {
             OpKind::Renew { fence } => {
                 let held = self.held.iter().find(|held| held.fence == fence);

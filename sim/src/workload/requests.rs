@@ -13,7 +13,7 @@ use tenure_core::config::{Change, Policy, Principal};
 use tenure_core::node::input::{
     Admin, ClientRequest, Proof, Query, Request, RequestTiming, Token, Verify,
 };
-use tenure_core::protocol::command::{Acquire, Configure, Lifetime, Mode, RetryIdentity as Named};
+use tenure_core::protocol::command::{Acquire, Configure, Lifetime, Mode, RetryIdentity};
 use tenure_core::protocol::key::{Key, KeyKind};
 use tenure_core::protocol::lock_set::{LockSet, Part};
 
@@ -98,7 +98,7 @@ impl Client {
         if self.reads.is_multiple_of(7) {
             return self.list_locks(scene);
         }
-        let name = Named::None;
+        let name = RetryIdentity::None;
         if self.reads.is_multiple_of(2) {
             let is_held =
                 |held: &&super::HeldGrant| held.parts.of(&key).is_some() && !held.releasing;
@@ -153,7 +153,7 @@ impl Client {
             by: format!("client-{}", self.index),
             change: Change::Policy(policy),
         };
-        let name = Named::Key(self.next_request_id());
+        let name = RetryIdentity::Key(self.next_request_id());
         let request = ClientRequest::Admin(Admin::Configure(configure));
         self.start_operation(OpKind::Configure, name, request, scene);
     }
@@ -186,7 +186,7 @@ impl Client {
         };
         let (low, high) = self.knobs.ttl_ms;
         let ttl_ms = self.rand.log_uniform(low, high);
-        let name = Named::Key(self.next_request_id());
+        let name = RetryIdentity::Key(self.next_request_id());
         self.start_operation(
             OpKind::Open,
             name,
@@ -225,7 +225,7 @@ impl Client {
         }
         self.held.retain(|held| held.life != Lifetime::Session);
         self.stop_converting(scene);
-        let name = Named::Key(self.next_request_id());
+        let name = RetryIdentity::Key(self.next_request_id());
         self.start_operation(
             OpKind::Close,
             name,
@@ -241,7 +241,7 @@ impl Client {
             let session = session.id;
             self.start_operation(
                 OpKind::Resume,
-                Named::None,
+                RetryIdentity::None,
                 ClientRequest::Resume { session, secret },
                 scene,
             );
@@ -259,7 +259,7 @@ impl Client {
         let session = session.id;
         self.start_operation(
             OpKind::KeepAlive,
-            Named::None,
+            RetryIdentity::None,
             ClientRequest::KeepAlive { session },
             scene,
         );
@@ -451,7 +451,7 @@ impl Client {
             bound: None,
         };
         scene.marks.hit(Mark::Forged);
-        let name = Named::Key(self.next_request_id());
+        let name = RetryIdentity::Key(self.next_request_id());
         let request = if self.rand.chance(500_000) {
             ClientRequest::release(proof)
         } else {
@@ -518,7 +518,7 @@ impl Client {
     pub(super) fn start_operation(
         &mut self,
         doing: OpKind,
-        client: Named,
+        client: RetryIdentity,
         call: ClientRequest,
         scene: &mut ClientContext<'_>,
     ) {
@@ -554,7 +554,7 @@ impl Client {
         };
         self.ops.insert(id, op);
         self.send_attempt(id, scene);
-        if client != Named::None && self.rand.chance(self.knobs.duplicate_ppm) {
+        if client != RetryIdentity::None && self.rand.chance(self.knobs.duplicate_ppm) {
             scene.marks.hit(Mark::ClientDuplicate);
             self.home = self.rand.index(scene.servers);
             self.send_attempt(id, scene);
@@ -567,7 +567,7 @@ impl Client {
             conn: self.connection_id(),
             request,
         };
-        let (server, timeout) = (self.home, self.rand.exponential(self.knobs.patience));
+        let (server, timeout) = (self.home, self.rand.exponential(self.knobs.timeout));
         let Some(timing) = self.ops.get(&id).map(|op| self.attempt_timing(op)) else {
             return;
         };
@@ -576,7 +576,7 @@ impl Client {
         };
         op.sent += 1;
         let waits = op.ticket.is_some();
-        let pause = self.knobs.patience / 2 + timeout * if waits { 4 } else { 1 };
+        let pause = self.knobs.timeout / 2 + timeout * if waits { 4 } else { 1 };
         // Retries are spread, because a small queue would refuse the same ones each time.
         let most = TIMEOUT_MAX - self.rand.range(0, TIMEOUT_MAX / 2);
         let pause = pause.min(most);
@@ -618,7 +618,7 @@ impl Client {
         if op.sent != attempts {
             return;
         }
-        let named = op.request.client != Named::None;
+        let named = op.request.client != RetryIdentity::None;
         let read = op.kind.is_read();
         // Each renewal has a new number (rule 15), and the next one comes anyway.
         let named = named && !matches!(op.kind, OpKind::Renew { .. });

@@ -5,7 +5,7 @@ use super::{Client, ClientContext};
 use crate::run::coverage::Mark;
 use bytes::Bytes;
 use tenure_core::node::input::{ClientRequest, Query, Watch, WatchTarget};
-use tenure_core::protocol::command::RetryIdentity as Named;
+use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::Key;
 use tenure_core::query::{EventPage, EventQuery, PositionView, Scope};
 
@@ -22,7 +22,7 @@ impl Client {
             && let Some((_, ticket)) = self.seen_waiters.last()
         {
             let request = ClientRequest::Read(Query::Position { ticket: *ticket });
-            return self.start_operation(OpKind::Position, Named::None, request, scene);
+            return self.start_operation(OpKind::Position, RetryIdentity::None, request, scene);
         }
         let of = if self.reads.is_multiple_of(2) {
             let (prefix, selector) = (Bytes::new(), None);
@@ -40,7 +40,7 @@ impl Client {
                 wait_ms: WAIT_MS,
             }),
         };
-        self.start_operation(OpKind::Watch(query), Named::None, request, scene);
+        self.start_operation(OpKind::Watch(query), RetryIdentity::None, request, scene);
     }
 
     /// A server told the position of a waiting claim.

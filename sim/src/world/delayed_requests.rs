@@ -9,7 +9,7 @@ use crate::scenario::{Fault, MS, SECOND};
 use std::collections::BTreeMap;
 use tenure_core::base::limits::DEDUPE_MS;
 use tenure_core::node::input::{ClientRequest, Request};
-use tenure_core::protocol::command::RetryIdentity as Named;
+use tenure_core::protocol::command::RetryIdentity;
 
 /// For how long the answer to a request with a key is remembered.
 const REMEMBERED: Nanos = DEDUPE_MS * MS;
@@ -88,7 +88,9 @@ impl World {
             return (at, at + 1);
         }
         let is_renewal = matches!(request.ask, ClientRequest::Renew { .. });
-        if matches!(request.client, Named::Key(_)) && !is_renewal && !is_timed_from_sending(request)
+        if matches!(request.client, RetryIdentity::Key(_))
+            && !is_renewal
+            && !is_timed_from_sending(request)
         {
             held = held.min(UNDATED_HOLD_MAX);
         }

@@ -22,7 +22,7 @@ const WHOLE: Nanos = 2 * SECOND;
 const STAYS: Nanos = 4 * SECOND;
 /// How long a server that is connected to a majority may be without a leader, once there must be
 /// one.
-const DOUBT: Nanos = 300 * MS;
+const LEADERLESS_MAX: Nanos = 300 * MS;
 /// How long a request may wait at a server that is connected to the leader.
 const SERVES: Duration = Duration::from_secs(1);
 /// The most elections until a leader stays.
@@ -488,7 +488,7 @@ impl World {
             let promised = process.node.view().promised;
             let (without, errors) = (self.now - since, &mut self.checkers.errors);
             errors.check(
-                without < DOUBT,
+                without < LEADERLESS_MAX,
                 "a server that hears a majority has a leader",
                 || {
                     let (number, ms) = (index + 1, without / MS);

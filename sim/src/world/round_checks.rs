@@ -321,7 +321,7 @@ impl Checkers {
             | Message::CatchUp { .. }
             | Message::SnapshotOffer { .. }
             | Message::SnapshotGet { .. }
-            | Message::SnapshotWanted { .. }
+            | Message::SnapshotNeeded { .. }
             | Message::SnapshotChunk { .. }
             | Message::ReadIndex { .. }
             | Message::ReadAt { .. }

@@ -157,7 +157,7 @@ impl User {
     /// Lets one task take a lock, renew or release one, give up a claim, or push an item.
     pub(crate) fn random_input(&mut self, rand: &mut Rand) -> Option<Input> {
         if rand.below(12) == 0 {
-            let push = ClientCall::Ask(self.push());
+            let push = ClientCall::Request(self.push());
             return Some(self.call(push));
         }
         let task = rand.index(TASKS);
@@ -170,7 +170,7 @@ impl User {
                 }
                 1 if proof.session.is_none() => {
                     let ttl_ms = Some([600, 3_000][rand.index(2)]);
-                    ClientCall::Ask(ClientRequest::Renew { proof, ttl_ms })
+                    ClientCall::Request(ClientRequest::Renew { proof, ttl_ms })
                 }
                 _ => return None,
             };
@@ -187,7 +187,7 @@ impl User {
         let call = CallId(self.calls);
         Input::Call {
             call,
-            want: client_call,
+            request: client_call,
         }
     }
 

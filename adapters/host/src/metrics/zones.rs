@@ -89,7 +89,7 @@ impl PerZoneMetrics {
         self.for_zone(ended.zone)
             .holds
             .observe(ended.held.as_secs_f64());
-        match ended.what {
+        match ended.kind {
             LockEventKind::Released => self.released.inc(),
             LockEventKind::Replaced => self.replaced.inc(),
             LockEventKind::Expired => self.expired.inc(),

@@ -30,7 +30,7 @@ use tenure_rt::tls::AuthenticatedUser;
 requests! {
     NewMember { role, peer, client, http, location, by }
     /// The addresses and the location of a member.
-    Places { peer, client, http, location, by }
+    AddressParams { peer, client, http, location, by }
     ChangeRole { role, by }
     InviteParams { role, approve, invite_ttl, by }
     Uninvite { secret, secret_hash, by }
@@ -122,7 +122,10 @@ async fn change_member(
     context.change_and_respond(by, change).await
 }
 
-pub(crate) async fn change_addresses(context: Context, fields: Box<Places>) -> HandlerResult {
+pub(crate) async fn change_addresses(
+    context: Context,
+    fields: Box<AddressParams>,
+) -> HandlerResult {
     let node = member_id_in_path(&context)?;
     let by = fields.by;
     let addresses = [fields.peer, fields.client, fields.http, fields.location];

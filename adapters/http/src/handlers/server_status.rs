@@ -1,7 +1,7 @@
 //! The status of each server, as that server reports it. These are the numbers of the metrics, for
 //! people and their tools.
 
-use crate::client::{HttpRequest as Asked, send_to_host};
+use crate::client::{HttpRequest, send_to_host};
 use crate::context::{AppState, Context};
 use crate::handlers::config::change::format_config_hash;
 use crate::handlers::config::role_name;
@@ -180,9 +180,9 @@ async fn fetch_remote_status(
     http: &str,
     trace: TraceId,
 ) -> Result<StatusBody, String> {
-    let request = Asked {
+    let request = HttpRequest {
         traceparent: Some(&trace.to_traceparent()),
-        ..Asked::get("/v1/server")
+        ..HttpRequest::get("/v1/server")
     };
     let response = clock::timeout(TIMEOUT, send_to_host(dialer, http, &request)).await;
     match response {

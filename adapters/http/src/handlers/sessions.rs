@@ -36,7 +36,7 @@ requests! {
     ListSessions { prefix, selector, limit, cursor, stale }
     ShowSession { session, cursor }
     /// A client keeps its session alive, or closes it.
-    InSession { session }
+    SessionParams { session }
 }
 
 documents! {
@@ -204,7 +204,7 @@ pub(crate) async fn show(context: Context, fields: Box<ShowSession>) -> HandlerR
 }
 
 /// Closes a session and ends its grants.
-pub(crate) async fn close(context: Context, fields: Box<InSession>) -> HandlerResult {
+pub(crate) async fn close(context: Context, fields: Box<SessionParams>) -> HandlerResult {
     let session = context.verified_session(fields.session).await?;
     let request = ClientRequest::CloseSession { session };
     let decided = context
@@ -213,7 +213,7 @@ pub(crate) async fn close(context: Context, fields: Box<InSession>) -> HandlerRe
     respond!(decided, Answer::SessionClosed { session } => ClosedBody::of(session))
 }
 
-pub(crate) async fn keep_alive(context: Context, fields: Box<InSession>) -> HandlerResult {
+pub(crate) async fn keep_alive(context: Context, fields: Box<SessionParams>) -> HandlerResult {
     // As a renewal, a keep-alive is never answered from a stored result (rule 15).
     context.idempotency_identity()?;
     let session = context.verified_session(fields.session).await?;

@@ -28,7 +28,7 @@ use tenure_core::wire::codes;
 requests! {
     Tickets { prefix, selector, limit, cursor, stale }
     /// The position of a claim in its queue.
-    Place { stale, wait, position }
+    PositionParams { stale, wait, position }
     CancelParams { session, seq, done_through }
 }
 
@@ -122,7 +122,7 @@ pub(crate) async fn list(context: Context, fields: Box<Tickets>) -> HandlerResul
 }
 
 /// Shows the position of a claim, or waits until it changes.
-pub(crate) async fn show_position(context: Context, fields: Box<Place>) -> HandlerResult {
+pub(crate) async fn show_position(context: Context, fields: Box<PositionParams>) -> HandlerResult {
     let ticket = ticket_in_path(&context)?;
     let wait_ms = fields.wait.map(ParsedDuration::as_ms);
     let request = match wait_ms {

@@ -27,7 +27,7 @@ use tenure_rt::tls::PinnedCertificate;
 requests! {
     NewUser { user, right, zone, max_locks, rate, key_ttl, certificate, by }
     NewKeyParams { key_ttl, only, certificate, by }
-    GivenRight { right, zone, max_locks, rate, by }
+    RightParams { right, zone, max_locks, rate, by }
 }
 
 /// The default validity of an API key: a year.
@@ -201,7 +201,7 @@ pub(crate) async fn remove(context: Context, fields: Box<ChangeParams>) -> Handl
 }
 
 /// Gives a user a right. Limits that the request does not name stay as they are.
-pub(crate) async fn add_right(context: Context, fields: Box<GivenRight>) -> HandlerResult {
+pub(crate) async fn add_right(context: Context, fields: Box<RightParams>) -> HandlerResult {
     let user = context.path_name()?;
     let limits = [fields.max_locks, fields.rate];
     let allow = |shared: &SharedConfig, right: Right| {
@@ -230,7 +230,7 @@ fn inherit_user_quotas(
     rule.right
 }
 
-pub(crate) async fn remove_right(context: Context, fields: Box<GivenRight>) -> HandlerResult {
+pub(crate) async fn remove_right(context: Context, fields: Box<RightParams>) -> HandlerResult {
     let user = context.path_name()?;
     let disallow = |_: &SharedConfig, right: Right| Change::Disallow(Rule { user, right });
     change_right(context, fields, disallow).await
@@ -238,7 +238,7 @@ pub(crate) async fn remove_right(context: Context, fields: Box<GivenRight>) -> H
 
 async fn change_right(
     context: Context,
-    fields: Box<GivenRight>,
+    fields: Box<RightParams>,
     change: impl FnOnce(&SharedConfig, Right) -> Change,
 ) -> HandlerResult {
     let right = fields.right;

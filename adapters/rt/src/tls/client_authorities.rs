@@ -33,10 +33,7 @@ struct RevocationList {
 impl RevocationList {
     /// Parses the list with this `number` in its file.
     fn parse(der: &[u8], number: usize, anchors: &[Certificate]) -> Result<Self, CertError> {
-        let refused = |reason| CertError::List {
-            number,
-            why: reason,
-        };
+        let refused = |reason| CertError::List { number, reason };
         let signed = SignedDer::parse(der).ok_or(refused("is damaged"))?;
         if signed.is_v1_revocation_list() {
             let reason =

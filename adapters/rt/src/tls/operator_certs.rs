@@ -44,30 +44,27 @@ pub enum CertError {
     #[error("the file of the revocation lists contains a certificate: move it to the authorities")]
     CertificateAmongLists,
     /// A certificate cannot be used.
-    #[error("certificate {number} {why}")]
+    #[error("certificate {number} {reason}")]
     Certificate {
         /// Its position in the file, from 1.
         number: usize,
         /// The reason.
-        why: &'static str,
+        reason: &'static str,
     },
     /// A revocation list cannot be used.
-    #[error("revocation list {number} {why}")]
+    #[error("revocation list {number} {reason}")]
     List {
         /// Its position in the file, from 1.
         number: usize,
         /// The reason.
-        why: &'static str,
+        reason: &'static str,
     },
 }
 
 impl CertError {
     pub(super) const fn from_parse_error(number: usize, error: &webpki::Error) -> Self {
         let reason = parse_error_reason(error);
-        Self::Certificate {
-            number,
-            why: reason,
-        }
+        Self::Certificate { number, reason }
     }
 }
 

@@ -168,19 +168,19 @@ impl PeerIdentity {
 /// The user that a certificate names. The name stays in memory for good: each request refers to it,
 /// and there are few.
 fn intern_user_name(name: &str) -> Result<&'static str, String> {
-    static KEPT: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
-    const KEPT_MAX: usize = 65_536;
+    static NAMES: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
+    const NAMES_MAX: usize = 65_536;
     let user = format!("cert:{name}");
     if check_user_name(&user).is_err() {
         return Err(format!(
             "the certificate names {name:?}, which is not a valid user name"
         ));
     }
-    let mut names = lock(&KEPT);
+    let mut names = lock(&NAMES);
     if let Some(known) = names.get(user.as_str()) {
         return Ok(known);
     }
-    if names.len() >= KEPT_MAX {
+    if names.len() >= NAMES_MAX {
         return Err("too many different certificates since the server started".to_owned());
     }
     let user: &'static str = Box::leak(user.into_boxed_str());

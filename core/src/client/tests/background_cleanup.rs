@@ -35,7 +35,7 @@ pub(super) fn make_reachable(world: &mut World) {
 fn a_release_comes_to_a_server_though_its_user_left_before_there_was_one() {
     let mut world = holder();
     make_unreachable(&mut world);
-    let call = world.call(ClientCall::Ask(ClientRequest::release(proof(None))));
+    let call = world.call(ClientCall::Request(ClientRequest::release(proof(None))));
     world.step(Input::Abandon { call });
     assert!(!world.client.is_idle());
     world.advance(600_000);
@@ -66,7 +66,7 @@ fn a_release_continues_after_its_caller_got_a_timeout() {
 fn however_much_is_asked_a_lock_can_be_given_back() {
     let mut world = holder();
     for _ in 0..CALLS_MAX {
-        world.call(ClientCall::Ask(ClientRequest::Servers));
+        world.call(ClientCall::Request(ClientRequest::Servers));
     }
     let call = world.call(ClientCall::Release { fence: FENCE });
     assert_eq!(failure_of(&world, call), None);
@@ -77,7 +77,7 @@ fn however_much_is_asked_a_lock_can_be_given_back() {
         fence: other,
         ..proof(None)
     };
-    let call = world.call(ClientCall::Ask(ClientRequest::release(foreign)));
+    let call = world.call(ClientCall::Request(ClientRequest::release(foreign)));
     assert_eq!(
         failure_of(&world, call),
         Some(&Failed::Busy),
@@ -303,12 +303,12 @@ fn what_proves_a_grant_of_a_lost_session_is_asked_outside_of_the_next_one() {
         ..Write::on(path())
     };
     let of_lost = proof(Some(SESSION));
-    world.call(ClientCall::Ask(ClientRequest::Write {
+    world.call(ClientCall::Request(ClientRequest::Write {
         write: Box::new(write),
         proof: Some(of_lost.clone()),
     }));
     let to = TICKET;
-    world.call(ClientCall::Ask(ClientRequest::Transfer {
+    world.call(ClientCall::Request(ClientRequest::Transfer {
         proof: of_lost,
         to,
     }));

@@ -268,7 +268,7 @@ fn what_is_converted_by_its_proof_is_not_believed_in() {
     let mut world = World::without_session();
     let parts = LockSet::one(path(), Mode::Exclusive);
     let by_proof = || {
-        ClientCall::Ask(ClientRequest::Convert(
+        ClientCall::Request(ClientRequest::Convert(
             proof(None).convert(parts.clone(), 60_000),
         ))
     };
@@ -301,7 +301,7 @@ fn what_is_converted_by_its_proof_is_not_believed_in() {
 fn a_conversion_whose_caller_left_is_released() {
     let mut world = World::without_session();
     let parts = LockSet::one(path(), Mode::Exclusive);
-    let call = world.call(ClientCall::Ask(ClientRequest::Convert(
+    let call = world.call(ClientCall::Request(ClientRequest::Convert(
         proof(None).convert(parts, 60_000),
     )));
     world.step(Input::Abandon { call });

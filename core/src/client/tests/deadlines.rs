@@ -10,7 +10,7 @@ fn late(slot: u64) -> Reply {
 }
 
 fn push() -> ClientCall {
-    ClientCall::Ask(ClientRequest::Push {
+    ClientCall::Request(ClientRequest::Push {
         channel: Key::channel("mails", None).unwrap(),
         data: Bytes::new(),
         replace: false,
@@ -81,7 +81,7 @@ fn a_shorter_ttl_names_the_last_renewal_that_was_answered() {
     world.answer(&granted(LEASE));
     for (follows, renewal) in [(Some(0), Some(5)), (Some(5), None), (None, None)] {
         let (proof, ttl_ms) = (proof(None), Some(2_000));
-        world.call(ClientCall::Ask(ClientRequest::Renew { proof, ttl_ms }));
+        world.call(ClientCall::Request(ClientRequest::Renew { proof, ttl_ms }));
         let answer = Answer::Renewed {
             fence: FENCE,
             ttl_ms: 2_000,

@@ -57,10 +57,10 @@ fn a_server_that_stays_full_is_left() {
 fn a_server_that_is_too_full_for_some_is_kept() {
     let mut world = World::without_session();
     for _ in 0..300 {
-        world.call(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
+        world.call(ClientCall::Request(ClientRequest::Read(Query::Inspect {
             key: path(),
         })));
-        world.call(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
+        world.call(ClientCall::Request(ClientRequest::Read(Query::Inspect {
             key: path(),
         })));
         while let Some(incoming) = world.requests.pop() {
@@ -81,7 +81,7 @@ fn no_server_gets_all_of_the_patience() {
             patience: Duration::from_millis(timeout_ms),
             ..settings(2, None)
         });
-        world.call(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
+        world.call(ClientCall::Request(ClientRequest::Read(Query::Inspect {
             key: path(),
         })));
         world.advance(timeout_ms / 3 - 1);
@@ -100,7 +100,7 @@ fn no_server_gets_all_of_the_patience() {
 fn many_queries_without_a_quorum_are_no_storm() {
     let mut world = World::without_session();
     for _ in 0..100 {
-        world.call(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
+        world.call(ClientCall::Request(ClientRequest::Read(Query::Inspect {
             key: path(),
         })));
     }

@@ -73,7 +73,7 @@ fn a_renewal_by_the_user_that_is_repeated_counts_from_its_last_try() {
     world.answer(&granted(LEASE));
     let proof = proof(None);
     let ttl_ms = None;
-    let call = world.call(ClientCall::Ask(ClientRequest::Renew { proof, ttl_ms }));
+    let call = world.call(ClientCall::Request(ClientRequest::Renew { proof, ttl_ms }));
     world.advance(1_000);
     world.fail_over();
     world.take_outputs();
@@ -89,7 +89,7 @@ fn a_shorter_ttl_is_believed_when_it_is_sent() {
     world.answer(&granted(LEASE));
     let proof = proof(None);
     let ttl_ms = Some(2_000);
-    world.call(ClientCall::Ask(ClientRequest::Renew { proof, ttl_ms }));
+    world.call(ClientCall::Request(ClientRequest::Renew { proof, ttl_ms }));
     assert_eq!(world.validity_ms(), Some(1_998));
 }
 
@@ -273,7 +273,7 @@ fn a_client_that_takes_a_grant_names_the_request_so_that_a_retry_is_recognized()
             reason: "the host is gone".into(),
         },
     };
-    let call = world.call(ClientCall::Ask(ClientRequest::Force(force.clone())));
+    let call = world.call(ClientCall::Request(ClientRequest::Force(force.clone())));
     let request = world.requests[0].request.clone();
     assert_eq!(request.ask, ClientRequest::Force(force));
     assert!(matches!(request.client, command::RetryIdentity::Key(_)));
@@ -300,7 +300,7 @@ fn a_reason_that_is_too_long_is_refused_and_not_cut() {
             reason: "x".repeat(256),
         },
     };
-    world.call(ClientCall::Ask(ClientRequest::Kill(kill)));
+    world.call(ClientCall::Request(ClientRequest::Kill(kill)));
     assert!(world.requests.is_empty());
     let output = &world.outputs[0];
     assert!(

@@ -49,7 +49,7 @@ fn an_event_of_a_new_kind_is_stepped_over() {
         holder: Bytes::new(),
         cause: None,
     };
-    let call = world.call(ClientCall::Ask(ClientRequest::Watch(Watch {
+    let call = world.call(ClientCall::Request(ClientRequest::Watch(Watch {
         what: WatchTarget::Locks(EventQuery {
             of: Scope::Lock(path()),
             after: Some(moment(0)),
@@ -84,7 +84,7 @@ fn an_event_of_a_new_kind_is_stepped_over() {
 #[test]
 fn a_query_whose_answer_is_not_understood_fails_alone() {
     let mut world = holder();
-    let call = world.call(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
+    let call = world.call(ClientCall::Request(ClientRequest::Read(Query::Inspect {
         key: path(),
     })));
     let view = LockView {

@@ -127,7 +127,7 @@ fn a_session_is_kept_alive_at_once() {
 #[test]
 fn a_dropped_query_is_over() {
     let mut world = World::without_session();
-    let call = world.call(ClientCall::Ask(ClientRequest::Servers));
+    let call = world.call(ClientCall::Request(ClientRequest::Servers));
     assert_eq!(world.client.calls.len(), 1);
     world.step(Input::Abandon { call });
     assert!(world.client.is_idle());

@@ -95,7 +95,10 @@ fn is_same_request(one: command::RetryIdentity, other: command::RetryIdentity) -
 fn all_at_once_ends_the_belief() {
     let mut world = entered_twice();
     let proof = proof(Some(SESSION));
-    world.call(ClientCall::Ask(ClientRequest::Release { proof, all: true }));
+    world.call(ClientCall::Request(ClientRequest::Release {
+        proof,
+        all: true,
+    }));
     assert_eq!(world.validity_ms(), None);
     assert!(matches!(
         world.requests[0].request.ask,
@@ -231,7 +234,10 @@ fn an_entry_into_a_grant_that_is_about_to_end_is_not_relied_on() {
     };
     let release_all: fn(&mut World) = |world| {
         let proof = proof(Some(SESSION));
-        world.call(ClientCall::Ask(ClientRequest::Release { proof, all: true }));
+        world.call(ClientCall::Request(ClientRequest::Release {
+            proof,
+            all: true,
+        }));
     };
     for end in [expire, release_all] {
         let mut world = World::with_session();

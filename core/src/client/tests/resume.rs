@@ -6,7 +6,7 @@ use crate::node::input::Query;
 use crate::query::SessionContents;
 
 fn query() -> ClientCall {
-    ClientCall::Ask(ClientRequest::Read(Query::SessionContents {
+    ClientCall::Request(ClientRequest::Read(Query::SessionContents {
         session: SESSION,
         after: Fence::default(),
     }))

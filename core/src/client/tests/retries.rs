@@ -9,7 +9,7 @@ fn a_call_before_there_is_a_connection_is_sent_when_there_is_one() {
     let mut world = World::without_session();
     world.unreachable = true;
     world.fail_over();
-    world.call(ClientCall::Ask(ClientRequest::Servers));
+    world.call(ClientCall::Request(ClientRequest::Servers));
     assert!(world.requests.is_empty());
     world.unreachable = false;
     world.advance(3_000);
@@ -34,7 +34,7 @@ fn when_a_server_dies_the_next_is_asked_at_once_and_then_they_get_a_rest() {
 #[test]
 fn a_silent_server_is_pinged_and_given_up() {
     let mut world = World::without_session();
-    world.call(ClientCall::Ask(ClientRequest::Servers));
+    world.call(ClientCall::Request(ClientRequest::Servers));
     let link = world.connection.take().unwrap(); // it neither receives nor sends anything
     world.advance(1_900);
     assert_eq!(world.servers.len(), 1);
@@ -62,7 +62,7 @@ fn a_server_that_has_queued_the_claim_and_answers_pings_is_kept() {
 fn a_server_of_another_cluster_is_left() {
     let mut world = World::without_session();
     world.client.settings.cluster = Some(ClusterId([8; 16]));
-    world.call(ClientCall::Ask(ClientRequest::Servers));
+    world.call(ClientCall::Request(ClientRequest::Servers));
     world.fail_over();
     world.advance(1_000);
     assert!(world.servers.len() > 2);
@@ -180,7 +180,7 @@ fn an_unanswered_call_ends_and_says_whether_it_was_sent() {
 #[test]
 fn an_unanswered_query_changed_nothing() {
     let mut world = World::without_session();
-    let call = world.call(ClientCall::Ask(ClientRequest::Servers));
+    let call = world.call(ClientCall::Request(ClientRequest::Servers));
     world.advance(30_000);
     let no = Failed::TimedOut { sent: false };
     assert_eq!(failure_of(&world, call), Some(&no));
@@ -241,10 +241,10 @@ fn one_call_too_many_is_refused_and_nothing_sent() {
     world.unreachable = true;
     world.fail_over();
     for _ in 0..CALLS_MAX {
-        world.call(ClientCall::Ask(ClientRequest::Servers));
+        world.call(ClientCall::Request(ClientRequest::Servers));
     }
     assert_eq!(world.take_outputs(), []);
-    let call = world.call(ClientCall::Ask(ClientRequest::Servers));
+    let call = world.call(ClientCall::Request(ClientRequest::Servers));
     assert_eq!(failure_of(&world, call), Some(&Failed::Busy));
 }
 
@@ -266,7 +266,7 @@ fn a_session_that_is_refused_ends_claims_only_and_the_next_one_tries_again() {
         let code = codes::of_refusal(&refusal).number;
         let mut world = World::new(2, Some(10_000));
         let claim = world.call(acquire(Lifetime::Session, 0));
-        let question = world.call(ClientCall::Ask(ClientRequest::Servers));
+        let question = world.call(ClientCall::Request(ClientRequest::Servers));
         world.answer(&refused(refusal));
         match failure_of(&world, claim) {
             Some(Failed::Rejected(no)) => assert_eq!(no.code, code),

@@ -80,7 +80,7 @@ fn it_is_renewed_by_the_ttl_that_it_has() {
     world.answer(&granted(LEASE));
     let proof = proof(None);
     let ttl_ms = Some(3_000);
-    world.call(ClientCall::Ask(ClientRequest::Renew { proof, ttl_ms }));
+    world.call(ClientCall::Request(ClientRequest::Renew { proof, ttl_ms }));
     world.answer(&renewed_but_revoked(3_000, 600_000));
     world.advance(1_000);
     let renewed = world.answer(&renewed_but_revoked(3_000, 599_000));

@@ -10,7 +10,7 @@ use crate::machine::store::records::{
     KeyedRequest, NumberedOutcome, RequestOutcome, Requester, Session,
 };
 use crate::machine::{LogPosition, Machine, len_to_u64};
-use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
+use crate::protocol::answer::{Answer, Event, Refusal, Table as QuotaTable};
 use crate::protocol::command::{Acquire, Command, Force, Operation, RetryIdentity, Write};
 use crate::protocol::lock_set::LockSet;
 use crate::protocol::log_codec;
@@ -266,7 +266,7 @@ impl Machine {
         }
         if !self.has_zone(command.zone) {
             return Answer::Refused(Refusal::Quota {
-                what: Limited::Zones,
+                what: QuotaTable::Zones,
             });
         }
         // Servers send confirmations themselves, and a repeated one finds the result of the first.
@@ -338,7 +338,7 @@ impl Machine {
         }
         if self.requests.expiring_count_in(zone) >= self.limits.answers {
             return Answer::Refused(Refusal::Quota {
-                what: Limited::Answers,
+                what: QuotaTable::Answers,
             });
         }
         let at = self.requests.insert(zone, id, hash);

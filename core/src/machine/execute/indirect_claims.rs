@@ -26,7 +26,7 @@ use crate::machine::store::records::{
 };
 use crate::machine::work_queue::{ChannelSearch, SearchUnfinished};
 use crate::machine::{LogPosition, Machine};
-use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
+use crate::protocol::answer::{Answer, Event, Refusal, Table as QuotaTable};
 use crate::protocol::command::{Acquire, Command, Mode};
 use crate::protocol::key::{
     Key, KeyKind, LIMIT_NAME, TOLERATES_NAME, Value, is_limit_counter, reserved_pair_text,
@@ -180,7 +180,7 @@ impl Machine {
                     && self.locks.find(zone, part.key.as_bytes()).is_none();
                 let is_full =
                     is_new && self.workers.distinct_request_count_in(zone) >= self.limits.selectors;
-                let too_many = is_full.then_some(Limited::Selectors);
+                let too_many = is_full.then_some(QuotaTable::Selectors);
                 too_many.or_else(|| self.exceeded_zone_limit(zone, 1, false))
             }
         };

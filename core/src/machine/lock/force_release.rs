@@ -16,7 +16,7 @@ use crate::base::time::ClusterTime;
 use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::{Grant, Lock, SessionEnding};
-use crate::protocol::answer::{Answer, Blocker, Event, Loss, Refusal, Table as Limited};
+use crate::protocol::answer::{Answer, Blocker, Event, Loss, Refusal, Table as QuotaTable};
 use crate::protocol::command::{Cause, Command, Force, Kill};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -74,7 +74,7 @@ impl Machine {
             .map(|after_ms| self.revocation_deadline(at, after_ms));
         let until = until.transpose()?;
         if self.is_taken_grant_list_full(at) {
-            let quota = Limited::Taken;
+            let quota = QuotaTable::Taken;
             return Err(Refusal::Quota { what: quota });
         }
         Ok((at, until))

@@ -12,7 +12,7 @@ use crate::collections::record_table::Ref;
 use crate::machine::store::records::{Grant, LockMetadata};
 use crate::machine::view::lock_events::LockEventKind;
 use crate::machine::{LogPosition, Machine};
-use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
+use crate::protocol::answer::{Answer, Event, Refusal, Table as QuotaTable};
 use crate::protocol::command::{Command, Write};
 use crate::protocol::lock_set::LockSet;
 use crate::protocol::tags::Tags;
@@ -219,8 +219,10 @@ impl Machine {
         &self,
         new: LockMetadata,
     ) -> Result<LockMetadata, Refusal> {
-        let fits = self.metadata.is_within_quota(&new, self.limits.cards);
-        let quota = Limited::Cards;
+        let fits = self
+            .metadata
+            .is_within_quota(&new, self.limits.metadata_bytes);
+        let quota = QuotaTable::Cards;
         fits.then_some(new).ok_or(Refusal::Quota { what: quota })
     }
 }

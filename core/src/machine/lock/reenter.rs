@@ -14,7 +14,7 @@ use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::holder_counts::{PackedMode, mode_covers};
 use crate::machine::store::records::{Grant, Hold, Lock, Session, Ticket};
-use crate::protocol::answer::{Blocker, Event, Refusal, Table as Limited};
+use crate::protocol::answer::{Blocker, Event, Refusal, Table as QuotaTable};
 use crate::protocol::command::Acquire;
 use crate::protocol::lock_set::LockSet;
 use alloc::vec;
@@ -152,7 +152,7 @@ impl Machine {
                 if u32::from(self.grants.at(at).entered) >= self.limits.entries =>
             {
                 Err(Refusal::Quota {
-                    what: Limited::Entries,
+                    what: QuotaTable::Entries,
                 })
             }
             // The client would get the token of a grant that the conversion is about to replace.

@@ -106,7 +106,7 @@ fn two_writers_do_not_undo_each_other() {
 #[test]
 fn a_zone_has_room_for_so_much() {
     let limits = Limits {
-        cards: 300,
+        metadata_bytes: 300,
         ..Limits::default()
     };
     let mut world = World::with_limits(limits);

@@ -79,7 +79,7 @@ fn a_gate_is_no_state_of_what_is_written() {
 #[test]
 fn gates_have_their_share_of_the_zones_room() {
     let mut world = World::with_limits(Limits {
-        cards: 300,
+        metadata_bytes: 300,
         ..Limits::default()
     });
     let fence = world.granted(RetryIdentity::None, lease("a")).fence;

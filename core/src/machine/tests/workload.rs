@@ -33,7 +33,7 @@ pub(super) fn limits() -> impl Strategy<Value = Limits> {
             tickets,
             sessions,
             answers,
-            cards: 200 * answers,
+            metadata_bytes: 200 * answers,
             session_window: window,
             entries,
             taken,

@@ -14,7 +14,7 @@ pub struct EndedGrant {
     /// The tenant.
     pub zone: ZoneId,
     /// The kind of its end.
-    pub what: LockEventKind,
+    pub kind: LockEventKind,
     /// How long it was held, in agreed time.
     pub held: Duration,
 }
@@ -40,11 +40,7 @@ impl Machine {
         if kind.is_grant_end() {
             let grant = self.grants.at(at);
             let (zone, held) = (grant.zone, self.stamp.since(grant.since));
-            self.ended_grants.push(EndedGrant {
-                zone,
-                what: kind,
-                held,
-            });
+            self.ended_grants.push(EndedGrant { zone, kind, held });
         }
     }
 

@@ -34,7 +34,7 @@ pub struct Convert {
 
 impl Convert {
     /// The change as text for a signature: each lock in quotes, with its new mode.
-    pub fn said(&self) -> String {
+    pub fn signing_text(&self) -> String {
         modes_signing_text(&self.parts)
     }
 
@@ -231,7 +231,7 @@ impl ClientRequest {
         } else if let Self::Convert(convert) = &mut request {
             let signed = convert
                 .proof()
-                .signed(by, SignedAction::Convert(&convert.said()));
+                .signed(by, SignedAction::Convert(&convert.signing_text()));
             convert.bound = signed?.bound;
         } else if let Self::Write {
             write,

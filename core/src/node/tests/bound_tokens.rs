@@ -174,7 +174,7 @@ fn every_field_of_a_write_and_a_conversion_is_signed() {
         bound: None,
         wait_ms: 0,
     };
-    assert_eq!(convert.said(), r#""a" shared "b c" 2/5"#);
+    assert_eq!(convert.signing_text(), r#""a" shared "b c" 2/5"#);
     let write = Write {
         value: Some(Bytes::from_static(b"10")),
         taints: Tags::from_text(r#"{broken="fan"}"#).ok(),

@@ -250,8 +250,7 @@ fn a_hole_is_not_accepted_over() {
         !out.iter()
             .any(|output| matches!(output, Output::Append { .. }))
     );
-    let is_nack =
-        |message: &Message| matches!(message, Message::Nack { want, .. } if want.get() == 1);
+    let is_nack = |message: &Message| matches!(message, Message::Nack { first_missing: want, .. } if want.get() == 1);
     assert_eq!(count_sent(&out, is_nack), 1);
 }
 

@@ -60,7 +60,7 @@ fn a_grant_that_ended_is_told_of_once_also_after_a_restart() {
         let reported = ended(&world);
         let how: Vec<_> = reported
             .iter()
-            .map(|(node, one)| (*node, one.what))
+            .map(|(node, one)| (*node, one.kind))
             .collect();
         assert_eq!(
             how,

@@ -14,7 +14,7 @@ use core::fmt;
 pub(super) fn parse(text: &str) -> Result<Selector, SelectorError> {
     let start = text.trim_start_matches('\u{feff}').trim_start();
     if start.starts_with('{') {
-        let mut pairs = parse_pair_list(text, None).map_err(|why| error_at_offset(0, why))?;
+        let mut pairs = parse_pair_list(text, None).map_err(|reason| error_at_offset(0, reason))?;
         pairs.sort_by(|(first, _), (second, _)| first.cmp(second));
         let terms: Vec<String> = pairs.iter().map(format_equality).collect();
         return Selector::parse_exact(&terms.join(" and "));

@@ -130,10 +130,7 @@ fn a_restarted_acceptor_reports_whose_time_it_followed() {
         };
         let observed = |effect| match effect {
             Effect::Send {
-                message:
-                    Message::Promise {
-                        heard: observed, ..
-                    },
+                message: Message::Promise { observed, .. },
                 ..
             } => Some(observed.ballot),
             _ => None,

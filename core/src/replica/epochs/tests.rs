@@ -224,9 +224,7 @@ fn time_reported_in_next_epoch(replica: &mut Replica) -> Option<ObservedTime> {
     let out = promise(replica, ballot(2, 1, 2));
     out.into_iter().find_map(|effect| match effect {
         Effect::Send {
-            message: Message::Promise {
-                heard: observed, ..
-            },
+            message: Message::Promise { observed, .. },
             ..
         } => Some(observed),
         _ => None,

@@ -8,7 +8,7 @@ fn at(ms: u32) -> HostTime {
 
 fn fit(disk_ms: u32) -> Fitness {
     Fitness {
-        hears_quorum: true,
+        reaches_quorum: true,
         disk_us: disk_ms * 1000,
         ..Fitness::default()
     }

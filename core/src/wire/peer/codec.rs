@@ -74,12 +74,12 @@ heads! {
     PreVoteReply(ballot: Ballot, granted: bool, promised: Ballot);
     Prepare(ballot: Ballot, from: Option<Slot>, goes_on: bool);
     Promise(
-        ballot: Ballot, first: Slot, next: Option<Slot>, decided: Slot, heard: ObservedTime,
+        ballot: Ballot, first: Slot, next: Option<Slot>, decided: Slot, observed: ObservedTime,
         started: LeadershipStart
     ) + reports: ReportList, put_reports, take_reports;
     Accept(ballot: Ballot, base: Slot, first: Slot, commit: Slot) + entries: BoundedVec<PartLen>, put_entries, take_entries;
     Accepted(ballot: Ballot, upto: Slot);
-    Nack(ballot: Ballot, promised: Ballot, want: Slot);
+    Nack(ballot: Ballot, promised: Ballot, first_missing: Slot);
     CatchUp(from: Slot);
     Decided(first: Slot, decided: Slot) + entries: BoundedVec<PartLen>, put_entries, take_entries;
     ReadIndex(nonce: u64);
@@ -92,7 +92,7 @@ heads! {
     HandOver(to: Option<NodeId>);
     TakeOver(ballot: Ballot);
     Outranked(ballot: Ballot, promised: Ballot);
-    SnapshotWanted(from: Slot);
+    SnapshotNeeded(from: Slot);
 }
 
 /// Gathers the parts of a frame in order.

@@ -54,7 +54,7 @@ fn snapshot() -> SnapshotId {
 
 const fn fitness() -> Fitness {
     Fitness {
-        hears_quorum: true,
+        reaches_quorum: true,
         space: DiskSpace::Low,
         stops: false,
         disk_us: 300,
@@ -89,11 +89,11 @@ fn samples() -> Vec<(&'static str, Message)> {
         ("pre_vote", Message::PreVote { ballot: ballot(6), decided: slot(7) }),
         ("pre_vote_reply", Message::PreVoteReply { ballot: ballot(6), granted: false, promised: ballot(7) }),
         ("prepare", Message::Prepare { ballot: ballot(6), from: Some(slot(8)), goes_on: true }),
-        ("promise", Message::Promise { ballot: ballot(6), first: slot(8), next: Some(slot(9)), decided: slot(7), heard: observed, started, reports }),
+        ("promise", Message::Promise { ballot: ballot(6), first: slot(8), next: Some(slot(9)), decided: slot(7), observed, started, reports }),
         ("accept", Message::Accept { ballot: ballot(6), base: slot(7), first: slot(8), entries: vec![entry(b"one"), entry(b"two")], commit: slot(7) }),
         ("accept_empty", Message::Accept { ballot: ballot(6), base: slot(7), first: slot(10), entries: vec![], commit: slot(9) }),
         ("accepted", Message::Accepted { ballot: ballot(6), upto: slot(9) }),
-        ("nack", Message::Nack { ballot: ballot(5), promised: ballot(6), want: slot(8) }),
+        ("nack", Message::Nack { ballot: ballot(5), promised: ballot(6), first_missing: slot(8) }),
         ("catch_up", Message::CatchUp { from: slot(3) }),
         ("decided", Message::Decided { first: slot(3), entries: vec![entry(b"three")], decided: slot(9) }),
         ("read_index", Message::ReadIndex { nonce: 1 << 33 }),
@@ -110,7 +110,7 @@ fn samples() -> Vec<(&'static str, Message)> {
         ("pong_full", Message::Pong { round: 1, promised: ballot(6), beat: beat(), decided: slot(7), clock_ns: 12_345, fitness: Fitness { space: DiskSpace::Full, ..fitness() } }),
         ("take_over", Message::TakeOver { ballot: ballot(6) }),
         ("outranked", Message::Outranked { ballot: ballot(6), promised: ballot(7) }),
-        ("snapshot_wish", Message::SnapshotWanted { from: Slot::new(90) }),
+        ("snapshot_wish", Message::SnapshotNeeded { from: Slot::new(90) }),
     ]
 }
 

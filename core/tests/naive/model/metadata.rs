@@ -70,7 +70,7 @@ impl Zone {
         let others: usize = others
             .map(|(of, metadata)| metadata_bytes(of, metadata))
             .sum();
-        others + metadata_bytes(key, metadata) <= limits.cards
+        others + metadata_bytes(key, metadata) <= limits.metadata_bytes
     }
 
     /// Replaces what is written on a lock.

@@ -140,7 +140,7 @@ places! {
 }
 
 fields! {
-    lock: Key = Checked(|text| Key::from_text(text).map_err(|why| why.to_string())),
+    lock: Key = Checked(|text| Key::from_text(text).map_err(|error| error.to_string())),
         Text(NAME_BYTES_MAX), "deploy/prod",
         "The name of a lock, as in answers: any text, or pairs such as `{env=\"prod\"}`. In an address, `/` may be written as `%2F`.";
     zone: String = PLAIN, Text(ZONE_NAME_BYTES_MAX), "batch", "The name of a zone.";

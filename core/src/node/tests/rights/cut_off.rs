@@ -162,9 +162,8 @@ fn a_request_whose_caller_left_is_not_kept() {
     let (mut world, far) = cluster_with_user();
     world.isolate(far);
     let tag = claim_at(&mut world, far, LOCK);
-    let is_pending = |world: &World| {
-        alloc::format!("{:?}", world.nodes[&far].pending).contains("to_check: Some")
-    };
+    let is_pending =
+        |world: &World| alloc::format!("{:?}", world.nodes[&far].pending).contains("recheck: Some");
     assert!(is_pending(&world));
     world.step(far, caller_gone(tag));
     assert!(!is_pending(&world));

@@ -7,7 +7,7 @@ fn snapshot_requests(effects: &[Effect]) -> Vec<(u64, u64)> {
     let wishes = effects.iter().filter_map(|effect| match effect {
         Effect::Send {
             to,
-            message: Message::SnapshotWanted { from },
+            message: Message::SnapshotNeeded { from },
             ..
         } => Some((to.get(), from.get())),
         _ => None,
@@ -145,7 +145,7 @@ fn a_server_that_lacks_the_entries_asks_again_soon_though_it_could_not_keep_them
 #[test]
 fn a_server_without_a_snapshot_of_that_slot_offers_nothing() {
     let mut full = replica(2, 100);
-    let wish = |from| Message::SnapshotWanted {
+    let wish = |from| Message::SnapshotNeeded {
         from: Slot::new(from),
     };
     assert!(receive(&mut full, 1, 1, wish(90)).is_empty());
