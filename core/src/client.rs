@@ -28,14 +28,14 @@ use core::time::Duration;
 
 pub mod lease_validity;
 
-mod answers;
-mod calls;
+mod answer_handling;
 mod held_grants;
 mod in_doubt_requests;
 mod latency_probe;
 mod link;
 mod nearest_server;
 mod pending_request;
+mod request_tracking;
 mod retry_identity;
 mod session;
 

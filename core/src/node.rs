@@ -12,6 +12,7 @@
 
 mod admission;
 mod apply;
+mod idle_time_entries;
 pub mod input;
 mod level_upgrade;
 pub mod output;
@@ -20,7 +21,6 @@ mod queue_usage;
 mod reads;
 mod rights;
 pub mod storage;
-mod time_entries;
 mod watches;
 mod work_counter;
 
@@ -33,14 +33,14 @@ use crate::base::time::{ClusterTime, HostTime};
 use crate::config::{Config, SharedConfig};
 use crate::machine::{self, Machine, StateScope};
 use crate::protocol::log_codec;
+use crate::replica::durable_state::RecoveredState;
 use crate::replica::message::Message;
-use crate::replica::record::RecoveredState;
 use crate::replica::{Effect, Replica};
 pub use crate::replica::{LogWindow, QueueUsage, ReplicaBounds};
-use admission::deadlines::EntryTimes;
 use admission::leader_loss::LeaderStatus;
 use admission::rate_limiter::{AlarmThrottle, RateLimiter};
 use admission::readiness::PeerReports;
+use admission::stale_requests::EntryTimes;
 use alloc::string::String;
 use alloc::vec::Vec;
 use apply::budget::ApplyProgress;

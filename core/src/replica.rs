@@ -31,26 +31,26 @@
 //! | `bounds`, `memory_use` | the limits of the queues, and how full they are |
 
 mod acceptor;
-mod bounds;
 mod catchup;
 mod clock_skew;
+pub mod durable_state;
 mod effect;
 mod election;
 mod epochs;
-pub mod fitness;
 mod heartbeats;
 pub mod leader;
+pub mod leader_fitness;
 mod log;
 pub mod message;
 pub mod promise_quorum;
 mod queue_usage;
-pub mod record;
+mod size_limits;
 mod snapshot_transfer;
 
-pub use bounds::ReplicaBounds;
 pub use effect::{DurabilityBarrier, Effect, FetchedChunk};
 pub use log::LogWindow;
 pub use queue_usage::QueueUsage;
+pub use size_limits::ReplicaBounds;
 
 use crate::base::ids::{Ballot, Boot, NodeId, RecordNo, Seed, Slot};
 use crate::base::rng::Rng;
@@ -66,18 +66,18 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use catchup::CatchUp;
+use durable_state::RecoveredState;
 use election::ElectionState;
 use election::candidate::{PreVoteRound, Preparing};
 use epochs::EpochChange;
-use fitness::{DiskLatency, DiskSpace, Fitness};
 use heartbeats::{PingRounds, Pong};
 use leader::read_index::ReadQueue;
 use leader::transfer::LeaderFailures;
 use leader::{LaneAndCost, LeaderState};
+use leader_fitness::{DiskLatency, DiskSpace, Fitness};
 use log::MemoryLog;
 use message::{Message, Proposal, StateDigest};
 use promise_quorum::PromisePart;
-use record::RecoveredState;
 use snapshot_transfer::SnapshotTransfer;
 
 /// What this server knows of a peer.

@@ -34,14 +34,14 @@ pub mod backup_header;
 mod bytes;
 pub mod damage;
 pub mod end_marker;
+mod group_seal;
 mod record;
 pub mod recovery;
-mod seal;
 mod segment;
 pub mod slot_index;
+pub mod slow_sync_detector;
 pub mod snapshot_file;
 pub mod superblock;
-pub mod sync_latency;
 pub mod writer;
 
 /// The unit in which groups are written. Each group begins and ends at a multiple of it.

@@ -5,26 +5,26 @@
 //! the votes on the disk images, and what the log means from a machine of their own.
 
 pub mod call_history;
+pub mod chosen_values;
 pub mod dedup;
 pub mod delivered_grants;
 pub mod disk_usage;
-pub mod leader_placement;
-pub mod leaderless_requests;
+pub mod leader_flapping;
+pub mod leaderless_timeout;
 pub mod lease_end;
 pub mod lease_validity;
 pub mod limit_permits;
 pub mod linearizability;
-pub mod locks;
+pub mod lock_holders;
 pub mod log_replay;
 pub mod not_applied_replies;
+pub mod orphaned_static_grants;
 pub mod promises;
 pub mod queue_order;
 pub mod reads;
 pub mod request_deadlines;
 pub mod rights;
 pub mod snapshots;
-pub mod static_grants;
-pub mod votes;
 pub mod work_items;
 
 use crate::Nanos;

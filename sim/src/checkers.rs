@@ -2,13 +2,13 @@
 
 use crate::check::Violations;
 use crate::check::call_history::CallHistory;
+use crate::check::chosen_values::VoteChecker;
 use crate::check::disk_usage::DiskUsageChecker;
-use crate::check::leader_placement::PlacementChecker;
-use crate::check::leaderless_requests::OpenRequests;
+use crate::check::leader_flapping::PlacementChecker;
+use crate::check::leaderless_timeout::OpenRequests;
 use crate::check::lease_validity::LeaseValidityChecker;
 use crate::check::log_replay::LogReplay;
 use crate::check::promises::PromiseChecker;
-use crate::check::votes::VoteChecker;
 use crate::run::coverage::Marks;
 use crate::scenario::HostKnobs;
 use crate::server::{genesis_config, node_id};

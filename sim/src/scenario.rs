@@ -3,10 +3,10 @@
 mod client_scenarios;
 mod elections;
 pub mod failure_pattern;
+mod fault_schedules;
 mod limits_and_queues;
 mod members;
 mod processing_time;
-mod schedules;
 mod snapshots;
 mod swarm;
 mod tiny_limits;
@@ -17,7 +17,7 @@ use crate::rand::Rand;
 use crate::workload::LoadKnobs;
 use serde::{Deserialize, Serialize};
 
-pub use schedules::{DecisionSchedule, PlannedFault};
+pub use fault_schedules::{DecisionSchedule, PlannedFault};
 pub use snapshots::SnapshotKnobs;
 pub use tiny_limits::TinyLimits;
 

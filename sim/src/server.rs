@@ -27,8 +27,8 @@ use tenure_core::machine::StateScope;
 use tenure_core::node::input::{DiskSpace, Input};
 use tenure_core::node::output::Output;
 use tenure_core::node::{InitialState, Node, Secrets};
-use tenure_core::replica::record::RecoveredState;
-use tenure_core::wal::sync_latency::SlowSyncDetector;
+use tenure_core::replica::durable_state::RecoveredState;
+use tenure_core::wal::slow_sync_detector::SlowSyncDetector;
 
 pub use boot::BootState;
 pub use handshake::{DataLoss, first_incarnation};

@@ -4,14 +4,14 @@
 //! proofs.
 
 mod abandon;
-mod answers;
+mod answer_handling;
 mod convert;
 mod dry_run;
-mod force;
+mod force_release;
 mod limits_and_queues;
+pub mod membership_operator;
 mod metadata;
 mod operation;
-pub mod operator;
 mod reenter;
 mod renew;
 mod request_timing;

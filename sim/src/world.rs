@@ -1,7 +1,7 @@
 //! A simulated cluster with its clients: virtual time, a queue of events, and everything that a
 //! seed decides.
 
-mod clients;
+mod client_actions;
 mod delayed_requests;
 mod disk_damage;
 mod event_queue;
@@ -9,7 +9,7 @@ mod failure_patterns;
 mod frame_corruption;
 mod handshake;
 mod liveness;
-mod members;
+mod membership_changes;
 mod nemesis;
 mod rights;
 mod round_checks;

@@ -16,6 +16,7 @@ use tenure_core::base::feature_level::Level;
 pub(crate) mod acquire;
 pub(crate) mod admin;
 pub(crate) mod bench;
+pub(crate) mod command_line_parser;
 pub(crate) mod force_unlock;
 pub(crate) mod limit;
 pub(crate) mod lock;
@@ -24,7 +25,6 @@ pub(crate) mod lock_metadata;
 pub(crate) mod login;
 pub(crate) mod man_and_completion;
 pub(crate) mod paged_list;
-pub(crate) mod parser;
 pub(crate) mod push_item;
 pub(crate) mod queue_items;
 pub(crate) mod renew;
@@ -220,7 +220,7 @@ fn block_on_command<T>(command: impl Future<Output = Result<T, Exit>>) -> Result
 mod tests {
     use super::Cli;
     use crate::args;
-    use crate::commands::parser;
+    use crate::commands::command_line_parser;
     use clap::{CommandFactory as _, Parser as _};
 
     #[test]
@@ -243,7 +243,7 @@ mod tests {
         let quoted = text.split("`tenure ").skip(1);
         let lines: Vec<&str> = quoted.filter_map(|rest| rest.split('`').next()).collect();
         assert!(lines.len() > 50);
-        let mut parser = parser::build_parser();
+        let mut parser = command_line_parser::build_parser();
         parser.build();
         for line in lines {
             let mut command = parser.clone();

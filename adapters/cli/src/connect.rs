@@ -1,9 +1,9 @@
 //! How the commands reach the cluster: credentials, probes of endpoints, and HTTP requests.
 
-pub(crate) mod client;
 pub(crate) mod cluster_status;
 pub(crate) mod credentials;
 pub(crate) mod http;
 pub(crate) mod lock_loss_reason;
+pub(crate) mod native_client;
 pub(crate) mod probe;
 pub(crate) mod saved_login;

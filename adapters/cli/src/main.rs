@@ -25,7 +25,7 @@ fn main() -> ExitCode {
     if let Some(ended) = commands::lock::run_if_helper_process(std::env::args_os().skip(1)) {
         return ended.map_or_else(|exit| log_exit_and_return_code(&exit), ExitCode::from);
     }
-    let typed = commands::parser::leading_options::normalized_args();
+    let typed = commands::command_line_parser::leading_options::normalized_args();
     if let Some(words) = commands::lock::parse_lock_args_only(typed.iter().cloned()) {
         let service = words.run.service.clone();
         let done = service.init_credentials().and_then(|()| {
@@ -35,8 +35,8 @@ fn main() -> ExitCode {
         return diagnose_to_exit_code(done, Some(service.endpoints()));
     }
     let program = std::iter::once(OsString::from("tenure"));
-    let words =
-        commands::parser::build_parser().try_get_matches_from(program.chain(typed.iter().cloned()));
+    let words = commands::command_line_parser::build_parser()
+        .try_get_matches_from(program.chain(typed.iter().cloned()));
     let words = match words.map_err(|error| args::add_hint(error, &typed)) {
         Ok(words) => words,
         Err(help) if !help.use_stderr() => help.exit(),
@@ -67,7 +67,7 @@ fn main() -> ExitCode {
         // Only now: a command that repairs a wrong `--root` must not have that flag.
         output::suggested_commands::remember_flags(&typed, Cli::command);
         if matches!(cli.command, CliCommand::Serve(_)) {
-            signals::non_stop_signals::install_handlers()?;
+            signals::nonfatal_server_signals::install_handlers()?;
         } else if !cli.command.handles_stop_signals() {
             signals::pid1::exit_on_stop_signals()?;
         }

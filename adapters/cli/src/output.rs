@@ -2,9 +2,9 @@
 
 pub(crate) mod escape;
 pub(crate) mod exit;
-pub(crate) mod json_fields;
 pub(crate) mod lock_view;
 pub(crate) mod log;
 pub(crate) mod print;
+pub(crate) mod response_reader;
 pub(crate) mod suggested_commands;
 pub(crate) mod table;

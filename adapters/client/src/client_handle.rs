@@ -1,6 +1,6 @@
 //! The handle through which a program uses the client.
 
-use crate::driver::{
+use crate::connection_task::{
     self, CALLS_QUEUED_MAX, CallResult, DriverMessage, DriverOutputs, Handle, MESSAGES_QUEUED_MAX,
     grants_in_message,
 };
@@ -97,7 +97,7 @@ impl Client {
         let key = options.settings.key.as_ref().map(PrivateKey::public);
         let (commands, inbox) = mpsc::channel(MESSAGES_QUEUED_MAX);
         let (handle, handles) = mpsc::channel(1);
-        let outputs = driver::start(options, resumed, inbox, handles)?;
+        let outputs = connection_task::start(options, resumed, inbox, handles)?;
         let shared = HandleState {
             call_permits: Arc::new(Semaphore::new(CALLS_QUEUED_MAX)),
             guard_permits: Arc::new(Semaphore::new(HELD_GRANTS_MAX)),

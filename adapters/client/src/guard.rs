@@ -1,7 +1,7 @@
 //! The guard of a lock.
 
 use crate::client_handle::Client;
-use crate::driver::DriverMessage;
+use crate::connection_task::DriverMessage;
 use crate::error::Error;
 use crate::watch::Watching;
 use bytes::Bytes;

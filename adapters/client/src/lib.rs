@@ -26,19 +26,19 @@
 
 mod api_key_file;
 mod client_handle;
-mod driver;
+mod connection_task;
 mod election;
 mod error;
 mod guard;
-mod latency;
+mod latency_probe;
 mod limits;
 mod lock_request;
+mod no_server_detection;
 mod options;
 mod queries;
 mod renewal;
 mod resume_session;
 mod take_item;
-mod unreachable;
 mod watch;
 mod work_queue;
 

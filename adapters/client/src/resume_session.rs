@@ -1,7 +1,7 @@
 //! Resuming the session of an earlier process (advanced).
 
 use crate::client_handle::Client;
-use crate::driver::DriverMessage;
+use crate::connection_task::DriverMessage;
 use crate::error::Error;
 use crate::guard::Guard;
 use crate::options::Options;

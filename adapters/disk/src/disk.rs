@@ -19,7 +19,7 @@ use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Ballot, RecordNo, Slot};
 use tenure_core::config::Membership;
 use tenure_core::node::input::DiskSpace;
-use tenure_core::replica::record::Record;
+use tenure_core::replica::durable_state::Record;
 use tenure_core::wal::superblock::{DurableSuperblock, PendingSuperblock, Superblock};
 use tenure_core::wal::writer::{LogWriter, WriteGroup};
 

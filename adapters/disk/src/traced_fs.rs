@@ -1,7 +1,7 @@
 //! Operations on files. Each is reported to the trace, from which tests make crash images.
 
 use crate::error::{DiskError, SYNCED};
-use crate::file_events::FileEvent;
+use crate::file_operation_trace::FileEvent;
 use bytes::Bytes;
 use rustix::fs::{Advice, fadvise};
 use std::fs::{self, DirBuilder, File, OpenOptions};

@@ -5,7 +5,7 @@ use std::io;
 use std::pin::Pin;
 use std::sync::mpsc;
 use std::task::{Context, Poll, Waker, ready};
-use tenure_rt::standby::{self, BlockingCall};
+use tenure_rt::blocking_calls::{self, BlockingCall};
 use tenure_rt::sync::oneshot;
 
 type RunningJob<T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send>>;
@@ -67,7 +67,7 @@ impl<T: Send + 'static> DiskThread<T> {
                 Ok(())
             }
             JobThread::WithStandby => {
-                standby::submit_blocking_call(call).or_else(|call| self.send_to_thread(call))
+                blocking_calls::submit_blocking_call(call).or_else(|call| self.send_to_thread(call))
             }
             JobThread::Thread => self.send_to_thread(call),
         }

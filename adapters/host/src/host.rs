@@ -22,10 +22,10 @@ use tenure_core::machine::OldTokenCount;
 use tenure_core::node::input::{DiskSpace, Input};
 use tenure_core::node::output::{HaltReason, Output};
 use tenure_core::node::{Node, NodeView};
-use tenure_core::replica::record::Record;
+use tenure_core::replica::durable_state::Record;
 use tenure_rt::clock::{self, Alarm};
 use tenure_rt::sync::{oneshot, watch};
-use tenure_rt::{select, standby, yield_now};
+use tenure_rt::{blocking_calls, select, yield_now};
 
 use api_key_expiry::KeyExpiryWarnings;
 use audit::AuditLog;
@@ -33,7 +33,7 @@ use wal::SuperblockChange;
 
 mod api_key_expiry;
 mod audit;
-mod operator_events;
+mod event_reporting;
 mod round_inputs;
 mod snapshots;
 #[cfg(test)]
@@ -269,13 +269,13 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             let began = clock::now();
             self.run_round()?;
             // The sync of a fast disk is part of the round.
-            if standby::has_submitted_call() {
-                standby::run_submitted_call().await;
+            if blocking_calls::has_submitted_call() {
+                blocking_calls::run_submitted_call().await;
                 self.take_sync_result()?;
                 self.run_round()?;
                 // Each sync may cause another, as when a single server ends many leases. So the
                 // result of this one waits until other tasks and inputs have had their turn.
-                standby::run_submitted_call().await;
+                blocking_calls::run_submitted_call().await;
             }
             self.metrics.longest_round.observe(began, clock::now());
             if self.can_stop() {
@@ -313,7 +313,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         let age_queries = std::mem::take(&mut self.age_queries);
         if let Some(view) = self.node.view() {
             self.metrics.update(&view, now);
-            operator_events::log_machine_level(&mut self.logged_level, &view);
+            event_reporting::log_machine_level(&mut self.logged_level, &view);
             let ends = &self.metrics.api_key_expiry;
             self.api_keys.report_expiring_keys(&view, now, ends);
             let now = (view.applied, view.machine.stamp());

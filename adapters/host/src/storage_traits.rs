@@ -10,7 +10,7 @@ use tenure_core::entry::Entry;
 use tenure_core::machine::Machine;
 use tenure_core::node::input::DiskSpace;
 use tenure_core::node::output::SnapshotRestorePlan;
-use tenure_core::replica::record::Record;
+use tenure_core::replica::durable_state::Record;
 
 /// Work that waits for the disk. The host runs it on another thread.
 pub type DiskJob<T> = Box<dyn FnOnce() -> io::Result<T> + Send>;

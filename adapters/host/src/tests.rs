@@ -21,8 +21,8 @@ use tenure_core::entry::Entry;
 use tenure_core::node::input::{ClientRequest, DiskSpace, Input, Request, RequestTiming};
 use tenure_core::node::output::{Failure, HaltReason, Output, Reply};
 use tenure_core::protocol::command::RetryIdentity;
+use tenure_core::replica::durable_state::Record;
 use tenure_core::replica::message::Message;
-use tenure_core::replica::record::Record;
 use tenure_rt::{block_on, clock, spawn};
 
 /// The events of a test, in order.

@@ -3,7 +3,7 @@
 //! Passing a group to another thread costs more than a sync of a fast disk: 32 µs instead of 25,
 //! and 14.5 µs of CPU time instead of 8.5. So the loop syncs by itself while the disk is fast, and
 //! uses a thread while it is slow. The records that arrive meanwhile become the next group, so a
-//! slower disk gets larger groups. If a fast disk hangs, a [standby thread](tenure_rt::standby) runs
+//! slower disk gets larger groups. If a fast disk hangs, a [standby thread](tenure_rt::blocking_calls) runs
 //! the loop.
 
 use crate::disk_thread::{DiskThread, JobThread};
@@ -12,7 +12,7 @@ use crate::storage_traits::SealedGroup;
 use std::io;
 use std::time::Duration;
 use tenure_core::base::ids::RecordNo;
-use tenure_core::wal::sync_latency::SlowSyncDetector;
+use tenure_core::wal::slow_sync_detector::SlowSyncDetector;
 use tenure_rt::clock;
 
 /// The thread on which groups are synced.

@@ -2,23 +2,23 @@
 
 use crate::client::percent_encode;
 use crate::metrics::HttpMetrics;
-use crate::request::authentication::ClientCertificate;
 use crate::request::credentials::parse_on_behalf_of;
 use crate::request::cursor::CursorCodec;
 use crate::request::head::{RequestHead, RequestZone, single_header_text};
 use crate::request::lock_keys;
 use crate::request::params::Params;
 use crate::request::path::percent_decode;
+use crate::request::tls_authentication::ClientCertificate;
 use crate::request::trace_id::TraceIdGenerator;
 use crate::response::dry_run;
 use crate::response::memory_limit::ResponseMemoryLimit;
 use crate::response::problem::Problem;
+use crate::state::any_of_rotation::RoundRobin;
 use crate::state::event_cache::EventPageCache;
-use crate::state::keyring::SharedKeyring;
-use crate::state::liveness::LivenessProbe;
 use crate::state::node_gateway::{Call, Gateway, NoAnswer};
-use crate::state::round_robin::RoundRobin;
+use crate::state::node_watchdog::LivenessProbe;
 use crate::state::status_cache::StatusCache;
+use crate::state::token_derived_keys::SharedKeyring;
 use crate::transport::disconnect::CountGuard;
 use bytes::Bytes;
 use http::HeaderMap;

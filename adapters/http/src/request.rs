@@ -1,6 +1,5 @@
 //! Reads a request: its head, its path, its fields, and the identity of its client.
 
-pub(crate) mod authentication;
 pub(crate) mod credentials;
 pub(crate) mod cursor;
 pub(crate) mod field_reader;
@@ -8,5 +7,6 @@ pub(crate) mod head;
 pub(crate) mod lock_keys;
 pub(crate) mod params;
 pub(crate) mod path;
+pub(crate) mod tls_authentication;
 pub(crate) mod trace_id;
-pub(crate) mod willow_json;
+pub(crate) mod willow_rule_compat;

@@ -1,8 +1,8 @@
 //! What all requests of this server share: the way to the node, keys and caches.
 
+pub(crate) mod any_of_rotation;
 pub(crate) mod event_cache;
-pub(crate) mod keyring;
-pub(crate) mod liveness;
 pub(crate) mod node_gateway;
-pub(crate) mod round_robin;
+pub(crate) mod node_watchdog;
 pub(crate) mod status_cache;
+pub(crate) mod token_derived_keys;

@@ -11,9 +11,9 @@
 //! - `SystemTime` and `Instant` are simulated, but raw system calls are not. So all code uses
 //!   [`clock::now`].
 
+pub mod blocking_calls;
 pub mod clock;
 pub mod connection_limit;
-pub mod duplex;
 pub mod hyper_executor;
 pub mod lease_clock;
 pub mod net;
@@ -21,9 +21,9 @@ pub mod open_file_limit;
 #[cfg(not(madsim))]
 mod resolver;
 pub mod signal;
-pub mod standby;
 mod start;
 pub mod tls;
+pub mod write_through_socket;
 
 // The name under which earlier versions of the Rust client document the clock of `Guard::until`.
 #[doc(hidden)]

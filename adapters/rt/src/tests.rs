@@ -3,7 +3,7 @@
 mod skip;
 
 use crate::net::{Dialer, Exchange, Listener, Stream};
-use crate::{block_on, clock, duplex, spawn};
+use crate::{block_on, clock, spawn, write_through_socket};
 use bytes::BytesMut;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -19,8 +19,8 @@ async fn pair() -> (Stream, Stream) {
     (taken, dialed.expect("a server listens"))
 }
 
-fn limits(output_bytes_max: usize) -> duplex::OutputLimits {
-    duplex::OutputLimits {
+fn limits(output_bytes_max: usize) -> write_through_socket::OutputLimits {
+    write_through_socket::OutputLimits {
         output_bytes_max,
         pause_read_bytes: None,
     }
@@ -149,7 +149,7 @@ fn two_sides_that_both_have_much_to_say_do_not_wait_for_each_other() {
 fn what_is_said_leaves_at_once_and_the_rest_is_left_to_the_task() {
     block_on(async {
         let (a, mut b) = pair().await;
-        let (writer, mut reader) = duplex::split(a, limits(16 << 20));
+        let (writer, mut reader) = write_through_socket::split(a, limits(16 << 20));
         assert!(writer.try_write(|out| out.extend_from_slice(b"hello")));
         writer.flush();
         // The reading end has not been polled, so the writer used the socket itself.
@@ -180,7 +180,7 @@ fn what_is_said_leaves_at_once_and_the_rest_is_left_to_the_task() {
 fn a_speaker_that_is_not_heard_is_stopped_at_its_limit() {
     block_on(async {
         let (a, _b) = pair().await;
-        let (writer, _hearer) = duplex::split(a, limits(1000));
+        let (writer, _hearer) = write_through_socket::split(a, limits(1000));
         let mut sent = 0;
         while writer.try_write(|out| out.extend_from_slice(&[0; 100])) {
             sent += 100;
@@ -195,11 +195,11 @@ fn a_speaker_that_is_not_heard_is_stopped_at_its_limit() {
 fn a_peer_that_does_not_read_is_not_read_from() {
     block_on(async {
         let (a, mut b) = pair().await;
-        let deaf = duplex::OutputLimits {
+        let deaf = write_through_socket::OutputLimits {
             output_bytes_max: 64 << 20,
             pause_read_bytes: Some(1 << 20),
         };
-        let (writer, mut reader) = duplex::split(a, deaf);
+        let (writer, mut reader) = write_through_socket::split(a, deaf);
         let much = 32 << 20;
         assert!(writer.try_write(|out| out.resize(much, 1)));
         writer.flush();

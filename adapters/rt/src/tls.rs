@@ -6,7 +6,8 @@
 
 mod authority;
 mod client_authorities;
-mod external_hosts;
+mod cluster_cert_verifier;
+mod external_host_connector;
 #[cfg(not(madsim))]
 mod handshake_limit;
 mod operator_certs;
@@ -14,17 +15,17 @@ mod peer_identity;
 mod pem;
 mod pinned_clients;
 mod stream;
-mod verifier;
 mod x509;
 
 pub use authority::{Authorities, AuthorityId, IssueError};
-pub use external_hosts::ExternalTlsError;
+pub use external_host_connector::ExternalTlsError;
 pub use operator_certs::{CertError, OperatorCerts};
 pub use peer_identity::{AuthenticatedUser, PeerIdentity};
 pub use pinned_clients::PinnedCertificate;
 pub(crate) use stream::TlsStream;
 
 use authority::RenewingCertificate;
+use cluster_cert_verifier::{CertificateRole, ClientVerifier, ServerVerifier, TrustedAuthorities};
 use peer_identity::CertificateChecker;
 use rustls::client::{ResolvesClientCert, Resumption, WantsClientCert};
 use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
@@ -36,7 +37,6 @@ use rustls::{ClientConfig, ConfigBuilder, ServerConfig, SignatureScheme, version
 use std::fmt::{self, Debug, Formatter};
 use std::io;
 use std::sync::{Arc, LazyLock};
-use verifier::{CertificateRole, ClientVerifier, ServerVerifier, TrustedAuthorities};
 
 fn crypto_provider() -> &'static Arc<CryptoProvider> {
     static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {

@@ -2,7 +2,7 @@
 
 use crate::console::catch_up_progress;
 use crate::security::cert_folder::CertificateFolder;
-use crate::security::key_rotation::KeyRotation;
+use crate::security::token_key_rotation::KeyRotation;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;

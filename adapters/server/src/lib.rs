@@ -6,7 +6,7 @@ mod data_dir;
 mod first_start;
 mod http_thread;
 mod join;
-mod member_discovery;
+mod moved_member_discovery;
 pub mod notify;
 mod peer_silence_metric;
 mod root_access;

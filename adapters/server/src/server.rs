@@ -9,9 +9,9 @@ use crate::notify::{self, Reporter};
 use crate::peer_silence_metric::TimedMesh;
 use crate::security::ServerTls;
 use crate::security::cert_folder::{self, CertificateFolder};
-use crate::security::key_rotation::{self, KeyRotation};
+use crate::security::token_key_rotation::{self, KeyRotation};
 use crate::settings::{ClusterSource, Join, Settings};
-use crate::{member_discovery, token_key};
+use crate::{moved_member_discovery, token_key};
 use prometheus::Registry;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -22,7 +22,7 @@ use tenure_core::base::ids::{Ballot, Boot, Fence, NodeId, Seed, Slot};
 use tenure_core::base::value_parsers::Address;
 use tenure_core::config::{Config, SharedConfig};
 use tenure_core::node::{self, Node, Secrets};
-use tenure_core::replica::record::RecoveredState;
+use tenure_core::replica::durable_state::RecoveredState;
 use tenure_core::wire::peer::PeerHandshake;
 use tenure_disk::{CounterReader, DirectoryOwner, Disk, SnapshotFiles};
 use tenure_host::metrics::register;
@@ -284,7 +284,7 @@ async fn check_token_key_with_peers(
     config: &Config,
     (secrets, security): (&Secrets, &ServerTls),
 ) -> Result<(), StartError> {
-    if key_rotation::has_missed_rotation_steps(config, secrets, &security.dialer()).await {
+    if token_key_rotation::has_missed_rotation_steps(config, secrets, &security.dialer()).await {
         return Err(StartError::OldKey(settings.token_key.path().to_owned()));
     }
     Ok(())
@@ -324,7 +324,7 @@ fn spawn_member_discovery(
             )));
         }
         let at = (dialer, addresses.clone());
-        drop(spawn(member_discovery::discover_members(
+        drop(spawn(moved_member_discovery::discover_members(
             at, finder, status,
         )));
     }

@@ -29,12 +29,12 @@ use tenure_core::base::value_parsers::{
 };
 use tenure_core::config::{Config, Member};
 
-mod cluster_source;
+mod bootstrap_mode;
 mod host_names;
 mod toml_hint;
 mod webhook;
 
-pub use cluster_source::{ClusterSource, Join, JoinCredential, TokenKeyLocation};
+pub use bootstrap_mode::{ClusterSource, Join, JoinCredential, TokenKeyLocation};
 pub use host_names::parse_host_name;
 pub use webhook::Webhook;
 

@@ -3,7 +3,7 @@
 //! no peer connections and no node yet.
 
 use crate::peer_link::{self, FirstFrame, LinkError};
-use crate::unidentified_limit::UnidentifiedConnections;
+use crate::pending_handshake_limit::UnidentifiedConnections;
 use bytes::BytesMut;
 use std::collections::BTreeMap;
 use std::convert::Infallible;

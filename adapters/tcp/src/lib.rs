@@ -8,7 +8,7 @@ pub mod bootstrap;
 pub mod mesh;
 pub mod native_server;
 mod peer_link;
-mod unidentified_limit;
+mod pending_handshake_limit;
 
 pub use bootstrap::{BootstrapError, bootstrap_cluster};
 pub use mesh::{DiscoveryHandle, Mesh, PeerAddresses, StorePeers};

@@ -4,7 +4,7 @@
 //! follow the members of the shared configuration.
 
 use crate::peer_link::{self, FirstFrame, LinkError};
-use crate::unidentified_limit::UnidentifiedConnections;
+use crate::pending_handshake_limit::UnidentifiedConnections;
 use bytes::BytesMut;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -18,21 +18,21 @@ use tenure_core::replica::message::Message;
 use tenure_core::wire::peer::{self, FrameBody, FrameHeader, Hello, HelloRefusal, PeerHandshake};
 use tenure_host::metrics::ConnectionRefusal;
 use tenure_host::{HostError, NodeSender, Peers, PublishedConfig};
-use tenure_rt::duplex::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::net::{Dialer, Incoming, Listener, Stream};
 use tenure_rt::tls::{AuthenticatedUser, PeerIdentity};
+use tenure_rt::write_through_socket::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::{clock, lock, select, spawn};
 
+mod handshake_refusals;
 mod outage_warning;
 mod peer_addresses;
-mod peers_file;
-mod refusals;
+mod peer_incarnations;
 
+use handshake_refusals::HelloRefusalLog;
 use outage_warning::Outage;
 pub use peer_addresses::PeerAddresses;
-use peers_file::PeersFile;
-pub use peers_file::StorePeers;
-use refusals::HelloRefusalLog;
+use peer_incarnations::PeersFile;
+pub use peer_incarnations::StorePeers;
 
 /// Limits for data that the network has not accepted. More data is dropped, as a network would do.
 const LIMITS: OutputLimits = OutputLimits {
@@ -442,7 +442,7 @@ impl MeshState {
         if let Err(refusal) = hello.check_level(self.published.stored_level()) {
             return LinkError::Refused(refusal);
         }
-        let (writer, mut reader) = duplex::split(link.stream, LIMITS);
+        let (writer, mut reader) = write_through_socket::split(link.stream, LIMITS);
         let generation = self.register_link(hello, link.header, writer);
         let received = async {
             self.sender.report_link_state(peer, true).await?;

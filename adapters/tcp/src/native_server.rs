@@ -16,10 +16,10 @@ use tenure_core::wire::client::{IncomingRequest, ServerConnection, StreamError};
 use tenure_host::metrics::ConnectionRefusal;
 use tenure_host::{ArrivalClock, NodeSender, PublishedConfig, Replies, log_refused_credential};
 use tenure_rt::connection_limit::ConnectionLimit;
-use tenure_rt::duplex::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::net::{Incoming, Listener};
 use tenure_rt::sync::watch;
 use tenure_rt::tls::{AuthenticatedUser, PeerIdentity};
+use tenure_rt::write_through_socket::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::{clock, lock, select, spawn, yield_now};
 
 /// Limits for answers that a client has not read. Above `deaf_above_bytes` the server reads no more
@@ -209,7 +209,7 @@ async fn serve_connection(
     if let AuthenticatedUser::Refused(reason) = &user {
         log_refused_credential(Some(from), reason);
     }
-    let (writer, mut reader) = duplex::split(stream, LIMITS);
+    let (writer, mut reader) = write_through_socket::split(stream, LIMITS);
     let mut hello = BytesMut::new();
     let connection = ServerConnection::new(principal, &config.current(), &mut hello);
     writer.try_write(|out| out.extend_from_slice(&hello));

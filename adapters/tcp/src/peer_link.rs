@@ -9,8 +9,8 @@ use tenure_core::wire::peer::{
     self, EncodedFrame, Frame, FrameBody, FrameError, FrameHeader, HelloRefusal,
 };
 use tenure_rt::clock;
-use tenure_rt::duplex::ReadEnd;
 use tenure_rt::net::{Dialer, Stream};
+use tenure_rt::write_through_socket::ReadEnd;
 
 /// How long a peer may be silent until its connection is closed. A peer pings many times a second.
 const SILENCE_MAX: Duration = Duration::from_secs(3);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tenure_core::base::ids::{Ballot, RecordNo, Slot};
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
-use tenure_core::replica::record::Record;
+use tenure_core::replica::durable_state::Record;
 use tenure_host::{Appended, DiskJob, Log, SealedGroup};
 use tenure_rt::net::{Listener, Stream};
 use tenure_rt::{block_on, clock};

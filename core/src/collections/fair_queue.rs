@@ -5,9 +5,9 @@ use crate::base::ids::ZoneId;
 use alloc::collections::{BTreeMap, VecDeque};
 use core::ops::Bound::{Excluded, Included};
 
-mod capacity;
+mod capacity_sharing;
 
-pub use capacity::{LaneCounts, has_capacity};
+pub use capacity_sharing::{LaneCounts, has_capacity};
 
 /// The items that keep their order among each other.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]

@@ -16,14 +16,14 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
 mod api_key_expiry;
-mod delegation;
+mod on_behalf_of;
 mod permission_hint;
 mod permitted_locks;
 mod principal;
 mod user_quota;
 
-pub use delegation::Identity;
-pub(crate) use delegation::delegating_service_of;
+pub use on_behalf_of::Identity;
+pub(crate) use on_behalf_of::delegating_service_of;
 pub(crate) use permission_hint::grant_command_hint;
 pub use permitted_locks::PermittedLocks;
 pub use principal::{KeyHash, Principal, Unauthenticated, User};

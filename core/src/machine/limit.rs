@@ -24,13 +24,13 @@ use alloc::boxed::Box;
 use alloc::string::ToString;
 use alloc::vec::Vec;
 
+mod recheck_after_change;
 mod usage;
 mod view;
-mod waiter_review;
 
+pub(super) use recheck_after_change::{LimitReview, LimitReviews};
 pub(crate) use usage::LimitUsageScan;
 pub use view::LimitView;
-pub(super) use waiter_review::{LimitReview, LimitReviews};
 
 /// A limit, or an override of one.
 #[derive(Clone, Debug)]

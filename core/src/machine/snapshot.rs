@@ -36,6 +36,7 @@ use primitives::StateWriter;
 use sections::{Section, TABLES};
 
 pub(super) mod answer_codec;
+mod channel_search_state;
 pub(super) mod from_backup;
 mod global_state;
 mod limits_and_items;
@@ -44,7 +45,6 @@ mod rebuild;
 mod records;
 mod restore;
 mod retry_outcomes;
-mod search_state;
 mod sections;
 mod sessions;
 mod users;

@@ -58,14 +58,14 @@ mod metadata;
 pub(super) mod queue_order;
 pub(super) mod queue_tree;
 pub(crate) mod record_indexing;
+pub(super) mod record_visit_counts;
 pub(super) mod records;
 mod request_outcomes;
 mod sessions;
 mod tickets;
 mod users;
-pub(super) mod visit_counts;
 mod wait_queues;
-mod zone_counts;
+mod zone_quota_usage;
 
 pub(super) use grants::Grants;
 #[cfg(test)]

@@ -23,22 +23,22 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use core::time::Duration;
 
-mod arrival_order;
 mod channel_search;
 mod dry_run_scan;
-mod failure;
 mod item;
+mod last_failed_attempt;
 mod linear_search;
 mod search_budget;
 mod view;
+mod worker_claim_fairness;
 mod worker_wakeup;
 
 pub(super) use channel_search::{ChannelSearch, SearchUnfinished};
 pub(crate) use dry_run_scan::ChannelScan;
-pub(super) use failure::FailureReport;
-pub use failure::ItemFailure;
 pub(crate) use item::Item;
 pub use item::ItemState;
+pub(super) use last_failed_attempt::FailureReport;
+pub use last_failed_attempt::ItemFailure;
 pub(super) use search_budget::SearchBudget;
 pub use view::{ItemView, QueueView};
 pub(super) use worker_wakeup::WaitingWorkers;

@@ -22,12 +22,12 @@ use crate::protocol::session_name::canonicalize;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use bytes::Bytes;
-use deadlines::Deadline;
+use stale_requests::Deadline;
 
-pub(super) mod deadlines;
 pub(super) mod leader_loss;
 pub(super) mod rate_limiter;
 pub(super) mod readiness;
+pub(super) mod stale_requests;
 pub(super) mod token_authority;
 
 const NOT_EXPLAINED: &str = "only a request that changes something can be explained";

@@ -19,19 +19,19 @@ use crate::protocol::schema::schema;
 use crate::query::{
     EventQuery, Group, ItemQuery, ItemState, LimitQuery, Listing, Paging, SessionQuery, TicketQuery,
 };
-pub use crate::replica::fitness::DiskSpace;
+pub use crate::replica::leader_fitness::DiskSpace;
 use crate::replica::message::Message;
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::net::IpAddr;
+pub use request_ordering::RequestTiming;
 pub use signed_requests::{Convert, Proof, Verify, claim_signing_text, write_signing_text};
-pub use timing::RequestTiming;
 
+mod request_ordering;
 mod scheduling_cost;
 mod signed_requests;
-mod timing;
 
 /// Something that happened outside of the node.
 ///

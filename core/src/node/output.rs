@@ -18,17 +18,17 @@ use crate::query::{
     DryRun, EventPage, ItemView, LimitView, LockView, Page, PositionView, QueueView, RowPage,
     SessionContents, SessionPage, TicketPage, Verdict,
 };
+use crate::replica::durable_state::Record;
 pub use crate::replica::leader::transfer::TransferReason;
 use crate::replica::message::Message;
-use crate::replica::record::Record;
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::time::Duration;
-pub use failure::Failure;
+pub use request_failure::Failure;
 
-mod failure;
+mod request_failure;
 
 /// Something that the host does for the node. Outputs to one destination (a peer, a connection, the
 /// log) must be done in their order. Those to different destinations may be done in any order, or

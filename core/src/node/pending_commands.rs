@@ -15,24 +15,24 @@ use crate::replica::message::{Proposal, ProposalRefusal};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use bytes::Bytes;
+use caller_index::TagIndex;
 use core::ops::Bound;
 use core::time::Duration;
 use disconnect_reports::DisconnectReports;
 use lane_occupancy::LaneOccupancy;
 use retry_index::RetryIndex;
-use tag_index::TagIndex;
 
 pub(super) use proposed_command::{ProposedCommand, ReplyTo, needs_offer_for_retry};
 pub(super) use ticket_waiters::{AbandonedTicket, TicketWaiters};
 
 mod abandoned_commands;
+mod caller_index;
 mod disconnect_reports;
 mod lane_occupancy;
 mod proposed_command;
 pub(super) mod restart_cleanup;
 mod retry_index;
 pub(super) mod session_connections;
-mod tag_index;
 mod ticket_waiters;
 
 /// How often this server drops commands without callers whose time is over.

@@ -18,8 +18,8 @@ use core::time::Duration;
 
 mod backlog;
 mod budget;
+mod fair_query_order;
 mod query_replies;
-mod round_robin;
 
 #[derive(Debug)]
 struct PendingQuery {

@@ -35,9 +35,9 @@ pub(super) use session_checks::CheckedSessions;
 
 mod audit_log;
 mod forbidden;
+mod guessed_ids;
 mod rate_limit;
 mod session_checks;
-mod unapplied_ids;
 mod visibility;
 mod waiter_recheck;
 

@@ -18,14 +18,14 @@ use crate::base::time::ClusterTime;
 use crate::config::Change;
 use alloc::string::String;
 use bytes::Bytes;
-use checks::{check_item_push, check_not_server_managed, check_queue_key, check_reason};
 use serde::{Deserialize, Serialize};
+use value_validation::{check_item_push, check_not_server_managed, check_queue_key, check_reason};
 
-pub(crate) use checks::{check_limit_definition, check_limit_name};
 pub use retry_identity::RetryIdentity;
+pub(crate) use value_validation::{check_limit_definition, check_limit_name};
 
-mod checks;
 mod retry_identity;
+mod value_validation;
 
 /// A command with its header.
 #[derive(Clone, Debug, Eq, PartialEq)]

@@ -29,9 +29,9 @@ use core::fmt;
 use sha2::{Digest, Sha256};
 
 pub use crate::base::raw_key_pairs::QUEUE_NAME;
+pub use access_pattern::{format_pattern, lint_pattern, parse_pattern};
 pub(crate) use canonical::{PATH_START, type_tag};
-pub use lint::NameLint;
-pub use pattern::{format_pattern, lint_pattern, parse_pattern};
+pub use name_warnings::NameLint;
 pub(crate) use reserved_pairs::{
     COUNT_NAME, ITEM_NAME, SELECTOR_NAME, TAKE_NAME, TOLERATES_NAME, has_reserved_pairs,
     is_limit_counter, is_standalone_name, private_reserved_names, reserved_pair_text,
@@ -41,10 +41,10 @@ pub(crate) use text::{
     KeyTextReader, Quoted, is_exact_pair_syntax, parse_pair_list, write_pairs, write_value,
 };
 
+mod access_pattern;
 mod canonical;
 mod json;
-mod lint;
-mod pattern;
+mod name_warnings;
 mod reserved_pairs;
 mod text;
 

@@ -3,10 +3,10 @@
 //! The superblock alone holds the promise. It is durable there before any record of its ballot is
 //! written (rule 3), so no durable record carries a higher ballot.
 
+use super::durable_state::Record;
 use super::log::{MemoryLog, OpenSlot};
 use super::message::{AcceptedReport, Message};
 use super::promise_quorum::PromisePart;
-use super::record::Record;
 use super::{DurabilityBarrier, Effect, Replica, Role};
 use crate::base::ids::{Ballot, Epoch, NodeId, RecordNo, Slot};
 use crate::base::limits::RANK_DELAY;

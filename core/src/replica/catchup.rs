@@ -1,7 +1,7 @@
 //! Fetches decided entries that this server missed, and sends them to peers that missed them.
 
+use super::durable_state::Record;
 use super::message::Message;
-use super::record::Record;
 use super::{Effect, Replica};
 use crate::base::ids::{Ballot, NodeId, Slot};
 use crate::base::limits::PING_INTERVAL;

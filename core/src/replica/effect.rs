@@ -1,8 +1,8 @@
 //! The actions that a replica asks its host for.
 
+use super::durable_state::Record;
 use super::leader::transfer::TransferReason;
 use super::message::{Message, ProposalRefusal};
-use super::record::Record;
 use crate::base::ids::{Ballot, NodeId, RecordNo, Slot, SnapshotId, TraceId};
 use crate::base::time::ClusterTime;
 use crate::config::Membership;

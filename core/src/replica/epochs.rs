@@ -18,8 +18,8 @@
 //! memberships into one instance of Paxos, where each count has to know which one applies. An alpha
 //! window (Lamport 2001, §3) has two live configurations in phase 1.
 
-use super::fitness::DiskSpace;
 use super::leader::LeaderState;
+use super::leader_fitness::DiskSpace;
 use super::promise_quorum::quorum_value;
 use super::{Effect, Replica, Role};
 use crate::base::ids::{Ballot, RecordNo, Slot};

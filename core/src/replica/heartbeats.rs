@@ -1,7 +1,7 @@
 //! Pings and their answers. One mechanism serves failure detection, the confirmation of reads, and
 //! agreed time.
 
-use super::fitness::Fitness;
+use super::leader_fitness::Fitness;
 use super::message::{LeaderBeat, Message};
 use super::promise_quorum::quorum_value;
 use super::{Effect, Replica, Role};

@@ -11,7 +11,7 @@ pub mod transfer;
 
 use super::clock_skew::SkewDetector;
 use super::epochs::EpochEndPhase;
-use super::fitness::DiskSpace;
+use super::leader_fitness::DiskSpace;
 use super::log::MemoryLog;
 use super::message::LeaderBeat;
 use super::promise_quorum::{PromiseQuorum, quorum_value};

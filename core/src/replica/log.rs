@@ -6,8 +6,8 @@
 //! kept for followers that lag
 //! ```
 
+use super::durable_state::RecoveredEntry;
 use super::queue_usage::QueueUsage;
-use super::record::RecoveredEntry;
 use crate::base::ids::{Ballot, Slot};
 use crate::base::limits::{WINDOW_BYTES_MAX, WINDOW_SLOTS_MAX};
 use crate::config::Membership;

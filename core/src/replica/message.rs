@@ -4,7 +4,7 @@
 //! `docs/CONSENSUS.md` has a table of the messages, with sender and receiver. In the types that
 //! derive `Serialize`, the order of fields and variants is their order on the wire.
 
-use super::fitness::Fitness;
+use super::leader_fitness::Fitness;
 use crate::base::ids::{Ballot, NodeId, Slot, SnapshotId, TraceId};
 use crate::base::time::ClusterTime;
 use crate::config::ConfigVersion;

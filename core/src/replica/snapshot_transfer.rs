@@ -19,7 +19,7 @@
 //! This module only moves bytes. The node checks their content, and the replica's state changes
 //! only after they are durable on this server's own disk (`install_snapshot`).
 
-use super::fitness::DiskSpace;
+use super::leader_fitness::DiskSpace;
 use super::message::Message;
 use super::{Effect, FetchedChunk, Replica};
 use crate::base::ids::{NodeId, Slot, SnapshotId};

@@ -1,7 +1,7 @@
 //! One replica, message by message. What it can't take or send at once, it takes or sends in parts.
 
+use super::durable_state::RecoveredState;
 use super::message::Proposal;
-use super::record::RecoveredState;
 use super::*;
 use crate::base::ids::{ClusterId, Epoch, Round, TraceId};
 use crate::base::limits::PROPOSALS_MAX;

@@ -1,23 +1,23 @@
 //! Reads the log at a start, and decides which parts of it the server may rely on.
 
-use self::group::{BrokenGroup, GroupStart, IntactGroup, Segment};
+use self::group_reader::{BrokenGroup, GroupStart, IntactGroup, Segment};
 use self::slot_records::SlotRecords;
 use super::bytes::{
     clamped_slice, extend_crc, is_all_zero, nonzero_data_end, round_up, to_u64, to_usize,
 };
 use super::damage::{DamageKind, LogDamage};
 use super::end_marker::LogEnd;
+use super::group_seal::GroupEnd;
 use super::record::CheckedRecord;
-use super::seal::GroupEnd;
 use super::segment::SegmentHeader;
 use super::slot_index::{GroupExtent, SlotIndex};
 use super::superblock::Superblock;
 use super::writer::{LogWriter, WritePosition};
 use super::{SECTOR_BYTES, SEGMENT_BYTES_MIN, SegmentSizes};
 use crate::base::ids::{Lsn, SegmentNo, Slot};
-use crate::replica::record::RecoveredState;
+use crate::replica::durable_state::RecoveredState;
 
-mod group;
+mod group_reader;
 mod slot_records;
 
 /// The header of a segment alone has sixty times as many bytes that are not zero.
@@ -277,7 +277,7 @@ impl Recovery {
                 Ok(start) => start,
                 Err(broken) => return self.drop_broken_group(segment, start, broken),
             };
-            match group::read_group(segment, start) {
+            match group_reader::read_group(segment, start) {
                 Ok(whole) => self.add_intact_group(segment, at, start, whole)?,
                 // This group was synced, since the log was truncated to begin here.
                 Err(broken) if self.is_first_remaining_group(at) => {
@@ -329,7 +329,7 @@ impl Recovery {
         broken: BrokenGroup,
     ) -> Result<(), LogDamage> {
         let damage = segment.damage_at(broken.at, None, broken.problem.clone());
-        let verdict = group::classify_broken_group(segment, start, broken)?;
+        let verdict = group_reader::classify_broken_group(segment, start, broken)?;
         let end = round_up(nonzero_data_end(segment.bytes, start.at), SECTOR_BYTES);
         self.dropped = Some(DroppedGroup {
             verdict,

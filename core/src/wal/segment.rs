@@ -13,7 +13,7 @@
 
 use super::bytes::{clamped_slice, get_identity, put_identity};
 use super::damage::{DamageKind, check_field_equals};
-use super::seal::{GroupEnd, GroupSummary};
+use super::group_seal::{GroupEnd, GroupSummary};
 use super::writer::WritePosition;
 use super::{LogIdentity, SECTOR_BYTES};
 use crate::base::ids::{Boot, COUNTED_BELOW, Lsn, SegmentNo};

@@ -10,7 +10,7 @@ use crate::base::ids::{
 };
 use crate::base::time::ClusterTime;
 use crate::entry::{Entry, EntryKind};
-use crate::replica::record::{Record, RecoveredEntry};
+use crate::replica::durable_state::{Record, RecoveredEntry};
 use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;

@@ -13,7 +13,7 @@ use crate::base::ids::{RecordNo, Seed, SegmentNo, Slot};
 use crate::base::rng::Rng;
 use crate::base::time::ClusterTime;
 use crate::entry::{Entry, LeadershipStart};
-use crate::replica::record::Record;
+use crate::replica::durable_state::Record;
 use alloc::vec::Vec;
 use bytes::Bytes;
 

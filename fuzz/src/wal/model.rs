@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use tenure_core::base::ids::{Ballot, RecordNo, SegmentNo, Slot};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::replica::record::{Record, RecoveredEntry, RecoveredState};
+use tenure_core::replica::durable_state::{Record, RecoveredEntry, RecoveredState};
 use tenure_core::wal::superblock::Superblock;
 use tenure_core::wal::writer::{LogWriter, WriteGroup};
 

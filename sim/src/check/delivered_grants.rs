@@ -7,7 +7,7 @@
 //! ended with the first command that could end it.
 
 use super::Violations;
-use super::locks::are_modes_compatible;
+use super::lock_holders::are_modes_compatible;
 use super::work_items::is_channel_of_queue;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};

@@ -2,7 +2,7 @@
 //! clock keeps its specification, still believes to hold it.
 
 use super::Violations;
-use super::locks::{are_modes_compatible, with_converted_part};
+use super::lock_holders::{are_modes_compatible, with_converted_part};
 use crate::Nanos;
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{Fence, Slot, ZoneId};

@@ -6,7 +6,7 @@
 //! entry, or between its offer and its grant. Then only what holds in both cases is checked.
 
 use super::Violations;
-use super::locks::LockChecker;
+use super::lock_holders::LockChecker;
 use crate::run::coverage::{Mark, Marks};
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{Fence, TicketId, ZoneId};

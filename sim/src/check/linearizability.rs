@@ -10,7 +10,7 @@
 //! checkers of the log verify that it takes all of them at one point.
 
 use super::call_history::{Call, CallOutcome};
-use super::locks::are_modes_compatible;
+use super::lock_holders::are_modes_compatible;
 use crate::Nanos;
 use std::collections::{BTreeMap, BTreeSet};
 use tenure_core::base::ids::Fence;

@@ -1,15 +1,15 @@
 //! What the log means: the chosen entries in order, applied to the checkers' own machine, and all checks that follow from its
 //! answers.
 
-mod allowed_effects;
-mod claim_matching;
 mod closed_zones;
 mod command_decoding;
 mod convert;
 mod dry_runs;
+mod effects_match_answers;
+mod event_history;
 mod forced_releases;
+mod grants_match_claims;
 mod limits_and_queues;
-mod lock_event_pages;
 mod lock_updates;
 mod metadata;
 mod reentry;
@@ -18,27 +18,27 @@ mod replies;
 mod undelivered_grants;
 
 use super::Violations;
+use super::chosen_values::VoteChecker;
 use super::dedup::DedupChecker;
 use super::delivered_grants::GrantChecker;
 use super::lease_end::LeaseEndChecker;
 use super::lease_validity::LeaseValidityChecker;
 use super::limit_permits::LimitChecker;
-use super::locks::LockChecker;
+use super::lock_holders::LockChecker;
 use super::not_applied_replies::NotAppliedChecker;
+use super::orphaned_static_grants::StaticGrantChecker;
 use super::queue_order::QueueOrderChecker;
 use super::reads::ReadChecker;
 use super::request_deadlines::DeadlineChecker;
 use super::rights::RightsChecker;
 use super::snapshots::SnapshotChecker;
-use super::static_grants::StaticGrantChecker;
-use super::votes::VoteChecker;
 use super::work_items::ItemChecker;
 use crate::Nanos;
 use crate::run::coverage::{Mark, Marks};
 use bytes::Bytes;
-use claim_matching::{is_granted_as_requested, record_mode_coverage};
 use command_decoding::{decode_commands, is_answer_remembered};
 use convert::converted_fence;
+use grants_match_claims::{is_granted_as_requested, record_mode_coverage};
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{ChangeId, Fence, Slot, TicketId, ZoneId};
 use tenure_core::base::limits::HISTORY_MAX;
@@ -398,7 +398,7 @@ impl LogReplay {
             }
             (Answer::Granted(grant), Operation::Acquire(acquire)) => {
                 self.check_taints(command, acquire, errors);
-                let got = claim_matching::narrow_to_grant(acquire, grant);
+                let got = grants_match_claims::narrow_to_grant(acquire, grant);
                 self.queue_order
                     .on_granted_at_once(command.zone, (&got, case.stamp), errors);
                 marks.hit_if(grant.parts.count() > 1, Mark::ClaimOfMany);
@@ -581,7 +581,7 @@ impl LogReplay {
         errors: &mut Violations,
     ) {
         self.locks.on_grant(grant, self.stamp, at_once, errors);
-        if let Some(ms) = claim_matching::grant_ttl_ms(grant) {
+        if let Some(ms) = grants_match_claims::grant_ttl_ms(grant) {
             let grant_id = (grant.zone, grant.fence);
             self.lease_ends.on_lease_set(grant_id, ms, errors);
         }

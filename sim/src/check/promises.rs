@@ -5,12 +5,12 @@
 //! differ.
 
 use super::Violations;
-use super::votes::VoteChecker;
+use super::chosen_values::VoteChecker;
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{Ballot, Boot, Slot};
 use tenure_core::entry::Entry;
+use tenure_core::replica::durable_state::RecoveredState;
 use tenure_core::replica::message::AcceptedReport;
-use tenure_core::replica::record::RecoveredState;
 
 /// A part of a promise: the slots from `first` on, and before `next`.
 #[derive(Clone, Copy, Debug)]

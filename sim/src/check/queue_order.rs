@@ -2,7 +2,7 @@
 //! having come a minute earlier.
 
 use super::Violations;
-use super::locks::are_modes_compatible;
+use super::lock_holders::are_modes_compatible;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tenure_core::base::ids::{TicketId, ZoneId};

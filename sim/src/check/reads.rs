@@ -2,7 +2,7 @@
 //! that was answered before the read began.
 
 use super::Violations;
-use super::locks::LockChecker;
+use super::lock_holders::LockChecker;
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{Fence, Slot, ZoneId};
 use tenure_core::protocol::key::Key;

@@ -4,7 +4,7 @@ use super::model::{Server, World};
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{Ballot, Slot};
 use tenure_core::entry::EntryKind;
-use tenure_core::replica::record::Record;
+use tenure_core::replica::durable_state::Record;
 
 pub(super) fn check_invariants(world: &World) -> Result<(), String> {
     let chosen = chosen_values(world)?;

@@ -6,8 +6,8 @@ use super::model::{Server, World, fingerprint_of};
 use std::rc::Rc;
 use tenure_core::base::ids::{Ballot, NodeId, Slot};
 use tenure_core::entry::EntryKind;
+use tenure_core::replica::durable_state::Record;
 use tenure_core::replica::message::Message;
-use tenure_core::replica::record::Record;
 
 /// A message that was sent.
 #[derive(Debug)]

@@ -11,8 +11,8 @@ use tenure_core::base::hash::{hash64, hash64_seeded};
 use tenure_core::base::ids::{Ballot, Boot, ClusterId, NodeId, RecordNo, Seed, Slot, TraceId};
 use tenure_core::base::time::{ClusterTime, HostTime};
 use tenure_core::config::{Change, Config, Member, Membership, SharedConfig};
+use tenure_core::replica::durable_state::{Record, RecoveredEntry, RecoveredState};
 use tenure_core::replica::message::{Message, Proposal};
-use tenure_core::replica::record::{Record, RecoveredEntry, RecoveredState};
 use tenure_core::replica::{DurabilityBarrier, Effect, Replica};
 
 /// Time stands still, because agreement must not depend on it.

@@ -3,7 +3,7 @@
 
 use super::ScriptedCluster;
 use crate::server::{member_entry, node_id};
-use crate::workload::operator;
+use crate::workload::membership_operator;
 use bytes::Bytes;
 use tenure_core::base::hash::hash64;
 use tenure_core::base::ids::{RequestId, Tag, TraceId, ZoneId};
@@ -132,8 +132,11 @@ impl ScriptedCluster {
 
     fn request_config_change(&mut self, number: usize, change: Change, wish: &str) {
         self.checkers.replay_chosen_entries(&mut self.marks);
-        let request =
-            operator::config_change_request(self.checkers.replay.shared_config(), change, 1);
+        let request = membership_operator::config_change_request(
+            self.checkers.replay.shared_config(),
+            change,
+            1,
+        );
         self.record_event(number - 1, &format!("the operator asks it to {wish}"));
         self.push_input(number - 1, request);
         self.run_until_idle();

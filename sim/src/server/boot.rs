@@ -271,7 +271,7 @@ impl Server {
     /// first.
     fn check_recovered(
         &self,
-        recovered: &tenure_core::replica::record::RecoveredState,
+        recovered: &tenure_core::replica::durable_state::RecoveredState,
         checkers: &mut Checkers,
     ) {
         let Checkers {

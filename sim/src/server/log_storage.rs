@@ -13,7 +13,7 @@ use tenure_core::base::time::HostTime;
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
 use tenure_core::node::input::{DiskSpace, Input};
-use tenure_core::replica::record::Record;
+use tenure_core::replica::durable_state::Record;
 use tenure_core::wal::SegmentSizes;
 use tenure_core::wal::superblock::{DurableSuperblock, PendingSuperblock};
 use tenure_core::wal::writer::{AppendError, LogWriter, WriteGroup};

@@ -5,7 +5,7 @@
 use super::operation::{Op, OpKind};
 use super::{Client, ClientAction, ClientContext, HeldGrant, WakeReason, ZONE, lease_validity_ns};
 use crate::Nanos;
-use crate::check::locks::with_converted_part;
+use crate::check::lock_holders::with_converted_part;
 use crate::scenario::MS;
 use tenure_core::base::ids::Fence;
 use tenure_core::node::input::{ClientRequest, Convert, Token};

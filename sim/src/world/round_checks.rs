@@ -12,8 +12,8 @@ use tenure_core::entry::Entry;
 use tenure_core::node::Node;
 use tenure_core::node::output::{OperatorEvent, Output, Reply};
 use tenure_core::protocol::answer::Answer;
+use tenure_core::replica::durable_state::Record;
 use tenure_core::replica::message::Message;
-use tenure_core::replica::record::Record;
 
 /// After the faults a leader decides everything within this time, unless its disk is full.
 const DELAYS: Duration = Duration::from_secs(4);

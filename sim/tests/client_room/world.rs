@@ -14,8 +14,8 @@ use tenure_core::config::{Config, Member};
 use tenure_core::node::input::Input;
 use tenure_core::node::output::{OperatorEvent, Output};
 use tenure_core::node::{InitialState, Node, Secrets};
+use tenure_core::replica::durable_state::RecoveredState;
 use tenure_core::replica::message::Message;
-use tenure_core::replica::record::RecoveredState;
 use tenure_core::wire::client::ServerConnection;
 use tenure_sim::rand::Rand;
 

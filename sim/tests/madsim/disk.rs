@@ -15,7 +15,7 @@ use tenure_core::base::ids::{
 };
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
-use tenure_core::replica::record::{Record, RecoveredState};
+use tenure_core::replica::durable_state::{Record, RecoveredState};
 use tenure_core::wal::recovery::{Recovery, SnapshotFloor, TailVerdict};
 use tenure_core::wal::superblock::{
     self, COPIES, COPY_BYTES, COPY_STRIDE, DurableSuperblock, PendingSuperblock,

@@ -6,10 +6,10 @@ use crate::args::{
 };
 use crate::commands::admin::user;
 use crate::commands::limit::{ApplicableLimits, warn_if_no_limit_applies};
-use crate::connect::client::{
+use crate::connect::lock_loss_reason;
+use crate::connect::native_client::{
     NOTICE_DELAY, await_with_slow_notice, client_options, connect_client,
 };
-use crate::connect::lock_loss_reason;
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{self, OutputFormat};
 use crate::output::table::TablePrinter;

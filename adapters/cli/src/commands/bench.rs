@@ -10,7 +10,6 @@ mod failover;
 mod foreign_cluster;
 mod grpc_client;
 mod http_client;
-mod idle_clients;
 mod local_cluster;
 mod native_client;
 mod paired_runs;
@@ -18,6 +17,7 @@ mod redis;
 mod report;
 mod resource_usage;
 mod tls_overhead;
+mod waiter_listener_load;
 mod warm_up;
 
 use crate::args::parse_endpoint;
@@ -201,7 +201,7 @@ async fn run_chosen_bench(bench: &BenchArgs) -> Result<Box<dyn BenchResult>, Exi
     } else if bench.catch_up {
         Box::new(catchup::measure(bench).await?)
     } else if bench.waiters + bench.listeners > 0 {
-        Box::new(idle_clients::measure(bench).await?)
+        Box::new(waiter_listener_load::measure(bench).await?)
     } else if compare::is_requested(bench) {
         Box::new(compare::measure(bench).await?)
     } else if bench.tls {

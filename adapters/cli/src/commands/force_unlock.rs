@@ -4,7 +4,7 @@ use crate::args::{
     DryRunArgs, ServiceOutputArgs, parse_duration, parse_lock_name, parse_number, parse_session_id,
 };
 use crate::commands::acquire::{error_with_holders, operator_name, print_dry_run};
-use crate::connect::client::connect_client;
+use crate::connect::native_client::connect_client;
 use crate::output::exit::Exit;
 use crate::output::lock_view;
 use crate::output::print::{self, OutputFormat};

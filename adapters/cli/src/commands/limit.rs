@@ -2,7 +2,7 @@
 
 use crate::args::{ClaimArgs, ServiceArgs, ServiceOutputArgs, group_parser, parse_short_name};
 use crate::commands::paged_list::{ListArgs, ListRow};
-use crate::connect::client::{NOTICE_DELAY, connect_client};
+use crate::connect::native_client::{NOTICE_DELAY, connect_client};
 use crate::output::exit::Exit;
 use crate::output::print::{
     OutputFormat, blocker_to_json, join_with, print_line, terminal_safe_text,

@@ -21,22 +21,22 @@
 use crate::args::{LockArgs, WorkArgs};
 use crate::output::exit::Exit;
 use clap::{Args as _, FromArgMatches as _};
+use foreground_process::Wrapper;
 use std::ffi::OsString;
-use wrapper::Wrapper;
 
 mod children;
 mod command_process;
+mod foreground_process;
 mod ipc_channel;
 mod ipc_messages;
 mod job_control;
-mod keeper;
+mod lock_holder_process;
 mod min_hold_time;
 mod process_tree;
 mod queue_worker;
-mod signals;
+mod signal_forwarding;
 mod supervisor;
 mod supervisor_handle;
-mod wrapper;
 
 /// Parses `lock …` alone. To build the parser for all other commands takes a millisecond, each time
 /// that a script runs a command. Returns `None` for other commands, for `--help` and for invalid
@@ -51,7 +51,7 @@ pub(crate) fn parse_lock_args_only(mut args: impl Iterator<Item = OsString>) -> 
 /// Runs the command under the lock. Returns the exit status.
 pub(crate) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
     if lock.run.attached {
-        return keeper::run(lock).await;
+        return lock_holder_process::run(lock).await;
     }
     let mut wrapper = Wrapper::new(&lock.run, lock.leave_running)?;
     wrapper.run().await?.exit_code()
@@ -78,7 +78,7 @@ pub(crate) fn run_if_helper_process(
                 &Vec::from_iter(args),
             ))
         }
-        wrapper::INTERRUPT_ARG => Some(Ok(wrapper::raise_sigint())),
+        foreground_process::INTERRUPT_ARG => Some(Ok(foreground_process::raise_sigint())),
         _ => None,
     }
 }

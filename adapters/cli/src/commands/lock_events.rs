@@ -5,7 +5,7 @@ use crate::args::{
     selector_parser,
 };
 use crate::commands::acquire::{read_with_reserved_locks, tolerate_outage};
-use crate::connect::client::connect_client;
+use crate::connect::native_client::connect_client;
 use crate::output::exit::Exit;
 use crate::output::print::{
     OutputFormat, add_mode_to_json, format_duration, format_event_cause, format_lock_name,

@@ -4,7 +4,7 @@ use crate::args::{
     DryRunArgs, ServiceArgs, ServiceOutputArgs, parse_lock_name, parse_number, tags_parser,
 };
 use crate::commands::acquire::{print_dry_run, tolerate_outage};
-use crate::connect::client::connect_client;
+use crate::connect::native_client::connect_client;
 use crate::output::exit::Exit;
 use crate::output::print::{OutputFormat, print_line, terminal_safe_text, to_hex, utf8_lossy};
 use clap::Args;

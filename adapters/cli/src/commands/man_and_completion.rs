@@ -1,7 +1,7 @@
 //! `completion` and `man`: shell completion and manual pages.
 
 use crate::args::path_parser;
-use crate::commands::parser::build_parser;
+use crate::commands::command_line_parser::build_parser;
 use crate::output::exit::{Code, Exit};
 use crate::output::print::print_line;
 use clap::Args;

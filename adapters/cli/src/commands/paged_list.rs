@@ -1,7 +1,7 @@
 //! Prints the lists of limits, work queues and items, page by page.
 
 use crate::args::{selector_parser, sort_order_parser};
-use crate::connect::client::await_with_slow_notice;
+use crate::connect::native_client::await_with_slow_notice;
 use crate::output::exit::Exit;
 use crate::output::print::{OutputFormat, print_lines};
 use crate::output::table::TablePrinter;

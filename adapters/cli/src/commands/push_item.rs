@@ -1,7 +1,7 @@
 //! `push`: adds an item to a work queue.
 
 use crate::args::{ServiceOutputArgs, pairs_parser, parse_duration, parse_short_name};
-use crate::connect::client::connect_client;
+use crate::connect::native_client::connect_client;
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{OutputFormat, print_line};
 use clap::{Args, ValueEnum};

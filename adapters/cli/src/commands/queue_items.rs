@@ -2,7 +2,7 @@
 
 use crate::args::{ServiceOutputArgs, parse_number, parse_short_name};
 use crate::commands::paged_list::{ListArgs, ListRow};
-use crate::connect::client::connect_client;
+use crate::connect::native_client::connect_client;
 use crate::output::exit::Exit;
 use crate::output::print::{
     OutputFormat, format_duration, format_duration_rounded_up, format_optional_duration, join_with,

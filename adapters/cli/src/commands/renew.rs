@@ -8,7 +8,7 @@ use crate::args::{
 use crate::commands::acquire::{
     connect_with_proof, error_with_holders, not_acquired_error, print_dry_run, token_request_error,
 };
-use crate::connect::client::connect_client;
+use crate::connect::native_client::connect_client;
 use crate::output::exit::Exit;
 use crate::output::print::{self, OutputFormat, print_line};
 use clap::Args;

@@ -17,7 +17,7 @@ use tenure_core::node::output::HaltReason;
 use tenure_core::wire::peer::HelloRefusal;
 use tenure_rt::signal::StopSignals;
 use tenure_rt::sync::{Notify, watch};
-use tenure_rt::{clock, lock, select, spawn, standby};
+use tenure_rt::{blocking_calls, clock, lock, select, spawn};
 use tenure_server::console::{shell_quote, stderr_writer};
 use tenure_server::notify::{Notifier, Reporter};
 use tenure_server::settings::resolve_path;
@@ -56,7 +56,7 @@ fn run_with_restarts(serve: &ServeArgs) -> Result<(), Exit> {
         // Each start has its own runtime, which closes everything that the previous start had open.
         let observers = (parent.as_deref(), notifier.reporter());
         let served = run_server_once(serve, &settings, banner.take(), observers, bind_timeout);
-        if standby::block_on(served)??.is_break() {
+        if blocking_calls::block_on(served)??.is_break() {
             return Ok(());
         }
         settings = settings.for_restart();

@@ -1,8 +1,8 @@
 //! `sessions`: the connected clients and their locks. `queue`: the waiting clients.
 
 use crate::args::{ServiceOutputArgs, parse_lock_prefix, selector_parser};
-use crate::connect::client::{NOTICE_DELAY, connect_client};
 use crate::connect::http::{self, percent_encode};
+use crate::connect::native_client::{NOTICE_DELAY, connect_client};
 use crate::output::exit::Exit;
 use crate::output::print::{
     OutputFormat, array_or_empty, format_json_lock_name, format_optional_duration, join_with,

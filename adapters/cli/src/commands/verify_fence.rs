@@ -2,11 +2,11 @@
 //! higher fencing token was used.
 
 use crate::args::{ServiceArgs, ServiceOutputArgs, parse_lock_name, parse_number, parse_token};
-use crate::connect::client::connect_client;
 use crate::connect::http::{self, percent_encode};
+use crate::connect::native_client::connect_client;
 use crate::output::exit::Exit;
-use crate::output::json_fields::str_or_empty;
 use crate::output::print::{OutputFormat, print_line, safe_json_text};
+use crate::output::response_reader::str_or_empty;
 use clap::Args;
 use serde_json::Value;
 use tenure_client::{Fence, Key};

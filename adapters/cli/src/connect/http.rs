@@ -2,9 +2,9 @@
 
 use crate::args::ServiceArgs;
 use crate::connect::probe::{self, EndpointAnswer};
-use crate::connect::{client, credentials, saved_login};
+use crate::connect::{credentials, native_client, saved_login};
 use crate::output::exit::{Code, Exit};
-use crate::output::json_fields::str_or_empty;
+use crate::output::response_reader::str_or_empty;
 use crate::output::{print, suggested_commands};
 use serde_json::Value;
 use std::fmt;
@@ -205,8 +205,10 @@ pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<Stri
         None if !explicit.is_empty() => return Ok(explicit),
         // A server may be starting, or slow.
         None => {
-            let servers =
-                client::await_with_slow_notice(client::connect_client(service)?.servers()).await?;
+            let servers = native_client::await_with_slow_notice(
+                native_client::connect_client(service)?.servers(),
+            )
+            .await?;
             (
                 configured_addresses(&servers),
                 saved_login::saved_urls(&endpoints),
@@ -303,7 +305,7 @@ async fn send_with_failover(
     until: HostTime,
     request: &HttpRequest<'_>,
 ) -> Result<Value, Exit> {
-    let traceparent = std::env::var(client::TRACEPARENT).ok();
+    let traceparent = std::env::var(native_client::TRACEPARENT).ok();
     let api_key = credentials::api_key();
     let request = &HttpRequest {
         traceparent: traceparent.as_deref(),

@@ -1,7 +1,7 @@
 //! Lets a command end at SIGTERM and SIGINT when it is process 1, as in a container. The kernel
 //! gives that process only the signals for which it has a handler.
 
-use crate::signals::non_stop_signals::listen_in_thread;
+use crate::signals::nonfatal_server_signals::listen_in_thread;
 use rustix::process::{Signal, getpid};
 use std::io;
 

@@ -1,7 +1,7 @@
 //! No lock stays held without a holder.
 
 use super::*;
-use crate::unreachable::UnreachableDetector;
+use crate::no_server_detection::UnreachableDetector;
 use crate::{Acquire, Fence, LockSet, Proof};
 use tenure_core::client::ClientCall;
 

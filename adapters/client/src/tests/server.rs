@@ -9,10 +9,10 @@ use tenure_core::config::{Config, Member, Principal};
 use tenure_core::node::input::Input;
 use tenure_core::node::output::{Output, Reply};
 use tenure_core::node::{InitialState, Node, Secrets};
-use tenure_core::replica::record::RecoveredState;
+use tenure_core::replica::durable_state::RecoveredState;
 use tenure_core::wire::client::ServerConnection;
-use tenure_rt::duplex::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::net::Listener;
+use tenure_rt::write_through_socket::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::{clock, spawn};
 
 const LIMITS: OutputLimits = OutputLimits {
@@ -138,7 +138,7 @@ impl Server {
             if self.world().stopped {
                 continue;
             }
-            let (writer, reader) = duplex::split(stream, LIMITS);
+            let (writer, reader) = write_through_socket::split(stream, LIMITS);
             let conn = {
                 let mut world = self.world();
                 let mut hello = BytesMut::new();

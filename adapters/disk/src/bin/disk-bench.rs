@@ -14,7 +14,7 @@ use tenure_core::base::ids::{
 };
 use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::replica::record::Record;
+use tenure_core::replica::durable_state::Record;
 use tenure_disk::{DirectoryOwner, Disk, DiskError, DiskOptions};
 
 const OWNER: DirectoryOwner = DirectoryOwner {

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tenure_core::base::ids::Slot;
 use tenure_core::entry::Entry;
-use tenure_core::replica::record::RecoveredState;
+use tenure_core::replica::durable_state::RecoveredState;
 use tenure_core::wal::writer::LogWriter;
 
 /// The log of a stopped server.

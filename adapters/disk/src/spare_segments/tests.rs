@@ -1,5 +1,5 @@
 use super::SpareSegments;
-use crate::file_events::FileEvent;
+use crate::file_operation_trace::FileEvent;
 use crate::segments::Segments;
 use crate::traced_fs::TracedFs;
 use std::sync::Arc;

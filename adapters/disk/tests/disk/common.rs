@@ -13,7 +13,7 @@ use tenure_core::base::ids::{
 };
 use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::replica::record::{Record, RecoveredState};
+use tenure_core::replica::durable_state::{Record, RecoveredState};
 use tenure_core::wal::SegmentSizes;
 use tenure_disk::{DirectoryOwner, Disk, DiskError, DiskOpener, DiskOptions};
 

@@ -13,7 +13,7 @@ use tenure_core::base::ids::{Boot, ClusterId, NodeId, RecordNo, SegmentNo, Slot}
 use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
 use tenure_core::machine::Machine;
-use tenure_core::replica::record::Record;
+use tenure_core::replica::durable_state::Record;
 use tenure_disk::{DirectoryOwner, Disk, DiskError, DiskOpener, DiskOptions, DiskSpace, FileEvent};
 
 #[test]

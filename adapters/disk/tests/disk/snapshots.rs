@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use tempfile::TempDir;
 use tenure_core::base::ids::{RecordNo, SegmentNo, Slot, SnapshotId};
-use tenure_core::replica::record::RecoveredState;
+use tenure_core::replica::durable_state::RecoveredState;
 use tenure_disk::{Disk, DiskError, SnapshotFiles, SnapshotOutcome};
 
 pub(crate) fn id(slot: u64) -> SnapshotId {

@@ -18,8 +18,8 @@ use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
 use tenure_core::node::input::Input;
 use tenure_core::node::output::{HaltReason, Output};
-use tenure_core::replica::record::Record;
-use tenure_rt::{lock, select, standby, yield_now};
+use tenure_core::replica::durable_state::Record;
+use tenure_rt::{blocking_calls, lock, select, yield_now};
 
 /// A node that requests what the test asks for, and records the results.
 struct Script(Events, Receiver<Output>);
@@ -171,7 +171,7 @@ fn run<F: Future<Output = ()> + Send>(
     });
     let node = Script(events.clone(), output_rx);
     let host = Host::new(node, disk, RecordingPeers(events), inbox, options);
-    let ran = standby::block_on(async {
+    let ran = blocking_calls::block_on(async {
         select! { biased;
             ended = host.run() => Some(ended),
             () = body => None,

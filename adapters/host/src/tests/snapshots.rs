@@ -15,7 +15,7 @@ use tenure_core::entry::Entry;
 use tenure_core::machine::{Limits, StateScope};
 use tenure_core::node::input::Input;
 use tenure_core::node::output::{HaltReason, Output, SnapshotRestorePlan};
-use tenure_core::replica::record::Record;
+use tenure_core::replica::durable_state::Record;
 use tenure_rt::spawn;
 
 /// A node that requests what the test asks for, and records its inputs.

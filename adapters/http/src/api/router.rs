@@ -3,17 +3,17 @@
 
 use crate::api::operation::ApiOperation;
 use crate::api::route_lookup::find_operation;
-use crate::api::{csrf, docs, openapi};
+use crate::api::{csrf, openapi, openapi_viewer};
 use crate::context::{AppState, Context};
 use crate::handlers::health::healthy_response;
-use crate::request::authentication::require_authentication;
 use crate::request::head::{RequestHead, check_size_and_path};
 use crate::request::path::{is_zone_scoped, resolve_zone_prefix};
+use crate::request::tls_authentication::require_authentication;
 use crate::request::trace_id::TracedRequest;
 use crate::response::json_document::response_with_headers;
 use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::{Body, Request, Response};
-use crate::transport::request_source::Source;
+use crate::transport::connection_info::Source;
 use crate::ui;
 use http::Method;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
@@ -124,8 +124,10 @@ fn find_web_page(path: &str) -> Option<fn(&AppState, &Parts) -> HandlerResult> {
         "/" | "/ui/" => |_, _| Ok(ui::redirect_to_dashboard()),
         "/ui" => |_, head| ui::serve_page(head),
         _ if path.starts_with("/ui/") => |_, head| ui::serve_file(head),
-        "/docs" => |_, head| docs::serve_viewer(head),
-        _ if path.strip_prefix("/docs/").is_some_and(is_file) => |_, head| docs::serve_viewer(head),
+        "/docs" => |_, head| openapi_viewer::serve_viewer(head),
+        _ if path.strip_prefix("/docs/").is_some_and(is_file) => {
+            |_, head| openapi_viewer::serve_viewer(head)
+        }
         "/openapi.json" => |_, head| openapi::serve_document(head),
         "/ca.crt" => |state, _| serve_ca_certificate(state),
         _ => return None,

@@ -10,9 +10,11 @@ use crate::handlers::config::change::MarkBody;
 use crate::handlers::config::{self, ConfigBody, HistoryBody, MembersBody};
 use crate::handlers::events::EventsBody;
 use crate::handlers::force_unlock::{self, ForcedBody, KilledBody};
+use crate::handlers::grant_operations::{
+    self, PassedBody, ResizedBody, TransferredBody, VerifiedBody,
+};
 use crate::handlers::health::{self, HealthBody};
 use crate::handlers::limits::{self, LimitsBody, OneLimitBody, RemovedLimitBody};
-use crate::handlers::lock_actions::{self, PassedBody, ResizedBody, TransferredBody, VerifiedBody};
 use crate::handlers::lock_bodies::{
     ConvertedBody, GrantBody, LockBody, LocksBody, ReleasedBody, RenewedBody, WrittenBody,
 };
@@ -101,11 +103,11 @@ operations! {
         "Take a lock on pairs, several locks, or permits of limits",
         "Takes the lock on `key_values`; or `all` of several locks, or none; or, with `any`, one of those that are named or found. `limits`, alone or with locks, takes permits of the limits that apply.",
         headers: KEYED, in_example: &["key_values", "holder", "ttl"], error_codes: CLAIM;
-    POST "/v1/locks/{lock}:verify" verifyLock, lock_actions::verify_grant => Json(schema_for::<VerifiedBody>),
+    POST "/v1/locks/{lock}:verify" verifyLock, grant_operations::verify_grant => Json(schema_for::<VerifiedBody>),
         "Check a grant",
         "Tells a server that relies on another client's grant whether it still holds, by its `fence` or its token. An ended grant is an answer, not an error.",
         is_basic: true, headers: &["If-Match"], in_example: &["fence"], error_codes: &[codes::FENCE_MISMATCH];
-    POST "/v1/locks/{lock}:transfer" transferLock, lock_actions::transfer => Json(schema_for::<TransferredBody>),
+    POST "/v1/locks/{lock}:transfer" transferLock, grant_operations::transfer => Json(schema_for::<TransferredBody>),
         "Transfer a lock",
         "The holder gives the lock to one waiting client, before all others.",
         headers: CHANGES, required: &["Lock-Token", "to"],
@@ -120,15 +122,15 @@ operations! {
         "Take a lock from its holder",
         "An operator takes a lock at once from a holder that is dead or stuck. `fence` (or `If-Match`) names the grant: if another client holds the lock meanwhile, nothing changes.",
         headers: CHANGES, required: &["reason", "hard"], in_example: &["fence", "by"], error_codes: &[codes::FENCE_CHANGED];
-    POST "/v1/locks/{lock}:write" writeOnLock, lock_actions::write_metadata => Json(schema_for::<WrittenBody>),
+    POST "/v1/locks/{lock}:write" writeOnLock, grant_operations::write_metadata => Json(schema_for::<WrittenBody>),
         "Write on a lock",
         "Writes a value, labels and taints on a lock, held or free. With a `Lock-Token` it works only while that grant holds the lock.",
         headers: CHANGES, in_example: &["value"], error_codes: &[codes::VERSION_MOVED, codes::NOT_HELD, codes::FENCE_MISMATCH];
-    POST "/v1/locks/{lock}:gate" passGate, lock_actions::pass_or_remove_gate => Json(schema_for::<PassedBody>),
+    POST "/v1/locks/{lock}:gate" passGate, grant_operations::pass_or_remove_gate => Json(schema_for::<PassedBody>),
         "Check a fence before a write",
         "For a storage that cannot keep fences: the `fence` passes, unless a higher one has passed before.",
         headers: KEYED, in_example: &["fence"], error_codes: &[codes::FENCE_BEHIND, codes::NOT_HELD];
-    POST "/v1/locks/{lock}:resize" resizeLock, lock_actions::resize_capacity => Json(schema_for::<ResizedBody>),
+    POST "/v1/locks/{lock}:resize" resizeLock, grant_operations::resize_capacity => Json(schema_for::<ResizedBody>),
         "Change the number of permits of a lock",
         "Holders keep their permits. After a reduction, new claims wait until they fit.",
         headers: KEYED, required: &["capacity"], error_codes: &[codes::NO_PERMITS];

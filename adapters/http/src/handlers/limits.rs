@@ -5,7 +5,7 @@ use crate::request::field_reader::RawField;
 use crate::request::params::{
     FieldLabel, FieldSpec, Inspect, RequestFields, SetFieldResult, requests,
 };
-use crate::request::willow_json;
+use crate::request::willow_rule_compat;
 use crate::response::dry_run::dry_run_response;
 use crate::response::json_document::{
     JSON, add_header_if_stale, documents, json_ok_at_slot, json_response,
@@ -44,9 +44,11 @@ impl RequestFields for LimitOrWillowRule {
     fn set(&mut self, name: &str, label: FieldLabel, value: RawField<'_>) -> SetFieldResult {
         match name {
             "GroupBy" => self.fields.set("group", Some("GroupBy"), value),
-            "Limit" => self
-                .fields
-                .set("max", Some("Limit"), willow_json::rule_limit_to_max(value)),
+            "Limit" => self.fields.set(
+                "max",
+                Some("Limit"),
+                willow_rule_compat::rule_limit_to_max(value),
+            ),
             "Name" => Some(
                 value
                     .require_text("Name")
@@ -56,7 +58,7 @@ impl RequestFields for LimitOrWillowRule {
             "Selection" | "Seletion" => {
                 let detail = "it must be {}: a pair with a value in the group selects claims";
                 Some(reject_field_if(
-                    !willow_json::is_select_all(&value),
+                    !willow_rule_compat::is_select_all(&value),
                     "Selection",
                     detail,
                 ))

@@ -7,7 +7,7 @@ use crate::handlers::config::change::format_config_hash;
 use crate::handlers::config::role_name;
 use crate::response::json_document::{documents, json_ok_without_slot};
 use crate::response::problem::{HandlerResult, Problem};
-use crate::state::keyring::Keyring;
+use crate::state::token_derived_keys::Keyring;
 use prometheus::proto::{Metric, MetricFamily};
 use serde::Deserialize;
 use serde_json::value::to_raw_value;

@@ -7,7 +7,7 @@ use crate::request::lock_keys::to_hex;
 use crate::request::params::{ChangeParams, Inspect, requests};
 use crate::response::json_document::{add_header_if_stale, documents, json_ok_at_slot};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
-use crate::state::keyring::Keyring;
+use crate::state::token_derived_keys::Keyring;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::time::Duration;

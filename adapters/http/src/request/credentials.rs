@@ -1,6 +1,6 @@
 //! The identity of a client, from the API key in the header `Authorization` or from its connection.
 
-use crate::transport::request_source::Source;
+use crate::transport::connection_info::Source;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http::header::AUTHORIZATION;

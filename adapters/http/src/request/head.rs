@@ -2,7 +2,7 @@
 
 use crate::request::credentials::identify_client;
 use crate::response::problem::Problem;
-use crate::transport::request_source::Source;
+use crate::transport::connection_info::Source;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use tenure_core::base::ids::{TraceId, ZoneId};

@@ -5,7 +5,7 @@
 
 use crate::request::field_reader::{RawField, for_each_field};
 use crate::request::head::single_header_text;
-use crate::request::willow_json;
+use crate::request::willow_rule_compat;
 use crate::response::problem::Problem;
 use http::HeaderMap;
 use http::header::ACCEPT;
@@ -74,12 +74,12 @@ impl<F: RequestFields> Params for F {
             warnings.extend(parsers::right_pattern_warning(name, &value));
             let set = if let Some(field) = duration::field_for_ms_alias(name, F::DESCRIBED) {
                 fields.set(field, None, duration::add_ms_unit(name, value)?)
-            } else if name == willow_json::CHECKED_PAIRS
+            } else if name == willow_rule_compat::CHECKED_PAIRS
                 && F::LIST.contains(&field_table::key_values.name())
             {
                 fields.set(
                     field_table::limits.name(),
-                    Some(willow_json::CHECKED_PAIRS),
+                    Some(willow_rule_compat::CHECKED_PAIRS),
                     value,
                 )
             } else {

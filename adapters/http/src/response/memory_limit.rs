@@ -7,7 +7,7 @@
 
 use crate::response::problem::Problem;
 use crate::transport::body::Response;
-use crate::transport::send_guard::guarded_body;
+use crate::transport::hold_until_sent::guarded_body;
 use hyper::body::Body as _;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};

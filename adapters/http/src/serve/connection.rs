@@ -5,10 +5,10 @@
 
 use crate::api::router::Router;
 use crate::transport::body::Body;
+use crate::transport::connection_info::Source;
 use crate::transport::disconnect::{RequestCounter, SharedSocket};
 use crate::transport::idle_timeout::OpenRequests;
-use crate::transport::list_concurrency::ListConcurrencyLimit;
-use crate::transport::request_source::Source;
+use crate::transport::list_request_limit::ListConcurrencyLimit;
 use http_body_util::BodyExt;
 use hyper::body::{Body as _, Frame, Incoming};
 use hyper::service::service_fn;

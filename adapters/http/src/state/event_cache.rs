@@ -2,7 +2,7 @@
 
 use crate::response::memory_limit::BufferedResponse;
 use crate::response::memory_limit::Reservation;
-use crate::transport::send_guard::guarded_bytes;
+use crate::transport::hold_until_sent::guarded_bytes;
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};

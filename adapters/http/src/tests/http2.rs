@@ -4,7 +4,7 @@ use super::sockets::serve_at_free_port;
 use super::test_server::{World, bytes_of, test};
 use crate::serve::connection::{IDLE_TIMEOUT, STREAMS_MAX, serve_connection};
 use crate::transport::body::Body;
-use crate::transport::list_concurrency::LISTS_MAX;
+use crate::transport::list_request_limit::LISTS_MAX;
 use bytes::BytesMut;
 use http::{Request, Response};
 use hyper::body::Incoming;

@@ -5,17 +5,17 @@ use crate::api::router::Router;
 use crate::context::{AppState, WAIT_MARGIN};
 use crate::handlers::backup::BINARY;
 use crate::metrics::HttpMetrics;
-use crate::request::authentication::ClusterTlsInfo;
+use crate::request::tls_authentication::ClusterTlsInfo;
 use crate::request::trace_id::TraceIdGenerator;
 use crate::response::memory_limit::ResponseMemoryLimit;
+use crate::state::any_of_rotation::RoundRobin;
 use crate::state::event_cache::EventPageCache;
-use crate::state::keyring::{Keyring, SharedKeyring};
-use crate::state::liveness::LivenessProbe;
 use crate::state::node_gateway::Gateway;
-use crate::state::round_robin::RoundRobin;
+use crate::state::node_watchdog::LivenessProbe;
 use crate::state::status_cache::StatusCache;
+use crate::state::token_derived_keys::{Keyring, SharedKeyring};
 use crate::transport::body::{Body, Response};
-use crate::transport::request_source::Source;
+use crate::transport::connection_info::Source;
 use bytes::Bytes;
 use http::{HeaderMap, Method, Request, StatusCode};
 use http_body_util::BodyExt as _;
@@ -31,8 +31,8 @@ use tenure_core::entry::Entry;
 use tenure_core::node::input::{Input, Token};
 use tenure_core::node::output::{Output, Reply};
 use tenure_core::node::{InitialState, Node, Secrets};
+use tenure_core::replica::durable_state::{Record, RecoveredState};
 use tenure_core::replica::message::Message;
-use tenure_core::replica::record::{Record, RecoveredState};
 use tenure_host::{
     Appended, DiskJob, Host, HostOptions, Log, NodeInterface, NodeSender, Peers, SealedGroup,
     SyncMode, config_channel,

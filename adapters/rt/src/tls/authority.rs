@@ -5,7 +5,7 @@
 //! the certificate of the authority differs from server to server. Its ID is therefore the hash of
 //! its public key.
 
-use super::verifier::CertificateRole;
+use super::cluster_cert_verifier::CertificateRole;
 use crate::sync::watch;
 use crate::{clock, lock};
 use rcgen::{

@@ -1,7 +1,7 @@
 //! A connection with TLS, as a stream of bytes.
 
+use super::cluster_cert_verifier::CertificateRole;
 use super::peer_identity::CertificateChecker;
-use super::verifier::CertificateRole;
 use super::{AuthenticatedUser, Connector, PeerIdentity, Port, TlsAcceptor, handshake_error};
 use crate::clock;
 use rustls::pki_types::ServerName;

@@ -12,7 +12,7 @@ use tenure_core::base::ids::{ClusterId, Seed, SnapshotId};
 use tenure_core::config::{Membership, SharedConfig};
 use tenure_core::entry::EntryKind;
 use tenure_core::machine::Machine;
-use tenure_core::replica::record::RecoveredState;
+use tenure_core::replica::durable_state::RecoveredState;
 use tenure_core::wal::backup_header::{BackupHeader, HEADER_BYTES};
 use tenure_core::wal::snapshot_file::SnapshotEncoder;
 use tenure_disk::{DiskError, DiskOpener};

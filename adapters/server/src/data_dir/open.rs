@@ -10,7 +10,7 @@ use tenure_core::config::SharedConfig;
 use tenure_core::machine::snapshot::SnapshotRestorer;
 use tenure_core::machine::{Limits, StateScope};
 use tenure_core::node::storage::snapshots::RestoredSnapshot;
-use tenure_core::replica::record::RecoveredState;
+use tenure_core::replica::durable_state::RecoveredState;
 use tenure_core::wal::superblock::Superblock;
 use tenure_disk::{
     DirectoryOwner, Disk, DiskError, DiskOpener, DiskOptions, SnapshotFiles, StoredLog,

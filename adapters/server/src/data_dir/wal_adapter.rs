@@ -10,7 +10,7 @@ use tenure_core::entry::Entry;
 use tenure_core::machine::snapshot::SnapshotRestorer;
 use tenure_core::node::input::DiskSpace;
 use tenure_core::node::output::SnapshotRestorePlan;
-use tenure_core::replica::record::Record;
+use tenure_core::replica::durable_state::Record;
 use tenure_core::wal::writer::AppendError;
 use tenure_disk::{Disk, DiskError, SealedWrite, SnapshotFiles, Truncation};
 use tenure_host::{Appended, DiskJob, Log, SealedGroup, SnapshotOutcome, SnapshotStore};

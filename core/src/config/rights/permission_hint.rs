@@ -1,6 +1,6 @@
 //! The command that allows something, for messages to users whose request was refused.
 
-use super::delegation::rule_user_pattern;
+use super::on_behalf_of::rule_user_pattern;
 use crate::base::value_parsers::shell_quote;
 use alloc::format;
 use alloc::string::String;

@@ -2,11 +2,11 @@
 //! them writes none of it.
 
 use super::answer_codec::read_text;
+use super::channel_search_state::{read_item_search_state, write_item_search_state};
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::records::{
     SnapshotRecord, read_lock_key, read_lock_parts, read_priority, write_lock_parts,
 };
-use super::search_state::{read_item_search_state, write_item_search_state};
 use super::validate::{Restorable, ValidationResult, check_zone_exists, ensure};
 use crate::base::ids::{ItemId, ZoneId};
 use crate::base::limits::{

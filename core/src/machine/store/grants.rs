@@ -1,6 +1,6 @@
 //! Grants, and their holds of locks.
 
-use super::zone_counts::ZoneCounts;
+use super::zone_quota_usage::ZoneCounts;
 use super::{Locks, Sessions, WaitQueues};
 use crate::base::hash::hash64;
 use crate::base::ids::{Fence, ZoneId};

@@ -4,7 +4,7 @@
 //! have items, and are derived from those. Their slots differ between servers, so no order depends on
 //! them.
 
-use super::zone_counts::ZoneCounts;
+use super::zone_quota_usage::ZoneCounts;
 use crate::base::hash::hash64;
 use crate::base::ids::{ItemId, ZoneId};
 use crate::base::limits::SELECTORS_MAX;
@@ -27,13 +27,13 @@ use ready_channels::{NextItem, ReadyChannels};
 mod blocked_channels;
 mod channel_tree;
 mod ready_channels;
-mod worker_verdicts;
+mod worker_eligibility;
 
 pub(in crate::machine) use blocked_channels::{
     ChannelGroup, GroupReopening, LockAvailability, ReopenScope,
 };
 pub(in crate::machine) use ready_channels::{ChannelWalk, WalkPosition};
-pub(in crate::machine) use worker_verdicts::{
+pub(in crate::machine) use worker_eligibility::{
     KindBits, WorkerKind, WorkerKindId, WorkerKinds, WorkerVerdicts,
 };
 

@@ -5,7 +5,7 @@
 //! cost does not depend on the number of limits. A node is known by the hash of its path alone: a
 //! collision costs a needless step, and changes no result.
 
-use super::zone_counts::ZoneCounts;
+use super::zone_quota_usage::ZoneCounts;
 use crate::base::ids::ZoneId;
 use crate::base::limits::CLAIM_LIMITS_MAX;
 use crate::base::raw_key_pairs::RawPair;

@@ -1,6 +1,6 @@
 //! The data on locks, and its size in each zone.
 
-use super::zone_counts::ZoneCounts;
+use super::zone_quota_usage::ZoneCounts;
 use crate::collections::hash_index::NameHasher;
 use crate::collections::named_table::NamedTable;
 use crate::machine::integrity::audit::{AuditResult, ensure};

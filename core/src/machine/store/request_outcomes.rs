@@ -1,6 +1,6 @@
 //! The outcomes of requests with keys, from which retries are answered.
 
-use super::zone_counts::ZoneCounts;
+use super::zone_quota_usage::ZoneCounts;
 use crate::base::ids::{RequestId, ZoneId};
 use crate::base::time::ClusterTime;
 use crate::collections::hash_index::NameHasher;

@@ -1,6 +1,6 @@
 //! Sessions, found by number and by identifier.
 
-use super::zone_counts::ZoneCounts;
+use super::zone_quota_usage::ZoneCounts;
 use crate::base::ids::{Fence, RequestSeq, ZoneId};
 use crate::collections::hash_index::{HashIndex, NameHasher};
 use crate::collections::named_table::NamedTable;

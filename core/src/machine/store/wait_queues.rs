@@ -1,6 +1,6 @@
 //! Wait queues, and the entries of waiting claims in them.
 
-use super::zone_counts::ZoneCounts;
+use super::zone_quota_usage::ZoneCounts;
 use super::{Grants, Locks, Tickets};
 use crate::base::ids::ZoneId;
 use crate::collections::record_table::{Ref, Table};

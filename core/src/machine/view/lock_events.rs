@@ -9,7 +9,7 @@ use crate::base::ids::{Fence, SessionId, Slot, TicketId, ZoneId};
 use crate::base::limits::{CLAIM_KEYS_MAX, HISTORY_BYTES_MAX, HISTORY_PAGE_BYTES, PACE_GRANTS};
 use crate::base::time::ClusterTime;
 use crate::collections::record_table::Ref;
-use crate::collections::visit_counter::VisitCounter;
+use crate::collections::record_visit_counter::VisitCounter;
 use crate::machine::Machine;
 use crate::machine::store::records::{Grant, Lock, Ticket};
 use crate::protocol::command::{Cause, Command, Mode, Write};

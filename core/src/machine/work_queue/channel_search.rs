@@ -2,7 +2,7 @@
 //!
 //! A search remembers why it skips a channel, and later searches do not visit that channel again. A
 //! blocked channel joins the group at its lock (`store/items/blocked_channels.rs`), and a rejected
-//! one gets verdicts (`store/items/worker_verdicts.rs`). Each such step counts towards the entry's
+//! one gets verdicts (`store/items/worker_eligibility.rs`). Each such step counts towards the entry's
 //! allowance. A search that runs out of steps has no result, and is made again in a later entry. What
 //! is remembered never changes the result, but it decides in which entry that comes. So it is in the
 //! snapshot.

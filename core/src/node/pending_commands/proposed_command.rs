@@ -5,7 +5,7 @@ use crate::base::limits::FORWARD_RETRY;
 use crate::base::time::{ClusterTime, HostTime};
 use crate::collections::fair_queue::Lane;
 use crate::config::Identity;
-use crate::node::admission::deadlines::Deadline;
+use crate::node::admission::stale_requests::Deadline;
 use crate::node::input::Request;
 use crate::protocol::command::RetryIdentity;
 use crate::replica::message::{Proposal, ProposalRefusal};

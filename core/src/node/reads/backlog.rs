@@ -1,7 +1,7 @@
 //! The queries that this server's state can answer, until a round has time for them and their
 //! connection has room.
 
-use super::round_robin::{QueryPosition, QueryScheduler};
+use super::fair_query_order::{QueryPosition, QueryScheduler};
 use crate::base::ids::{ChangeId, Tag, ZoneId};
 use crate::base::time::ClusterTime;
 use crate::config::Identity;

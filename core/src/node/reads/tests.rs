@@ -39,9 +39,9 @@ fn each_try_has_twice_the_time_until_one_is_answered() {
 
 #[test]
 fn zones_take_turns_and_so_do_the_connections_of_a_zone() {
-    let mut turns = round_robin::QueryScheduler::default();
+    let mut turns = fair_query_order::QueryScheduler::default();
     let all = [(1, 1), (1, 1), (1, 1), (1, 2), (1, 2), (2, 1), (2, 1)];
-    let position_of = |arrival: u64| round_robin::QueryPosition {
+    let position_of = |arrival: u64| fair_query_order::QueryPosition {
         caller: (all[arrival as usize].1, Principal::Local),
         zone: ZoneId::new(all[arrival as usize].0),
         arrival,

@@ -2,7 +2,7 @@
 //! §6.4).
 
 use super::*;
-use crate::replica::fitness::Fitness;
+use crate::replica::leader_fitness::Fitness;
 use crate::replica::message::LeaderBeat;
 
 const TAG: Tag = Tag {

@@ -9,8 +9,8 @@
 
 use crate::base::ids::{NodeId, RecordNo, Slot};
 use crate::base::time::HostTime;
-use crate::replica::fitness::DiskSpace;
-use crate::replica::record::Record;
+use crate::replica::durable_state::Record;
+use crate::replica::leader_fitness::DiskSpace;
 use crate::replica::{Effect, Peer, Replica, Role};
 use alloc::vec::Vec;
 use core::time::Duration;

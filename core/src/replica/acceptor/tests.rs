@@ -3,8 +3,8 @@
 
 use super::*;
 use crate::base::ids::Boot;
+use crate::replica::durable_state::{RecoveredEntry, RecoveredState};
 use crate::replica::election::candidate::PreVoteRound;
-use crate::replica::record::{RecoveredEntry, RecoveredState};
 use crate::replica::tests::{ballot, entry, start};
 use crate::replica::{LogWindow, ReplicaBounds};
 use alloc::vec;

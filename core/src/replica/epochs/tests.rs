@@ -4,8 +4,8 @@ use super::*;
 use crate::base::ids::{Boot, ClusterId, Epoch, NodeId, Round, Seed};
 use crate::base::time::ClusterTime;
 use crate::config::{Config, ConfigVersion, Member, Role as MemberRole, Seat};
+use crate::replica::durable_state::{RecoveredEntry, RecoveredState};
 use crate::replica::message::{LeaderBeat, Message, ObservedTime};
-use crate::replica::record::{RecoveredEntry, RecoveredState};
 use alloc::vec;
 use bytes::Bytes;
 

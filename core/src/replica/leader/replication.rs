@@ -4,7 +4,7 @@ use super::LeaderState;
 use crate::base::ids::{Ballot, NodeId, Slot};
 use crate::base::time::HostTime;
 use crate::entry::Entry;
-use crate::replica::fitness::DiskSpace;
+use crate::replica::leader_fitness::DiskSpace;
 use crate::replica::log::MemoryLog;
 use crate::replica::message::Message;
 use crate::replica::{Effect, Replica, Role};

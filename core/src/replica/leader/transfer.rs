@@ -20,7 +20,7 @@ pub(in crate::replica) use leadership_backoff::LeaderFailures;
 use crate::base::ids::{Ballot, NodeId};
 use crate::base::limits::{DISK_TIMEOUT, ELECTION_TIMEOUT, OPEN_SLOTS_MAX, PING_INTERVAL};
 use crate::base::time::HostTime;
-use crate::replica::fitness::DiskSpace;
+use crate::replica::leader_fitness::DiskSpace;
 use crate::replica::message::Message;
 use crate::replica::{Effect, Peer, Replica, Role};
 use alloc::vec::Vec;

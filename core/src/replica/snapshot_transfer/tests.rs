@@ -6,7 +6,7 @@ use crate::base::ids::{Ballot, Boot, ClusterId, Round, Seed};
 use crate::base::limits::PIN_NEWER_MAX;
 use crate::config::{Config, Member, Membership};
 use crate::replica::DurabilityBarrier;
-use crate::replica::record::RecoveredState;
+use crate::replica::durable_state::RecoveredState;
 use alloc::vec;
 use core::time::Duration;
 

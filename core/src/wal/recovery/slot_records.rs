@@ -3,7 +3,7 @@
 use crate::base::hash::hash64;
 use crate::base::ids::{Ballot, Slot};
 use crate::entry::{self, Entry, LeadershipStart};
-use crate::replica::record::{RecoveredEntry, RecoveredState};
+use crate::replica::durable_state::{RecoveredEntry, RecoveredState};
 use crate::wal::bytes::to_u64;
 use crate::wal::damage::{DamageKind, LogDamage};
 use crate::wal::record::{CheckedRecord, RecordKind};

@@ -3,7 +3,7 @@
 use super::*;
 use crate::base::ids::{RecordNo, Seed};
 use crate::base::rng::Rng;
-use crate::replica::record::Record;
+use crate::replica::durable_state::Record;
 use crate::wal::testing::{DiskImage, WrittenLog, accepted, entry};
 
 fn load(image: &DiskImage, index: &SlotIndex, from: u64, upto: u64) -> (Vec<Entry>, u64) {

@@ -3,7 +3,7 @@
 
 use crate::base::ids::{RecordNo, Seed, SegmentNo, Slot};
 use crate::base::rng::Rng;
-use crate::replica::record::{Record, RecoveredState};
+use crate::replica::durable_state::{Record, RecoveredState};
 use crate::wal::damage::{DamageKind, LogDamage};
 use crate::wal::recovery::{LogTail, SnapshotFloor, SnapshotMissing};
 use crate::wal::superblock::{Superblock, open};

@@ -12,7 +12,7 @@ use crate::base::limits::PROPOSALS_MAX;
 use crate::base::time::ClusterTime;
 use crate::config::ConfigVersion;
 use crate::entry::{Entry, LeadershipStart};
-use crate::replica::fitness::Fitness;
+use crate::replica::leader_fitness::Fitness;
 use crate::replica::message::{
     AcceptedReport, LeaderBeat, Message, ObservedTime, Proposal, ProposalRefusal, StateDigest,
 };

@@ -7,7 +7,7 @@ use crate::base::limits::PROPOSALS_MAX;
 use crate::base::time::ClusterTime;
 use crate::config::ConfigVersion;
 use crate::entry::{Entry, EntryKind, LeadershipStart};
-use crate::replica::fitness::{DiskSpace, Fitness};
+use crate::replica::leader_fitness::{DiskSpace, Fitness};
 use crate::replica::message::{
     AcceptedReport, LeaderBeat, ObservedTime, Proposal, ProposalRefusal, StateDigest,
 };

@@ -14,8 +14,8 @@ use tenure_core::node::input::Input;
 use tenure_core::node::output::{OperatorEvent, Output};
 use tenure_core::node::storage::snapshots::RestoredSnapshot;
 use tenure_core::node::{InitialState, Node, Secrets};
+use tenure_core::replica::durable_state::RecoveredState;
 use tenure_core::replica::message::Message;
-use tenure_core::replica::record::RecoveredState;
 
 /// The processor time of an installation.
 pub(crate) struct InstallCost {

@@ -1,7 +1,7 @@
 //! Re-entrant grants: which claims enter a grant of their own session, and which do not.
 
 use super::super::Violations;
-use super::super::locks::{LiveGrant, are_modes_compatible};
+use super::super::lock_holders::{LiveGrant, are_modes_compatible};
 use super::LogReplay;
 use super::convert::converted_fence;
 use crate::run::coverage::{Mark, Marks};

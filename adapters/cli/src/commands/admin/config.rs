@@ -4,10 +4,10 @@ use crate::args::{ConfigCommand, ConfigEditArgs, ServiceArgs, ServiceOutputArgs,
 use crate::commands::acquire::operator_name;
 use crate::connect::http::{self, HttpRequest, percent_encode};
 use crate::output::exit::Exit;
-use crate::output::json_fields::str_or_empty;
 use crate::output::print::{
     self, OutputFormat, array_or_empty, format_optional_duration, join_with, safe_json_text,
 };
+use crate::output::response_reader::str_or_empty;
 use crate::output::table::TablePrinter;
 use serde_json::Value;
 use tenure_core::base::value_parsers::may_be_secret;

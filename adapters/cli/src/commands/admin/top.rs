@@ -2,8 +2,8 @@
 //! wait, updated until the user quits.
 
 use crate::args::ServiceArgs;
-use crate::connect::client::connect_client;
 use crate::connect::cluster_status::ClusterState;
+use crate::connect::native_client::connect_client;
 use crate::connect::{credentials, http};
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{self, array_or_empty};

@@ -6,8 +6,8 @@ use crate::commands::admin::config::{
 };
 use crate::connect::http::{self, percent_encode};
 use crate::output::exit::{Code, Exit};
-use crate::output::json_fields::str_or_empty;
 use crate::output::print;
+use crate::output::response_reader::str_or_empty;
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use std::fs::{self, OpenOptions};
@@ -18,10 +18,10 @@ use std::time::Duration;
 use tenure_server::console::shell_quote;
 
 pub(crate) use explain_rights::explain;
-pub(crate) use list::whoami;
+pub(crate) use list_permissions::whoami;
 
 mod explain_rights;
-mod list;
+mod list_permissions;
 
 /// The subcommands of `user`.
 #[derive(Debug, Subcommand)]
@@ -116,7 +116,9 @@ pub(crate) struct RightArgs {
 
 pub(crate) async fn run(verb: &UserCommand) -> Result<(), Exit> {
     match verb {
-        UserCommand::Ls(view) => fetch_and_print_config(view, "/v1/users", list::print_users).await,
+        UserCommand::Ls(view) => {
+            fetch_and_print_config(view, "/v1/users", list_permissions::print_users).await
+        }
         UserCommand::Add {
             name,
             allow,

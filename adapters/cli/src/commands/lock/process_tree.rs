@@ -3,7 +3,7 @@
 //! Under `unshare --pid` without a new mount, `/proc` belongs to an outer PID namespace, and numbers
 //! processes differently than system calls do. An *entry* is a number in `/proc`.
 
-use super::signals;
+use super::signal_forwarding;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, geteuid, waitid};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -65,9 +65,9 @@ impl Process {
         self.pid == pid.as_raw_nonzero().get()
     }
 
-    /// See [`signals::send`].
+    /// See [`signal_forwarding::send`].
     pub(super) fn signal(&self, signal: Signal) -> bool {
-        Pid::from_raw(self.pid).is_none_or(|pid| signals::send(pid, signal))
+        Pid::from_raw(self.pid).is_none_or(|pid| signal_forwarding::send(pid, signal))
     }
 
     /// The number of its process group. It is 0 if the group began outside of this PID namespace;

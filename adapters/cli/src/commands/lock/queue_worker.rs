@@ -1,14 +1,14 @@
 //! `tenure work QUEUE -- CMD`: runs a command for one item after another. Each run is that of
 //! `tenure lock`, with the item's channel as the lock.
 
+use super::foreground_process::{Wrapper, exit_by_sigint};
 use super::ipc_messages::{CommandResult, CommandStart};
-use super::keeper::{self, GuardedCommand, close_client};
+use super::lock_holder_process::{self, GuardedCommand, close_client};
 use super::supervisor_handle::SupervisorHandle;
-use super::wrapper::{Wrapper, exit_by_sigint};
 use crate::args::{ServiceArgs, WorkArgs, holder_name};
 use crate::commands::acquire::not_acquired_error;
 use crate::commands::queue_items::format_channel;
-use crate::connect::client::connect_client;
+use crate::connect::native_client::connect_client;
 use crate::connect::{lock_loss_reason, probe};
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{format_duration_rounded_up, terminal_safe_text, to_millis};
@@ -44,7 +44,7 @@ pub(super) async fn run_wrapper(work: &WorkArgs) -> Result<u8, Exit> {
 
 /// Runs as the keeper of one item. Returns the exit status.
 pub(super) async fn run_keeper(work: &WorkArgs) -> Result<u8, Exit> {
-    keeper::run_with_supervisor(&work.run, async |wrapper, supervisor| {
+    lock_holder_process::run_with_supervisor(&work.run, async |wrapper, supervisor| {
         hold_item(work, wrapper, supervisor).await
     })
     .await
@@ -71,7 +71,7 @@ async fn hold_item(
     let reasons = ReasonFile::create(taken.fence()).ok();
     let (start, margin) = (
         build_command_start(taken.item(), reasons.as_ref()),
-        keeper::sigterm_margin_for_ttl(work.ttl),
+        lock_holder_process::sigterm_margin_for_ttl(work.ttl),
     );
     let mut command = GuardedCommand::start(&mut taken, supervisor, start, margin);
     match command.wait().await {
@@ -101,7 +101,7 @@ async fn wait_for_item(client: &Client, holder: &str, work: &WorkArgs) -> Result
     let request = build_take_item_request(client, work).holder(holder);
     let wait = work
         .wait
-        .map(|wait| keeper::remaining_wait(wait, &work.run));
+        .map(|wait| lock_holder_process::remaining_wait(wait, &work.run));
     let end = wait.map_or(HostTime::MAX, |wait| clock::now().plus(wait));
     let mut has_printed_outage = false;
     loop {

@@ -15,7 +15,7 @@ use super::ipc_messages::{
 };
 use super::job_control::ShellJob;
 use super::process_tree::{Process, descendants, kill_descendants};
-use super::signals::{self, DELIVERY_WINDOW, SignalMatcher, WrapperSignal};
+use super::signal_forwarding::{self, DELIVERY_WINDOW, SignalMatcher, WrapperSignal};
 use crate::output::exit::Exit;
 use crate::output::print::join_with;
 use rustix::process::{Signal, WaitStatus};
@@ -105,7 +105,7 @@ impl Supervisor {
         let children = ChildReaper::watch()?;
         // In this order, every signal to the group that arrives here reaches the command too.
         let command = CommandProcess::spawn(command, stdin)?;
-        let signals = signals::listen_for_forwarded()?;
+        let signals = signal_forwarding::listen_for_forwarded()?;
         let mut wrapper = Channel::new(wrapper)?;
         let Some(FromWrapper::Setup(setup)) = wrapper.recv().await else {
             return Ok(None);
@@ -156,14 +156,16 @@ impl Supervisor {
                 SupervisorEvent::Granted(start) => return Ok(start),
                 // The kernel decides: it discards SIGTSTP in a group that no shell could continue.
                 SupervisorEvent::SignalArrived(signal) if signal == Signal::TSTP.as_raw() => {
-                    signals::send(self.command.pid(), Signal::TSTP);
+                    signal_forwarding::send(self.command.pid(), Signal::TSTP);
                 }
                 SupervisorEvent::Command(ChildEvent::Stopped(signal))
                     if signal == Signal::TSTP.as_raw() =>
                 {
                     break RunOutcome::Postponed;
                 }
-                SupervisorEvent::SignalArrived(signal) if signals::is_fatal_by_default(signal) => {
+                SupervisorEvent::SignalArrived(signal)
+                    if signal_forwarding::is_fatal_by_default(signal) =>
+                {
                     break RunOutcome::NotStarted;
                 }
                 SupervisorEvent::Command(ChildEvent::Ended(_)) | SupervisorEvent::Killed(_) => {
@@ -172,7 +174,7 @@ impl Supervisor {
                 _ => {}
             }
         };
-        signals::send(self.command.pid(), Signal::KILL);
+        signal_forwarding::send(self.command.pid(), Signal::KILL);
         while self.children.next_event().await.is_some() {}
         Err(outcome)
     }
@@ -182,7 +184,7 @@ impl Supervisor {
         let started = self.command.send_start(start);
         if let Err(error) = &started {
             self.send_notice(format!("the command can't be started: {error}"));
-            signals::send(self.command.pid(), Signal::KILL);
+            signal_forwarding::send(self.command.pid(), Signal::KILL);
         }
         let (status, was_killed) = self.wait_for_command().await;
         let code = shell_exit_status(status);
@@ -228,7 +230,7 @@ impl Supervisor {
                 SupervisorEvent::SignalMatched(signal) => self.forward_signal(signal),
                 SupervisorEvent::Killed(survivors) => {
                     was_killed = true;
-                    signals::send(self.command.pid(), Signal::KILL); // even if `/proc` hides it
+                    signal_forwarding::send(self.command.pid(), Signal::KILL); // even if `/proc` hides it
                     self.report_survivors(&survivors);
                 }
                 _ => {}
@@ -269,7 +271,7 @@ impl Supervisor {
     }
 
     fn signal_command(&mut self, signal: Signal) {
-        if !signals::send(self.command.pid(), signal) {
+        if !signal_forwarding::send(self.command.pid(), signal) {
             let number = signal.as_raw();
             self.send_notice(format!(
                 "the command runs as another user: signal {number} can't be sent to it"
@@ -418,7 +420,7 @@ impl Supervisor {
 
     /// Starts `--stop-timeout`, if this is a stop signal.
     fn start_stop_timeout(&mut self, signal: i32) {
-        if signals::is_stop_signal(signal) {
+        if signal_forwarding::is_stop_signal(signal) {
             self.is_stopping = true;
             if let Some(timeout) = self.stop_timeout {
                 self.kill_at = self.kill_at.min(clock::now().plus(timeout));

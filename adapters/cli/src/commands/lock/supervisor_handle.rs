@@ -4,7 +4,7 @@ use super::children::{ChildEvent, ChildReaper, become_subreaper, reexec_command}
 use super::ipc_channel::Channel;
 use super::ipc_messages::{CommandResult, CommandStart, FromKeeper, ToKeeper};
 use super::process_tree::{Process, kill_descendants};
-use super::signals;
+use super::signal_forwarding;
 use super::supervisor::SUPERVISE_ARG;
 use rustix::process::{Pid, Signal, WaitStatus};
 use rustix::stdio::dup2_stdin;
@@ -102,7 +102,7 @@ async fn reap_children(
     while let Some((pid, event)) = children.next_event().await {
         match event {
             ChildEvent::Stopped(_) if pid == supervisor => {
-                signals::send(pid, Signal::CONT);
+                signal_forwarding::send(pid, Signal::CONT);
             }
             ChildEvent::Ended(status) if pid == supervisor => {
                 has_exited.take().map(|sender| sender.send(status)); // unless the keeper ends

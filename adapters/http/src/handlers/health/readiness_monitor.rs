@@ -3,7 +3,7 @@
 use crate::context::{AppState, Context};
 use crate::handlers::health::check_readiness;
 use crate::request::head::RequestHead;
-use crate::transport::request_source::Source;
+use crate::transport::connection_info::Source;
 use http::Request;
 use std::sync::Arc;
 use std::time::Duration;

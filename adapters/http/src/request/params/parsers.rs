@@ -2,7 +2,7 @@
 
 use super::field_spec::FieldSpec;
 use crate::request::field_reader::{JsonMembers, RawField};
-use crate::request::{lock_keys, willow_json};
+use crate::request::{lock_keys, willow_rule_compat};
 use crate::response::problem::Problem;
 use std::borrow::Cow;
 use std::str::FromStr;
@@ -37,7 +37,7 @@ pub(super) fn parse_key_pairs(field: &FieldSpec, value: RawField<'_>) -> Result<
 pub(super) fn parse_limit_pairs(field: &FieldSpec, value: RawField<'_>) -> Result<Key, Problem> {
     let checked = value
         .as_array_or_object()
-        .and_then(willow_json::extract_rule_check_pairs);
+        .and_then(willow_rule_compat::extract_rule_check_pairs);
     parse_key_pairs(field, checked.map_or(value, RawField::Json))
 }
 

@@ -3,7 +3,7 @@
 use super::authority;
 use crate::clock;
 use crate::tls::LocalCertificate;
-use crate::tls::verifier::{ClientVerifier, ServerVerifier, TrustedAuthorities};
+use crate::tls::cluster_cert_verifier::{ClientVerifier, ServerVerifier, TrustedAuthorities};
 use rustls::client::danger::ServerCertVerifier as _;
 use rustls::pki_types::{ServerName, UnixTime};
 use rustls::server::danger::ClientCertVerifier as _;

@@ -1,7 +1,7 @@
 //! The groups of the key exchange.
 
 use super::authority;
-use crate::tls::verifier::{ServerVerifier, TrustedAuthorities};
+use crate::tls::cluster_cert_verifier::{ServerVerifier, TrustedAuthorities};
 use crate::tls::{Connector, LocalCertificate, OperatorCerts, Port, TlsAcceptor};
 use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::{default_provider, kx_group};

@@ -3,7 +3,7 @@
 //! deep. The shape of the tree differs between servers, and no result depends on it. (Treaps: Seidel
 //! and Aragon, Randomized search trees, Algorithmica 16, 1996.)
 
-use super::worker_verdicts::{WorkerKindId, WorkerVerdicts};
+use super::worker_eligibility::{WorkerKindId, WorkerVerdicts};
 use crate::base::ids::ItemId;
 use crate::collections::record_table::Ref;
 use crate::machine::work_queue::Item;

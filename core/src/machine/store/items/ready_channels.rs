@@ -2,7 +2,7 @@
 
 use super::SearchMarks;
 use super::channel_tree::{ChannelRank, ChannelTree};
-use super::worker_verdicts::WorkerKindId;
+use super::worker_eligibility::WorkerKindId;
 use crate::base::ids::ItemId;
 use crate::collections::record_table::Ref;
 use crate::machine::work_queue::Item;

@@ -5,7 +5,7 @@ use crate::base::ids::{Boot, ClusterId, Epoch, Round, Seed};
 use crate::base::time::ClusterTime;
 use crate::config::{Config, Member, Membership, Role as MemberRole, Seat};
 use crate::entry::{Entry, EntryKind};
-use crate::replica::record::{RecoveredEntry, RecoveredState};
+use crate::replica::durable_state::{RecoveredEntry, RecoveredState};
 use crate::replica::{LogWindow, ReplicaBounds};
 use alloc::collections::VecDeque;
 use alloc::vec;

@@ -1,7 +1,7 @@
 //! Checks the `tenure` commands that messages and comments quote.
 
-use crate::commands::parser::build_parser;
-use crate::commands::parser::leading_options::move_command_first;
+use crate::commands::command_line_parser::build_parser;
+use crate::commands::command_line_parser::leading_options::move_command_first;
 use clap::error::ErrorKind;
 use std::fs;
 use std::path::Path;

@@ -8,8 +8,8 @@ use crate::commands::admin::config::{send_config_change, split_settings};
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::http;
 use crate::output::exit::{Code, Exit};
-use crate::output::json_fields::str_or_empty;
 use crate::output::print::{self, array_or_empty};
+use crate::output::response_reader::str_or_empty;
 use serde_json::Value;
 
 pub(super) async fn replace(id: u64, edit: &ConfigEditArgs) -> Result<(), Exit> {

@@ -6,8 +6,8 @@
 use crate::args::AcquireArgs;
 use crate::connect::http;
 use crate::output::exit::{Code, Exit};
-use crate::output::json_fields::str_or_empty;
 use crate::output::print::{self, OutputFormat};
+use crate::output::response_reader::str_or_empty;
 use serde_json::{Value, json};
 use tenure_core::base::ids::ZoneId;
 use tenure_core::config::{Enforcement, Right, Rights, Rule, UserQuota, Verb};

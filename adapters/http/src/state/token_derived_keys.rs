@@ -1,6 +1,6 @@
 //! The data that is derived from the token key. It changes when the key is rotated.
 
-use crate::request::authentication::ClusterTlsInfo;
+use crate::request::tls_authentication::ClusterTlsInfo;
 use crate::response::receipt::ReceiptSigner;
 use std::sync::Arc;
 use tenure_core::node::{SecondKeyRole, Secrets};

@@ -1,7 +1,7 @@
 //! What a request has from its connection.
 
 use crate::transport::disconnect::{CountGuard, RequestCounter};
-use crate::transport::list_concurrency::ListPermit;
+use crate::transport::list_request_limit::ListPermit;
 use std::net::IpAddr;
 use tenure_rt::tls::{AuthenticatedUser, PeerIdentity};
 

@@ -5,10 +5,10 @@ use super::children::{ChildEvent, ChildReaper, reexec_command};
 use super::ipc_channel::{Channel, send_descriptor};
 use super::ipc_messages::{FromWrapper, RunOutcome, SupervisorSetup, ToWrapper};
 use super::process_tree::{KEEPER_NAME, Process};
-use super::signals::{self, DELIVERY_WINDOW};
+use super::signal_forwarding::{self, DELIVERY_WINDOW};
 use super::supervisor::sleep_until;
 use crate::args::RunArgs;
-use crate::commands::parser::leading_options::normalized_args;
+use crate::commands::command_line_parser::leading_options::normalized_args;
 use crate::output::exit::{Code, Exit};
 use crate::output::log;
 use rustix::process::{Pid, Signal, WaitStatus, getpid};
@@ -88,7 +88,7 @@ impl<'a> Wrapper<'a> {
         Ok(Self {
             args,
             leave_running,
-            signals: signals::listen_for_forwarded()?,
+            signals: signal_forwarding::listen_for_forwarded()?,
             children: ChildReaper::watch()?,
             stop_signal: None,
             should_suspend: false,
@@ -125,7 +125,7 @@ impl<'a> Wrapper<'a> {
             if !std::mem::take(&mut self.should_suspend) || self.stop_signal.is_some() {
                 return;
             }
-            signals::send(getpid(), Signal::STOP);
+            signal_forwarding::send(getpid(), Signal::STOP);
         }
     }
 
@@ -141,7 +141,7 @@ impl<'a> Wrapper<'a> {
                     self.on_signal(signal);
                     supervisor.send(&FromWrapper::Signal(signal));
                     let is_late = |at| clock::now().since(at) > RELEASE_GRACE;
-                    if signals::is_stop_signal(signal) && finished_at.is_some_and(is_late) {
+                    if signal_forwarding::is_stop_signal(signal) && finished_at.is_some_and(is_late) {
                         break;
                     }
                 }
@@ -157,7 +157,7 @@ impl<'a> Wrapper<'a> {
                 Some((pid, event)) = self.children.next_event() => match event {
                     // A suspended keeper would let the lock expire while the command runs on.
                     ChildEvent::Stopped(_) if pid == keeper => {
-                        signals::send(keeper, Signal::CONT);
+                        signal_forwarding::send(keeper, Signal::CONT);
                     }
                     ChildEvent::Ended(status) if pid == keeper => {
                         keeper_code = Some(exit_code_of_keeper(status));
@@ -201,7 +201,7 @@ impl<'a> Wrapper<'a> {
     }
 
     fn on_signal(&mut self, signal: i32) {
-        if signals::is_stop_signal(signal) {
+        if signal_forwarding::is_stop_signal(signal) {
             self.stop_signal.get_or_insert(signal);
         } else if signal == Signal::TSTP.as_raw() {
             self.should_suspend = true;
@@ -214,7 +214,7 @@ impl<'a> Wrapper<'a> {
 fn exit_code_of_keeper(status: WaitStatus) -> u8 {
     if status
         .terminating_signal()
-        .is_some_and(signals::is_stop_signal)
+        .is_some_and(signal_forwarding::is_stop_signal)
     {
         return Code::NotAcquired as u8; // it handles these signals before it asks for the lock
     }
@@ -236,7 +236,7 @@ pub(super) fn exit_by_sigint() -> u8 {
 
 /// Runs in the new program that [`exit_by_sigint`] starts.
 pub(super) fn raise_sigint() -> u8 {
-    signals::send(getpid(), Signal::INT);
+    signal_forwarding::send(getpid(), Signal::INT);
     SIGINT_STATUS // it ignores SIGINT
 }
 

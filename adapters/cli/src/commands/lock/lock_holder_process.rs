@@ -9,11 +9,11 @@ use super::ipc_messages::{CommandResult, CommandStart};
 use super::process_tree::descendant_of_other_user;
 use super::supervisor::sleep_until;
 use super::supervisor_handle::SupervisorHandle;
-use super::{min_hold_time, signals};
+use super::{min_hold_time, signal_forwarding};
 use crate::args::{ClaimArgs, LockArgs, RunArgs, Ttl, holder_name};
 use crate::commands::acquire::{build_lock_request, report_acquire_result};
-use crate::connect::client::{NOTICE_DELAY, client_options};
 use crate::connect::lock_loss_reason;
+use crate::connect::native_client::{NOTICE_DELAY, client_options};
 use crate::output::exit::{Code, Exit};
 use crate::output::log;
 use crate::output::print::{format_holders, join_with, terminal_safe_text};
@@ -54,7 +54,7 @@ pub(super) async fn run_with_supervisor(
     run: &RunArgs,
     hold: impl AsyncFnOnce(Pid, &mut SupervisorHandle) -> Result<(), Exit>,
 ) -> Result<u8, Exit> {
-    drop(signals::listen_for_forwarded()?);
+    drop(signal_forwarding::listen_for_forwarded()?);
     set_process_name("lock-keeper");
     let orphaned = || Exit::system("the process that started this one has ended");
     let wrapper = getppid().ok_or_else(orphaned)?;

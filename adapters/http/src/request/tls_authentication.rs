@@ -3,7 +3,7 @@
 use crate::request::credentials::api_key_hash;
 use crate::request::head::RequestHead;
 use crate::response::problem::Problem;
-use crate::transport::request_source::Source;
+use crate::transport::connection_info::Source;
 use std::net::IpAddr;
 use std::sync::Arc;
 use tenure_core::config::Principal;

@@ -2,7 +2,7 @@
 //! sent. So it has few turns more than a connection of HTTP/1.1, and few pages in memory.
 
 use crate::transport::body::Body;
-use crate::transport::send_guard::guarded_body;
+use crate::transport::hold_until_sent::guarded_body;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tenure_rt::clock;

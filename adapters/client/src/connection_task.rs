@@ -2,9 +2,9 @@
 
 use crate::api_key_file::{ApiKeyFile, authority_id_in_api_key, wait_until_replaced};
 use crate::error::Error;
-use crate::latency::LatencyMonitor;
+use crate::latency_probe::LatencyMonitor;
+use crate::no_server_detection::UnreachableDetector;
 use crate::options::{Endpoints, Options};
-use crate::unreachable::UnreachableDetector;
 use bytes::BytesMut;
 use std::collections::BTreeMap;
 use std::convert::Infallible;

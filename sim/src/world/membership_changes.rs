@@ -6,7 +6,7 @@ use crate::Nanos;
 use crate::run::coverage::Mark;
 use crate::scenario::{Fault, MS};
 use crate::server::{index_of, member_entry, node_id};
-use crate::workload::operator;
+use crate::workload::membership_operator;
 use tenure_core::base::ids::NodeId;
 use tenure_core::config::{Change, Member, PlannedRole, Role, SharedConfig};
 use tenure_core::machine::StateScope;
@@ -66,7 +66,7 @@ impl World {
         self.admin_requests += 1;
         self.push_input_if_running(
             index,
-            operator::config_change_request(shared, change, self.admin_requests),
+            membership_operator::config_change_request(shared, change, self.admin_requests),
         );
     }
 
