@@ -22,26 +22,17 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 /// A deliberate bug. A search must find the violation that it causes.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Eq, PartialEq, clap::ValueEnum)]
 pub enum InjectedBug {
     /// A promise omits all accepted entries.
+    #[value(name = "reports")]
     OmitReports,
     /// A promise omits what is decided, so a candidate uses its own base (F7).
+    #[value(name = "bases")]
     OmitBases,
     /// A promise omits stop-signs.
+    #[value(name = "signs")]
     OmitStopSigns,
-}
-
-impl InjectedBug {
-    /// The deliberate bug with this name.
-    pub fn from_name(name: &str) -> Option<Self> {
-        match name {
-            "reports" => Some(Self::OmitReports),
-            "bases" => Some(Self::OmitBases),
-            "signs" => Some(Self::OmitStopSigns),
-            _ => None,
-        }
-    }
 }
 
 /// The bounds of a search.

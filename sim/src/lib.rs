@@ -7,7 +7,7 @@
 //!                    nemesis, clients            v
 //!                           │               net, disk, clock: each with its own stream of draws
 //!                           v                    │
-//!                        judges <────────────────┘ every output, every sector that became durable
+//!                      checkers <────────────────┘ every output, every sector that became durable
 //! ```
 //! `docs/TESTING.md` lists faults and checked properties, and explains how to read a transcript.
 #![allow(
@@ -18,6 +18,7 @@
     reason = "a world that goes wrong should stop at once"
 )]
 
+pub mod arguments;
 pub mod check;
 pub mod checkers;
 pub mod exhaustive_search;

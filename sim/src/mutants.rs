@@ -1,8 +1,8 @@
 //! Measures the simulator: it must find each deliberate bug in `sim/mutants`.
 //!
 //! The patches are applied to a copy of the tree in `target/mutants`, as many as possible in one
-//! build (`mutants/weave`). The result is run with fresh seeds (`mutants/runner`). A table keeps
-//! the results (`mutants/table`). It is written after each mutant, so a run that was stopped
+//! build (`combined_build`). The result is run with fresh seeds (`runner`). A table keeps
+//! the results (`hunt_results`). It is written after each mutant, so a run that was stopped
 //! continues where it was.
 
 mod combined_build;
@@ -11,29 +11,38 @@ mod runner;
 
 pub use hunt_results::{Verdict, read_results, write_results};
 
+use crate::arguments::parse_seconds;
 use crate::run::report::source_commit;
 use runner::MutantRunner;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::Duration;
 use tenure_core::base::hash::hash64;
 
-/// The most CPU seconds of one hunt. CPU time does not depend on the load of the machine.
-const SECONDS: u64 = 120;
-
-#[derive(Debug, Default)]
-struct Options {
+/// The flags of `cargo sim mutants`.
+#[derive(clap::Args, Debug)]
+pub struct Options {
+    /// Hunt only the mutants with this text in their names
+    #[arg(long, value_name = "TEXT")]
     only: Option<String>,
-    seconds: Option<u64>,
+    /// The most processor time of one hunt, which does not depend on the load of the machine
+    #[arg(long, value_name = "SECONDS", default_value = "120s", value_parser = parse_seconds)]
+    cpu: Duration,
+    /// Also hunt the mutants that were found at another commit
+    #[arg(long)]
     again: bool,
-    /// For mutants that are found so soon that optimizing them would take longer than the hunt.
+    /// Build without optimization, for mutants that are found in less time than that takes
+    #[arg(long)]
     unoptimized: bool,
+    /// Write the results to sim/mutants/table.tsv
+    #[arg(long)]
     table: bool,
 }
 
 /// Runs `cargo sim mutants`.
-pub fn main(arguments: impl Iterator<Item = String>) -> ExitCode {
-    match parse_options(arguments).and_then(|options| hunt_all(&options)) {
+pub fn run(options: &Options) -> ExitCode {
+    match hunt_all(options) {
         Ok(0) => ExitCode::SUCCESS,
         Ok(survivors) => {
             println!("{survivors} mutants live");
@@ -44,26 +53,6 @@ pub fn main(arguments: impl Iterator<Item = String>) -> ExitCode {
             ExitCode::from(2)
         }
     }
-}
-
-fn parse_options(mut arguments: impl Iterator<Item = String>) -> Result<Options, String> {
-    let mut options = Options::default();
-    while let Some(argument) = arguments.next() {
-        let mut value = || arguments.next().ok_or(format!("{argument} wants a value"));
-        match argument.as_str() {
-            "--only" => options.only = Some(value()?),
-            "--cpu" => {
-                let text = value()?;
-                let digits = text.strip_suffix('s').unwrap_or(&text);
-                options.seconds = Some(digits.parse().map_err(|_| format!("{text} is no time"))?);
-            }
-            "--unoptimized" => options.unoptimized = true,
-            "--again" => options.again = true,
-            "--table" => options.table = true,
-            other => return Err(format!("mutants does not know {other}")),
-        }
-    }
-    Ok(options)
 }
 
 /// The root of the workspace.
@@ -98,11 +87,11 @@ pub fn results_table_path() -> PathBuf {
 }
 
 fn hunt_all(options: &Options) -> Result<usize, String> {
-    let workshop = MutantRunner::new(!options.unoptimized)?;
+    let runner = MutantRunner::new(!options.unoptimized)?;
     let table = if options.table {
         results_table_path()
     } else {
-        workshop.home.join("table.tsv")
+        runner.home.join("table.tsv")
     };
     let mut known = read_results(&table);
     let patches = list_patches()?;
@@ -121,13 +110,13 @@ fn hunt_all(options: &Options) -> Result<usize, String> {
             None => pending.push(mutant),
         }
     }
-    let woven = workshop.combine_mutants(&pending)?;
+    let woven = runner.combine_mutants(&pending)?;
     // Mutants that are built already come first.
     pending.sort_by_key(|mutant| !woven.contains(&mutant.name));
     let mut survivors = 0;
     for mutant in &pending {
-        let seconds = options.seconds.unwrap_or(SECONDS);
-        let verdict = match workshop.hunt(mutant, woven.contains(&mutant.name), seconds) {
+        let seconds = options.cpu.as_secs();
+        let verdict = match runner.hunt(mutant, woven.contains(&mutant.name), seconds) {
             Ok(verdict) => verdict,
             Err(problem) => {
                 // A mutant that can't be tried does not stop the others.

@@ -21,11 +21,11 @@ fn get_readyz(members: &Members, member: usize) -> Option<Response> {
 }
 
 /// Waits until `/readyz` of a member is as expected.
-fn wait_for_readyz(members: &Members, member: usize, is_so: impl Fn(&Response) -> bool) {
+fn wait_for_readyz(members: &Members, member: usize, condition: impl Fn(&Response) -> bool) {
     let until = Instant::now() + PATIENCE;
     loop {
         let ready = get_readyz(members, member);
-        if ready.as_ref().is_some_and(&is_so) {
+        if ready.as_ref().is_some_and(&condition) {
             return;
         }
         assert!(Instant::now() < until, "{ready:?}\n{}", members.output());

@@ -66,8 +66,9 @@ fn a_server_that_only_votes_stands_in_for_one_that_is_lost_and_takes_no_clients(
     let only_votes = |listed: &Value| listed["members"][2]["role"] == "quorum-only";
     let until = Instant::now() + CHANGE_TIMEOUT;
     // The server restarts itself in its new role.
-    let is_so = |member| list_members(&members, member).is_some_and(|listed| only_votes(&listed));
-    while !is_so(3) || is_listening(&members, 3) || !is_so(3) {
+    let condition =
+        |member| list_members(&members, member).is_some_and(|listed| only_votes(&listed));
+    while !condition(3) || is_listening(&members, 3) || !condition(3) {
         assert!(Instant::now() < until, "{}", members.output());
         std::thread::park_timeout(Duration::from_millis(20));
     }
@@ -237,11 +238,11 @@ fn wait_until_removed(members: &Members, member: usize) {
     });
 }
 
-fn wait_for_voters(members: &Members, label: &str, is_so: impl Fn(&[(usize, bool)]) -> bool) {
+fn wait_for_voters(members: &Members, label: &str, condition: impl Fn(&[(usize, bool)]) -> bool) {
     let until = Instant::now() + CHANGE_TIMEOUT;
     loop {
         let voters = voters(members);
-        if is_so(&voters) {
+        if condition(&voters) {
             return;
         }
         let output = || members.output();

@@ -80,9 +80,9 @@ fn request(members: &Members, member: usize, method: &str, path: &str) -> Option
     answer.ok().map(|answer| answer.status)
 }
 
-fn poll_until(members: &Members, label: &str, is_so: impl Fn() -> bool) {
+fn poll_until(members: &Members, label: &str, condition: impl Fn() -> bool) {
     let end = Instant::now() + CHANGE_TIMEOUT;
-    while !is_so() {
+    while !condition() {
         assert!(Instant::now() < end, "not {label}:\n{}", members.output());
         std::thread::park_timeout(Duration::from_millis(20));
     }

@@ -213,9 +213,9 @@ impl Server {
         self.request_with_body(word("method"), word("target"), &headers, word("body"))
     }
 
-    /// Fills the log until `is_so` holds.
-    pub(crate) fn fill_log(&self, is_so: impl Fn() -> bool) {
-        full_log::fill(self.address, "static", is_so);
+    /// Fills the log until `condition` holds.
+    pub(crate) fn fill_log(&self, condition: impl Fn() -> bool) {
+        full_log::fill(self.address, "static", condition);
     }
 
     /// Sends a request that waits. Its client is connected until the result is dropped.

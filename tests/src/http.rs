@@ -1,4 +1,7 @@
 //! A minimal HTTP/1.1 client: one connection, one request at a time.
+//!
+//! It owns its socket, which hyper's client would hide: tests pipeline requests, send broken ones,
+//! and close one half of the connection.
 
 use std::fmt::Write as _;
 use std::io::{self, ErrorKind, Read as _, Write as _};
@@ -122,15 +125,13 @@ impl Http {
     ///
     /// No answer came in time, the connection ended, or the answer is invalid.
     pub fn receive(&mut self, until: Instant) -> io::Result<Response> {
-        let head_end = loop {
-            if let Some(at) = self.inbox.windows(4).position(|four| four == b"\r\n\r\n") {
-                break at + 4;
+        let (head_end, status) = loop {
+            if let Some(parsed) = parse_head(&self.inbox)? {
+                break parsed;
             }
             self.read_more(until)?;
         };
         let head = String::from_utf8_lossy(&self.inbox[..head_end]).into_owned();
-        let status = head.split(' ').nth(1).and_then(|word| word.parse().ok());
-        let status = status.ok_or_else(|| io::Error::other(format!("no status: {head}")))?;
         let mut response = Response {
             status,
             head,
@@ -178,4 +179,14 @@ impl Http {
             Err(error) => Err(error),
         }
     }
+}
+
+/// The length and the status code of the response head in `bytes`, or `None` if it is incomplete.
+fn parse_head(bytes: &[u8]) -> io::Result<Option<(usize, u16)>> {
+    let mut headers = [httparse::EMPTY_HEADER; 64];
+    let mut head = httparse::Response::new(&mut headers);
+    Ok(match head.parse(bytes).map_err(io::Error::other)? {
+        httparse::Status::Complete(length) => head.code.map(|status| (length, status)),
+        httparse::Status::Partial => None,
+    })
 }

@@ -36,9 +36,9 @@ fn usual_port(member: usize) -> u16 {
 /// # Panics
 ///
 /// The condition does not become true in time.
-pub fn wait_until(label: &str, is_so: impl Fn() -> bool) {
+pub fn wait_until(label: &str, condition: impl Fn() -> bool) {
     let until = Instant::now() + PATIENCE;
-    while !is_so() {
+    while !condition() {
         assert!(Instant::now() < until, "never: {label}");
         std::thread::park_timeout(Duration::from_millis(5));
     }

@@ -184,10 +184,10 @@ impl World {
         };
         // A re-entrant grant asks for the next entry, whose work a later command may do. Meanwhile a
         // full zone may send a command back to its server.
-        let has = |is_so: fn(&Answer) -> bool| {
+        let has = |condition: fn(&Answer) -> bool| {
             events
                 .iter()
-                .any(|it| matches!(it, Event::Answered { answer, .. } if is_so(answer)))
+                .any(|it| matches!(it, Event::Answered { answer, .. } if condition(answer)))
         };
         let leaves_work = has(|it| matches!(it, Answer::Granted(grant) if grant.entered > 0));
         let sends_back = leaves_work && has(|it| *it == Answer::Refused(Refusal::Outdated));

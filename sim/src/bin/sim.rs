@@ -1,8 +1,11 @@
 //! `cargo sim`: runs seeds, reproduces one, and hunts mutants.
 
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::{Args, Parser, Subcommand};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 use tenure_core::base::hash::hash64_seeded;
+use tenure_sim::arguments::{parse_number, parse_seconds};
 use tenure_sim::exhaustive_search::{self, Bounds, InjectedBug};
 use tenure_sim::mutants;
 use tenure_sim::run::case_file::RunCase;
@@ -11,123 +14,141 @@ use tenure_sim::run::shrink::shrink;
 use tenure_sim::run::trace::Verbosity;
 use tenure_sim::scenario::Scenario;
 
-const USAGE: &str = "\
-cargo sim [SEED]... [--scenario NAME] [--trace | --transcript] [--json]
-cargo sim [--for 45s | --cpu 45s] [--seeds N] [--from SEED] [--scenario NAME] [--keep-going] [--all-marks] [--json]
-cargo sim SEED --shrink [--scenario NAME] [--for 120s]
-cargo sim --replay FILE [--trace | --transcript | --shrink] [--json]
-cargo sim search [--ballots 2] [--commands 0] [--signs 0] [--crashes 1] [--lie reports|bases|signs] [--for 20s] [--whole] [--remember] [--json]
-cargo sim mutants [--only NAME] [--unoptimized] [--cpu SECONDS] [--again] [--table]
+/// Runs simulated clusters with faults. Without a seed, it runs fresh ones for 60 s.
+#[derive(Debug, Parser)]
+#[command(bin_name = "cargo sim", args_conflicts_with_subcommands = true)]
+struct CommandLine {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    options: Options,
+}
 
-Without a seed: fresh ones for 60 s. Scenarios: ";
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Tries every order of events within small bounds
+    Search(SearchOptions),
+    /// Checks that the simulator finds each deliberate bug in sim/mutants
+    Mutants(mutants::Options),
+}
 
-#[derive(Debug, Default)]
+#[derive(Args, Debug)]
 struct Options {
+    /// Run these seeds
+    #[arg(value_name = "SEED", value_parser = parse_number)]
     seeds: Vec<u64>,
+    /// Stop after this many seeds
+    #[arg(long = "seeds", value_name = "N", value_parser = parse_number)]
     count: Option<u64>,
+    /// Stop after this time
+    #[arg(long = "for", value_name = "SECONDS", value_parser = parse_seconds)]
     time: Option<Duration>,
+    /// Stop after this processor time
+    #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     cpu: Option<Duration>,
+    /// Derive the seeds from this one, to repeat a hunt
+    #[arg(long, value_name = "SEED", value_parser = parse_number)]
     from: Option<u64>,
+    /// Run only this scenario
+    #[arg(long, value_parser = scenario_parser())]
     scenario: Option<Scenario>,
-    verbosity: Verbosity,
+    /// Print the main events
+    #[arg(long, overrides_with = "trace")]
+    transcript: bool,
+    /// Print every output of each server
+    #[arg(long)]
+    trace: bool,
+    /// Print the totals as JSON
+    #[arg(long)]
     json: bool,
+    /// Continue after a seed has failed
+    #[arg(long)]
     keep_going: bool,
+    /// Fail unless every mark is hit
+    #[arg(long)]
     all_marks: bool,
+    /// Print the smallest run that fails in the same way, as a file for --replay
+    #[arg(long)]
     shrink: bool,
+    /// Run the case in this file
+    #[arg(long, value_name = "FILE")]
     replay: Option<String>,
 }
 
+impl Options {
+    fn verbosity(&self) -> Verbosity {
+        match (self.trace, self.transcript) {
+            (true, _) => Verbosity::All,
+            (false, true) => Verbosity::Transcript,
+            (false, false) => Verbosity::Silent,
+        }
+    }
+}
+
+fn scenario_parser() -> impl TypedValueParser<Value = Scenario> {
+    PossibleValuesParser::new(Scenario::ALL.iter().map(|(name, _)| *name))
+        .try_map(|name| Scenario::from_name(&name).ok_or("unknown scenario"))
+}
+
+#[derive(Args, Debug)]
+struct SearchOptions {
+    /// The number of candidacies
+    #[arg(long, default_value_t = Bounds::default().ballots)]
+    ballots: u64,
+    /// The number of commands that leaders propose
+    #[arg(long, default_value_t = Bounds::default().commands)]
+    commands: u64,
+    /// The number of changes of voters
+    #[arg(long, default_value_t = Bounds::default().stop_signs)]
+    signs: u64,
+    /// The number of crashes
+    #[arg(long, default_value_t = Bounds::default().crashes)]
+    crashes: u64,
+    /// Stop after this time
+    #[arg(long = "for", value_name = "SECONDS", value_parser = parse_seconds)]
+    time: Option<Duration>,
+    /// Inject a deliberate bug: promises omit this
+    #[arg(long)]
+    lie: Option<InjectedBug>,
+    /// Fail if the search stops before it has visited every state
+    #[arg(long)]
+    whole: bool,
+    /// Keep messages that have no effect any more
+    #[arg(long)]
+    remember: bool,
+    /// Print the result as JSON
+    #[arg(long)]
+    json: bool,
+}
+
 fn main() -> ExitCode {
-    let mut arguments = std::env::args().skip(1).peekable();
-    if arguments.peek().is_some_and(|first| first == "mutants") {
-        arguments.next();
-        return mutants::main(arguments);
-    }
-    if arguments.peek().is_some_and(|first| first == "search") {
-        arguments.next();
-        return run_search(arguments).unwrap_or_else(|problem| {
-            eprintln!("{problem}\n\n{USAGE}");
+    let CommandLine { command, options } = CommandLine::parse();
+    match command {
+        Some(Command::Mutants(options)) => mutants::run(&options),
+        Some(Command::Search(options)) => run_search(&options),
+        None => run(&options).unwrap_or_else(|problem| {
+            eprintln!("{problem}");
             ExitCode::from(2)
-        });
-    }
-    match parse_options(arguments).and_then(|options| run(&options)) {
-        Ok(code) => code,
-        Err(problem) => {
-            let names: Vec<&str> = Scenario::ALL.iter().map(|(name, _)| *name).collect();
-            eprintln!("{problem}\n\n{USAGE}{}", names.join(" "));
-            ExitCode::from(2)
-        }
+        }),
     }
 }
 
-fn parse_options(mut arguments: impl Iterator<Item = String>) -> Result<Options, String> {
-    let mut options = Options::default();
-    while let Some(argument) = arguments.next() {
-        let mut value = || arguments.next().ok_or(format!("{argument} wants a value"));
-        match argument.as_str() {
-            "--scenario" => {
-                let name = value()?;
-                let found = Scenario::from_name(&name);
-                options.scenario = Some(found.ok_or(format!("no scenario is called {name}"))?);
-            }
-            "--for" => options.time = Some(parse_seconds(&value()?)?),
-            "--cpu" => options.cpu = Some(parse_seconds(&value()?)?),
-            "--seeds" => options.count = Some(parse_number(&value()?)?),
-            "--from" => options.from = Some(parse_number(&value()?)?),
-            "--trace" => options.verbosity = Verbosity::All,
-            "--transcript" => options.verbosity = Verbosity::Transcript,
-            "--json" => options.json = true,
-            "--all-marks" => options.all_marks = true,
-            "--shrink" => options.shrink = true,
-            "--replay" => options.replay = Some(value()?),
-            "--keep-going" => options.keep_going = true,
-            other => options.seeds.push(parse_number(other)?),
-        }
-    }
-    Ok(options)
-}
-
-/// Runs `cargo sim search`.
-fn run_search(mut arguments: impl Iterator<Item = String>) -> Result<ExitCode, String> {
+fn run_search(options: &SearchOptions) -> ExitCode {
     capture_panics();
-    let (mut bounds, mut json, mut whole) = (Bounds::default(), false, false);
-    while let Some(argument) = arguments.next() {
-        let mut value = || arguments.next().ok_or(format!("{argument} wants a value"));
-        match argument.as_str() {
-            "--ballots" => bounds.ballots = parse_number(&value()?)?,
-            "--commands" => bounds.commands = parse_number(&value()?)?,
-            "--signs" => bounds.stop_signs = parse_number(&value()?)?,
-            "--crashes" => bounds.crashes = parse_number(&value()?)?,
-            "--for" => bounds.time = parse_seconds(&value()?)?,
-            "--lie" => {
-                let name = value()?;
-                bounds.bug =
-                    Some(InjectedBug::from_name(&name).ok_or(format!("{name} is no lie"))?);
-            }
-            "--json" => json = true,
-            "--whole" => whole = true,
-            "--remember" => bounds.keeps_obsolete = true,
-            other => return Err(format!("search does not know {other}")),
-        }
-    }
-    let found = exhaustive_search::search(&bounds);
-    exhaustive_search::print_result(&found, cpu_time(), json);
-    let is_short = whole && !found.is_complete;
-    Ok(ExitCode::from(u8::from(
-        found.violation.is_some() || is_short,
-    )))
-}
-
-fn parse_number(text: &str) -> Result<u64, String> {
-    let parsed = match text.strip_prefix("0x") {
-        Some(digits) => u64::from_str_radix(digits, 16),
-        None => text.parse(),
-    };
-    parsed.map_err(|_| format!("{text} is no number"))
-}
-
-fn parse_seconds(text: &str) -> Result<Duration, String> {
-    parse_number(text.strip_suffix('s').unwrap_or(text)).map(Duration::from_secs)
+    let defaults = Bounds::default();
+    let found = exhaustive_search::search(&Bounds {
+        ballots: options.ballots,
+        commands: options.commands,
+        stop_signs: options.signs,
+        crashes: options.crashes,
+        time: options.time.unwrap_or(defaults.time),
+        bug: options.lie,
+        keeps_obsolete: options.remember,
+        ..defaults
+    });
+    exhaustive_search::print_result(&found, cpu_time(), options.json);
+    let is_short = options.whole && !found.is_complete;
+    ExitCode::from(u8::from(found.violation.is_some() || is_short))
 }
 
 /// In a hunt one seed in so many also runs the scenarios of [`EXTRA`]. Turns of their own would give
@@ -159,7 +180,7 @@ fn run(options: &Options) -> Result<ExitCode, String> {
     let began = Instant::now();
     let mut totals = Totals::default();
     let commit = source_commit();
-    let print = options.verbosity;
+    let print = options.verbosity();
     for seed in &options.seeds {
         let scenario = options.scenario.unwrap_or(Scenario::Swarm);
         if let Some(failure) = totals.run_seed(scenario, *seed, print) {
@@ -188,7 +209,7 @@ fn shrink_failing_run(options: &Options) -> Result<ExitCode, String> {
     let case = match (&options.replay, options.seeds.first()) {
         (Some(path), _) => read_case_file(path)?,
         (None, Some(seed)) => RunCase::draw(options.scenario.unwrap_or(Scenario::Swarm), *seed),
-        (None, None) => return Err("--shrink wants a seed or a file".to_owned()),
+        (None, None) => return Err("--shrink needs a seed or --replay".to_owned()),
     };
     let time = options.time.unwrap_or(Duration::from_secs(120));
     let Some(small) = shrink(case, time) else {
@@ -250,7 +271,7 @@ fn print_totals(options: &Options, totals: &Totals) -> ExitCode {
     let cpu = cpu_time();
     if options.json {
         println!("{}", totals.to_json(cpu));
-    } else if options.verbosity == Verbosity::Silent {
+    } else if options.verbosity() == Verbosity::Silent {
         println!(
             "{} seeds, {} requests answered, {} elections, {:.1} simulated s, {:.1} CPU s, trace {:016x}",
             totals.seeds,

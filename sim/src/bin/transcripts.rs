@@ -1,24 +1,26 @@
 //! `cargo transcripts`: plays every script and compares the result with its page in
 //! `tests/transcripts`. `cargo transcripts --accept` writes the pages.
 
+use clap::Parser;
 use std::process::ExitCode;
 use tenure_sim::scripted::scripts::{
     BUGS, PAGES, TranscriptStatus, compare_transcript, write_transcript,
 };
 
+/// Plays every script, and compares the result with its page in tests/transcripts.
+#[derive(Debug, Parser)]
+#[command(bin_name = "cargo transcripts")]
+struct Options {
+    /// Write the pages
+    #[arg(long)]
+    accept: bool,
+}
+
 fn main() -> ExitCode {
-    let mut arguments = std::env::args().skip(1);
-    let writes = match arguments.next().as_deref() {
-        None => false,
-        Some("--accept") => true,
-        Some(other) => {
-            eprintln!("transcripts does not know {other}; it knows --accept");
-            return ExitCode::from(2);
-        }
-    };
+    let options = Options::parse();
     let mut failed = false;
     for page in PAGES.iter().chain(BUGS) {
-        let verdict = if writes {
+        let verdict = if options.accept {
             write_transcript(page)
         } else {
             compare_transcript(page)

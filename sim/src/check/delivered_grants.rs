@@ -227,9 +227,9 @@ impl GrantChecker {
     fn check_fence_order(&self, fence: Fence, slot: Slot, errors: &mut Violations) {
         let before = self.delivered.range(..fence).next_back();
         let behind = self.delivered.range((Excluded(fence), Unbounded)).next();
-        let is_so = before.is_none_or(|(_, delivered)| delivered.slot <= slot)
+        let is_valid = before.is_none_or(|(_, delivered)| delivered.slot <= slot)
             && behind.is_none_or(|(_, delivered)| slot <= delivered.slot);
-        errors.check(is_so, "fences are granted in their order", || {
+        errors.check(is_valid, "fences are granted in their order", || {
             format!("{fence} at {slot}, between {before:?} and {behind:?}")
         });
     }

@@ -105,9 +105,9 @@ impl ScriptedCluster {
         self.disks[index].extend(begun.map(|(_, done)| done));
     }
 
-    fn handle_output(&mut self, index: usize, output: Output) {
+    fn handle_output(&mut self, server: usize, output: Output) {
         match output {
-            Output::Send { to, message } => self.send(index, index_of(to), message),
+            Output::Send { to, message } => self.send(server, index_of(to), message),
             Output::Reply { tag, reply } => {
                 if let Reply::Decided {
                     answer: Answer::Granted(grant),
@@ -119,61 +119,55 @@ impl ScriptedCluster {
                 }
             }
             Output::Append { number, record } => {
-                if let Some(process) = self.servers[index].process() {
+                if let Some(process) = self.servers[server].process() {
                     process.storage.append(number, record);
                 }
             }
             Output::Promise { ballot, membership } => {
-                let begun = self.servers[index].begin_promise_write(
+                let begun = self.servers[server].begin_promise_write(
                     self.now,
                     (ballot, membership),
                     &mut self.marks,
                 );
-                self.disks[index].extend(begun.map(|(_, done)| done));
+                self.disks[server].extend(begun.map(|(_, done)| done));
             }
             Output::Load { from: first, upto } => {
-                let entries = self.servers[index].load_entries(first, upto);
-                self.push_input(index, Input::Loaded { first, entries });
+                let entries = self.servers[server].load_entries(first, upto);
+                self.push_input(server, Input::Loaded { first, entries });
             }
             Output::SnapshotChunk {
                 slot,
-                index: chunk,
+                index,
                 bytes,
                 received,
             } => {
                 let (now, marks) = (self.now, &mut self.marks);
-                let begun = self.servers[index].append_snapshot_chunk(
+                let begun = self.servers[server].append_snapshot_chunk(
                     now,
-                    (slot, chunk),
+                    (slot, index),
                     &bytes,
                     received,
                     marks,
                 );
-                self.disks[index].extend(begun.map(|(_, done)| done));
+                self.disks[server].extend(begun.map(|(_, done)| done));
             }
-            Output::SnapshotAbandoned => self.servers[index].abort_snapshot(),
+            Output::SnapshotAbandoned => self.servers[server].abort_snapshot(),
             Output::SnapshotDone { id, chunks, keep } => {
                 let (now, marks) = (self.now, &mut self.marks);
-                let begun = self.servers[index].begin_snapshot_sync(now, (id, chunks), keep, marks);
-                self.disks[index].extend(begun.map(|(_, done)| done));
+                let begun =
+                    self.servers[server].begin_snapshot_sync(now, (id, chunks), keep, marks);
+                self.disks[server].extend(begun.map(|(_, done)| done));
             }
             Output::Truncate { upto, snapshot } => {
                 let (now, marks) = (self.now, &mut self.marks);
-                let begun = self.servers[index].begin_truncate(now, upto, snapshot, marks);
-                self.disks[index].extend(begun.map(|(_, done)| done));
+                let begun = self.servers[server].begin_truncate(now, upto, snapshot, marks);
+                self.disks[server].extend(begun.map(|(_, done)| done));
             }
-            Output::LoadChunk { id, index: chunk } => {
-                let bytes = self.servers[index].load_snapshot_chunk(id, chunk);
-                self.push_input(
-                    index,
-                    Input::ChunkLoaded {
-                        id,
-                        index: chunk,
-                        bytes,
-                    },
-                );
+            Output::LoadChunk { id, index } => {
+                let bytes = self.servers[server].load_snapshot_chunk(id, index);
+                self.push_input(server, Input::ChunkLoaded { id, index, bytes });
             }
-            Output::Halt { .. } => self.stop_server(index),
+            Output::Halt { .. } => self.stop_server(server),
             Output::StoreLevel { .. } => {
                 unreachable!("a simulated cluster begins at the latest level")
             }

@@ -28,12 +28,12 @@ impl World {
     }
 
     /// Asks a server for a change of members.
-    pub(super) fn change_members(&mut self, trouble: Fault) {
+    pub(super) fn change_members(&mut self, fault: Fault) {
         let shared = self.checkers.replay.shared_config().clone();
-        if trouble == Fault::StuckLearner {
+        if fault == Fault::StuckLearner {
             return self.cut_off_learner(&shared);
         }
-        let Some(change) = self.choose_member_change(&shared, trouble) else {
+        let Some(change) = self.choose_member_change(&shared, fault) else {
             return;
         };
         if self.plan.bad_clock.is_some() && could_leave_one_voting_clock(&shared, &change) {
@@ -47,7 +47,7 @@ impl World {
         // Another operator, who saw the same configuration, asks another server at the same time.
         // One of the changes is late.
         if self.nemesis.chance(200_000)
-            && let Some(other) = self.choose_member_change(&shared, trouble)
+            && let Some(other) = self.choose_member_change(&shared, fault)
             && self.plan.bad_clock.is_none()
         {
             self.marks.hit(Mark::TwoOperators);
@@ -93,10 +93,10 @@ impl World {
         self.marks.hit_if(learns, Mark::StuckLearner);
     }
 
-    fn choose_member_change(&mut self, shared: &SharedConfig, trouble: Fault) -> Option<Change> {
+    fn choose_member_change(&mut self, shared: &SharedConfig, fault: Fault) -> Option<Change> {
         let members = shared.members();
         let any: NodeId = members[self.nemesis.index(members.len())].node;
-        let voters = if trouble == Fault::ChangeRole { 5 } else { 7 };
+        let voters = if fault == Fault::ChangeRole { 5 } else { 7 };
         let role = match self.nemesis.below(10) {
             roll if roll < voters => Role::Voter,
             0..8 => Role::QuorumOnly,
@@ -107,7 +107,7 @@ impl World {
             role,
             ..member_entry(fresh, self.plan.host.located)
         });
-        match trouble {
+        match fault {
             Fault::AddMember => fresh.map(Change::Add),
             Fault::ReplaceMember => {
                 let old = self.member_with_lost_disk(shared).unwrap_or(any);

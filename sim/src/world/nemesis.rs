@@ -49,10 +49,10 @@ impl World {
         leaders[self.nemesis.index(leaders.len())]
     }
 
-    fn inject_fault(&mut self, trouble: Fault) {
+    fn inject_fault(&mut self, fault: Fault) {
         let stall = MS + self.nemesis.exponential(self.plan.nemesis.stall_mean);
         let any = self.random_server();
-        match trouble {
+        match fault {
             Fault::Crash => self.schedule_crash_loop(any, 0),
             Fault::RestartLoop => {
                 let loops = self.nemesis.range(2, 6);
@@ -67,11 +67,9 @@ impl World {
             }
             Fault::Pause => self.pause_server(any, stall),
             Fault::PauseLeader => self.pause_leader(),
-            Fault::PauseAll => {
-                self.for_each_server(|world, index| world.pause_server(index, stall))
-            }
+            Fault::PauseAll => self.for_each_server(|world, at| world.pause_server(at, stall)),
             Fault::PauseLong | Fault::HoldRequests | Fault::HoldRequestsLong => {
-                self.delay_requests(trouble, any);
+                self.delay_requests(fault, any);
             }
             Fault::SlowCpu => {
                 self.marks.hit(Mark::SlowCpu);
@@ -94,7 +92,7 @@ impl World {
             | Fault::Swizzle
             | Fault::Flap
             | Fault::SlowReader
-            | Fault::BlackHole => self.inject_link_fault(trouble, any, stall),
+            | Fault::BlackHole => self.inject_link_fault(fault, any, stall),
             Fault::HandOver => self.request_leader_transfer(any),
             Fault::HandOverStorm => {
                 self.marks.hit(Mark::HandOverStorm);
@@ -107,7 +105,7 @@ impl World {
             | Fault::Drain
             | Fault::TakeBack
             | Fault::Invite
-            | Fault::StuckLearner => self.change_members(trouble),
+            | Fault::StuckLearner => self.change_members(fault),
             Fault::CloseZone => self.close_zone(),
             Fault::ChangeRight => self.change_intended_rights(),
             Fault::Wipe => self.wipe_disk(any),
@@ -117,10 +115,10 @@ impl World {
             Fault::LowSpaces => self.for_each_server(Self::fill_or_free_disk),
             Fault::ClockFreeze => self.freeze_clock(stall),
             Fault::ClockJump | Fault::ClockBack | Fault::ClockRate => {
-                self.inject_clock_fault(trouble)
+                self.inject_clock_fault(fault)
             }
         }
-        self.trace_event(any, fault_name(trouble));
+        self.trace_event(any, fault_name(fault));
     }
 
     fn pause_leader(&mut self) {
@@ -137,8 +135,8 @@ impl World {
     }
 
     /// Causes a fault of links, of one server or of any.
-    fn inject_link_fault(&mut self, trouble: Fault, any: usize, stall: crate::Nanos) {
-        match trouble {
+    fn inject_link_fault(&mut self, fault: Fault, any: usize, stall: crate::Nanos) {
+        match fault {
             Fault::CutOneWay => self.cut_one_way(any),
             Fault::CutSome => self.cut_random_links(),
             Fault::CutAll => {
@@ -310,17 +308,17 @@ impl World {
 
     /// Only one clock may leave its specification, because a majority of wrong clocks outvotes the
     /// right one.
-    fn inject_clock_fault(&mut self, trouble: Fault) {
+    fn inject_clock_fault(&mut self, fault: Fault) {
         let Some(bad) = self.plan.bad_clock else {
             return;
         };
         let by = self.nemesis.log_uniform(MS, 3_600 * SECOND);
         let rate = self.nemesis.range(0, 1_000_000) as i64 - 500_000;
         let clock = &mut self.servers[bad].clock;
-        if trouble == Fault::ClockJump {
+        if fault == Fault::ClockJump {
             self.marks.hit(Mark::ClockJump);
             clock.jump_forward(self.now, by);
-        } else if trouble == Fault::ClockBack {
+        } else if fault == Fault::ClockBack {
             self.marks.hit(Mark::ClockBack);
             clock.jump_back(self.now, by.min(5 * SECOND));
         } else {
@@ -429,8 +427,8 @@ impl World {
     }
 }
 
-const fn fault_name(trouble: Fault) -> &'static str {
-    match trouble {
+const fn fault_name(fault: Fault) -> &'static str {
+    match fault {
         Fault::Crash => "will crash",
         Fault::CrashLeader => "leader will crash",
         Fault::PowerCut => "power cut",

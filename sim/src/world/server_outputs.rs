@@ -217,9 +217,9 @@ impl World {
     }
 
     /// Checks a server's report that an operator took or revoked a grant, or ended a session.
-    fn check_forced_report(&mut self, index: usize, note: &OperatorEvent, is_so: bool) {
+    fn check_forced_report(&mut self, index: usize, note: &OperatorEvent, is_expected: bool) {
         let errors = &mut self.checkers.errors;
-        errors.check(is_so, "servers tell of what was taken", || {
+        errors.check(is_expected, "servers tell of what was taken", || {
             format!("server {} says {note:?}", index + 1)
         });
     }
@@ -257,15 +257,12 @@ impl World {
                 });
             }
             OperatorEvent::Forced { fence, .. } => {
-                self.check_forced_report(
-                    index,
-                    note,
-                    self.checkers.validity.is_forced(ZONE, *fence),
-                );
+                let is_expected = self.checkers.validity.is_forced(ZONE, *fence);
+                self.check_forced_report(index, note, is_expected);
             }
             OperatorEvent::Revoked { fence, .. } => {
-                let is_so = self.checkers.replay.is_revoked(ZONE, *fence);
-                self.check_forced_report(index, note, is_so);
+                let is_expected = self.checkers.replay.is_revoked(ZONE, *fence);
+                self.check_forced_report(index, note, is_expected);
             }
             OperatorEvent::Killed { session, .. } => {
                 self.check_forced_report(
@@ -289,10 +286,10 @@ impl World {
                     });
             }
             OperatorEvent::Reverted { peer, .. } => {
-                let is_so = self.has_partial_data_loss(index_of(*peer));
-                self.marks.hit_if(is_so, Mark::RevertNoticed);
+                let is_expected = self.has_partial_data_loss(index_of(*peer));
+                self.marks.hit_if(is_expected, Mark::RevertNoticed);
                 let errors = &mut self.checkers.errors;
-                errors.check(is_so, "no disk goes back", || {
+                errors.check(is_expected, "no disk goes back", || {
                     format!("server {} says so of a peer", index + 1)
                 });
             }

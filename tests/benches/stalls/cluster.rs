@@ -64,9 +64,9 @@ impl Cluster {
     }
 
     /// Waits until the status of each server has fulfilled a condition.
-    pub(super) fn wait_until(&self, label: &str, is_so: impl Fn(&Value) -> bool) {
+    pub(super) fn wait_until(&self, label: &str, condition: impl Fn(&Value) -> bool) {
         for server in &self.servers {
-            poll(label, || is_so(&server.status()).then_some(()));
+            poll(label, || condition(&server.status()).then_some(()));
         }
     }
 }

@@ -83,9 +83,9 @@ pub(crate) fn token_of(printed: &str) -> String {
 }
 
 /// Waits until the condition is true.
-pub(crate) fn wait_until(label: &str, is_so: impl Fn() -> bool) {
+pub(crate) fn wait_until(label: &str, condition: impl Fn() -> bool) {
     let began = Instant::now();
-    while !is_so() {
+    while !condition() {
         assert!(began.elapsed() < Duration::from_secs(30), "never: {label}");
         std::thread::sleep(Duration::from_millis(5));
     }

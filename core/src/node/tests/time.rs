@@ -15,9 +15,9 @@ fn leased(path: &str) -> ClientRequest {
 }
 
 /// Lets time pass until a condition holds, for at most a second.
-fn run_until(world: &mut World, is_so: impl Fn(&mut World) -> bool) {
+fn run_until(world: &mut World, condition: impl Fn(&mut World) -> bool) {
     let end = world.now.plus(MS * 1000);
-    while !is_so(world) {
+    while !condition(world) {
         assert!(world.now < end, "it is so within a second");
         world.run(MS);
     }

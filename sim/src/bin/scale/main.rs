@@ -11,6 +11,7 @@ mod thresholds;
 
 use bytes::Bytes;
 use cap::Cap;
+use clap::Parser;
 use rustix::time::{ClockId, clock_gettime};
 use snapshot_install::{InstallCost, measure_install, three_server_config};
 use std::alloc::System;
@@ -374,17 +375,29 @@ fn print_snapshot_cost(snapshot: &SnapshotCost, of: &str) {
     );
 }
 
+/// Measures the lock machine with a million locks.
+#[derive(Debug, Parser)]
+#[command(bin_name = "cargo scale")]
+#[group(multiple = false)]
+struct Options {
+    /// Print only the line of JSON
+    #[arg(long)]
+    json: bool,
+    /// Plot the cost of operations by the size of the state
+    #[arg(long)]
+    sizes: bool,
+    /// Measure limits and work queues
+    #[arg(long)]
+    work: bool,
+}
+
 fn main() {
-    let words: Vec<String> = std::env::args().skip(1).collect();
-    if words == ["--sizes"] {
+    let options = Options::parse();
+    if options.sizes {
         return cost_by_size::print_plots();
     }
-    if words == ["--work"] {
+    if options.work {
         return limits_and_queues::print_work_costs();
-    }
-    if words.iter().any(|word| word != "--json") {
-        eprintln!("usage: cargo scale [--json | --sizes | --work]");
-        std::process::exit(2);
     }
     let (leased, mut log) = machine_with_locks(LOCKS, LEASE);
     let of_leases = measure_snapshot(&mut log);
@@ -402,7 +415,7 @@ fn main() {
     drop(log);
     let (step_ms, sum_ms, steps) = measure_mass_expiry_ms(false);
     let (swept_step_ms, swept_sum_ms, _) = measure_mass_expiry_ms(true);
-    if words.is_empty() {
+    if !options.json {
         println!(
             "a held lock: {leased:.1} bytes leased, {in_session:.1} in a session (a path of 20 bytes, a holder of 12)"
         );

@@ -73,8 +73,8 @@ impl LogReplay {
                 }
                 Answer::Refused(Refusal::ZoneClosed) => {
                     marks.hit(Mark::TurnedAway);
-                    let is_so = self.is_ticket_zone_frozen(*ticket);
-                    errors.check(is_so, "no refusal without its reason", || {
+                    let is_valid = self.is_ticket_zone_frozen(*ticket);
+                    errors.check(is_valid, "no refusal without its reason", || {
                         format!("ticket {ticket} was turned away, and its zone is not frozen")
                     });
                 }
@@ -96,8 +96,8 @@ impl LogReplay {
         marks: &mut Marks,
     ) {
         marks.hit(Mark::ZoneClosed);
-        let is_so = !self.dedup.is_first_refusal(command) || self.closed.is_closed_for(command);
-        errors.check(is_so, "no refusal without its reason", || {
+        let is_valid = !self.dedup.is_first_refusal(command) || self.closed.is_closed_for(command);
+        errors.check(is_valid, "no refusal without its reason", || {
             format!("{command:?}: its zone is open for that")
         });
     }
@@ -122,8 +122,8 @@ impl LogReplay {
     /// A waiter is served. One that was offered its locks before the zone was frozen may still take
     /// them.
     fn check_served_unfrozen(&self, ticket: TicketId, errors: &mut Violations) {
-        let is_so = self.queue_order.is_served(ticket) || !self.is_ticket_zone_frozen(ticket);
-        errors.check(is_so, "a frozen zone gives nothing", || {
+        let is_valid = self.queue_order.is_served(ticket) || !self.is_ticket_zone_frozen(ticket);
+        errors.check(is_valid, "a frozen zone gives nothing", || {
             format!("ticket {ticket} was served")
         });
     }

@@ -128,8 +128,8 @@ impl LogReplay {
                 other.zone == command.zone && converted_fence(other) == Some(blocker.fence)
             })
         };
-        let is_so = !by.is_empty() && by.iter().all(waits);
-        errors.check(is_so, "no refusal without its reason", || {
+        let is_valid = !by.is_empty() && by.iter().all(waits);
+        errors.check(is_valid, "no refusal without its reason", || {
             format!("{command:?}: {by:?} wait for nothing")
         });
     }

@@ -37,11 +37,11 @@ impl LogReplay {
             return;
         }
         let answer = self.apply_to_machine_copy(command);
-        let is_so = answer
+        let is_valid = answer
             .as_ref()
             .is_some_and(|it| is_same_outcome(outcome, it));
         marks.hit(Mark::ForetoldAndTried);
-        errors.check(is_so, "what is foretold is what would happen", || {
+        errors.check(is_valid, "what is foretold is what would happen", || {
             format!("{command:?} at {slot}: {outcome:?}, and then {answer:?}")
         });
     }

@@ -78,8 +78,8 @@ impl LogReplay {
         session: SessionId,
         errors: &mut Violations,
     ) {
-        let is_so = self.is_session_killed(session) && kill.session == session;
-        errors.check(is_so, "what is taken is what was looked at", || {
+        let is_valid = self.is_session_killed(session) && kill.session == session;
+        errors.check(is_valid, "what is taken is what was looked at", || {
             format!("{kill:?} was answered {session}")
         });
     }
@@ -100,13 +100,13 @@ impl LogReplay {
     ) {
         let is_gone = self.forced.all.contains(&(zone, fence));
         let stands = self.locks.live_grant(zone, fence).is_some();
-        let is_so = if hard {
+        let is_valid = if hard {
             is_gone && !stands
         } else {
             stands && self.is_revoked(zone, fence)
         };
         errors.check(
-            is_so && force.fence == fence && hard == force.after_ms.is_none(),
+            is_valid && force.fence == fence && hard == force.after_ms.is_none(),
             "what is taken is what was looked at",
             || format!("{force:?} was answered {fence}; taken {is_gone}, standing {stands}"),
         );
@@ -129,8 +129,8 @@ impl LogReplay {
         let live = self.locks.live_grant(zone, force.fence);
         let stands = live.is_some_and(|live| live.parts.of(key).is_some());
         let mut by_all = by.iter();
-        let is_so = !stands && by_all.all(|one| self.locks.is_blocking(zone, one.fence, key));
-        errors.check(is_so, "no refusal without its reason", || {
+        let is_valid = !stands && by_all.all(|one| self.locks.is_blocking(zone, one.fence, key));
+        errors.check(is_valid, "no refusal without its reason", || {
             format!("{force:?} was refused because of {by:?}")
         });
     }

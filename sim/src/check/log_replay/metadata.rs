@@ -136,7 +136,7 @@ impl LogReplay {
         if !self.dedup.is_first_refusal(command) {
             return;
         }
-        let is_so = match (refusal, &command.operation) {
+        let is_valid = match (refusal, &command.operation) {
             (Refusal::Tainted { .. }, Operation::Acquire(acquire)) => {
                 marks.hit(Mark::Tainted);
                 !self.are_taints_tolerated(command.zone, acquire)
@@ -153,7 +153,7 @@ impl LogReplay {
             }
             _ => false,
         };
-        errors.check(is_so, "no refusal without its reason", || {
+        errors.check(is_valid, "no refusal without its reason", || {
             format!("{command:?}: {refusal:?}")
         });
     }

@@ -128,13 +128,13 @@ impl LogReplay {
         }
         marks.hit(Mark::NotCovered);
         let live = self.reentered_grant(command);
-        let is_so = match (&command.operation, live) {
+        let is_valid = match (&command.operation, live) {
             (Operation::Acquire(acquire), Some(live)) => {
                 !is_covered_by(&acquire.parts, &live.parts)
             }
             (_, _) => false,
         };
-        errors.check(is_so, "no refusal without its reason", || {
+        errors.check(is_valid, "no refusal without its reason", || {
             format!("{command:?} beside {live:?}")
         });
     }

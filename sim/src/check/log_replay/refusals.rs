@@ -125,14 +125,14 @@ impl LogReplay {
 
     /// Checks that a lock of the command has this capacity.
     fn check_refused_capacity(&self, command: &Command, capacity: u32, errors: &mut Violations) {
-        let is_so = match &command.operation {
+        let is_valid = match &command.operation {
             Operation::Acquire(Acquire { parts, .. })
             | Operation::Convert(Convert { parts, .. }) => {
                 self.locks.has_capacity(command.zone, parts, capacity)
             }
             _ => false,
         };
-        errors.check(is_so, "no refusal without its reason", || {
+        errors.check(is_valid, "no refusal without its reason", || {
             format!("{command:?}: no lock of it has a capacity of {capacity}")
         });
     }
