@@ -5,7 +5,7 @@ pub mod feature_level;
 pub mod hash;
 pub mod ids;
 pub mod limits;
-pub(crate) mod raw_key_pairs;
+pub(crate) mod lock_name_pairs;
 pub mod rng;
 #[cfg(test)]
 pub(crate) mod test_case_counts;

@@ -30,7 +30,7 @@ pub mod lease_validity;
 
 mod answer_handling;
 mod held_grants;
-mod in_doubt_requests;
+mod in_doubt_locks;
 mod latency_probe;
 mod link;
 mod nearest_server;
@@ -40,7 +40,7 @@ mod retry_identity;
 mod session;
 
 use held_grants::HeldGrant;
-use in_doubt_requests::InDoubtRequests;
+use in_doubt_locks::InDoubtRequests;
 use link::Link;
 use nearest_server::NearestServer;
 use pending_request::{PendingRequest, RequestPurpose};

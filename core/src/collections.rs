@@ -1,7 +1,6 @@
 //! Tables, indexes, rings and timers, which know nothing about locks.
 
 pub(crate) mod circular_list;
-pub(crate) mod counted_map;
 pub mod fair_queue;
 pub(crate) mod hash_index;
 pub(crate) mod named_table;
@@ -10,3 +9,4 @@ pub(crate) mod record_visit_counter;
 pub mod sequence_map;
 pub(crate) mod sorted_index;
 pub(crate) mod timers;
+pub(crate) mod visit_counting_map;

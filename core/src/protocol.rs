@@ -3,7 +3,7 @@
 pub mod answer;
 pub mod command;
 pub mod key;
-pub mod limit_group;
+pub mod limit_group_pattern;
 pub mod lock_set;
 pub mod log_codec;
 pub(crate) mod schema;

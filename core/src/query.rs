@@ -12,7 +12,7 @@ pub use crate::machine::{
 };
 use crate::machine::{Machine, ReadBudget};
 use crate::protocol::key::{Key, has_reserved_pairs};
-pub use crate::protocol::limit_group::Group;
+pub use crate::protocol::limit_group_pattern::Group;
 pub use crate::protocol::selector::{Selector, SelectorError};
 use crate::protocol::tags::Tags;
 pub use crate::protocol::worker_request::ChannelOrder;

@@ -20,11 +20,11 @@ pub mod log_replay;
 pub mod not_applied_replies;
 pub mod orphaned_static_grants;
 pub mod promises;
-pub mod queue_order;
 pub mod reads;
 pub mod request_deadlines;
 pub mod rights;
 pub mod snapshots;
+pub mod waiter_order;
 pub mod work_items;
 
 use crate::Nanos;

@@ -9,7 +9,7 @@ mod members;
 mod processing_time;
 mod snapshots;
 mod swarm;
-mod tiny_limits;
+mod tiny_capacities;
 
 use crate::Nanos;
 use crate::hardware::net::NetKnobs;
@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 
 pub use fault_schedules::{DecisionSchedule, PlannedFault};
 pub use snapshots::SnapshotKnobs;
-pub use tiny_limits::TinyLimits;
+pub use tiny_capacities::TinyLimits;
 
 /// A millisecond.
 pub const MS: Nanos = 1_000_000;

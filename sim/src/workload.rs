@@ -14,8 +14,8 @@ mod metadata;
 mod operation;
 mod reenter;
 mod renew;
+mod request_generation;
 mod request_timing;
-mod requests;
 mod transfer;
 mod watch;
 

@@ -4,17 +4,17 @@
 mod client_actions;
 mod delayed_requests;
 mod disk_damage;
+mod end_of_run_checks;
 mod event_queue;
 mod failure_patterns;
 mod frame_corruption;
 mod handshake;
-mod liveness;
 mod membership_changes;
 mod nemesis;
-mod rights;
-mod round_checks;
+mod rights_changes;
 mod server_outputs;
-mod snapshots;
+mod server_round_checks;
+mod snapshot_outputs;
 mod waiter_liveness;
 mod zone_closures;
 

@@ -9,13 +9,13 @@ use std::time::Duration;
 use tenure_client::{Key, Order, Selector, Tags};
 use tenure_core::base::limits::TTL_MS_MAX;
 
-pub(crate) use claim::{ADVANCED, ClaimArgs, GrantProofArgs, ModeArgs};
 #[cfg(test)]
 pub(crate) use error_hints::all_hint_texts;
 pub(crate) use error_hints::{add_hint, warn_of_verb_as_name};
 pub(crate) use list_parsers::{
     group_parser, pairs_parser, parse_short_name, selector_parser, sort_order_parser, tags_parser,
 };
+pub(crate) use lock_request::{ADVANCED, ClaimArgs, GrantProofArgs, ModeArgs};
 pub(crate) use parsers::{
     parse_duration, parse_endpoint, parse_http_address, parse_lock_name, parse_lock_prefix,
     parse_lock_with_mode, parse_number, parse_session_id, parse_token, parse_ttl, path_parser,
@@ -23,10 +23,10 @@ pub(crate) use parsers::{
 pub(crate) use serve::ServeArgs;
 pub(crate) use work::WorkArgs;
 
-mod claim;
 mod error_hints;
 pub(crate) mod holder_name;
 mod list_parsers;
+mod lock_request;
 mod parsers;
 mod serve;
 mod webhook;

@@ -4,7 +4,7 @@
 /// and the program continues, where the macro of the same name in `std` would panic.
 macro_rules! eprintln {
     ($($text:tt)*) => {
-        $crate::output::log::print_notice(format_args!($($text)*))
+        $crate::output::server_log::print_notice(format_args!($($text)*))
     };
 }
 
@@ -120,7 +120,7 @@ fn endpoints_from_args(mut words: &ArgMatches) -> Option<Vec<String>> {
 
 fn log_exit_and_return_code(exit: &Exit) -> ExitCode {
     if !exit.message.is_empty() {
-        output::log::log_exit(exit);
+        output::server_log::log_exit(exit);
     }
     ExitCode::from(exit.code as u8)
 }

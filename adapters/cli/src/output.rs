@@ -3,8 +3,8 @@
 pub(crate) mod escape;
 pub(crate) mod exit;
 pub(crate) mod lock_view;
-pub(crate) mod log;
 pub(crate) mod print;
 pub(crate) mod response_reader;
+pub(crate) mod server_log;
 pub(crate) mod suggested_commands;
 pub(crate) mod table;

@@ -1,7 +1,7 @@
 //! The connections of callers, and their open requests.
 
 use crate::metrics::RequestMetrics;
-use crate::node_sender::Replies;
+use crate::node_input_queues::Replies;
 use prometheus::Histogram;
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{Tag, ZoneId};

@@ -3,7 +3,7 @@
 use crate::client_connections::Connections;
 use crate::disk_thread::{DiskThread, JobThread};
 use crate::metrics::{Metrics, NodeMetrics};
-use crate::node_sender::{AgeCounts, CallerEvent, Inbox, PeerEvent};
+use crate::node_input_queues::{AgeCounts, CallerEvent, Inbox, PeerEvent};
 use crate::peer_transport::Peers;
 use crate::published_config::Publisher;
 use crate::request_backlog::Backlog;
@@ -27,11 +27,11 @@ use tenure_rt::clock::{self, Alarm};
 use tenure_rt::sync::{oneshot, watch};
 use tenure_rt::{blocking_calls, select, yield_now};
 
-use api_key_expiry::KeyExpiryWarnings;
+use api_key_expiry_warnings::KeyExpiryWarnings;
 use audit::AuditLog;
 use wal::SuperblockChange;
 
-mod api_key_expiry;
+mod api_key_expiry_warnings;
 mod audit;
 mod event_reporting;
 mod round_inputs;

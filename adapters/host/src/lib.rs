@@ -17,27 +17,27 @@
 
 mod arrival_clock;
 mod client_connections;
-mod credential_audit;
 mod disk_thread;
 pub mod host;
 mod log_rate_limit;
 pub mod metrics;
-pub mod node_sender;
+pub mod node_input_queues;
 pub mod peer_transport;
 pub mod published_config;
+mod refused_credential_audit;
 mod request_backlog;
 mod snapshot_thread;
 pub mod storage_traits;
 mod wal_syncer;
 
 pub use arrival_clock::ArrivalClock;
-pub use credential_audit::log_refused_credential;
 pub use host::{Host, HostError, HostOptions, NodeInterface, Status};
 pub use log_rate_limit::LogRateLimiter;
 pub use metrics::Metrics;
-pub use node_sender::{AgeCounts, Conn, LogInstant, NodeSender, QueueFull, Replies, Stopped};
+pub use node_input_queues::{AgeCounts, Conn, LogInstant, NodeSender, QueueFull, Replies, Stopped};
 pub use peer_transport::Peers;
 pub use published_config::{PublishedConfig, Publisher, config_channel};
+pub use refused_credential_audit::log_refused_credential;
 pub use storage_traits::{Appended, DiskJob, Log, SealedGroup, SnapshotOutcome, SnapshotStore};
 pub use wal_syncer::SyncMode;
 

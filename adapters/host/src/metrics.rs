@@ -24,15 +24,15 @@ use tenure_core::protocol::answer::Answer;
 use tenure_core::wire::codes::{self, Code};
 
 mod contention;
-mod lock_queue_sampler;
 mod longest_round;
+mod queue_depth_sampler;
 mod refused_connections;
 mod syncs;
 mod work_queues;
 mod zones;
 
-use lock_queue_sampler::SampledMetrics;
 use longest_round::LongestRound;
+use queue_depth_sampler::SampledMetrics;
 pub use refused_connections::{ConnectionRefusal, RefusedConnections};
 pub(crate) use syncs::SyncMetrics;
 use zones::PerZoneMetrics;

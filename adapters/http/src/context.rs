@@ -17,7 +17,7 @@ use crate::state::any_of_rotation::RoundRobin;
 use crate::state::event_cache::EventPageCache;
 use crate::state::node_gateway::{Call, Gateway, NoAnswer};
 use crate::state::node_watchdog::LivenessProbe;
-use crate::state::status_cache::StatusCache;
+use crate::state::server_status_cache::StatusCache;
 use crate::state::token_derived_keys::SharedKeyring;
 use crate::transport::disconnect::CountGuard;
 use bytes::Bytes;

@@ -19,4 +19,4 @@ pub(crate) mod sessions;
 pub(crate) mod tickets;
 pub(crate) mod users;
 pub(crate) mod work_queues;
-pub(crate) mod zones;
+pub(crate) mod zone_settings;

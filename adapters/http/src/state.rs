@@ -4,5 +4,5 @@ pub(crate) mod any_of_rotation;
 pub(crate) mod event_cache;
 pub(crate) mod node_gateway;
 pub(crate) mod node_watchdog;
-pub(crate) mod status_cache;
+pub(crate) mod server_status_cache;
 pub(crate) mod token_derived_keys;

@@ -4,8 +4,8 @@
 //! ([`Authorities`]). A client needs only the ID of the authority, 32 digits ([`AuthorityId`]), to
 //! recognize a server at any address.
 
-mod authority;
 mod client_authorities;
+mod cluster_authority;
 mod cluster_cert_verifier;
 mod external_host_connector;
 #[cfg(not(madsim))]
@@ -17,14 +17,14 @@ mod pinned_clients;
 mod stream;
 mod x509;
 
-pub use authority::{Authorities, AuthorityId, IssueError};
+pub use cluster_authority::{Authorities, AuthorityId, IssueError};
 pub use external_host_connector::ExternalTlsError;
 pub use operator_certs::{CertError, OperatorCerts};
 pub use peer_identity::{AuthenticatedUser, PeerIdentity};
 pub use pinned_clients::PinnedCertificate;
 pub(crate) use stream::TlsStream;
 
-use authority::RenewingCertificate;
+use cluster_authority::RenewingCertificate;
 use cluster_cert_verifier::{CertificateRole, ClientVerifier, ServerVerifier, TrustedAuthorities};
 use peer_identity::CertificateChecker;
 use rustls::client::{ResolvesClientCert, Resumption, WantsClientCert};

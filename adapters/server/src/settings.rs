@@ -30,12 +30,12 @@ use tenure_core::base::value_parsers::{
 use tenure_core::config::{Config, Member};
 
 mod bootstrap_mode;
-mod host_names;
+mod certificate_host_names;
 mod toml_hint;
 mod webhook;
 
 pub use bootstrap_mode::{ClusterSource, Join, JoinCredential, TokenKeyLocation};
-pub use host_names::parse_host_name;
+pub use certificate_host_names::parse_host_name;
 pub use webhook::Webhook;
 
 /// The default HTTP port of a development server. The port for native clients is one higher, and

@@ -36,7 +36,7 @@ mod result_types;
 mod service;
 
 #[cfg(feature = "http")]
-mod http;
+mod http_client;
 #[cfg(feature = "native")]
 mod native;
 
@@ -47,7 +47,7 @@ pub use result_types::{Held, Holder, Lock, Verdict, Waiter};
 pub use service::LockService;
 
 #[cfg(feature = "http")]
-pub use http::Http;
+pub use http_client::Http;
 #[cfg(feature = "native")]
 pub use native::Native;
 

@@ -26,13 +26,13 @@ use tenure_rt::{clock, lock, select, spawn};
 mod handshake_refusals;
 mod outage_warning;
 mod peer_addresses;
-mod peer_incarnations;
+mod peer_incarnation_store;
 
 use handshake_refusals::HelloRefusalLog;
 use outage_warning::Outage;
 pub use peer_addresses::PeerAddresses;
-use peer_incarnations::PeersFile;
-pub use peer_incarnations::StorePeers;
+use peer_incarnation_store::PeersFile;
+pub use peer_incarnation_store::StorePeers;
 
 /// Limits for data that the network has not accepted. More data is dropped, as a network would do.
 const LIMITS: OutputLimits = OutputLimits {

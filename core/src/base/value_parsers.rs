@@ -5,15 +5,15 @@
 
 mod address;
 mod duration;
+mod file_path;
 mod invisible_chars;
 mod invitation;
-mod path;
 
 pub use address::{Address, AddressError};
 pub use duration::{DurationError, ParsedDuration};
+pub use file_path::{PathError, check_no_shell_syntax};
 pub use invisible_chars::{chars_with_invisibility, has_invisible_char};
 pub use invitation::Invitation;
-pub use path::{PathError, check_no_shell_syntax};
 
 use alloc::borrow::Cow;
 use alloc::format;

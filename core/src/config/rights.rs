@@ -7,7 +7,7 @@
 use super::ChangeConflict;
 use crate::base::ids::ZoneId;
 use crate::base::limits::{API_KEYS_MAX, LOCK_PATTERN_BYTES_MAX, PRINCIPAL_BYTES_MAX, RULES_MAX};
-use crate::base::raw_key_pairs::{QUEUE_NAME, RawPair};
+use crate::base::lock_name_pairs::{QUEUE_NAME, RawPair};
 use crate::base::time::ClusterTime;
 use crate::base::value_parsers::normalize_keyword;
 use alloc::string::String;

@@ -1,12 +1,12 @@
 //! The effect of each command once it is known to be new, and its dry run.
 
-use super::delivery::dedup::RequestSource;
+use super::delivery::request_dedup::RequestSource;
 use super::lock::claim_plan::{ClaimPlan, ClaimPlanInput};
 use super::lock::grant::{ClaimedLock, GrantTerms};
-use super::store::queue_order::QueueKey;
 use super::store::records::{
     Grant, GrantOptions, Lock, RequestOutcome, Session, Ticket, TicketAction,
 };
+use super::store::wait_queue_order::QueueKey;
 use super::view::lock_events::LockEventKind;
 use super::work_queue::{FailureReport, PushFields};
 use super::{LogPosition, Machine};

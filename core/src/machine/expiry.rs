@@ -12,9 +12,9 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 pub(super) mod before_command;
-pub(super) mod budget;
 pub(super) mod budget_sharing;
 pub(super) mod deferred_work;
+pub(super) mod entry_work_budget;
 
 /// A record whose time has ended. If several end at the same time, they are handled in this order.
 #[derive(Clone, Copy, Debug)]

@@ -7,18 +7,18 @@
 
 use super::lock::grant::ClaimedLock;
 use super::store::ReopenScope;
-use super::store::queue_order::QueueKey;
 use super::store::records::{Lock, Ticket};
+use super::store::wait_queue_order::QueueKey;
 use super::{Machine, len_to_u64};
 use crate::base::hash::hash64;
 use crate::base::ids::ZoneId;
 use crate::base::limits::PERMITS_MAX;
-use crate::base::raw_key_pairs::RawPair;
+use crate::base::lock_name_pairs::RawPair;
 use crate::collections::record_table::Ref;
 use crate::protocol::answer::{Answer, Event, LimitFull, Refusal, Table as QuotaTable};
 use crate::protocol::command::Mode;
 use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, reserved_pair_text};
-use crate::protocol::limit_group::Group;
+use crate::protocol::limit_group_pattern::Group;
 use crate::protocol::lock_set::Part;
 use alloc::boxed::Box;
 use alloc::string::ToString;

@@ -50,13 +50,11 @@ macro_rules! tables {
 }
 
 mod grants;
-pub(super) mod holder_counts;
+pub(super) mod holders_by_mode;
 mod items;
 mod limits;
 mod locks;
 mod metadata;
-pub(super) mod queue_order;
-pub(super) mod queue_tree;
 pub(crate) mod record_indexing;
 pub(super) mod record_visit_counts;
 pub(super) mod records;
@@ -64,6 +62,8 @@ mod request_outcomes;
 mod sessions;
 mod tickets;
 mod users;
+pub(super) mod wait_queue_order;
+pub(super) mod wait_queue_tree;
 mod wait_queues;
 mod zone_quota_usage;
 

@@ -2,8 +2,8 @@
 
 use super::lock::grant::millis_rounded_down;
 use super::lock::metadata::MetadataView;
-use super::store::queue_tree;
 use super::store::records::{Grant, Hold, Lock, LockMetadata, QueueEntry, Ticket};
+use super::store::wait_queue_tree;
 use super::{HolderSearches, Machine, len_to_u64};
 use crate::base::ids::{Fence, SessionId, TicketId, ZoneId};
 use crate::base::limits::{HOLDERS_SHOWN_MAX, WAITERS_SHOWN_MAX};
@@ -20,9 +20,9 @@ use core::ops::Bound;
 pub(super) mod contended;
 pub(super) mod grant_validity;
 pub(super) mod hold_times;
-pub(super) mod live_holders;
+pub(super) mod live_holder_search;
 pub(super) mod lock_events;
-pub(super) mod old_token_count;
+pub(super) mod old_token_key_usage;
 pub(super) mod queue_position;
 pub(super) mod read_budget;
 pub(super) mod sessions;
@@ -230,7 +230,7 @@ impl Machine {
 
     pub(super) fn wait_queue_len(&self, lock: &Lock) -> u32 {
         let root = self.queues.for_lock(lock).and_then(|queue| queue.entries);
-        queue_tree::subtree_len(self.queues.entries(), root)
+        wait_queue_tree::subtree_len(self.queues.entries(), root)
     }
 
     /// The locks of a zone that are held or waited for, or have data or a gate, in the order of keys.

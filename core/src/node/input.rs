@@ -26,12 +26,12 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::net::IpAddr;
-pub use request_ordering::RequestTiming;
-pub use signed_requests::{Convert, Proof, Verify, claim_signing_text, write_signing_text};
+pub use grant_proof_requests::{Convert, Proof, Verify, claim_signing_text, write_signing_text};
+pub use request_timing::RequestTiming;
 
-mod request_ordering;
+mod grant_proof_requests;
+mod request_timing;
 mod scheduling_cost;
-mod signed_requests;
 
 /// Something that happened outside of the node.
 ///

@@ -7,7 +7,7 @@ use super::output::Failure;
 use crate::base::ids::{Boot, Slot, Tag, ZoneId};
 use crate::base::limits::{FORWARD_RETRY, REQUEST_TIMEOUT};
 use crate::base::time::{ClusterTime, HostTime};
-use crate::collections::counted_map::CountedMap;
+use crate::collections::visit_counting_map::CountedMap;
 use crate::config::Identity;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;

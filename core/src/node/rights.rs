@@ -5,7 +5,7 @@
 //! that moment.
 //!
 //! Rights are checked before the log, so that a refusal costs no round. A request that a change of
-//! rights overtakes is checked again (`machine/access/rights.rs`). A user gets the same answer for
+//! rights overtakes is checked again (`machine/access/lost_rights.rs`). A user gets the same answer for
 //! hidden locks as for those that do not exist.
 
 use super::Node;
@@ -29,15 +29,15 @@ use bytes::Bytes;
 
 pub use audit_log::{AuditReason, AuditRecord};
 pub use forbidden::{DeniedTarget, Forbidden};
+pub(super) use large_session_rights::CheckedSessions;
 pub(super) use rate_limit::RateLimit;
 pub use rate_limit::UserTooFast;
-pub(super) use session_checks::CheckedSessions;
 
 mod audit_log;
 mod forbidden;
 mod guessed_ids;
+mod large_session_rights;
 mod rate_limit;
-mod session_checks;
 mod visibility;
 mod waiter_recheck;
 

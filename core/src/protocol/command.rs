@@ -1,7 +1,7 @@
 //! Commands: changes of the replicated state, as the log carries them.
 
 use super::key::{Key, has_reserved_pairs};
-use super::limit_group::Group;
+use super::limit_group_pattern::Group;
 use super::lock_set::LockSet;
 use super::schema::schema;
 use super::tags::Tags;
@@ -115,7 +115,7 @@ pub struct CommandId {
     pub seq: u64,
 }
 
-/// The mode in which a lock is held. `machine/store/holder_counts.rs` has a table of the six modes that may be
+/// The mode in which a lock is held. `machine/store/holders_by_mode.rs` has a table of the six modes that may be
 /// held together. Permits are only compatible with permits. The log stores the variants by their
 /// order.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd, Serialize, Deserialize)]

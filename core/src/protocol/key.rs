@@ -20,7 +20,7 @@ use crate::base::ids::ZoneId;
 use crate::base::limits::{
     KEY_BYTES_MAX, KEY_PAIRS_MAX, NAME_BYTES_MAX, TAGS_BYTES_MAX, VALUE_BYTES_MAX,
 };
-use crate::base::raw_key_pairs::STRING;
+use crate::base::lock_name_pairs::STRING;
 use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -28,7 +28,7 @@ use bytes::{Bytes, BytesMut};
 use core::fmt;
 use sha2::{Digest, Sha256};
 
-pub use crate::base::raw_key_pairs::QUEUE_NAME;
+pub use crate::base::lock_name_pairs::QUEUE_NAME;
 pub use access_pattern::{format_pattern, lint_pattern, parse_pattern};
 pub(crate) use canonical::{PATH_START, type_tag};
 pub use name_warnings::NameLint;

@@ -21,10 +21,10 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use field::{FieldReader, LogField};
 
-mod claim;
 mod encoder;
 mod field;
 mod level_notice;
+mod lock_claim;
 
 pub use encoder::{Encoder, encode};
 pub(crate) use level_notice::decode_raw_leader_start;
@@ -116,7 +116,7 @@ macro_rules! formats {
                     values!(put to $fields);
                     $number
                 })?)+)+
-                Operation::Acquire(acquire) => claim::write_claim(acquire, to),
+                Operation::Acquire(acquire) => lock_claim::write_claim(acquire, to),
             }
         }
 
@@ -126,7 +126,7 @@ macro_rules! formats {
                     values!(take from $fields);
                     Operation::$operation $shape
                 })?)+)+
-                _ => Operation::Acquire(claim::read_claim(number, from)?),
+                _ => Operation::Acquire(lock_claim::read_claim(number, from)?),
             })
         }
     };
@@ -263,7 +263,7 @@ impl CommandHeader<'_> {
 
     /// How many locks the command claims, if it is a claim. The body is not checked.
     pub(crate) fn claimed_key_count(&self) -> Option<u64> {
-        claim::read_lock_count(self.number, self.body)
+        lock_claim::read_lock_count(self.number, self.body)
     }
 
     /// The grant that the command releases, if it is a release. The body is not checked.

@@ -26,7 +26,7 @@
 use crate::base::limits::{
     ORDER_NAMES_MAX, SELECTOR_BYTES_MAX, SELECTOR_DEPTH_MAX, SELECTOR_TERMS_MAX,
 };
-use crate::base::raw_key_pairs::RawPair;
+use crate::base::lock_name_pairs::RawPair;
 use crate::protocol::key::{KeyError, is_standalone_name};
 use alloc::boxed::Box;
 use alloc::format;

@@ -2,7 +2,7 @@
 
 use super::key::{Key, KeyError, Value};
 use crate::base::limits::TAGS_BYTES_MAX;
-use crate::base::raw_key_pairs::RawPair;
+use crate::base::lock_name_pairs::RawPair;
 use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;

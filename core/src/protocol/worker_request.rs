@@ -1,6 +1,6 @@
 //! What a worker asks for, and its form as the key of a lock.
 
-use crate::base::raw_key_pairs::RawPair;
+use crate::base::lock_name_pairs::RawPair;
 use crate::protocol::command::Mode;
 use crate::protocol::key::{
     Key, KeyError, KeyKind, QUEUE_NAME, SELECTOR_NAME, TAKE_NAME, TOLERATES_NAME, Value,

@@ -3,7 +3,7 @@
 
 use crate::base::hash::hash64_seeded;
 use crate::base::limits::{ORDER_NAMES_MAX, SELECTOR_BYTES_MAX};
-use crate::base::raw_key_pairs::RawPair;
+use crate::base::lock_name_pairs::RawPair;
 use crate::protocol::key::{Key, KeyTextReader, escape_name};
 use crate::protocol::selector::{SelectorError, parse};
 use alloc::boxed::Box;

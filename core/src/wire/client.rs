@@ -21,25 +21,25 @@ pub mod opcodes;
 mod fields;
 
 mod answers;
-mod authentication;
-mod claim;
 mod client_connection;
+mod client_login;
 mod limits_and_queues;
+mod lock_claim;
 mod lock_events;
+mod lock_metadata;
 mod lock_views;
-mod metadata;
-mod proved_sessions;
-mod registers;
 mod requests;
 mod server_connection;
+mod session_access;
 mod session_contents;
+mod stream_registers;
 
 pub use client_connection::{
     AnswerError, ClientConnection, Explained, ReadPoint, Rejection, Response, ServerMessage,
     ServerRow,
 };
-pub use registers::RegisterError;
 pub use server_connection::{IncomingRequest, ServerConnection};
+pub use stream_registers::RegisterError;
 
 /// The version of this protocol.
 pub const VERSION: u16 = 1;

@@ -1,7 +1,7 @@
 //! A client that changes the capacity or the metadata of locks.
 
 use super::operation::OpKind;
-use super::requests::{CAPACITY, is_semaphore};
+use super::request_generation::{CAPACITY, is_semaphore};
 use super::{Client, ClientContext};
 use bytes::Bytes;
 use tenure_core::node::input::ClientRequest;

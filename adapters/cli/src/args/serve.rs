@@ -2,7 +2,7 @@
 
 use super::parsers::{parse_duration, parse_http_address};
 use super::webhook::NotifyArgs;
-use crate::output::log::LogFormat;
+use crate::output::server_log::LogFormat;
 use clap::{ArgGroup, Args};
 use std::path::PathBuf;
 use std::time::Duration;

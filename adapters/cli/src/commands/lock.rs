@@ -21,12 +21,10 @@
 use crate::args::{LockArgs, WorkArgs};
 use crate::output::exit::Exit;
 use clap::{Args as _, FromArgMatches as _};
-use foreground_process::Wrapper;
 use std::ffi::OsString;
+use wrapper_process::Wrapper;
 
-mod children;
 mod command_process;
-mod foreground_process;
 mod ipc_channel;
 mod ipc_messages;
 mod job_control;
@@ -35,8 +33,10 @@ mod min_hold_time;
 mod process_tree;
 mod queue_worker;
 mod signal_forwarding;
+mod spawn_and_reap;
 mod supervisor;
 mod supervisor_handle;
+mod wrapper_process;
 
 /// Parses `lock …` alone. To build the parser for all other commands takes a millisecond, each time
 /// that a script runs a command. Returns `None` for other commands, for `--help` and for invalid
@@ -78,7 +78,7 @@ pub(crate) fn run_if_helper_process(
                 &Vec::from_iter(args),
             ))
         }
-        foreground_process::INTERRUPT_ARG => Some(Ok(foreground_process::raise_sigint())),
+        wrapper_process::INTERRUPT_ARG => Some(Ok(wrapper_process::raise_sigint())),
         _ => None,
     }
 }

@@ -4,8 +4,8 @@ use crate::args::{DEFAULT_ENDPOINTS, ServeArgs};
 use crate::commands::serve::dev_cluster::DevCluster;
 use crate::connect::saved_login::SavedLogin;
 use crate::output::exit::{Code, Exit};
-use crate::output::log;
 use crate::output::print::join_with;
+use crate::output::server_log;
 use rustix::time::{ClockId, clock_gettime};
 use std::io::Write as _;
 use std::ops::ControlFlow;
@@ -29,7 +29,7 @@ use tenure_server::{
 pub(crate) mod dev_cluster;
 
 pub(crate) fn run(serve: &ServeArgs) -> Result<(), Exit> {
-    log::init(serve.log_format, if serve.dev { "warn" } else { "info" })?;
+    server_log::init(serve.log_format, if serve.dev { "warn" } else { "info" })?;
     // A process that was started as /proc/self/exe is named `exe`.
     if serve.attached && std::fs::write("/proc/self/comm", "tenure").is_err() {
         tracing::debug!("this process can't change its name");
@@ -224,7 +224,7 @@ async fn run_server_once(
     (parent, reporter): (Option<&ParentProcess>, &Reporter),
     bind_timeout: Duration,
 ) -> Result<ControlFlow<()>, Exit> {
-    log::set_server_id(settings.member.node);
+    server_log::set_server_id(settings.member.node);
     let mut stop = StopSignals::listen()?;
     let mut stop_request = std::pin::pin!(async {
         select! { biased;
@@ -237,7 +237,7 @@ async fn run_server_once(
         started = start_server(settings, reporter, bind_timeout) => started.map_err(|error| start_error_to_exit(serve, error))?,
         () = &mut stop_request => return Ok(ControlFlow::Break(())),
     };
-    log::set_server_id(server.id()); // a server that has just joined knows its number now
+    server_log::set_server_id(server.id()); // a server that has just joined knows its number now
     match banner {
         Some(banner) if serve.dev || server.has_tls() => print_unbuffered(&banner),
         Some(_) => print_unbuffered(&no_tls_warning()),

@@ -3,7 +3,7 @@
 
 use super::{Host, NodeInterface, SHUTDOWN_TIMEOUT};
 use crate::metrics::to_gauge_value;
-use crate::node_sender::{CallerEvent, PeerEvent};
+use crate::node_input_queues::{CallerEvent, PeerEvent};
 use crate::peer_transport::Peers;
 use crate::storage_traits::Log;
 use tenure_core::base::ids::Tag;

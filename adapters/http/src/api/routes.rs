@@ -28,7 +28,7 @@ use crate::handlers::users::{self, MeBody, NewKeyBody, UsersBody};
 use crate::handlers::work_queues::{
     self, ChangedItemBody, ChangedItemsBody, FailedAttemptBody, ItemsBody, PushedBody, QueuesBody,
 };
-use crate::handlers::{backup, event_stream, locks, zones};
+use crate::handlers::{backup, event_stream, locks, zone_settings};
 use crate::request::field_reader::ITEM_BODY_BYTES_MAX;
 use crate::response::receipt::KeySet;
 use schemars::{Schema, SchemaGenerator, json_schema};
@@ -279,7 +279,7 @@ operations! {
         headers: CHANGES, in_example: &["members_min", "by"];
     GET "/v1/config/history" listChanges, config::show_change_history => Json(schema_for::<HistoryBody>),
         "List changes of the configuration", "The last 64 changes with their authors, the newest first.";
-    PUT "/v1/zones/{zone}" putZone, zones::put => Json(schema_for::<MarkBody>),
+    PUT "/v1/zones/{zone}" putZone, zone_settings::put => Json(schema_for::<MarkBody>),
         "Create or change a zone",
         "Quotas that are not given stay. `state` and `rate`, each in a request of its own, need an existing zone.",
         headers: CHANGES, in_example: &["locks", "by"];

@@ -2,6 +2,6 @@
 //! connection.
 
 pub(crate) mod any_of;
-pub(crate) mod claim_params;
 pub(crate) mod connection_lock;
+pub(crate) mod lock_claim_params;
 pub(crate) mod wait;

@@ -1,7 +1,7 @@
 //! Locks: take, renew, convert, release, show and list them.
 
 use crate::context::{Context, reply_to_problem, respond};
-use crate::handlers::acquire::claim_params::build_lock_set;
+use crate::handlers::acquire::lock_claim_params::build_lock_set;
 use crate::handlers::acquire::{any_of, connection_lock};
 use crate::handlers::limits;
 use crate::handlers::lock_bodies::{self, ConvertedBody, LocksBody, ReleasedBody, RenewedBody};

@@ -12,7 +12,7 @@ use crate::state::any_of_rotation::RoundRobin;
 use crate::state::event_cache::EventPageCache;
 use crate::state::node_gateway::Gateway;
 use crate::state::node_watchdog::LivenessProbe;
-use crate::state::status_cache::StatusCache;
+use crate::state::server_status_cache::StatusCache;
 use crate::state::token_derived_keys::{Keyring, SharedKeyring};
 use crate::transport::body::{Body, Response};
 use crate::transport::connection_info::Source;

@@ -3,7 +3,7 @@
 //! The dates of these certificates are ignored. A server whose clock starts at 1970 must still be
 //! let in, and the keys exist only in the memory of a process.
 
-use super::authority::{Authorities, AuthorityId};
+use super::cluster_authority::{Authorities, AuthorityId};
 use super::signature_algorithms;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::verify_tls13_signature;

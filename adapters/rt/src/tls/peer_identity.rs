@@ -1,6 +1,6 @@
 //! The identity of the other end of a connection.
 
-use super::authority::Authorities;
+use super::cluster_authority::Authorities;
 use super::cluster_cert_verifier::{CertificateRole, TrustedAuthorities, certified_role};
 use super::operator_certs::OperatorCerts;
 use super::pinned_clients::pinned_certificate_hash;

@@ -4,7 +4,7 @@
 //! the client has its private key, and the stored hash gives the user and the expiry. So everything
 //! that replaces, announces or removes an API key also applies to it.
 
-use super::authority::{IssueError, new_leaf_params, subject_alt_names};
+use super::cluster_authority::{IssueError, new_leaf_params, subject_alt_names};
 use crate::clock;
 use rustls::pki_types::CertificateDer;
 use sha2::{Digest as _, Sha512_256};

@@ -9,7 +9,7 @@
 //! or after a fixed time. A client that resumes the session finds the grant in its list. A request
 //! that asks for the grant again removes the end.
 
-use super::dedup::RequestSource;
+use super::request_dedup::RequestSource;
 use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
 use crate::base::limits::{ANSWERED_MAX, POSITION_RETENTION};

@@ -10,8 +10,8 @@ use crate::machine::lock::claim_plan::{ClaimPlan, ClaimPlanInput, existing_locks
 use crate::machine::lock::convert::ConversionStep;
 use crate::machine::lock::grant::ClaimedLock;
 use crate::machine::lock::wait_queue::position_from_counts_ahead;
-use crate::machine::store::queue_order::QueueKey;
 use crate::machine::store::records::{Grant, Lock, Session};
+use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::work_queue::ChannelSearch;
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Blocker, Refusal};

@@ -16,14 +16,14 @@ use super::dry_run::DryRun;
 use crate::base::ids::ZoneId;
 use crate::collections::record_table::Ref;
 use crate::config::Access;
-use crate::machine::delivery::dedup::RequestSource;
+use crate::machine::delivery::request_dedup::RequestSource;
 use crate::machine::limit::Limit;
 use crate::machine::lock::grant::ClaimedLock;
 use crate::machine::store::RoundRobinTurn;
-use crate::machine::store::queue_order::QueueKey;
 use crate::machine::store::records::{
     Lock, QueueEntry, RequestOutcome, Ticket, TicketAction, WaitQueue,
 };
+use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::work_queue::{ChannelSearch, SearchUnfinished};
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Event, Refusal, Table as QuotaTable};

@@ -8,7 +8,7 @@
 //!
 //! [`OVERDUE_BATCH_MAX`]: crate::base::limits::OVERDUE_BATCH_MAX
 
-use super::budget::WorkBudget;
+use super::entry_work_budget::WorkBudget;
 use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
 use crate::base::limits::{

@@ -5,7 +5,7 @@
 
 use super::{Limit, LimitView};
 use crate::base::ids::{Fence, ZoneId};
-use crate::base::raw_key_pairs::RawPair;
+use crate::base::lock_name_pairs::RawPair;
 use crate::collections::record_table::Ref;
 use crate::machine::store::records::Lock;
 use crate::machine::{Machine, ReadBudget};

@@ -8,7 +8,7 @@ use crate::machine::Machine;
 use crate::machine::store::records::Lock;
 use crate::protocol::answer::{Blocker, Refusal};
 use crate::protocol::key::Key;
-use crate::protocol::limit_group::Group;
+use crate::protocol::limit_group_pattern::Group;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::ops::Bound;

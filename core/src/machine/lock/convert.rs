@@ -15,13 +15,13 @@ use super::grant::{ClaimedLock, GrantTerms};
 use crate::base::ids::ZoneId;
 use crate::collections::record_table::Ref;
 use crate::config::Access;
-use crate::machine::delivery::dedup::RequestSource;
-use crate::machine::store::holder_counts::{PackedMode, are_compatible, mode_covers};
-use crate::machine::store::queue_order::QueueKey;
+use crate::machine::delivery::request_dedup::RequestSource;
+use crate::machine::store::holders_by_mode::{PackedMode, are_compatible, mode_covers};
 use crate::machine::store::records::{
     Grant, GrantOptions, KeyedRequest, QueueEntry, RequestOutcome, Session, Ticket, TicketAction,
     WaitQueue,
 };
+use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::view::lock_events::LockEventKind;
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Blocker, Event, Refusal};

@@ -27,10 +27,10 @@ use crate::base::feature_level::Level;
 use crate::base::limits::{CHOICES_PASSED_MAX, CYCLE_SHOWN_MAX};
 use crate::collections::record_table::Ref;
 use crate::machine::Machine;
-use crate::machine::store::holder_counts::are_compatible;
-use crate::machine::store::queue_order::QueueKey;
-use crate::machine::store::queue_tree;
+use crate::machine::store::holders_by_mode::are_compatible;
 use crate::machine::store::records::{Grant, QueueEntry, Session, Ticket};
+use crate::machine::store::wait_queue_order::QueueKey;
+use crate::machine::store::wait_queue_tree;
 use crate::protocol::answer::{Blocker, Refusal};
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -372,6 +372,6 @@ impl Machine {
     ) -> Option<Ref<QueueEntry>> {
         let queue = self.queues.at(self.locks.at(claimed.lock).queue?);
         let is_before = |entry: &QueueEntry| self.tickets.at(entry.ticket).queue_key() < queue_key;
-        queue_tree::last_matching(self.queues.entries(), queue.entries, is_before)
+        wait_queue_tree::last_matching(self.queues.entries(), queue.entries, is_before)
     }
 }

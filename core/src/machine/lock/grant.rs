@@ -7,12 +7,12 @@ use crate::base::time::ClusterTime;
 use crate::collections::circular_list::RingLinks;
 use crate::collections::record_table::Ref;
 use crate::machine::Machine;
-use crate::machine::store::holder_counts::PackedMode;
-use crate::machine::store::queue_order::QueueKey;
+use crate::machine::store::holders_by_mode::PackedMode;
 use crate::machine::store::records::{
     Expiry, Grant, GrantDelivery, GrantOptions, GrantState, Hold, KeyedRequest, Lease, Lock,
     Session, Ticket, TicketAction,
 };
+use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::view::lock_events::LockEventKind;
 use crate::protocol::answer::{self, Blocker, Event, Refusal};
 use crate::protocol::command::{CommandId, Lifetime, Mode};

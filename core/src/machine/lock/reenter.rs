@@ -12,7 +12,7 @@
 use crate::base::feature_level::Level;
 use crate::collections::record_table::Ref;
 use crate::machine::Machine;
-use crate::machine::store::holder_counts::{PackedMode, mode_covers};
+use crate::machine::store::holders_by_mode::{PackedMode, mode_covers};
 use crate::machine::store::records::{Grant, Hold, Lock, Session, Ticket};
 use crate::protocol::answer::{Blocker, Event, Refusal, Table as QuotaTable};
 use crate::protocol::command::Acquire;

@@ -1,5 +1,5 @@
 //! The wait queue of a lock. Claims are served in order of arrival, except for priorities
-//! (`store/queue_order.rs`), and a claim that does not fit blocks those behind it. Holders that convert
+//! (`store/wait_queue_order.rs`), and a claim that does not fit blocks those behind it. Holders that convert
 //! their grant go before all others, since those may wait for them.
 //!
 //! A claim for several locks has an entry in each of their queues, and is served when it is first
@@ -12,12 +12,12 @@ use crate::collections::circular_list::RingLinks;
 use crate::collections::record_table::Ref;
 use crate::config::Access;
 use crate::machine::Machine;
-use crate::machine::delivery::dedup::RequestSource;
-use crate::machine::store::queue_order::QueueKey;
+use crate::machine::delivery::request_dedup::RequestSource;
 use crate::machine::store::records::{
     DeferredTask, Grant, Lock, QueueEntry, RequestOutcome, Requester, SessionEnding, Ticket,
     TicketAction, WaitQueue,
 };
+use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::view::lock_events::LockEventKind;
 use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::command::Lifetime;

@@ -4,8 +4,8 @@
 //! pattern when an answer is written, and an expression when it is read.
 
 use super::limits_and_items::FULL_NAME_BYTES_MAX;
+use super::lock_records::{read_lock_key, read_mode, read_tags, write_mode};
 use super::primitives::{ReadResult, StateReader, StateWriter};
-use super::records::{read_lock_key, read_mode, read_tags, write_mode};
 use crate::base::ids::{Fence, ItemId, SessionId, TicketId, Version};
 use crate::base::limits::{
     BLOCKERS_SHOWN_MAX, CYCLE_SHOWN_MAX, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX,

@@ -3,15 +3,15 @@
 
 use super::answer_codec::read_text;
 use super::limits_and_items::FULL_NAME_BYTES_MAX;
+use super::lock_records::{SnapshotRecord, read_lock_key};
 use super::primitives::{ReadResult, StateReader, StateWriter};
-use super::records::{SnapshotRecord, read_lock_key};
 use super::validate::{Restorable, ValidationResult, check_zone_exists};
 use crate::base::ids::{TicketId, ZoneId};
 use crate::base::limits::{LIMIT_NAME_BYTES_MAX, WORKER_KINDS_MAX};
 use crate::collections::record_table::Ref;
 use crate::machine::limit::LimitReview;
-use crate::machine::store::queue_order::QueueKey;
 use crate::machine::store::records::DeferredTask;
+use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::store::{
     ChannelGroup, GroupReopening, KindBits, LockAvailability, ReopenScope, SearchMarks, WorkerKind,
     WorkerKindId, WorkerKinds, WorkerVerdicts,

@@ -16,7 +16,7 @@ use crate::base::ids::{ClusterId, Fence, SessionId, Slot};
 use crate::config::SharedConfig;
 use crate::entry::LeadershipStart;
 use crate::machine::execute::level_upgrade::UpgradeProgress;
-use crate::machine::expiry::budget::WorkBudget;
+use crate::machine::expiry::entry_work_budget::WorkBudget;
 use crate::machine::store::records::SessionEnding;
 use crate::machine::{LogPosition, Machine, SLOT_MAX, StateScope};
 use crate::protocol::answer::Refusal;

@@ -11,7 +11,7 @@ use crate::base::limits::{CONFIG_BYTES_MAX, KILLED_SESSIONS_MAX};
 use crate::base::time::ClusterTime;
 use crate::config::SharedConfig;
 use crate::entry::LeadershipStart;
-use crate::machine::access::claim_recheck::RecheckPass;
+use crate::machine::access::waiting_claim_recheck::RecheckPass;
 use crate::machine::delivery::applied_commands::AppliedCommands;
 use crate::machine::store::records::{DeferredTask, FailoverGrace, Zone};
 use crate::machine::{Machine, SLOT_MAX, len_to_u64};

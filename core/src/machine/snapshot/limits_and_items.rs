@@ -3,10 +3,10 @@
 
 use super::answer_codec::read_text;
 use super::channel_search_state::{read_item_search_state, write_item_search_state};
-use super::primitives::{ReadResult, StateReader, StateWriter};
-use super::records::{
+use super::lock_records::{
     SnapshotRecord, read_lock_key, read_lock_parts, read_priority, write_lock_parts,
 };
+use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::validate::{Restorable, ValidationResult, check_zone_exists, ensure};
 use crate::base::ids::{ItemId, ZoneId};
 use crate::base::limits::{
@@ -20,7 +20,7 @@ use crate::machine::work_queue::{Item, ItemFailure, ItemState};
 use crate::machine::{Machine, len_to_u64};
 use crate::protocol::command::check_limit_definition;
 use crate::protocol::key::{Key, check_limit_or_queue_name};
-use crate::protocol::limit_group::Group;
+use crate::protocol::limit_group_pattern::Group;
 use crate::protocol::lock_set::{LockSet, Part};
 use alloc::boxed::Box;
 use alloc::vec::Vec;

@@ -4,7 +4,7 @@ use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::validate::Restorable;
 use crate::collections::record_table::Ref;
 use crate::machine::limit::Limit;
-use crate::machine::store::holder_counts::HolderCounts;
+use crate::machine::store::holders_by_mode::HolderCounts;
 use crate::machine::store::records::{
     Grant, Hold, KeyedRequest, Lock, LockMetadata, QueueEntry, Session, Ticket, User, WaitQueue,
 };

@@ -1,7 +1,7 @@
 //! Sessions as bytes.
 
+use super::lock_records::SnapshotRecord;
 use super::primitives::{ReadResult, StateReader, StateWriter};
-use super::records::SnapshotRecord;
 use super::retry_outcomes::{read_session_answers, write_session_answers};
 use crate::base::ids::{Fence, RequestSeq, SessionId, ZoneId};
 use crate::base::limits::{IDENTIFIER_BYTES_MAX, SESSION_SERVERS_MAX, TAKEN_MAX};

@@ -1,7 +1,7 @@
 //! Users as bytes, and references to them. A cluster without users writes neither.
 
+use super::lock_records::SnapshotRecord;
 use super::primitives::{ReadResult, StateReader, StateWriter};
-use super::records::SnapshotRecord;
 use crate::base::ids::ZoneId;
 use crate::base::limits::PRINCIPAL_BYTES_MAX;
 use crate::collections::record_table::Ref;

@@ -1,11 +1,11 @@
 //! Checks the records that were read, before they are put into their tables.
 
-use super::records::SnapshotRecord;
+use super::lock_records::SnapshotRecord;
 use crate::base::ids::{Fence, Version, ZoneId};
 use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::TableRecord;
-use crate::machine::store::holder_counts::{HolderCounts, PackedMode};
+use crate::machine::store::holders_by_mode::{HolderCounts, PackedMode};
 use crate::machine::store::records::{
     Grant, Hold, KeyedRequest, Lock, LockMetadata, QueueEntry, Session, Ticket, User, WaitQueue,
 };

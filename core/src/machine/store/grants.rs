@@ -10,7 +10,7 @@ use crate::collections::hash_index::{HashIndex, NameHasher};
 use crate::collections::named_table::NamedTable;
 use crate::collections::record_table::{Ref, Table};
 use crate::machine::integrity::audit::{AuditResult, ensure};
-use crate::machine::store::holder_counts::PackedMode;
+use crate::machine::store::holders_by_mode::PackedMode;
 use crate::machine::store::records::{Expiry, Grant, Hold, Lock, Session};
 use alloc::vec::Vec;
 use core::iter::successors;

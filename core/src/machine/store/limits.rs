@@ -8,7 +8,7 @@
 use super::zone_quota_usage::ZoneCounts;
 use crate::base::ids::ZoneId;
 use crate::base::limits::CLAIM_LIMITS_MAX;
-use crate::base::raw_key_pairs::RawPair;
+use crate::base::lock_name_pairs::RawPair;
 use crate::collections::hash_index::{HashIndex, NameHasher};
 use crate::collections::named_table::NamedTable;
 use crate::collections::record_table::Ref;

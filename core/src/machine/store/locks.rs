@@ -6,7 +6,7 @@ use crate::collections::hash_index::NameHasher;
 use crate::collections::named_table::NamedTable;
 use crate::collections::record_table::{Ref, Table};
 use crate::machine::integrity::audit::{AuditResult, ensure};
-use crate::machine::store::holder_counts::{HolderCounts, PackedMode};
+use crate::machine::store::holders_by_mode::{HolderCounts, PackedMode};
 use crate::machine::store::records::Lock;
 use crate::protocol::command::Mode;
 use crate::protocol::key::Key;

@@ -5,8 +5,8 @@
 //! `QueueEntry`s. Each of these is also in the ring of its lock or in its wait queue. `store.rs` has
 //! the tables.
 
-use super::holder_counts::{ConversionCounts, HolderCounts, PackedMode};
-use super::queue_tree::TreeLinks;
+use super::holders_by_mode::{ConversionCounts, HolderCounts, PackedMode};
+use super::wait_queue_tree::TreeLinks;
 use crate::base::ids::{Fence, RequestId, RequestSeq, SessionId, TicketId, Version, ZoneId};
 use crate::base::limits::{GRACE, GRACE_INTERVAL};
 use crate::base::time::ClusterTime;

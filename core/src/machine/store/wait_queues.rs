@@ -7,10 +7,10 @@ use crate::collections::record_table::{Ref, Table};
 use crate::machine::integrity::audit::{AuditResult, Violation, ensure};
 use crate::machine::limit::counter_limit_hash;
 use crate::machine::lock::grant::ClaimedLock;
-use crate::machine::store::holder_counts::ConversionCounts;
-use crate::machine::store::queue_order::QueueKey;
-use crate::machine::store::queue_tree::{self, Side, TreeLinks};
+use crate::machine::store::holders_by_mode::ConversionCounts;
 use crate::machine::store::records::{Lock, QueueEntry, Ticket, WaitQueue};
+use crate::machine::store::wait_queue_order::QueueKey;
+use crate::machine::store::wait_queue_tree::{self, Side, TreeLinks};
 use crate::protocol::key::is_limit_counter;
 use core::iter::successors;
 use core::mem::replace;
@@ -40,7 +40,7 @@ impl WaitQueues {
         self.entries.at(at)
     }
 
-    /// The entries of all queues, for the functions of `queue_tree.rs`.
+    /// The entries of all queues, for the functions of `wait_queue_tree.rs`.
     pub(crate) const fn entries(&self) -> &Table<QueueEntry> {
         &self.entries
     }
@@ -52,32 +52,32 @@ impl WaitQueues {
 
     /// The first entry of a queue.
     pub(crate) fn first(&self, queue: &WaitQueue) -> Option<Ref<QueueEntry>> {
-        queue_tree::nth(&self.entries, queue.entries, 0)
+        wait_queue_tree::nth(&self.entries, queue.entries, 0)
     }
 
     /// The next entry to serve: the first that is not being offered the lock.
     pub(crate) fn next_to_serve(&self, queue: &WaitQueue) -> Option<Ref<QueueEntry>> {
-        queue_tree::nth(&self.entries, queue.entries, queue.offered)
+        wait_queue_tree::nth(&self.entries, queue.entries, queue.offered)
     }
 
     /// The last entry in the queue of a lock.
     pub(crate) fn last(&self, lock: &Lock) -> Option<Ref<QueueEntry>> {
-        queue_tree::last_matching(&self.entries, self.for_lock(lock)?.entries, |_| true)
+        wait_queue_tree::last_matching(&self.entries, self.for_lock(lock)?.entries, |_| true)
     }
 
     /// The entry just before this one in its queue.
     pub(crate) fn previous_entry(&self, at: Ref<QueueEntry>) -> Option<Ref<QueueEntry>> {
-        queue_tree::neighbour(&self.entries, at, Side::Before)
+        wait_queue_tree::neighbour(&self.entries, at, Side::Before)
     }
 
     /// The entry just behind this one in its queue.
     pub(crate) fn next_entry(&self, at: Ref<QueueEntry>) -> Option<Ref<QueueEntry>> {
-        queue_tree::neighbour(&self.entries, at, Side::After)
+        wait_queue_tree::neighbour(&self.entries, at, Side::After)
     }
 
     /// The number of entries before this one in its queue.
     pub(crate) fn rank(&self, at: Ref<QueueEntry>) -> u32 {
-        queue_tree::rank(&self.entries, at)
+        wait_queue_tree::rank(&self.entries, at)
     }
 
     /// The first claim after this turn that waits at a counter of the limit with this hash.
@@ -170,7 +170,7 @@ impl WaitQueues {
         }
         let (queue, queue_key) = (self.table.at_mut(queue), ticket.queue_key());
         let is_before = |entry: &QueueEntry| tickets.at(entry.ticket).queue_key() < queue_key;
-        let root = queue_tree::insert(&mut self.entries, queue.entries, at, is_before);
+        let root = wait_queue_tree::insert(&mut self.entries, queue.entries, at, is_before);
         queue.entries = Some(root);
         if ticket.offered {
             queue.offered += 1;
@@ -195,7 +195,7 @@ impl WaitQueues {
         let Some(root) = queue.entries else {
             panic!("an entry is in its queue");
         };
-        queue.entries = queue_tree::remove(&mut self.entries, root, at);
+        queue.entries = wait_queue_tree::remove(&mut self.entries, root, at);
         self.at_limits.remove(at);
         if offered {
             queue.offered -= 1;
@@ -256,7 +256,7 @@ impl WaitQueues {
     /// Checks the trees and the counts.
     pub(crate) fn audit(&self, tickets: &Tickets) -> AuditResult {
         for (_, queue) in self.table.iter() {
-            let is_sound = queue_tree::is_consistent(&self.entries, queue.entries);
+            let is_sound = wait_queue_tree::is_consistent(&self.entries, queue.entries);
             ensure(is_sound, "a wait queue counts its entries")?;
         }
         let turn_of = |at| {

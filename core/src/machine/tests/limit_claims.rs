@@ -4,7 +4,7 @@ use super::snapshots::WrittenSnapshot;
 use super::*;
 use crate::machine::limit::LimitView;
 use crate::protocol::answer::{LimitFull, Table};
-use crate::protocol::limit_group::Group;
+use crate::protocol::limit_group_pattern::Group;
 use alloc::format;
 use alloc::string::{String, ToString};
 

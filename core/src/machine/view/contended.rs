@@ -4,8 +4,8 @@ use crate::base::ids::ZoneId;
 use crate::base::limits::QUEUES_SCANNED_MAX;
 use crate::base::time::ClusterTime;
 use crate::machine::Machine;
-use crate::machine::store::queue_tree;
 use crate::machine::store::records::WaitQueue;
+use crate::machine::store::wait_queue_tree;
 use crate::machine::work_queue::QueueView;
 use crate::protocol::key::Key;
 use alloc::vec::Vec;
@@ -31,7 +31,7 @@ impl Machine {
     pub fn most_contended(&self, count: usize) -> Vec<ContendedLock> {
         let mut longest: Vec<(u32, &WaitQueue)> = Vec::with_capacity(count + 1);
         for (_, queue) in self.queues.iter_slot_range(0..QUEUES_SCANNED_MAX) {
-            let waiting = queue_tree::subtree_len(self.queues.entries(), queue.entries);
+            let waiting = wait_queue_tree::subtree_len(self.queues.entries(), queue.entries);
             let before = longest.partition_point(|(other, _)| *other >= waiting);
             if before < count {
                 longest.insert(before, (waiting, queue));

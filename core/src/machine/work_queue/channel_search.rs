@@ -19,8 +19,8 @@ use crate::base::limits::{SEARCH_STEPS_MAX, WORKER_KINDS_MAX};
 use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::execute::indirect_claims::ResolvedLocks;
-use crate::machine::store::queue_order::QueueKey;
 use crate::machine::store::records::{Grant, Lock};
+use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::store::{
     ChannelGroup, ChannelWalk, LockAvailability, ReopenScope, RoundRobinTurn, WorkQueue,
 };

@@ -8,7 +8,7 @@ use super::ChannelSearch;
 use super::channel_search::FreeChannel;
 use crate::base::ids::{ItemId, ZoneId};
 use crate::base::limits::SEARCH_STEPS_MAX;
-use crate::machine::store::queue_order::QueueKey;
+use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::store::{ChannelWalk, WalkPosition};
 use crate::machine::{DryRun, LogPosition, Machine, ReadBudget};
 use crate::protocol::answer::Refusal;

@@ -3,8 +3,8 @@
 use crate::base::ids::ZoneId;
 use crate::collections::record_table::Ref;
 use crate::machine::Machine;
-use crate::machine::store::queue_order::QueueKey;
 use crate::machine::store::records::{Ticket, WaitQueue};
+use crate::machine::store::wait_queue_order::QueueKey;
 use crate::protocol::answer::{Event, Refusal};
 use crate::protocol::key::KeyKind;
 use crate::protocol::lock_set::LockSet;

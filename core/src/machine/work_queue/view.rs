@@ -2,7 +2,7 @@
 
 use super::{Item, ItemFailure, ItemState};
 use crate::base::ids::{Fence, ItemId, ZoneId};
-use crate::base::raw_key_pairs::RawPair;
+use crate::base::lock_name_pairs::RawPair;
 use crate::base::time::ClusterTime;
 use crate::machine::lock::grant::millis_rounded_down;
 use crate::machine::store::WorkQueue;

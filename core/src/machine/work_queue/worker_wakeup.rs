@@ -6,12 +6,12 @@
 use super::{Item, ItemState};
 use crate::base::hash::hash64;
 use crate::base::ids::ZoneId;
-use crate::base::raw_key_pairs::RawPair;
+use crate::base::lock_name_pairs::RawPair;
 use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::integrity::audit::{AuditResult, ensure};
-use crate::machine::store::queue_order::QueueKey;
 use crate::machine::store::records::Lock;
+use crate::machine::store::wait_queue_order::QueueKey;
 use crate::protocol::answer::Event;
 use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, reserved_pair_text};
 use crate::protocol::lock_set::Part;

@@ -6,7 +6,7 @@
 use crate::base::hash::hash64;
 use crate::base::ids::{Tag, ZoneId};
 use crate::base::time::HostTime;
-use crate::collections::counted_map::CountedMap;
+use crate::collections::visit_counting_map::CountedMap;
 use crate::config::Identity;
 use crate::node::input::WatchTarget;
 use crate::query::{EventId, EventQuery, Scope};

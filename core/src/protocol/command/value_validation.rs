@@ -5,7 +5,7 @@ use crate::base::limits::{
     ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX, PERMITS_MAX, PRIORITY_MAX, REASON_BYTES_MAX, VALUE_BYTES_MAX,
 };
 use crate::protocol::key::{Key, KeyKind, LIMITS_NAME, check_limit_or_queue_name};
-use crate::protocol::limit_group::Group;
+use crate::protocol::limit_group_pattern::Group;
 use crate::protocol::worker_request::WorkerRequest;
 
 const MANAGED: &str = "only servers take the counter of a limit, or a channel of a queue";

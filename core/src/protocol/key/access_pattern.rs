@@ -6,7 +6,7 @@ use super::{
     private_reserved_names, text,
 };
 use crate::base::limits::LOCK_PATTERN_BYTES_MAX;
-use crate::base::raw_key_pairs::RawPair;
+use crate::base::lock_name_pairs::RawPair;
 use crate::config::{Locks, PermittedLocks, Rights, Verb};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;

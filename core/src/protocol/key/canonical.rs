@@ -3,7 +3,7 @@
 use super::reserved_pairs::{COUNT_NAME, is_standalone_name};
 use super::{KeyError, PAIR_PREFIX, PATH_NAME, Value};
 use crate::base::limits::{KEY_BYTES_MAX, KEY_PAIRS_MAX, NAME_BYTES_MAX, VALUE_BYTES_MAX};
-use crate::base::raw_key_pairs::{BYTES, RawPair, STRING, find_zero_byte, value_width};
+use crate::base::lock_name_pairs::{BYTES, RawPair, STRING, find_zero_byte, value_width};
 use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;

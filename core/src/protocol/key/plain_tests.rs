@@ -1,7 +1,7 @@
 //! The plain form of pairs, and of selectors.
 
 use super::{Key, NameLint, is_exact_pair_syntax};
-use crate::protocol::limit_group::Group;
+use crate::protocol::limit_group_pattern::Group;
 use crate::protocol::selector::Selector;
 use crate::protocol::session_name;
 use alloc::format;

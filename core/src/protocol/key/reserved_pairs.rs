@@ -12,7 +12,7 @@
 
 use super::{Key, KeyError, PAIR_PREFIX, PATH_NAME, Value, text};
 use crate::base::limits::{LIMIT_NAME_BYTES_MAX, PAIRS_BYTES_MAX, PERMITS_MAX};
-use crate::base::raw_key_pairs::{QUEUE_NAME, RawPair};
+use crate::base::lock_name_pairs::{QUEUE_NAME, RawPair};
 use alloc::string::String;
 use alloc::vec::Vec;
 

@@ -1,5 +1,5 @@
 use super::*;
-use crate::base::raw_key_pairs::find_zero_byte;
+use crate::base::lock_name_pairs::find_zero_byte;
 use alloc::string::ToString;
 use alloc::vec;
 use core::cmp::Ordering;

@@ -11,7 +11,7 @@ use crate::config::Change;
 use crate::protocol::command::{Cause, CommandId, Lifetime, Mode, RetryIdentity};
 use crate::protocol::key::Key;
 use crate::protocol::len_to_u64;
-use crate::protocol::limit_group::Group;
+use crate::protocol::limit_group_pattern::Group;
 use crate::protocol::lock_set::{LockSet, Part};
 use crate::protocol::tags::Tags;
 use alloc::string::String;

@@ -2,7 +2,7 @@
 
 use super::{Comparison, Operand, SelectorError, SelectorExpr};
 use crate::base::limits::{SELECTOR_BYTES_MAX, SELECTOR_DEPTH_MAX, SELECTOR_TERMS_MAX};
-use crate::base::raw_key_pairs::RawPair;
+use crate::base::lock_name_pairs::RawPair;
 use crate::protocol::key::{
     COUNT_NAME, KeyError, KeyTextReader, PAIR_PREFIX, encode_pair, escape_name, type_tag,
 };

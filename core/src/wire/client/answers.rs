@@ -5,9 +5,9 @@ use super::fields::{Field, Fields, put_rows};
 use super::limits_and_queues::{put_item, put_page};
 use super::lock_events::put_event_page;
 use super::lock_views::{put_lock_view, put_queue_position, put_verify_result};
-use super::registers::{RegisterError, Registers, bad_value};
 use super::server_connection::OpenRequest;
 use super::session_contents::put_session_contents;
+use super::stream_registers::{RegisterError, Registers, bad_value};
 use super::{
     StreamError, opcodes as n, put_execute, put_fixed, put_flag, put_int, put_text, truncate_text,
 };

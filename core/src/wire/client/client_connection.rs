@@ -1,14 +1,14 @@
 //! The client's half of a connection: encodes requests, and decodes answers.
 
 use super::answers::read_decided_answer;
-use super::authentication::read_authenticated;
-use super::claim::put_claim_signature;
+use super::client_login::read_authenticated;
 use super::fields::{Field, Fields};
 use super::limits_and_queues::LimitAndQueueRows;
+use super::lock_claim::put_claim_signature;
 use super::lock_views::HolderRow;
 use super::opcodes::{self as n, CommandRole};
-use super::registers::{RegisterError, Registers, missing_register};
 use super::session_contents::SessionContentRows;
+use super::stream_registers::{RegisterError, Registers, missing_register};
 use super::{
     ANSWER_BYTES_MAX, Param, StreamError, lock_events, parse_next_command, put_execute, put_fixed,
     requests,

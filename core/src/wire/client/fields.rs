@@ -14,7 +14,7 @@
 //! | `field:(REGISTER)` | was set before, by `requests::put_request` |
 //! | `REGISTER` | is 1, by which the client confirms what it asks for |
 
-use super::registers::{RegisterError, Registers, bad_value, missing_register};
+use super::stream_registers::{RegisterError, Registers, bad_value, missing_register};
 use super::{opcodes as n, put_execute, put_fixed, put_int, put_text, truncate_text};
 use crate::base::ids::{
     ClusterId, Fence, ItemId, NodeId, RequestSeq, SessionId, Slot, TicketId, Version, ZoneId,

@@ -2,7 +2,7 @@
 
 use super::client_connection::{ReadPoint, ServerMessage};
 use super::fields::{Field, Fields, put_rows};
-use super::registers::{RegisterError, Registers, bad_value};
+use super::stream_registers::{RegisterError, Registers, bad_value};
 use super::{opcodes as n, put_execute, put_flag, put_text};
 use crate::node::input::{ClientRequest, Proof};
 use crate::protocol::answer::Blocker;

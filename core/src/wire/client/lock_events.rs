@@ -1,7 +1,7 @@
 //! Encodes and decodes events of locks: the question, and a row for each event.
 
 use super::fields::{Field, Fields, put_rows};
-use super::registers::{RegisterError, Registers, bad_value};
+use super::stream_registers::{RegisterError, Registers, bad_value};
 use super::{opcodes as n, put_fixed, put_flag, put_int};
 use crate::base::ids::{Fence, Slot, TicketId};
 use crate::base::limits::HISTORY_PAGE_MAX;

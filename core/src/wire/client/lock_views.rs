@@ -1,7 +1,7 @@
 //! Encodes the state of locks in answers.
 
 use super::fields::{Field, Fields, put_rows};
-use super::registers::{RegisterError, Registers};
+use super::stream_registers::{RegisterError, Registers};
 use super::{opcodes as n, put_execute, put_int};
 use crate::protocol::answer::Blocker;
 use crate::query::{HolderView, LockView, PositionView, Verdict, WaiterView};

@@ -1,11 +1,11 @@
 //! Encodes requests on the client, and decodes them on the server.
 
-use super::claim::{put_acquire, read_acquire, read_claim_signature};
 use super::fields::Field;
 use super::limits_and_queues::{put_failure_cause, read_failure_report};
+use super::lock_claim::{put_acquire, read_acquire, read_claim_signature};
 use super::lock_events::{put_event_query, put_watch, read_event_query, read_watch};
-use super::metadata::{put_write_request, read_write_request};
-use super::registers::{RegisterError, Registers, bad_value, missing_register};
+use super::lock_metadata::{put_write_request, read_write_request};
+use super::stream_registers::{RegisterError, Registers, bad_value, missing_register};
 use super::{opcodes as n, put_execute, put_fixed, put_flag, put_int};
 use crate::base::ids::{RequestId, RequestSeq, SessionId, TraceId, ZoneId};
 use crate::base::limits::{ATTEMPTS_DEFAULT, PAGE_MAX, TTL_MS_DEFAULT};

@@ -3,8 +3,8 @@
 use super::answers::{self, ReplyAddress};
 use super::fields::Field;
 use super::opcodes::{self as n, CommandRole};
-use super::proved_sessions::ProvedSessions;
-use super::registers::{self, RegisterError, Registers};
+use super::session_access::ProvedSessions;
+use super::stream_registers::{self, RegisterError, Registers};
 use super::{Command, Param, REQUESTS_MAX, STREAMS_MAX, StreamError, parse_next_command, requests};
 use crate::base::ids::SessionId;
 use crate::base::time::HostTime;
@@ -354,7 +354,7 @@ impl ServerConnection {
         self.check_session_proved(&request, execute)?;
         if execute == n::AUTHENTICATE {
             let key = self.current_stream_registers().text(n::PASSWORD).cloned();
-            let key = key.ok_or(registers::missing_register(n::PASSWORD))?;
+            let key = key.ok_or(stream_registers::missing_register(n::PASSWORD))?;
             self.principal = Principal::Key(KeyHash::of(&key));
         }
         request.principal = self.principal;

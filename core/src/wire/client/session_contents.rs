@@ -2,7 +2,7 @@
 
 use super::client_connection::ServerMessage;
 use super::fields::{Field, Fields};
-use super::registers::{RegisterError, Registers};
+use super::stream_registers::{RegisterError, Registers};
 use super::{opcodes as n, put_execute, put_flag};
 use crate::base::token::Token;
 use crate::protocol::answer::Grant;

@@ -4,9 +4,9 @@
 //! of its own in the foreground, as under a shell. But then other programs of the same pipe would
 //! lose the terminal, a script would not notice Ctrl-C, and `fg` would continue the wrong group.
 
-use super::children::{reexec_command, set_process_name};
 use super::ipc_channel::{receive_descriptor, send_descriptor};
 use super::ipc_messages::CommandStart;
+use super::spawn_and_reap::{reexec_command, set_process_name};
 use crate::output::exit::{Code, Exit};
 use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::process::{

@@ -4,9 +4,9 @@
 //! session, so the terminal cannot suspend it. It releases the lock when the supervisor reports that
 //! no process of the command is left.
 
-use super::children::set_process_name;
 use super::ipc_messages::{CommandResult, CommandStart};
 use super::process_tree::descendant_of_other_user;
+use super::spawn_and_reap::set_process_name;
 use super::supervisor::sleep_until;
 use super::supervisor_handle::SupervisorHandle;
 use super::{min_hold_time, signal_forwarding};
@@ -15,8 +15,8 @@ use crate::commands::acquire::{build_lock_request, report_acquire_result};
 use crate::connect::lock_loss_reason;
 use crate::connect::native_client::{NOTICE_DELAY, client_options};
 use crate::output::exit::{Code, Exit};
-use crate::output::log;
 use crate::output::print::{format_holders, join_with, terminal_safe_text};
+use crate::output::server_log;
 use rustix::process::{Pid, getppid, setsid};
 use std::convert::Infallible;
 use std::future::pending;
@@ -60,7 +60,7 @@ pub(super) async fn run_with_supervisor(
     let wrapper = getppid().ok_or_else(orphaned)?;
     let mut supervisor = SupervisorHandle::spawn(&run.command)?;
     setsid().map_err(io::Error::from)?;
-    log::start_notice_thread(run.quiet)?;
+    server_log::start_notice_thread(run.quiet)?;
     let held = hold(wrapper, &mut supervisor).await;
     supervisor.close().await?;
     held?;

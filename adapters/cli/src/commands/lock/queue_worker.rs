@@ -1,10 +1,10 @@
 //! `tenure work QUEUE -- CMD`: runs a command for one item after another. Each run is that of
 //! `tenure lock`, with the item's channel as the lock.
 
-use super::foreground_process::{Wrapper, exit_by_sigint};
 use super::ipc_messages::{CommandResult, CommandStart};
 use super::lock_holder_process::{self, GuardedCommand, close_client};
 use super::supervisor_handle::SupervisorHandle;
+use super::wrapper_process::{Wrapper, exit_by_sigint};
 use crate::args::{ServiceArgs, WorkArgs, holder_name};
 use crate::commands::acquire::not_acquired_error;
 use crate::commands::queue_items::format_channel;

@@ -7,7 +7,6 @@
 //! Its standard input is a socket to the wrapper, and its standard output one to the keeper. When
 //! either is closed, it kills the command and all descendants.
 
-use super::children::{ChildEvent, ChildReaper, become_subreaper, set_process_name};
 use super::command_process::CommandProcess;
 use super::ipc_channel::{Channel, receive_descriptor};
 use super::ipc_messages::{
@@ -16,6 +15,7 @@ use super::ipc_messages::{
 use super::job_control::ShellJob;
 use super::process_tree::{Process, descendants, kill_descendants};
 use super::signal_forwarding::{self, DELIVERY_WINDOW, SignalMatcher, WrapperSignal};
+use super::spawn_and_reap::{ChildEvent, ChildReaper, become_subreaper, set_process_name};
 use crate::output::exit::Exit;
 use crate::output::print::join_with;
 use rustix::process::{Signal, WaitStatus};

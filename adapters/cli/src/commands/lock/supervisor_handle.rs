@@ -1,10 +1,10 @@
 //! The keeper's side of the supervisor.
 
-use super::children::{ChildEvent, ChildReaper, become_subreaper, reexec_command};
 use super::ipc_channel::Channel;
 use super::ipc_messages::{CommandResult, CommandStart, FromKeeper, ToKeeper};
 use super::process_tree::{Process, kill_descendants};
 use super::signal_forwarding;
+use super::spawn_and_reap::{ChildEvent, ChildReaper, become_subreaper, reexec_command};
 use super::supervisor::SUPERVISE_ARG;
 use rustix::process::{Pid, Signal, WaitStatus};
 use rustix::stdio::dup2_stdin;

@@ -5,7 +5,7 @@ use crate::base::limits::{CLAIM_KEYS_MAX, CLAIM_LIMITS_MAX};
 use crate::base::time::ClusterTime;
 use crate::collections::record_table::Ref;
 use crate::machine::store::TableRecord;
-use crate::machine::store::holder_counts::{ConversionCounts, HolderCounts, PackedMode};
+use crate::machine::store::holders_by_mode::{ConversionCounts, HolderCounts, PackedMode};
 use crate::machine::store::records::{
     Expiry, Grant, GrantState, Hold, Lock, RequestOutcome, Requester, Ticket, TicketAction,
     WaitQueue,

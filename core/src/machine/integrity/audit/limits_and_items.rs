@@ -2,7 +2,7 @@
 
 use super::{AuditResult, ensure};
 use crate::machine::execute::indirect_claims::ResolvedLocks;
-use crate::machine::store::holder_counts::PackedMode;
+use crate::machine::store::holders_by_mode::PackedMode;
 use crate::machine::store::records::Ticket;
 use crate::machine::work_queue::{ChannelSearch, Item, ItemState};
 use crate::machine::{LogPosition, Machine};

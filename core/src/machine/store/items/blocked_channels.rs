@@ -12,7 +12,7 @@ use crate::base::ids::ZoneId;
 use crate::collections::record_table::Ref;
 use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::limit::{counter_limit_hash, limit_name_hash};
-use crate::machine::store::queue_order::QueueKey;
+use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::work_queue::Item;
 use crate::protocol::key::Key;
 use alloc::boxed::Box;

@@ -2,8 +2,8 @@
 
 use crate::base::ids::ZoneId;
 use crate::collections::record_table::Ref;
-use crate::machine::store::queue_order::QueueKey;
 use crate::machine::store::records::QueueEntry;
+use crate::machine::store::wait_queue_order::QueueKey;
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::ops::Bound::{Excluded, Unbounded};
 

@@ -3,7 +3,7 @@
 
 use super::fields::{Field, Fields};
 use super::opcodes as n;
-use super::registers::{RegisterError, Registers, missing_register};
+use super::stream_registers::{RegisterError, Registers, missing_register};
 use crate::base::ids::Fence;
 use crate::node::input::{ClientRequest, Proof};
 use crate::protocol::command::Write;

@@ -1,16 +1,16 @@
 //! The process that the shell started. It represents the command: its signals go to the supervisor,
 //! and it exits with the command's status when the keeper has released the lock.
 
-use super::children::{ChildEvent, ChildReaper, reexec_command};
 use super::ipc_channel::{Channel, send_descriptor};
 use super::ipc_messages::{FromWrapper, RunOutcome, SupervisorSetup, ToWrapper};
 use super::process_tree::{KEEPER_NAME, Process};
 use super::signal_forwarding::{self, DELIVERY_WINDOW};
+use super::spawn_and_reap::{ChildEvent, ChildReaper, reexec_command};
 use super::supervisor::sleep_until;
 use crate::args::RunArgs;
 use crate::commands::command_line_parser::leading_options::normalized_args;
 use crate::output::exit::{Code, Exit};
-use crate::output::log;
+use crate::output::server_log;
 use rustix::process::{Pid, Signal, WaitStatus, getpid};
 use std::io;
 use std::os::fd::OwnedFd;
@@ -84,7 +84,7 @@ impl RunResult {
 
 impl<'a> Wrapper<'a> {
     pub(super) fn new(args: &'a RunArgs, leave_running: bool) -> io::Result<Self> {
-        log::set_quiet(args.quiet);
+        server_log::set_quiet(args.quiet);
         Ok(Self {
             args,
             leave_running,

@@ -1,5 +1,5 @@
 use super::*;
-use crate::machine::store::holder_counts::PackedMode;
+use crate::machine::store::holders_by_mode::PackedMode;
 use alloc::vec::Vec;
 use proptest::prelude::*;
 

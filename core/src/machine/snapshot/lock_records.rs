@@ -16,13 +16,13 @@ use crate::collections::circular_list::RingLinks;
 use crate::collections::record_table::Ref;
 use crate::machine::delivery::waiter_presence::{PresenceState, SERVERS_MAX, WaiterPresence};
 use crate::machine::len_to_u64;
-use crate::machine::store::holder_counts::{HolderCounts, PackedMode};
-use crate::machine::store::queue_tree::TreeLinks;
+use crate::machine::store::holders_by_mode::{HolderCounts, PackedMode};
 use crate::machine::store::records::{
     Expiry, Grant, GrantDelivery, GrantOptions, GrantState, Hold, KeyedRequest, Lease, Lock,
     LockMetadata, QueueEntry, RequestOutcome, Requester, Revocation, Ticket, TicketAction,
     WaitQueue,
 };
+use crate::machine::store::wait_queue_tree::TreeLinks;
 use crate::protocol::command::{CommandId, Lifetime, Mode};
 use crate::protocol::key::Key;
 use crate::protocol::lock_set::Part;

@@ -1,7 +1,7 @@
 //! Encodes and decodes claims.
 
 use super::fields::Field;
-use super::registers::{RegisterError, Registers, bad_value, missing_register};
+use super::stream_registers::{RegisterError, Registers, bad_value, missing_register};
 use super::{opcodes as n, put_fixed, put_int};
 use crate::base::ids::SessionId;
 use crate::base::limits::{TTL_MS_DEFAULT, WAIT_MS_MAX};

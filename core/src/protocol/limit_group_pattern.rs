@@ -1,6 +1,6 @@
 //! The group of a limit: the pairs that a claim must have, with or without their values.
 
-use crate::base::raw_key_pairs::{BYTES, RawPair};
+use crate::base::lock_name_pairs::{BYTES, RawPair};
 use crate::protocol::key::{Key, KeyError, QUEUE_NAME, Value, parse_pair_list, write_pairs};
 use alloc::collections::BTreeMap;
 use alloc::string::String;

@@ -2,7 +2,7 @@
 
 use super::client_connection::{ClientConnection, ServerMessage};
 use super::fields::Field;
-use super::registers::{RegisterError, Registers};
+use super::stream_registers::{RegisterError, Registers};
 use super::{opcodes as n, put_execute, put_fixed, put_text, truncate_text};
 use crate::base::ids::RequestId;
 use crate::base::token::ApiKey;
