@@ -153,7 +153,7 @@ fn try_step(world: &World, step: Step) -> Result<World, String> {
         Ok(next)
     }));
     tried.unwrap_or_else(|_| {
-        let text = crate::run::report::take_panic().unwrap_or_default();
+        let text = crate::run::runner::take_panic().unwrap_or_default();
         Err(format!("assertion: {text}"))
     })
 }

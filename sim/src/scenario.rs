@@ -1,12 +1,16 @@
 //! The plan of a run, which a seed draws: the servers, the faults and their strength, and the load.
 
-mod client_scenarios;
+mod contention;
+mod disk_rollbacks;
 mod elections;
 pub mod failure_pattern;
 mod fault_schedules;
+mod late_requests;
 mod limits_and_queues;
+mod long_isolation;
 mod members;
 mod processing_time;
+mod rights_changes;
 mod snapshots;
 mod swarm;
 mod tiny_capacities;

@@ -5,10 +5,13 @@
 
 mod abandon;
 mod answer_handling;
+mod capacity;
+mod claim_options;
 mod convert;
 mod dry_run;
 mod force_release;
 mod limits_and_queues;
+mod listing;
 pub mod membership_operator;
 mod metadata;
 mod operation;

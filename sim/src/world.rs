@@ -1,6 +1,7 @@
 //! A simulated cluster with its clients: virtual time, a queue of events, and everything that a
 //! seed decides.
 
+mod bootstrap;
 mod client_actions;
 mod delayed_requests;
 mod disk_damage;
@@ -11,6 +12,7 @@ mod frame_corruption;
 mod handshake;
 mod membership_changes;
 mod nemesis;
+mod quorum;
 mod rights_changes;
 mod server_outputs;
 mod server_round_checks;

@@ -9,8 +9,10 @@ use tenure_sim::arguments::{parse_number, parse_seconds};
 use tenure_sim::exhaustive_search::{self, Bounds, InjectedBug};
 use tenure_sim::mutants;
 use tenure_sim::run::case_file::RunCase;
-use tenure_sim::run::report::{Failure, Totals, capture_panics, cpu_time, source_commit};
+use tenure_sim::run::report::{cpu_time, source_commit};
+use tenure_sim::run::runner::capture_panics;
 use tenure_sim::run::shrink::shrink;
+use tenure_sim::run::totals::{Failure, Totals};
 use tenure_sim::run::trace::Verbosity;
 use tenure_sim::scenario::Scenario;
 

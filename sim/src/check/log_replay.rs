@@ -3,6 +3,7 @@
 
 mod closed_zones;
 mod command_decoding;
+mod config_changes;
 mod convert;
 mod dry_runs;
 mod effects_match_answers;
@@ -15,6 +16,7 @@ mod metadata;
 mod reentry;
 mod refusals;
 mod replies;
+mod taints;
 mod undelivered_grants;
 
 use super::Violations;
@@ -107,7 +109,7 @@ pub struct LogReplay {
     stamp: ClusterTime,
     /// The last change of the shared configuration.
     last_change: ChangeId,
-    changes: Vec<refusals::AppliedConfigChange>,
+    changes: Vec<config_changes::AppliedConfigChange>,
 }
 
 impl LogReplay {

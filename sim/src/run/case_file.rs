@@ -1,7 +1,7 @@
 //! A run in a file: the seed, the drawn plan with its lists, and the violated property. The format
 //! is TOML, like the configuration of servers, and can be edited by hand.
 
-use crate::run::report::{RunResult, run_plan};
+use crate::run::runner::{RunResult, run_plan};
 use crate::run::trace::Verbosity;
 use crate::scenario::{Plan, Scenario};
 use serde::{Deserialize, Serialize};

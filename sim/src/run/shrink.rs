@@ -5,7 +5,7 @@
 //! debugging (Zeller and Hildebrandt, Simplifying and Isolating Failure-Inducing Input, 2002).
 
 use crate::run::case_file::RunCase;
-use crate::run::report::RunViolation;
+use crate::run::runner::RunViolation;
 use crate::run::trace::Verbosity;
 use crate::scenario::{DecisionSchedule, Plan, PlannedFault, TinyLimits};
 use std::time::{Duration, Instant};

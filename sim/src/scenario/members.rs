@@ -1,4 +1,4 @@
-//! Changes of members, a quorum-only server, and a zone that is closed for a while.
+//! Scenarios about the members of a cluster and their roles, such as that of a quorum-only server.
 
 use super::{Fault, MS, Plan, SECOND};
 use crate::rand::Rand;
@@ -46,14 +46,6 @@ impl Plan {
             self.use_frequent_snapshots();
         }
         self.draw_zone_closures(rand);
-    }
-
-    /// In some seeds an operator closes the zone from time to time. This must stay the last draw,
-    /// so that no other one changes.
-    pub(super) fn draw_zone_closures(&mut self, rand: &mut Rand) {
-        if rand.chance(400_000) {
-            self.nemesis.closes_every = Some(rand.log_uniform(2 * SECOND, 12 * SECOND));
-        }
     }
 
     pub(super) fn set_up_arbiter(&mut self, rand: &mut Rand) {

@@ -123,6 +123,14 @@ impl Plan {
         }
     }
 
+    /// In some seeds an operator closes the zone from time to time. This must stay the last draw,
+    /// so that no other one changes.
+    pub(super) fn draw_zone_closures(&mut self, rand: &mut Rand) {
+        if rand.chance(400_000) {
+            self.nemesis.closes_every = Some(rand.log_uniform(2 * SECOND, 12 * SECOND));
+        }
+    }
+
     fn draw_swarm_host(&mut self, rand: &mut Rand) {
         self.host.sync_mean = rand.log_uniform(20_000, 20 * MS);
         if rand.chance(300_000) {

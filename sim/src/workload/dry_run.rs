@@ -1,15 +1,12 @@
-//! A client that asks for a dry run before it sends a similar request, and that lists locks.
+//! A client that asks for a dry run before it sends a similar request.
 
 use super::operation::OpKind;
 use super::{Client, ClientContext, ZONE};
-use crate::run::coverage::Mark;
 use bytes::Bytes;
 use tenure_core::base::ids::{Boot, NodeId, Slot};
-use tenure_core::node::input::{ClientRequest, Query};
-use tenure_core::protocol::command::{
-    Command, CommandId, Convert, Operation, RetryIdentity, Validity,
-};
-use tenure_core::query::{DryRun, Listing, Page};
+use tenure_core::node::input::ClientRequest;
+use tenure_core::protocol::command::{Command, CommandId, Convert, Operation, Validity};
+use tenure_core::query::DryRun;
 
 /// The command id that a dry run has for the checkers. Its value does not matter.
 const COMMAND_ID: CommandId = CommandId {
@@ -17,9 +14,6 @@ const COMMAND_ID: CommandId = CommandId {
     boot: Boot::new(u64::MAX),
     seq: 1,
 };
-
-/// The most locks in one page of a list.
-const LISTED: usize = 64;
 
 /// The log operation of a request, for the checkers.
 fn to_log_operation(request: &ClientRequest) -> Option<Operation> {
@@ -107,36 +101,5 @@ impl Client {
             let (history, errors) = (&mut checkers.replay, &mut checkers.errors);
             history.on_dry_run_answered((slot, command), outcome, errors, scene.marks);
         }
-    }
-
-    pub(super) fn list_locks(&mut self, scene: &mut ClientContext<'_>) {
-        let limit = LISTED;
-        let listing = Listing {
-            limit,
-            ..Listing::default()
-        };
-        let request = ClientRequest::Read(Query::List(listing));
-        self.start_operation(OpKind::Inspect, RetryIdentity::None, request, scene);
-    }
-
-    /// A page of a list was answered. Each of its locks is checked like a single read.
-    pub(super) fn on_list_page(
-        &mut self,
-        op: u64,
-        page: &Page,
-        slots: (Slot, Slot),
-        scene: &mut ClientContext<'_>,
-    ) {
-        scene.marks.hit_if(page.locks.len() > 1, Mark::Listed);
-        let keys = page.locks.iter().map(|lock| &lock.key);
-        scene.checkers.errors.check(
-            keys.is_sorted_by(|one, next| one < next),
-            "a list tells each lock once, in their order",
-            || format!("{page:?}"),
-        );
-        for lock in &page.locks {
-            self.on_lock_read(lock, slots, scene);
-        }
-        self.finish_operation(op, scene);
     }
 }

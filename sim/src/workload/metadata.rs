@@ -1,13 +1,11 @@
-//! A client that changes the capacity or the metadata of locks.
+//! A client that writes the metadata of locks: their values, taints and lowest accepted fences.
 
 use super::operation::OpKind;
-use super::request_generation::{CAPACITY, is_semaphore};
 use super::{Client, ClientContext};
 use bytes::Bytes;
 use tenure_core::node::input::ClientRequest;
-use tenure_core::protocol::command::{Lifetime, Mode, RetryIdentity, Write};
+use tenure_core::protocol::command::{RetryIdentity, Write};
 use tenure_core::protocol::key::{Key, Value};
-use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::tags::Tags;
 
 fn sample_taints() -> Tags {
@@ -15,28 +13,6 @@ fn sample_taints() -> Tags {
 }
 
 impl Client {
-    /// Changes the capacity of a lock that is shared by permits, mostly back to the usual one.
-    pub(super) fn change_lock_capacity(&mut self, scene: &mut ClientContext<'_>) {
-        let index = self.rand.index(self.keys.len());
-        if !is_semaphore(index) {
-            return;
-        }
-        let usual = self.rand.chance(600_000);
-        let capacity = if usual {
-            CAPACITY
-        } else {
-            self.rand.range(1, 6) as u32
-        };
-        let key = self.keys[index].clone();
-        let name = RetryIdentity::Key(self.next_request_id());
-        self.start_operation(
-            OpKind::Write,
-            name,
-            ClientRequest::Resize { key, capacity },
-            scene,
-        );
-    }
-
     /// Writes metadata on a lock, as its holder if the client holds it. Every other write is
     /// conditional on the version that the client saw. Nothing is drawn for that, as for all reads.
     pub(super) fn write_metadata(&mut self, key: Key, scene: &mut ClientContext<'_>) {
@@ -104,25 +80,6 @@ impl Client {
             sample_taints()
         } else {
             Tags::NONE
-        }
-    }
-
-    /// One client in three accepts any one of the locks that it names.
-    pub(super) fn any_of_option(&self, parts: &LockSet, reentrant: bool) -> Option<u8> {
-        let by_permits = |mode| matches!(mode, Mode::Permits { .. });
-        let is_plain = !reentrant && !parts.iter().any(|part| by_permits(part.mode));
-        let has_choice = parts.count() > 1 && parts.indirect().is_none();
-        let is_content = self.index % 3 == 1 && is_plain && has_choice;
-        is_content.then_some((self.acked % 4) as u8)
-    }
-
-    /// The life of a static lock. Every other one has an end.
-    pub(super) const fn static_lifetime(&self, lease: Lifetime) -> Lifetime {
-        match lease {
-            Lifetime::Lease { ttl_ms } if self.acked.is_multiple_of(2) => {
-                Lifetime::Fixed { ms: ttl_ms }
-            }
-            _ => Lifetime::Static,
         }
     }
 }

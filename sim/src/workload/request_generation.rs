@@ -347,24 +347,6 @@ impl Client {
         );
     }
 
-    /// One client in four has a priority, which changes over time. Nothing is drawn for that, so
-    /// the other draws of a seed stay the same.
-    fn claim_priority(&self) -> u8 {
-        if self.index % 4 == 2 {
-            (self.acked % 10) as u8
-        } else {
-            0
-        }
-    }
-
-    fn random_lock_delay(&mut self) -> u64 {
-        if self.delay_rand.chance(self.knobs.delay_ppm) {
-            self.delay_rand.log_uniform(1, 3_000)
-        } else {
-            0
-        }
-    }
-
     /// One or several keys, none of which the client holds or asks for.
     fn random_lock_set(&mut self) -> Option<LockSet> {
         let many = self.rand.chance(self.knobs.many_ppm);

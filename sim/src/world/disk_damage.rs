@@ -1,5 +1,6 @@
-//! Disks that return to an older state or change their data. Either the server notices the damage
-//! and does not serve, or the loss does no harm, because the other servers are a healthy majority.
+//! Disks that are wiped, return to an older state or change their data. Either the damage is
+//! noticed and the server does not serve, or the loss does no harm, because the other servers are a
+//! healthy majority.
 
 use super::World;
 use crate::run::coverage::Mark;
@@ -29,6 +30,34 @@ impl World {
             let is_changed = disk.flip_a_bit(&mut self.nemesis);
             self.marks.hit_if(is_changed, Mark::Damaged);
         }
+    }
+
+    /// A server loses its data directory, if the others are a majority without it, now and later.
+    /// Nothing is promised to clusters that lose more.
+    pub(super) fn wipe_disk(&mut self, index: usize) {
+        if !self.can_lose_disk(index) {
+            return;
+        }
+        let is_fixed = self.plan.host.founders.is_none();
+        // A server that joined later has not met all others, so it does not know which of them lost
+        // a directory before.
+        let how = if is_fixed && self.nemesis.chance(500_000) {
+            DataLoss::Formatted
+        } else {
+            DataLoss::Rebootstrap
+        };
+        self.crash_server(index, Mark::Crash);
+        self.marks.hit(Mark::Wiped);
+        self.servers[index].wipe_data(how);
+        self.checkers.promises[index].on_disk_lost();
+    }
+
+    /// Whether a server has a disk, and the others are a majority that knows enough without it.
+    fn can_lose_disk(&self, index: usize) -> bool {
+        let has_one = self.servers[index].disk.files().next().is_some();
+        let is_needed = !self.has_quorum_without(Some(index))
+            || !self.has_voter_aware_of_epoch(&self.other_voters(index));
+        has_one && !self.servers[index].is_removed && !is_needed
     }
 
     /// Crashes a server whose disk changes, if the others are a majority without it, now and later.

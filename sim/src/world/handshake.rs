@@ -1,18 +1,12 @@
 //! The handshake: two processes say hello before anything else, and no server admits one that lost
 //! its data directory.
 
-use super::event_queue::Event;
-use super::{Phase, World};
+use super::World;
 use crate::run::coverage::Mark;
-use crate::scenario::SECOND;
-use crate::server::{DataLoss, index_of, node_id};
-use tenure_core::base::ids::{ClusterId, Slot};
+use crate::server::node_id;
+use tenure_core::base::ids::ClusterId;
 use tenure_core::config::Config;
-use tenure_core::config::bootstrap::Bootstrap;
 use tenure_core::wire::peer::{Hello, HelloRefusal};
-
-/// A server that was refused is started again after this time.
-const AGAIN: crate::Nanos = SECOND;
 
 impl World {
     /// Whether two processes have admitted each other. If they have not met yet, they do the
@@ -114,98 +108,6 @@ impl World {
     pub(super) fn on_config_changed(&mut self, index: usize, config: Config) {
         if let Some(process) = self.servers[index].process() {
             process.peers.set_config(config);
-        }
-    }
-
-    /// A server loses its data directory, if the others are a majority without it, now and later.
-    /// Nothing is promised to clusters that lose more.
-    pub(super) fn wipe_disk(&mut self, index: usize) {
-        if !self.can_lose_disk(index) {
-            return;
-        }
-        let is_fixed = self.plan.host.founders.is_none();
-        // A server that joined later has not met all others, so it does not know which of them lost
-        // a directory before.
-        let how = if is_fixed && self.nemesis.chance(500_000) {
-            DataLoss::Formatted
-        } else {
-            DataLoss::Rebootstrap
-        };
-        self.crash_server(index, Mark::Crash);
-        self.marks.hit(Mark::Wiped);
-        self.servers[index].wipe_data(how);
-        self.checkers.promises[index].on_disk_lost();
-    }
-
-    /// Whether a server has a disk, and the others are a majority that knows enough without it.
-    pub(super) fn can_lose_disk(&self, index: usize) -> bool {
-        let has_one = self.servers[index].disk.files().next().is_some();
-        let is_needed = !self.has_quorum_without(Some(index))
-            || !self.has_voter_aware_of_epoch(&self.other_voters(index));
-        has_one && !self.servers[index].is_removed && !is_needed
-    }
-
-    /// The present voters without `one`.
-    pub(super) fn other_voters(&self, one: usize) -> Vec<usize> {
-        let membership = self.checkers.replay.shared_config().membership();
-        let seats = membership.seats().iter();
-        let others = seats.map(|seat| index_of(seat.node));
-        others.filter(|index| *index != one).collect()
-    }
-
-    /// Whether one of these voters knows that their epoch began. Until then only a majority of the
-    /// previous epoch's voters can tell it.
-    pub(super) fn has_voter_aware_of_epoch(&self, voters: &[usize]) -> bool {
-        let base = self.checkers.replay.shared_config().membership().base();
-        let knows = |index: &usize| {
-            let process = self.servers[*index].process_ref();
-            process.is_some_and(|process| process.node.view().decided >= base)
-        };
-        base == Slot::new(0) || voters.iter().any(knows)
-    }
-
-    /// Whether the present voters are a majority without `one` and without all that are lost.
-    pub(super) fn has_quorum_without(&self, one: Option<usize>) -> bool {
-        let membership = self.checkers.replay.shared_config().membership();
-        let is_there = |index: usize| {
-            let server = &self.servers[index];
-            Some(index) != one && server.is_intact()
-        };
-        let seats = membership.seats().iter();
-        let whole = seats.filter(|seat| is_there(index_of(seat.node)));
-        whole.count() >= membership.quorum()
-    }
-
-    /// A server with an empty data directory and a list of members asks the others to found the
-    /// cluster with it. The cluster exists already, so they must refuse (rule 36).
-    pub(super) fn attempt_bootstrap(&mut self, index: usize) {
-        let server = &self.servers[index];
-        let config = Config::from_shared(node_id(index), server.genesis_config());
-        let bootstrap = config.ok().and_then(|config| {
-            Bootstrap::start_or_resume(config, None, server.directories.incarnation).ok()
-        });
-        let Some(bootstrap) = bootstrap else {
-            return; // the server joined later: its number votes, so it may not join again
-        };
-        for peer in (0..self.servers.len()).filter(|peer| *peer != index) {
-            let is_connected =
-                self.net.is_link_open(index, peer) && self.net.is_link_open(peer, index);
-            let Some(process) = self.servers[peer].process_ref().filter(|_| is_connected) else {
-                continue;
-            };
-            let answer = process
-                .peers
-                .handshake
-                .answer_bootstrap_message(&bootstrap.message_for(node_id(peer)));
-            self.marks.hit_if(answer.is_err(), Mark::FounderRefused);
-            let errors = &mut self.checkers.errors;
-            errors.check(answer.is_err(), "a cluster is founded once", || {
-                format!("server {} and {answer:?}", index + 1)
-            });
-        }
-        if self.phase == Phase::Safety {
-            let again = self.now + AGAIN;
-            self.queue.push(again, Event::PowerOn { server: index });
         }
     }
 }

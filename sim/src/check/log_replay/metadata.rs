@@ -1,4 +1,5 @@
-//! What is written on locks: the metadata of each lock, and taints that keep claims out.
+//! Writes, reads and refusals agree with the metadata of each lock: its version, its taints and the
+//! lowest fence that it accepts.
 
 use super::super::Violations;
 use super::LogReplay;
@@ -6,7 +7,7 @@ use crate::run::coverage::{Mark, Marks};
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{Fence, Slot, Version, ZoneId};
 use tenure_core::protocol::answer::Refusal;
-use tenure_core::protocol::command::{Acquire, Command, Operation, Write};
+use tenure_core::protocol::command::{Command, Operation, Write};
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::LockView;
@@ -22,7 +23,7 @@ pub(super) struct MetadataLedger(BTreeMap<(ZoneId, Key), MetadataWrites>, MinFen
 type MinFences = BTreeMap<(ZoneId, Key), Fence>;
 
 impl MetadataLedger {
-    fn latest(&self, zone: ZoneId, key: &Key) -> (Version, Tags) {
+    pub(super) fn latest(&self, zone: ZoneId, key: &Key) -> (Version, Tags) {
         let all = self.0.get(&(zone, key.clone()));
         let last = all.and_then(|all| all.last());
         last.map_or_else(Default::default, |(_, version, taints)| {
@@ -90,39 +91,6 @@ impl LogReplay {
             format!("{key}: {fence:?} made it {gate}, after {before}")
         });
         self.metadata.1.insert((zone, key.clone()), gate);
-    }
-
-    /// A claim was granted or queued. Checks that no taint keeps it out.
-    pub(super) fn check_taints(
-        &self,
-        command: &Command,
-        acquire: &Acquire,
-        errors: &mut Violations,
-    ) {
-        self.rights
-            .check_claim_still_allowed(self.stamp, command, errors);
-        let is_open = self.are_taints_tolerated(command.zone, acquire);
-        errors.check(
-            is_open,
-            "no claim gets a lock that is tainted for it",
-            || format!("{acquire:?}"),
-        );
-    }
-
-    /// Whether the claim tolerates the taints of its locks: of all, or of at least one if it is for
-    /// any of them.
-    fn are_taints_tolerated(&self, zone: ZoneId, acquire: &Acquire) -> bool {
-        let mut parts = acquire.parts.iter();
-        let is_open = |key: &Key| {
-            let (_, taints) = self.metadata.latest(zone, key);
-            let tolerated = acquire.tolerates.pairs();
-            taints.pairs().iter().all(|taint| tolerated.contains(taint))
-        };
-        if acquire.any.is_some() {
-            parts.any(|part| is_open(&part.key))
-        } else {
-            parts.all(|part| is_open(&part.key))
-        }
     }
 
     /// A claim or a write was refused because of what is written on a lock.

@@ -1,16 +1,12 @@
-//! Refusals have a valid reason, and a change of the configuration follows the version that its
-//! author saw.
+//! Refusals have a valid reason.
 
 use super::super::Violations;
-use super::{AnsweredCommand, LogReplay};
+use super::LogReplay;
 use crate::run::coverage::{Mark, Marks};
-use tenure_core::base::ids::ChangeId;
 use tenure_core::base::limits::DEDUPE_MAX;
-use tenure_core::config::{Access, Change, ChangeConflict};
 use tenure_core::machine::Limits;
-use tenure_core::protocol::answer::Blocker;
-use tenure_core::protocol::answer::{Answer, Refusal, Table};
-use tenure_core::protocol::command::{Acquire, Command, Configure, Convert, Operation};
+use tenure_core::protocol::answer::{Blocker, Refusal, Table};
+use tenure_core::protocol::command::{Acquire, Command, Convert, Operation};
 
 impl LogReplay {
     pub(super) fn on_refused(
@@ -183,111 +179,4 @@ impl LogReplay {
             },
         }
     }
-
-    /// A change of the shared configuration was answered. It is a compare-and-set.
-    pub(super) fn on_configure_answered(
-        &mut self,
-        configure: &Configure,
-        case: &AnsweredCommand<'_>,
-        errors: &mut Violations,
-        marks: &mut Marks,
-    ) {
-        let (last, answer) = (self.last_change, case.answer);
-        let detail = || format!("{configure:?} after {last} was answered {answer:?}");
-        let by = String::from_utf8_lossy(&case.command.principal);
-        let by = if by.is_empty() {
-            configure.by.as_str().into()
-        } else {
-            by
-        };
-        let made = self.changes.iter().find(|made| {
-            let same = (made.expect, made.by.as_str()) == (configure.expect, &*by);
-            same && made.change == configure.change
-        });
-        match answer {
-            Answer::Configured { mark } if mark.change > last => {
-                marks.hit(Mark::Configured);
-                if let Some(mark) = coverage_mark_for_change(&configure.change) {
-                    marks.hit(mark);
-                }
-                let is_next = configure.expect == last;
-                errors.check(is_next, "a change follows the state that was seen", detail);
-                self.last_change = mark.change;
-                let shared = self.machine.shared_config();
-                self.closed.on_config_changed(shared, &configure.change);
-                self.changes.push(AppliedConfigChange {
-                    expect: configure.expect,
-                    by: by.into_owned(),
-                    change: configure.change.clone(),
-                    version: *mark,
-                });
-            }
-            Answer::Configured { mark } => {
-                marks.hit(Mark::ConfiguredAgain);
-                let is_this = made.is_some_and(|made| made.version == *mark);
-                errors.check(is_this, "a retry gets its answer", detail);
-            }
-            Answer::Refused(Refusal::ConfigMoved { now }) => {
-                marks.hit(Mark::ConfigMoved);
-                let is_late = configure.expect != last && now.change == last;
-                errors.check(is_late, "only a late change is refused as late", detail);
-                // The machine forgets old changes.
-                let history = self.machine.shared_config().history();
-                let mut marks = history.map(|past| past.mark.change);
-                let is_known = marks.any(|change| change == configure.expect);
-                let is_answered = made.is_none() || !is_known;
-                errors.check(is_answered, "a retry gets its answer", detail);
-            }
-            Answer::Refused(Refusal::ConfigUnfit { why: reason }) => {
-                marks.hit_if(
-                    *reason == ChangeConflict::NotInvited,
-                    Mark::UninvitedRefused,
-                );
-                let is_clients = matches!(configure.change, Change::Policy(_));
-                errors.check(!is_clients, "clients ask for what fits", detail);
-            }
-            // The command reached the log after its deadline.
-            Answer::Refused(Refusal::Outdated) => marks.hit(Mark::CameTooLate),
-            _ => errors.record("a change is made or refused", detail()),
-        }
-    }
-}
-
-/// The mark of an operator's change, if it has one.
-const fn coverage_mark_for_change(change: &Change) -> Option<Mark> {
-    match change {
-        Change::Add(_) => Some(Mark::Adds),
-        Change::Remove { .. } => Some(Mark::Removes),
-        Change::Replace { .. } => Some(Mark::Replaces),
-        Change::Invite { .. } => Some(Mark::Invites),
-        Change::Join { .. } => Some(Mark::Joins),
-        Change::Approve { .. } => Some(Mark::Approves),
-        Change::Access {
-            access: Access::Draining | Access::Frozen,
-            ..
-        } => Some(Mark::Closes),
-        Change::Member(_)
-        | Change::Zone { .. }
-        | Change::Policy(_)
-        | Change::Role { .. }
-        | Change::Uninvite { .. }
-        | Change::Epoch(_)
-        | Change::Drain { .. }
-        | Change::Access { .. }
-        | Change::Rate { .. }
-        | Change::Enforce(_)
-        | Change::ApiKey { .. }
-        | Change::Allow(_)
-        | Change::Disallow(_)
-        | Change::RemoveUser(_) => None,
-    }
-}
-
-/// A change that was made, and the version that it followed.
-#[derive(Debug)]
-pub(super) struct AppliedConfigChange {
-    expect: ChangeId,
-    by: String,
-    change: Change,
-    version: tenure_core::config::ConfigVersion,
 }
