@@ -2,13 +2,13 @@
 
 use crate::client::percent_encode;
 use crate::metrics::HttpMetrics;
+use crate::request::authentication::ClientCertificate;
 use crate::request::credentials::parse_on_behalf_of;
 use crate::request::cursor::CursorCodec;
 use crate::request::head::{RequestHead, RequestZone, single_header_text};
 use crate::request::lock_keys;
 use crate::request::params::Params;
 use crate::request::path::percent_decode;
-use crate::request::tls_authentication::ClientCertificate;
 use crate::request::trace_id::TraceIdGenerator;
 use crate::response::dry_run;
 use crate::response::memory_limit::ResponseMemoryLimit;
@@ -41,6 +41,11 @@ use tenure_core::query::ItemView;
 use tenure_host::PublishedConfig;
 use tenure_rt::net::Dialer;
 use tenure_rt::tls::{AuthenticatedUser, OperatorCerts};
+
+mod grant_proof;
+mod if_match;
+pub(crate) mod retry_identity;
+mod session_proof;
 
 /// How much longer than its `wait` a request waits for the log to end the wait. The log takes
 /// longer only if there is no quorum.
@@ -255,6 +260,16 @@ impl Context {
 
     pub(crate) fn client_ip(&self) -> Option<IpAddr> {
         self.head.source.client_ip()
+    }
+
+    /// The default name of a holder. For a user it is empty, because the log has the user's name.
+    /// For others it is the client's address, without the port: a retry comes from another port,
+    /// and must be the same request.
+    pub(crate) fn default_holder_name(&self) -> String {
+        let from = self
+            .client_ip()
+            .filter(|_| self.principal() == Principal::Local);
+        from.map_or_else(String::new, |address| address.to_string())
     }
 
     /// The ID of the request in the logs.

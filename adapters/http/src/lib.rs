@@ -27,9 +27,8 @@ mod ui;
 
 pub use context::SnapshotPath;
 pub use handlers::health::readiness_monitor::OnReadiness;
-pub use request::tls_authentication::ClusterTlsInfo;
 pub use serve::{HttpServerConfig, ServeError, require_loopback_address, serve, serve_not_ready};
-pub use state::token_derived_keys::{Keyring, SharedKeyring, token_key_ids};
+pub use state::token_derived_keys::{ClusterTlsInfo, Keyring, SharedKeyring, token_key_ids};
 
 #[cfg(test)]
 mod tests;

@@ -1,5 +1,6 @@
 //! Reads a request: its head, its path, its fields, and the identity of its client.
 
+pub(crate) mod authentication;
 pub(crate) mod credentials;
 pub(crate) mod cursor;
 pub(crate) mod field_reader;
@@ -7,6 +8,5 @@ pub(crate) mod head;
 pub(crate) mod lock_keys;
 pub(crate) mod params;
 pub(crate) mod path;
-pub(crate) mod tls_authentication;
 pub(crate) mod trace_id;
 pub(crate) mod willow_rule_compat;

@@ -4,6 +4,7 @@ pub(crate) mod bootstrap_file;
 pub(crate) mod disk_usage;
 pub(crate) mod members_file;
 pub(crate) mod open;
+pub(crate) mod peers_file;
 pub(crate) mod permissions;
 pub(crate) mod small_files;
 pub(crate) mod wal_adapter;

@@ -6,7 +6,7 @@
 
 use crate::backup::Backup;
 use crate::console::progress;
-use crate::data_dir::{bootstrap_file, members_file};
+use crate::data_dir::{bootstrap_file, members_file, peers_file};
 use crate::join;
 use crate::server::StartError;
 use crate::settings::{ClusterSource, Settings, TokenKeyLocation};
@@ -193,7 +193,7 @@ async fn bootstrap_with_peers(
     };
     // Store this before the data directory belongs to a cluster, because it decides later which
     // servers may connect.
-    members_file::save_peer_incarnations(dir, &founders.others(config.me()))?;
+    peers_file::save_peer_incarnations(dir, &founders.others(config.me()))?;
     drop(lock);
     Ok(incarnation)
 }

@@ -2,7 +2,7 @@
 
 use crate::console::catch_up_progress;
 use crate::security::cert_folder::CertificateFolder;
-use crate::security::token_key_rotation::KeyRotation;
+use crate::token_key::live_rotation::KeyRotation;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;

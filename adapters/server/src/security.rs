@@ -12,7 +12,6 @@ use tenure_rt::tls::{
 };
 
 pub(crate) mod cert_folder;
-pub(crate) mod token_key_rotation;
 
 /// The TLS data of one server.
 #[derive(Clone)]

@@ -2,15 +2,16 @@
 
 use crate::console::stderr_writer;
 use crate::data_dir::wal_adapter::FileLog;
-use crate::data_dir::{disk_usage, members_file, open};
+use crate::data_dir::{disk_usage, members_file, open, peers_file};
 use crate::first_start::{self, BootstrapListeners};
 use crate::http_thread::{HttpListener, HttpThread};
 use crate::notify::{self, Reporter};
 use crate::peer_silence_metric::TimedMesh;
 use crate::security::ServerTls;
 use crate::security::cert_folder::{self, CertificateFolder};
-use crate::security::token_key_rotation::{self, KeyRotation};
 use crate::settings::{ClusterSource, Join, Settings};
+use crate::token_key::live_rotation::KeyRotation;
+use crate::token_key::peer_comparison;
 use crate::{moved_member_discovery, token_key};
 use prometheus::Registry;
 use std::io;
@@ -284,7 +285,7 @@ async fn check_token_key_with_peers(
     config: &Config,
     (secrets, security): (&Secrets, &ServerTls),
 ) -> Result<(), StartError> {
-    if token_key_rotation::has_missed_rotation_steps(config, secrets, &security.dialer()).await {
+    if peer_comparison::has_missed_rotation_steps(config, secrets, &security.dialer()).await {
         return Err(StartError::OldKey(settings.token_key.path().to_owned()));
     }
     Ok(())
@@ -482,11 +483,11 @@ fn build_peer_admission(
     let own = disk.superblock().map(|block| block.identity);
     let (own, data) = (own.unwrap_or_default(), settings.data.clone());
     let mut handshake = PeerHandshake::new(config.clone(), own.incarnation, boot);
-    for (node, incarnation) in members_file::load_or_create_peers_file(&data, own, true)? {
+    for (node, incarnation) in peers_file::load_or_create_peers_file(&data, own, true)? {
         handshake.restore_incarnation(node, incarnation, Boot::new(0));
     }
     let store: StorePeers =
-        Box::new(move |peers| members_file::save_peers_with_self(&data, own, peers));
+        Box::new(move |peers| peers_file::save_peers_with_self(&data, own, peers));
     Ok((handshake, store))
 }
 

@@ -29,13 +29,15 @@ use tenure_core::base::value_parsers::{
 };
 use tenure_core::config::{Config, Member};
 
-mod bootstrap_mode;
 mod certificate_host_names;
+mod cluster_source;
+mod token_key_location;
 mod toml_hint;
 mod webhook;
 
-pub use bootstrap_mode::{ClusterSource, Join, JoinCredential, TokenKeyLocation};
 pub use certificate_host_names::parse_host_name;
+pub use cluster_source::{ClusterSource, Join, JoinCredential};
+pub use token_key_location::TokenKeyLocation;
 pub use webhook::Webhook;
 
 /// The default HTTP port of a development server. The port for native clients is one higher, and

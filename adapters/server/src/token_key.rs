@@ -26,6 +26,9 @@ use tenure_rt::clock;
 use tenure_rt::net::Dialer;
 use tenure_rt::tls::is_other_cluster_error;
 
+pub(crate) mod live_rotation;
+pub(crate) mod peer_comparison;
+
 /// How long another server may take to report the ID of its key.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// The attribute of a file with its access control list (acl(5)), and the maximum size of an

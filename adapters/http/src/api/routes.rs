@@ -10,14 +10,16 @@ use crate::handlers::config::change::MarkBody;
 use crate::handlers::config::{self, ConfigBody, HistoryBody, MembersBody};
 use crate::handlers::events::EventsBody;
 use crate::handlers::force_unlock::{self, ForcedBody, KilledBody};
-use crate::handlers::grant_operations::{
-    self, PassedBody, ResizedBody, TransferredBody, VerifiedBody,
-};
 use crate::handlers::health::{self, HealthBody};
 use crate::handlers::limits::{self, LimitsBody, OneLimitBody, RemovedLimitBody};
 use crate::handlers::lock_bodies::{
     ConvertedBody, GrantBody, LockBody, LocksBody, ReleasedBody, RenewedBody, WrittenBody,
 };
+use crate::handlers::locks::capacity::{self, ResizedBody};
+use crate::handlers::locks::gate::{self, PassedBody};
+use crate::handlers::locks::metadata;
+use crate::handlers::locks::transfer::{self, TransferredBody};
+use crate::handlers::locks::verify::{self, VerifiedBody};
 use crate::handlers::members::{self, InvitedBody, JoinedBody, NewBody};
 use crate::handlers::server_status::{self, ServersBody, StatusBody};
 use crate::handlers::sessions::{
@@ -28,7 +30,7 @@ use crate::handlers::users::{self, MeBody, NewKeyBody, UsersBody};
 use crate::handlers::work_queues::{
     self, ChangedItemBody, ChangedItemsBody, FailedAttemptBody, ItemsBody, PushedBody, QueuesBody,
 };
-use crate::handlers::{backup, event_stream, locks, zone_settings};
+use crate::handlers::{backup, event_stream, locks, metrics, receipt_keys, zone_settings};
 use crate::request::field_reader::ITEM_BODY_BYTES_MAX;
 use crate::response::receipt::KeySet;
 use schemars::{Schema, SchemaGenerator, json_schema};
@@ -103,11 +105,11 @@ operations! {
         "Take a lock on pairs, several locks, or permits of limits",
         "Takes the lock on `key_values`; or `all` of several locks, or none; or, with `any`, one of those that are named or found. `limits`, alone or with locks, takes permits of the limits that apply.",
         headers: KEYED, in_example: &["key_values", "holder", "ttl"], error_codes: CLAIM;
-    POST "/v1/locks/{lock}:verify" verifyLock, grant_operations::verify_grant => Json(schema_for::<VerifiedBody>),
+    POST "/v1/locks/{lock}:verify" verifyLock, verify::verify_grant => Json(schema_for::<VerifiedBody>),
         "Check a grant",
         "Tells a server that relies on another client's grant whether it still holds, by its `fence` or its token. An ended grant is an answer, not an error.",
         is_basic: true, headers: &["If-Match"], in_example: &["fence"], error_codes: &[codes::FENCE_MISMATCH];
-    POST "/v1/locks/{lock}:transfer" transferLock, grant_operations::transfer => Json(schema_for::<TransferredBody>),
+    POST "/v1/locks/{lock}:transfer" transferLock, transfer::transfer => Json(schema_for::<TransferredBody>),
         "Transfer a lock",
         "The holder gives the lock to one waiting client, before all others.",
         headers: CHANGES, required: &["Lock-Token", "to"],
@@ -122,15 +124,15 @@ operations! {
         "Take a lock from its holder",
         "An operator takes a lock at once from a holder that is dead or stuck. `fence` (or `If-Match`) names the grant: if another client holds the lock meanwhile, nothing changes.",
         headers: CHANGES, required: &["reason", "hard"], in_example: &["fence", "by"], error_codes: &[codes::FENCE_CHANGED];
-    POST "/v1/locks/{lock}:write" writeOnLock, grant_operations::write_metadata => Json(schema_for::<WrittenBody>),
+    POST "/v1/locks/{lock}:write" writeOnLock, metadata::write_metadata => Json(schema_for::<WrittenBody>),
         "Write on a lock",
         "Writes a value, labels and taints on a lock, held or free. With a `Lock-Token` it works only while that grant holds the lock.",
         headers: CHANGES, in_example: &["value"], error_codes: &[codes::VERSION_MOVED, codes::NOT_HELD, codes::FENCE_MISMATCH];
-    POST "/v1/locks/{lock}:gate" passGate, grant_operations::pass_or_remove_gate => Json(schema_for::<PassedBody>),
+    POST "/v1/locks/{lock}:gate" passGate, gate::pass_or_remove_gate => Json(schema_for::<PassedBody>),
         "Check a fence before a write",
         "For a storage that cannot keep fences: the `fence` passes, unless a higher one has passed before.",
         headers: KEYED, in_example: &["fence"], error_codes: &[codes::FENCE_BEHIND, codes::NOT_HELD];
-    POST "/v1/locks/{lock}:resize" resizeLock, grant_operations::resize_capacity => Json(schema_for::<ResizedBody>),
+    POST "/v1/locks/{lock}:resize" resizeLock, capacity::resize_capacity => Json(schema_for::<ResizedBody>),
         "Change the number of permits of a lock",
         "Holders keep their permits. After a reduction, new claims wait until they fit.",
         headers: KEYED, required: &["capacity"], error_codes: &[codes::NO_PERMITS];
@@ -325,7 +327,7 @@ operations! {
         required: &["peer"], in_example: &["secret", "client", "http"],
         error_codes: &[codes::CONFIG_MOVED, codes::CONFIG_UNFIT, codes::MISSING, codes::NOT_INVITED,
             codes::INVITATION_USED, codes::INVITATION_OVER, codes::NOT_FOUND];
-    GET "/.well-known/jwks.json" listKeys, health::show_receipt_keys => Json(schema_for::<KeySet>),
+    GET "/.well-known/jwks.json" listKeys, receipt_keys::show_receipt_keys => Json(schema_for::<KeySet>),
         "Show the key that signs receipts", "A JSON Web Key Set.";
     GET "/healthz" isAlive, health::healthz => Json(schema_for::<HealthBody>),
         "Check liveness", "If this fails, restart the server.",
@@ -334,7 +336,7 @@ operations! {
         "Check readiness",
         "The server knows a leader, and has applied everything that was decided at the time of the request.",
         is_basic: true;
-    GET "/metrics" showMetrics, health::metrics => Text,
+    GET "/metrics" showMetrics, metrics::metrics => Text,
         "Show metrics", "Metrics in the text format of Prometheus.",
         error_codes: &[codes::OUTCOME_UNKNOWN];
 }

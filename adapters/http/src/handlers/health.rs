@@ -1,15 +1,10 @@
-//! The health of this server, for supervisors and load balancers, and its public data.
+//! The health of this server, for supervisors and load balancers.
 
 use crate::context::{Context, reply_to_problem};
 use crate::request::params::IgnoredParams;
-use crate::response::json_document::{
-    documents, json_ok_at_slot, json_ok_without_slot, response_with_content_type,
-};
+use crate::response::json_document::{documents, json_ok_at_slot, json_ok_without_slot};
 use crate::response::problem::{HandlerResult, Problem};
-use crate::response::receipt::KeySet;
 use crate::transport::body::Response;
-use http::{HeaderValue, StatusCode};
-use prometheus::{TEXT_FORMAT, TextEncoder};
 use std::time::Duration;
 use tenure_core::base::ids::Slot;
 use tenure_core::node::input::{ClientRequest, Query};
@@ -102,27 +97,4 @@ impl Context {
 /// A lock for the dry run, which is never taken.
 fn lock_key_for_probes() -> Key {
     Key::from_path("readyz").expect("a short path is a key")
-}
-
-/// Metrics for Prometheus.
-pub(crate) async fn metrics(context: Context, _: Box<IgnoredParams>) -> HandlerResult {
-    context.require_global_read_right().await?;
-    let text = TextEncoder::new().encode_to_string(&context.state().metrics.registry.gather());
-    let text = text.map_err(|error| {
-        tracing::error!(%error, "the metrics can't be encoded");
-        Problem::from_failure(&Failure::Unknown)
-    })?;
-    let kind = HeaderValue::from_static(TEXT_FORMAT);
-    Ok(response_with_content_type(
-        StatusCode::OK,
-        kind,
-        None,
-        text.into(),
-    ))
-}
-
-/// The keys with which receipts are signed.
-pub(crate) async fn show_receipt_keys(context: Context, _: Box<IgnoredParams>) -> HandlerResult {
-    let keyring = context.state().keyring.current();
-    Ok(json_ok_without_slot(&KeySet::of(&keyring.receipt_signers)))
 }

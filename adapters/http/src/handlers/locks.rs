@@ -1,11 +1,12 @@
-//! Locks: take, renew, convert, release, show and list them.
+//! Locks: take, renew, convert, release, show and list them. Each other operation on a lock has a
+//! submodule.
 
+use crate::context::retry_identity::require_sequence_number;
 use crate::context::{Context, reply_to_problem, respond};
 use crate::handlers::acquire::lock_claim_params::build_lock_set;
 use crate::handlers::acquire::{any_of, connection_lock};
 use crate::handlers::limits;
 use crate::handlers::lock_bodies::{self, ConvertedBody, LocksBody, ReleasedBody, RenewedBody};
-use crate::handlers::retry_identity::require_sequence_number;
 use crate::request::cursor::{LockCursor, PAGE_DEFAULT};
 use crate::request::params::{
     ClaimParams, Inspect, SingleLockClaim, TtlParam, apply_reserved_filter, requests,
@@ -21,6 +22,12 @@ use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::{Key, encode_path_prefix};
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::Listing;
+
+pub(crate) mod capacity;
+pub(crate) mod gate;
+pub(crate) mod metadata;
+pub(crate) mod transfer;
+pub(crate) mod verify;
 
 requests! {
     /// A renewal or a conversion.

@@ -1,8 +1,8 @@
 //! Waiting claims: list them, show their positions, and cancel them.
 
+use crate::context::retry_identity::require_sequence_number;
 use crate::context::{Context, reply_to_problem, respond};
 use crate::handlers::lock_bodies::WaiterBody;
-use crate::handlers::retry_identity::require_sequence_number;
 use crate::request::cursor::{CursorCodec, PAGE_DEFAULT};
 use crate::request::params::requests;
 use crate::response::json_document::{

@@ -1,10 +1,24 @@
 //! The data that is derived from the token key. It changes when the key is rotated.
 
-use crate::request::tls_authentication::ClusterTlsInfo;
 use crate::response::receipt::ReceiptSigner;
 use std::sync::Arc;
 use tenure_core::node::{SecondKeyRole, Secrets};
 use tenure_rt::sync::watch;
+
+/// Data of a cluster with TLS.
+#[derive(Clone)]
+pub struct ClusterTlsInfo {
+    /// The certificate of the authority by which clients recognize the cluster, as PEM. Any client
+    /// may have it.
+    pub certificate: Arc<str>,
+    /// The ID of the authority in invitations: 32 hex digits, by which a server that joins recognizes
+    /// the others. During a rotation this is the old authority.
+    pub authority: Arc<str>,
+    /// The content of the token key file. Only a server with an invitation of the current authority
+    /// gets it. None during a rotation: an owner of the old key could invite a server, and so learn
+    /// the new key.
+    pub token_key: Option<Arc<str>>,
+}
 
 /// The public data that is derived from the token key, and the keys that sign receipts.
 #[derive(Clone)]

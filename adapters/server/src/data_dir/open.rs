@@ -1,7 +1,7 @@
 //! Restores the state from the data directory: the newest snapshot, and the log after it.
 
 use crate::console::progress::Progress;
-use crate::data_dir::{members_file, permissions};
+use crate::data_dir::{peers_file, permissions};
 use crate::first_start;
 use crate::server::StartError;
 use std::path::Path;
@@ -41,7 +41,7 @@ pub(crate) fn open_data_dir(
     require_log_end_file(dir, &opening)?;
     // Version 0.1 makes neither file at its first start, and this one makes `peers` first.
     let has_peers = opening.has_log_end_file();
-    members_file::load_or_create_peers_file(dir, opening.superblock().identity, has_peers)?;
+    peers_file::load_or_create_peers_file(dir, opening.superblock().identity, has_peers)?;
     if !opening.has_log_end_file() && opening.superblock().promised > Ballot::ZERO {
         tracing::warn!(
             "the file log-end is missing, as in data of version 0.1: this start can't check whether the log has lost its end"
@@ -85,7 +85,7 @@ pub fn verify_data_dir(dir: &Path) -> Result<bool, StartError> {
     };
     first_start::check_not_superseded(dir)?;
     let has_log_end = require_log_end_file(dir, &opening);
-    members_file::load_peer_incarnations(
+    peers_file::load_peer_incarnations(
         dir,
         opening.superblock().identity,
         opening.has_log_end_file(),

@@ -4,6 +4,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
+use tenure_core::base::hash::hash64;
 use tenure_disk::FILE_MODE;
 
 /// Reads a file. None if it does not exist.
@@ -29,4 +30,9 @@ pub(crate) fn replace_durably(dir: &Path, name: &str, bytes: &[u8]) -> io::Resul
     file.sync_all()?;
     fs::rename(unfinished, dir.join(name))?;
     File::open(dir)?.sync_all()
+}
+
+/// The content of a file: the XXH3 of `rest` in eight bytes, and then `rest`.
+pub(crate) fn with_checksum(rest: &[u8]) -> Vec<u8> {
+    [&hash64(rest).to_le_bytes(), rest].concat()
 }

@@ -4,22 +4,19 @@
 use crate::security::ServerTls;
 use crate::settings::Settings;
 use crate::token_key;
+use crate::token_key::peer_comparison::{fetch_peer_key_ids, has_common_key};
 use std::path::PathBuf;
 use std::time::Duration;
-use tenure_core::base::ids::{NodeId, TraceId, ZoneId};
-use tenure_core::config::{Config, Principal};
+use tenure_core::base::ids::{TraceId, ZoneId};
+use tenure_core::config::Principal;
 use tenure_core::node::input::{Query, Request, RequestTiming};
 use tenure_core::node::output::Reply;
 use tenure_core::node::{SecondKeyRole, Secrets};
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_host::{LogInstant, NodeSender, PublishedConfig, Replies, Stopped};
 use tenure_http::{Keyring, SharedKeyring};
-use tenure_rt::net::{Dialer, resolve};
+use tenure_rt::clock;
 use tenure_rt::sync::{oneshot, watch};
-use tenure_rt::{clock, spawn};
-
-/// How long a server that starts waits for the IDs of the others' token keys.
-const START_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The token keys that this server uses, and everything that depends on them.
 pub(crate) struct KeyRotation {
@@ -189,60 +186,6 @@ impl KeyRotation {
         }
         Ok(())
     }
-}
-
-/// Asks the other servers for the IDs of their token keys, all at the same time. An ID is None if the
-/// server does not answer.
-async fn fetch_peer_key_ids(config: &Config, dialer: &Dialer) -> Vec<(NodeId, Option<String>)> {
-    let others = config.members().iter();
-    let others = others.filter(|member| member.node != config.me());
-    let tasks = others.map(|member| {
-        let (dialer, http) = (dialer.clone(), member.http.clone());
-        let id = spawn(async move {
-            let address = resolve(&http).await.ok()?;
-            token_key::fetch_server_key_id(&dialer, address, &http).await
-        });
-        (member.node, id)
-    });
-    let tasks: Vec<_> = tasks.collect();
-    let mut ids = Vec::with_capacity(tasks.len());
-    for (node, id) in tasks {
-        ids.push((node, id.await.ok().flatten()));
-    }
-    ids
-}
-
-/// Whether servers with these IDs of token keys have a key in common.
-fn has_common_key(theirs: &str, ours: &str) -> bool {
-    let is_ours = |id| ours.split('+').any(|our| our == id);
-    theirs.split('+').any(is_ours)
-}
-
-/// Whether this server missed steps of a rotation, so that it would refuse tokens that the others
-/// compute, or they would refuse its own. A server that starts may have an old file, and no other
-/// server would refuse its connection. At least as many servers must differ from it as agree with
-/// it.
-pub(crate) async fn has_missed_rotation_steps(
-    config: &Config,
-    secrets: &Secrets,
-    dialer: &Dialer,
-) -> bool {
-    let fetch = clock::timeout(START_TIMEOUT, fetch_peer_key_ids(config, dialer));
-    let theirs = fetch.await.unwrap_or_default().into_iter();
-    is_key_in_minority(&token_key::key_id(secrets), theirs.filter_map(|(_, id)| id))
-}
-
-fn is_key_in_minority(ours: &str, theirs: impl Iterator<Item = String>) -> bool {
-    let (mut agree, mut differ) = (1, 0);
-    for theirs in theirs.filter(|theirs| has_common_key(theirs, ours)) {
-        let is_understood = has_common_key(token_key::signing_key_id(&theirs), ours)
-            && has_common_key(token_key::signing_key_id(ours), &theirs);
-        match is_understood {
-            true => agree += 1,
-            false => differ += 1,
-        }
-    }
-    differ >= agree
 }
 
 /// Whether `next` is from an earlier step of the rotation than `now`. With it, this server would

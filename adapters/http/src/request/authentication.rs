@@ -1,30 +1,14 @@
-//! TLS for the HTTP API: which clients are authenticated, and the public data about certificates.
+//! Refuses clients that are not authenticated, or whose certificate is no longer valid.
 
 use crate::request::credentials::api_key_hash;
 use crate::request::head::RequestHead;
 use crate::response::problem::Problem;
 use crate::transport::connection_info::Source;
 use std::net::IpAddr;
-use std::sync::Arc;
 use tenure_core::config::Principal;
 use tenure_core::wire::codes;
 use tenure_host::log_refused_credential;
 use tenure_rt::tls::{AuthenticatedUser, PeerIdentity};
-
-/// Data of a cluster with TLS.
-#[derive(Clone)]
-pub struct ClusterTlsInfo {
-    /// The certificate of the authority by which clients recognize the cluster, as PEM. Any client
-    /// may have it.
-    pub certificate: Arc<str>,
-    /// The ID of the authority in invitations: 32 hex digits, by which a server that joins recognizes
-    /// the others. During a rotation this is the old authority.
-    pub authority: Arc<str>,
-    /// The content of the token key file. Only a server with an invitation of the current authority
-    /// gets it. None during a rotation: an owner of the old key could invite a server, and so learn
-    /// the new key.
-    pub token_key: Option<Arc<str>>,
-}
 
 /// The certificate with which a client authenticates, if it does.
 #[derive(Clone, Default)]

@@ -1,4 +1,4 @@
-use super::{KeyRotation, is_key_in_minority};
+use super::KeyRotation;
 use crate::security::ServerTls;
 use crate::settings::Settings;
 use crate::token_key;
@@ -49,32 +49,6 @@ fn first_of(
     let security = security.expect("the key is good");
     let (_, published) = config_channel(config);
     KeyRotation::new(&settings, (secrets, &security), &published, sender)
-}
-
-/// Keys are named by letters here. The first one signs.
-#[test]
-fn a_server_starts_unless_it_missed_steps_of_a_rotation() {
-    let others = |theirs: &[&str]| theirs.iter().map(ToString::to_string).collect::<Vec<_>>();
-    let cases: [(&str, &[&str], bool); 10] = [
-        ("a", &[], false),
-        ("a", &["a", "a"], false),
-        // The others have taken the next step, or this server has.
-        ("a", &["a+b", "a+b"], false),
-        ("a+b", &["b+a", "b+a"], false),
-        ("b", &["b+a", "b+a"], false),
-        // It missed --swap, or --drop as well.
-        ("a", &["b+a"], true),
-        ("a+b", &["b", "b"], true),
-        // Another server has the old file.
-        ("b", &["a+b", "b"], false),
-        // A new key was put on all servers while they were stopped, or this one has a wrong file.
-        ("c", &["a", "a"], false),
-        ("c", &["", ""], false),
-    ];
-    for (ours, theirs, is_missed) in cases {
-        let found = is_key_in_minority(ours, others(theirs).into_iter());
-        assert_eq!(found, is_missed, "{ours} among {theirs:?}");
-    }
 }
 
 /// While a file is written in parts, it may have only its first line for a moment.

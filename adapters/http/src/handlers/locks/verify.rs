@@ -1,0 +1,85 @@
+//! Checks whether a grant holds, and signs a receipt if its holder asks for one.
+
+use crate::context::{Context, reply_to_problem};
+use crate::request::params::requests;
+use crate::response::json_document::{ModeBody, documents, json_ok_at_slot, utf8_lossy};
+use crate::response::problem::{HandlerResult, Problem};
+use crate::response::receipt::ReceiptSigner;
+use std::borrow::Cow;
+use tenure_core::base::ids::Fence;
+use tenure_core::node::input::{self, ClientRequest, Query};
+use tenure_core::node::output::Reply;
+use tenure_core::query::{HolderView, Verdict};
+
+requests! {
+    VerifyParams { token, session, fence, receipt }
+}
+
+documents! {
+    /// Whether a grant holds.
+    struct VerifiedBody<'a> of(verdict: &'a Verdict, receipt: Option<String>) {
+        lock: String = verdict.key.to_string(),
+        fence: u64 = verdict.fence.get(),
+        held: bool = verdict.held.is_some(),
+        #[serde(flatten)]
+        by: Option<ByBody<'a>> = verdict.held.as_ref().map(ByBody::of),
+        /// The highest fence of all current holders.
+        highest_fence: Option<u64> = verdict.highest.map(Fence::get),
+        /// A signed receipt of this answer.
+        receipt?: Option<String>,
+    }
+
+    struct ByBody<'a> of(held: &'a HolderView) {
+        holder: Cow<'a, str> = utf8_lossy(&held.holder),
+        #[serde(flatten)]
+        mode: ModeBody = ModeBody::from_mode(held.mode),
+        remaining_ms: Option<u64> = held.remaining_ms,
+    }
+}
+
+/// Checks whether a grant holds, for a program that is about to rely on it.
+pub(crate) async fn verify_grant(context: Context, fields: Box<VerifyParams>) -> HandlerResult {
+    let token = fields.token;
+    let named = [
+        ("Lock-Token", token.map(|token| token.fence)),
+        ("fence", fields.fence),
+        ("If-Match", context.if_match_fence()?),
+    ];
+    let mut named = named
+        .into_iter()
+        .filter_map(|(field, fence)| Some((field, fence?)));
+    let fence = named.next().map(|(_, fence)| fence);
+    let fence = fence.ok_or_else(|| {
+        Problem::missing_field("fence", "name the grant by its `fence` or `token`")
+    })?;
+    if let Some((field, _)) = named.find(|(_, other)| *other != fence) {
+        return Err(Problem::fence_mismatch(field));
+    }
+    let signs = fields.receipt.unwrap_or_default();
+    if signs && token.is_none() {
+        let detail = "only the holder gets a receipt: send the token";
+        return Err(Problem::missing_field("token", detail));
+    }
+    context.retry_identity((fields.session, None, None)).await?;
+    let bound = token.and_then(|token| token.key);
+    let request = ClientRequest::Read(Query::Verify(input::Verify {
+        key: context.lock_key(),
+        fence,
+        bound,
+        token: token.map(|token| token.token),
+        session: fields.session.map(|presented| presented.session),
+    }));
+    match context.query_node(request).await? {
+        Reply::Verdict { verdict, slot, .. } => {
+            let held = verdict.held.as_ref().filter(|_| signs);
+            let (config, keyring) = (context.config(), context.state().keyring.current());
+            let sign = |(held, signer): (_, &ReceiptSigner)| {
+                let zone = (config.shared(), context.zone());
+                signer.issue_receipt(zone, (&verdict, held), bound.as_ref())
+            };
+            let receipt = held.zip(keyring.receipt_signer()).map(sign);
+            Ok(json_ok_at_slot(slot, &VerifiedBody::of(&verdict, receipt)))
+        }
+        reply => Err(reply_to_problem(reply)),
+    }
+}
