@@ -5,7 +5,11 @@ use crate::args::{
     AcquireArgs, ConfigCommand, ExplainArgs, LockArgs, LsArgs, MemberCommand, ReleaseArgs,
     ServeArgs, ServiceOutputArgs, ShowArgs, WorkArgs, ZoneArgs,
 };
-use crate::commands::admin::{config, doctor, member, snapshot, token_key, top, user};
+use crate::commands::admin::{
+    config, doctor, force_unlock, kill, member, snapshot, token_key, top, user, zone,
+};
+use crate::commands::claim::{acquire, cancel, explain, release, renew};
+use crate::commands::inspect::{lock_events, ls, observe, queue, sessions, show};
 use crate::output::exit::Exit;
 use clap::{Parser, Subcommand};
 use std::io::IsTerminal as _;
@@ -13,24 +17,23 @@ use std::process::ExitCode;
 use std::sync::LazyLock;
 use tenure_core::base::feature_level::Level;
 
-pub(crate) mod acquire;
 pub(crate) mod admin;
 pub(crate) mod bench;
+pub(crate) mod claim;
 pub(crate) mod command_line_parser;
-pub(crate) mod force_unlock;
+pub(crate) mod gate;
+pub(crate) mod inspect;
 pub(crate) mod limit;
 pub(crate) mod lock;
-pub(crate) mod lock_events;
-pub(crate) mod lock_metadata;
 pub(crate) mod login;
 pub(crate) mod man_and_completion;
 pub(crate) mod paged_list;
 pub(crate) mod push_item;
 pub(crate) mod queue_items;
-pub(crate) mod renew;
+pub(crate) mod resize;
 pub(crate) mod serve;
-pub(crate) mod sessions;
-pub(crate) mod verify_fence;
+pub(crate) mod verify;
+pub(crate) mod write_metadata;
 
 /// The version, and the highest level that this program knows.
 static VERSION: LazyLock<String> = LazyLock::new(|| {
@@ -68,9 +71,9 @@ Example:  T=$(tenure acquire deploy); …; tenure release deploy --token \"$T\""
     /// Renew a lock, or change its mode while it is held.
     Renew(renew::RenewArgs),
     /// Change the number of permits of a lock while it is in use.
-    Resize(renew::ResizeArgs),
+    Resize(resize::ResizeArgs),
     /// Remove a waiting client from the queue of a lock.
-    Cancel(renew::CancelArgs),
+    Cancel(cancel::CancelArgs),
     /// Revoke a lock, and give its holder time to finish.
     Revoke(force_unlock::RevokeArgs),
     /// Take a lock from its holder at once.
@@ -79,19 +82,19 @@ The holder may go on working. Only a system that checks fencing tokens refuses i
 If the lock has a ttl, `tenure revoke` is safer.")]
     ForceUnlock(force_unlock::ForceArgs),
     /// End a session, with all its locks and waiting claims.
-    Kill(force_unlock::KillArgs),
+    Kill(kill::KillArgs),
     /// Show the holders and the queue of a lock.
     Show(ShowArgs),
     /// Show whether `acquire` would succeed, wait or be refused.
     Explain(ExplainArgs),
     /// Write a value, labels or taints on a lock.
-    Write(lock_metadata::WriteArgs),
+    Write(write_metadata::WriteArgs),
     /// Accept a fencing token unless a higher one was accepted before.
-    Gate(verify_fence::GateArgs),
+    Gate(gate::GateArgs),
     /// Check whether a client still holds a lock; exit with 1 if not.
-    Verify(verify_fence::VerifyArgs),
+    Verify(verify::VerifyArgs),
     /// Print the leader of an election, and each new one.
-    Observe(lock_metadata::ObserveArgs),
+    Observe(observe::ObserveArgs),
     /// List the locks with holders or waiting clients.
     Ls(LsArgs),
     /// Watch the servers, and the locks with the longest queues.
@@ -110,7 +113,7 @@ If the lock has a ttl, `tenure revoke` is safer.")]
     /// List client sessions and their locks.
     Sessions(sessions::SessionsArgs),
     /// List waiting clients (for work queues, see `items`).
-    Queue(sessions::QueueArgs),
+    Queue(queue::QueueArgs),
     /// Show past events of locks: grants, waits and releases.
     History(lock_events::HistoryArgs),
     /// Print events of locks as they happen.
@@ -175,24 +178,24 @@ pub(crate) fn run(command: CliCommand) -> Result<ExitCode, Exit> {
         CliCommand::Push(words) => block_on_command(push_item::push(&words))?,
         CliCommand::Items(words) => block_on_command(queue_items::run(&words))?,
         CliCommand::Acquire(words) => block_on_command(acquire::acquire(&words))?,
-        CliCommand::Explain(words) => block_on_command(acquire::explain_acquire(&words))?,
-        CliCommand::Release(words) => block_on_command(acquire::release(&words))?,
+        CliCommand::Explain(words) => block_on_command(explain::explain_acquire(&words))?,
+        CliCommand::Release(words) => block_on_command(release::release(&words))?,
         CliCommand::Renew(words) => block_on_command(renew::renew(&words))?,
-        CliCommand::Resize(words) => block_on_command(renew::resize_capacity(&words))?,
-        CliCommand::Cancel(words) => block_on_command(renew::cancel_waiting_claim(&words))?,
+        CliCommand::Resize(words) => block_on_command(resize::resize_capacity(&words))?,
+        CliCommand::Cancel(words) => block_on_command(cancel::cancel_waiting_claim(&words))?,
         CliCommand::Revoke(words) => block_on_command(force_unlock::revoke(&words))?,
         CliCommand::ForceUnlock(words) => {
             block_on_command(force_unlock::force_unlock(&words, None))?
         }
-        CliCommand::Kill(words) => block_on_command(force_unlock::kill_session(&words))?,
+        CliCommand::Kill(words) => block_on_command(kill::kill_session(&words))?,
         CliCommand::Sessions(words) => block_on_command(sessions::list_sessions(&words))?,
-        CliCommand::Queue(words) => block_on_command(sessions::list_waiting_claims(&words))?,
-        CliCommand::Show(words) => block_on_command(acquire::show_lock(&words))?,
-        CliCommand::Ls(words) => block_on_command(acquire::list_locks(&words))?,
-        CliCommand::Write(words) => block_on_command(lock_metadata::write_metadata(&words))?,
-        CliCommand::Gate(words) => block_on_command(verify_fence::check_fence_at_gate(&words))?,
-        CliCommand::Verify(words) => block_on_command(verify_fence::verify(&words))?,
-        CliCommand::Observe(words) => block_on_command(lock_metadata::observe_leader(&words))?,
+        CliCommand::Queue(words) => block_on_command(queue::list_waiting_claims(&words))?,
+        CliCommand::Show(words) => block_on_command(show::show_lock(&words))?,
+        CliCommand::Ls(words) => block_on_command(ls::list_locks(&words))?,
+        CliCommand::Write(words) => block_on_command(write_metadata::write_metadata(&words))?,
+        CliCommand::Gate(words) => block_on_command(gate::check_fence_at_gate(&words))?,
+        CliCommand::Verify(words) => block_on_command(verify::verify(&words))?,
+        CliCommand::Observe(words) => block_on_command(observe::observe_leader(&words))?,
         CliCommand::History(words) => block_on_command(lock_events::print_lock_history(&words))?,
         CliCommand::Watch(words) => block_on_command(lock_events::watch_events(&words))?,
         CliCommand::Top(words) => block_on_command(top::run(&words))?,
@@ -206,7 +209,7 @@ pub(crate) fn run(command: CliCommand) -> Result<ExitCode, Exit> {
         CliCommand::Whoami(view) => block_on_command(user::whoami(&view))?,
         CliCommand::User(words) => block_on_command(user::run(&words))?,
         CliCommand::Snapshot(words) => block_on_command(snapshot::run(&words))?,
-        CliCommand::Zone(words) => block_on_command(config::run_zone_command(&words))?,
+        CliCommand::Zone(words) => block_on_command(zone::run_zone_command(&words))?,
     }
     Ok(ExitCode::SUCCESS)
 }

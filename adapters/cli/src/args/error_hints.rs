@@ -1,6 +1,6 @@
 //! Hints for arguments that are refused.
 
-use crate::output::print::terminal_safe_text;
+use crate::output::escape::terminal_safe_text;
 use clap::Error;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use std::ffi::OsString;

@@ -37,6 +37,11 @@ pub(crate) fn for_parent_process() -> String {
     for_process(pid, OsStr::new(program.trim_end()))
 }
 
+/// The name of the user, for the history of the configuration.
+pub(crate) fn operator_name() -> String {
+    for_process(rustix::process::getpid(), "".as_ref())
+}
+
 /// The name of the user from `/etc/passwd`, or else the user's number. `$USER` could have any
 /// value.
 fn current_user_name() -> String {

@@ -1,7 +1,7 @@
 //! Parsers for single arguments.
 
 use super::Ttl;
-use crate::output::print::to_millis;
+use crate::output::duration::to_millis;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use ed25519_dalek::SigningKey;
 use ed25519_dalek::pkcs8::DecodePrivateKey as _;

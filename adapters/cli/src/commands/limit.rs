@@ -3,11 +3,12 @@
 use crate::args::{ClaimArgs, ServiceArgs, ServiceOutputArgs, group_parser, parse_short_name};
 use crate::commands::paged_list::{ListArgs, ListRow};
 use crate::connect::native_client::{NOTICE_DELAY, connect_client};
+use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
-use crate::output::print::{
-    OutputFormat, blocker_to_json, join_with, print_line, terminal_safe_text,
-};
+use crate::output::lock_fields::blocker_to_json;
+use crate::output::print::{OutputFormat, print_line};
 use crate::output::table::TablePrinter;
+use crate::output::text::join_with;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use tenure_client::{Client, Error, Group, Key, LimitQuery, LimitView, Paging, codes};

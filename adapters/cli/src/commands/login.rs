@@ -6,7 +6,8 @@ use crate::connect::saved_login::{
     LoginFile, NO_API_KEY, SavedLogin, authority_id_in_api_key, config_folder,
 };
 use crate::output::exit::{Code, Exit};
-use crate::output::print::{self, array_or_empty};
+use crate::output::print;
+use crate::output::response_reader::array_or_empty;
 use clap::Args;
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use serde_json::Value;

@@ -3,11 +3,13 @@
 use crate::args::{ServiceOutputArgs, parse_number, parse_short_name};
 use crate::commands::paged_list::{ListArgs, ListRow};
 use crate::connect::native_client::connect_client;
-use crate::output::exit::Exit;
-use crate::output::print::{
-    OutputFormat, format_duration, format_duration_rounded_up, format_optional_duration, join_with,
-    print_line, print_lines, terminal_safe_text, to_hex,
+use crate::output::duration::{
+    format_duration, format_duration_rounded_up, format_optional_duration,
 };
+use crate::output::escape::terminal_safe_text;
+use crate::output::exit::Exit;
+use crate::output::print::{OutputFormat, print_line, print_lines};
+use crate::output::text::{join_with, to_hex};
 use clap::Args;
 use serde_json::{Value, json};
 use tenure_client::{
@@ -183,7 +185,7 @@ impl ListRow<8> for ItemView {
             "age_ms": self.age_ms,
             "remaining_ms": self.remaining_ms,
             "fence": self.fence.map(Fence::get),
-            "holder": self.fence.map(|_| crate::output::print::utf8_lossy(&self.holder)),
+            "holder": self.fence.map(|_| crate::output::text::utf8_lossy(&self.holder)),
         })
     }
 

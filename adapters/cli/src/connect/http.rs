@@ -3,6 +3,7 @@
 use crate::args::ServiceArgs;
 use crate::connect::probe::{self, EndpointAnswer};
 use crate::connect::{credentials, native_client, saved_login};
+use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
 use crate::output::response_reader::str_or_empty;
 use crate::output::{print, suggested_commands};
@@ -370,7 +371,7 @@ fn in_doubt_error(http: &str, reason: impl fmt::Display) -> Exit {
 fn problem_to_exit(status: u16, problem: &Value) -> Exit {
     let [field, detail, code] =
         ["field", "detail", "code"].map(|name| str_or_empty(&problem[name]));
-    let field = &print::terminal_safe_text(field);
+    let field = &terminal_safe_text(field);
     let mut message = match detail.contains(field) {
         true => format!("{detail} ({code})"), // also without a field
         false => format!("{field}: {detail} ({code})"),

@@ -1,6 +1,6 @@
 //! Finds out how a grant ended before it was released.
 
-use crate::output::print;
+use crate::output::lock_fields::format_event_cause;
 use tenure_client::{Claim, Client, EventQuery, Fence, Key, LockEventKind, Scope};
 use tenure_core::base::limits::HISTORY_PAGE_MAX;
 
@@ -18,7 +18,7 @@ pub(crate) async fn find_loss_reason(client: &Client, key: Key, fence: Fence) ->
     };
     let events = page.transitions.iter().rev();
     for event in events.filter(|event| event.claim == Claim::Grant(fence)) {
-        let cause = event.cause.as_ref().map(print::format_event_cause);
+        let cause = event.cause.as_ref().map(format_event_cause);
         let cause = cause.map_or_else(String::new, |cause| format!(" by {cause}"));
         match event.what {
             LockEventKind::Released | LockEventKind::Replaced => return None,

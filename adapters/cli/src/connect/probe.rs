@@ -4,7 +4,7 @@ use crate::args::DEFAULT_ENDPOINTS;
 use crate::connect::credentials;
 use crate::connect::saved_login::SavedLogin;
 use crate::output::exit::{Code, Exit};
-use crate::output::print::join_with;
+use crate::output::text::join_with;
 use bytes::BytesMut;
 use std::io::ErrorKind;
 use std::time::Duration;

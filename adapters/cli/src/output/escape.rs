@@ -1,11 +1,12 @@
 //! Escapes for characters that people cannot see, or that change how a terminal shows other text.
 //! They are those of JSON, so a line of JSON keeps its exact meaning.
 
+use crate::output::text::utf8_lossy;
 use std::fmt::Write as _;
 use tenure_core::base::value_parsers::chars_with_invisibility;
 
 /// The text with escapes for all such characters, except those in `allowed`.
-pub(crate) fn escape(text: &str, allowed: &[char]) -> String {
+pub(super) fn escape(text: &str, allowed: &[char]) -> String {
     let mut escaped = String::with_capacity(text.len());
     for (letter, is_invisible) in chars_with_invisibility(text) {
         match letter {
@@ -21,9 +22,28 @@ pub(crate) fn escape(text: &str, allowed: &[char]) -> String {
     escaped
 }
 
+/// A user's text for people to read: it cannot move the cursor, forge a line or hide a character.
+pub(crate) fn terminal_safe_text(bytes: impl AsRef<[u8]>) -> String {
+    escape(&utf8_lossy(&bytes), &[])
+}
+
+/// Output with escapes for the invisible characters that names of locks and JSON may contain. The
+/// line ends, tabs and colours of this program stay.
+pub(crate) fn escape_invisible(text: &str) -> String {
+    escape(text, &['\n', '\t', '\u{1b}'])
+}
+
 #[cfg(test)]
 mod tests {
-    use super::escape;
+    use super::{escape, terminal_safe_text};
+
+    #[test]
+    fn untrusted_text_is_printed_without_control_characters() {
+        assert_eq!(
+            terminal_safe_text(b"bob\x1b[2J\nroot"),
+            r"bob\u001b[2J\nroot"
+        );
+    }
 
     #[test]
     fn hidden_characters_are_escaped_as_in_json() {

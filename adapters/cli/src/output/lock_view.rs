@@ -1,9 +1,9 @@
 //! Formats the state of a lock: as text, as a row of a table, and as JSON.
 
-use crate::output::print::{
-    add_mode_to_json, format_duration, format_lock_name, format_mode, format_optional_duration,
-    format_ordinal, join_with, terminal_safe_text, to_hex,
-};
+use crate::output::duration::{format_duration, format_optional_duration};
+use crate::output::escape::terminal_safe_text;
+use crate::output::lock_fields::{add_mode_to_json, format_lock_name, format_mode};
+use crate::output::text::{format_ordinal, join_with, to_hex};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use tenure_client::{
@@ -182,7 +182,7 @@ pub(crate) fn to_row(view: &LockView) -> [String; 5] {
 pub(crate) fn to_json(view: &LockView) -> Value {
     let holder = |holder: &HolderView| {
         let value = json!({
-            "holder": crate::output::print::utf8_lossy(&holder.holder),
+            "holder": crate::output::text::utf8_lossy(&holder.holder),
             "fence": holder.fence.get(),
             "session": holder.session.map(SessionId::to_hex),
             "held_ms": holder.held_ms,
@@ -194,7 +194,7 @@ pub(crate) fn to_json(view: &LockView) -> Value {
     };
     let waiter = |waiter: &WaiterView| {
         let value = json!({
-            "holder": crate::output::print::utf8_lossy(&waiter.holder),
+            "holder": crate::output::text::utf8_lossy(&waiter.holder),
             "ticket": waiter.ticket.to_string(),
             "waiting_ms": waiter.waiting_ms,
             "priority": waiter.priority,
@@ -203,7 +203,7 @@ pub(crate) fn to_json(view: &LockView) -> Value {
     };
     let lost = |lost: &Blocker| {
         let value = json!({
-            "holder": crate::output::print::utf8_lossy(&lost.holder),
+            "holder": crate::output::text::utf8_lossy(&lost.holder),
             "fence": lost.fence.get(),
             "lock_delay_remaining_ms": lost.delay_ms,
         });

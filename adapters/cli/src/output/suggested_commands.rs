@@ -4,7 +4,7 @@
 //! environment and the saved login, but not the flags. A message marks a command by backquotes, or
 //! puts it after a colon.
 
-use crate::output::print::join_with;
+use crate::output::text::join_with;
 use clap::{Arg, Command};
 use std::ffi::OsString;
 use std::sync::OnceLock;
@@ -68,7 +68,7 @@ pub(crate) fn unknown_zone_advice() -> String {
     let zone = flag.map(|(_, zone)| zone.clone());
     let zone = zone.or_else(|| std::env::var("TENURE_ZONE").ok());
     let zone =
-        crate::output::print::terminal_safe_text(&*shell_quote::quote(zone.unwrap_or_default()));
+        crate::output::escape::terminal_safe_text(&*shell_quote::quote(zone.unwrap_or_default()));
     format!(
         "`tenure zone ls` lists the zones, and `tenure zone {zone} locks=none` creates this one"
     )

@@ -1,7 +1,9 @@
 //! Tables with aligned columns, cut at the width of the terminal.
 
+use crate::output::escape::escape_invisible;
 use crate::output::exit::Exit;
-use crate::output::print::{escape_invisible, join_with, print_lines};
+use crate::output::print::print_lines;
+use crate::output::text::join_with;
 use crossterm::style::Stylize as _;
 use rustix::termios::tcgetwinsize;
 use std::io::IsTerminal as _;

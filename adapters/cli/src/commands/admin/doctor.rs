@@ -6,8 +6,9 @@
 //! them.
 
 use crate::args::ServiceOutputArgs;
+use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
-use crate::output::print::{OutputFormat, print_line, terminal_safe_text};
+use crate::output::print::{OutputFormat, print_line};
 use crate::output::suggested_commands;
 use crate::output::table::{TextColor, colorize};
 use clap::Args;

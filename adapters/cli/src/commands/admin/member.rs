@@ -1,16 +1,16 @@
 //! `member`: lists, adds, changes and removes the servers of the cluster.
 
 use crate::args::{ConfigEditArgs, MemberArgs, MemberCommand, ServiceArgs, ServiceOutputArgs};
-use crate::commands::admin::config::{
-    MEMBER_COLUMNS, change_config_and_print, member_row, print_config_change, send_config_change,
-    split_settings,
+use crate::commands::admin::config_change::{
+    change_config_and_print, print_config_change, send_config_change, split_settings,
 };
+use crate::commands::admin::member_table::{MEMBER_COLUMNS, member_row};
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::credentials;
 use crate::connect::http::{self, HttpRequest};
 use crate::output::exit::{Code, Exit};
-use crate::output::print::{self, OutputFormat, array_or_empty};
-use crate::output::response_reader::str_or_empty;
+use crate::output::print::{self, OutputFormat};
+use crate::output::response_reader::{array_or_empty, str_or_empty};
 use crate::output::table::TablePrinter;
 use join_command::{JoinCommand, tls_invitation};
 use serde_json::Value;

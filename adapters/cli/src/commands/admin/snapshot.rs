@@ -3,7 +3,8 @@
 use crate::args::{ServiceOutputArgs, parse_duration, path_parser};
 use crate::connect::http;
 use crate::output::exit::{Code, Exit};
-use crate::output::print::{OutputFormat, join_with, print_line, print_lines};
+use crate::output::print::{OutputFormat, print_line, print_lines};
+use crate::output::text::join_with;
 use clap::{Args, Subcommand};
 use rustix::fs::{MemfdFlags, memfd_create};
 use serde_json::json;

@@ -4,8 +4,10 @@
 use crate::args::{ServiceArgs, path_parser};
 use crate::connect::cluster_status::{ClusterState, ReportedStatus};
 use crate::connect::http;
+use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
-use crate::output::print::{self, array_or_empty};
+use crate::output::print;
+use crate::output::response_reader::array_or_empty;
 use crate::output::suggested_commands;
 use clap::Args;
 use serde_json::Value;
@@ -75,7 +77,7 @@ fn create_token_key_file(file: &Path) -> Result<(), Exit> {
     }
     token_key::generate(file).map_err(Exit::config)?;
     let file = file.display().to_string();
-    let file = print::terminal_safe_text(&file);
+    let file = terminal_safe_text(&file);
     eprintln!("tenure: created a token key in {file}. Keep it secret: it gives full access");
     Ok(())
 }

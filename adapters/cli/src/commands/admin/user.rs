@@ -1,13 +1,15 @@
 //! `user`: manages users, their API keys and their permissions.
 
 use crate::args::{ServiceArgs, ServiceOutputArgs, parse_duration};
-use crate::commands::admin::config::{
-    fetch_and_print_config, format_config_change, print_config_change, send_config_change,
+use crate::commands::admin::config::fetch_and_print_config;
+use crate::commands::admin::config_change::{
+    format_config_change, print_config_change, send_config_change,
 };
 use crate::connect::http::{self, percent_encode};
+use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
 use crate::output::print;
-use crate::output::response_reader::str_or_empty;
+use crate::output::response_reader::{array_or_empty, str_or_empty};
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use std::fs::{self, OpenOptions};
@@ -18,10 +20,10 @@ use std::time::Duration;
 use tenure_server::console::shell_quote;
 
 pub(crate) use explain_rights::explain;
-pub(crate) use list_permissions::whoami;
+pub(crate) use permission_table::whoami;
 
 mod explain_rights;
-mod list_permissions;
+mod permission_table;
 
 /// The subcommands of `user`.
 #[derive(Debug, Subcommand)]
@@ -117,7 +119,7 @@ pub(crate) struct RightArgs {
 pub(crate) async fn run(verb: &UserCommand) -> Result<(), Exit> {
     match verb {
         UserCommand::Ls(view) => {
-            fetch_and_print_config(view, "/v1/users", list_permissions::print_users).await
+            fetch_and_print_config(view, "/v1/users", permission_table::print_users).await
         }
         UserCommand::Add {
             name,
@@ -190,10 +192,7 @@ async fn change_right(
     }
     let change =
         format_config_change(&send_config_change("POST", &path, form, None, &of.service).await?);
-    let (name, right) = (
-        print::terminal_safe_text(&of.name),
-        print::terminal_safe_text(&of.right),
-    );
+    let (name, right) = (terminal_safe_text(&of.name), terminal_safe_text(&of.right));
     print::print_line(format!("{change}   {verb}ed for {name}: {right}"))
 }
 
@@ -216,7 +215,7 @@ async fn allow_extra_rights(
         {
             exit.message = format!(
                 "user {name} was added, but without '{}' and the permissions after it; add them with `tenure user allow`: {exit}",
-                print::terminal_safe_text(right)
+                terminal_safe_text(right)
             );
             return Err(exit);
         }
@@ -232,9 +231,9 @@ async fn warn_if_unknown_user(of: &RightArgs) {
         return;
     }
     let has_key =
-        |user: &Value| user["user"] == name && !print::array_or_empty(&user["api_keys"]).is_empty();
+        |user: &Value| user["user"] == name && !array_or_empty(&user["api_keys"]).is_empty();
     if let Ok(users) = http::get(&of.service, "/v1/users").await
-        && !print::array_or_empty(&users["users"]).iter().any(has_key)
+        && !array_or_empty(&users["users"]).iter().any(has_key)
     {
         eprintln!(
             "tenure: warning: there is no user {name}. Add it with `tenure user add {}`, or undo a typing error with `tenure user rm {}`",

@@ -6,7 +6,7 @@ use super::{
     progress_label,
 };
 use crate::output::exit::Exit;
-use crate::output::print::join_with;
+use crate::output::text::join_with;
 use std::time::Duration;
 use tenure_rt::clock;
 

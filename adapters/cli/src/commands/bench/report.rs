@@ -1,7 +1,7 @@
 //! The result of a bench, as a table and as JSON.
 
 use super::{BenchResult, Measurement};
-use crate::output::print::join_with;
+use crate::output::text::join_with;
 use std::time::Duration;
 
 /// Durations, in microseconds.

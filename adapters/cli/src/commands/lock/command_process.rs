@@ -127,6 +127,6 @@ pub(super) fn exec_when_started(parent: &OsStr, command: &[OsString]) -> Result<
     } else {
         ""
     };
-    let program = crate::output::print::terminal_safe_text(&*program);
+    let program = crate::output::escape::terminal_safe_text(&*program);
     Err(Exit::new(code, format!("{program}: {error}{hint}")))
 }

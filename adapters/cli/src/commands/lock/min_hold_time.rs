@@ -4,8 +4,8 @@
 //! ends early, a last renewal sets the end of the lease to what is left of the time.
 
 use crate::args::Ttl;
+use crate::output::duration::to_millis;
 use crate::output::exit::Exit;
-use crate::output::print::to_millis;
 use std::time::Duration;
 use tenure_client::{Client, Error, Guard, codes};
 use tenure_core::base::limits::TTL_MS_MIN;

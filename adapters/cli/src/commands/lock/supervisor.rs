@@ -17,7 +17,7 @@ use super::process_tree::{Process, descendants, kill_descendants};
 use super::signal_forwarding::{self, DELIVERY_WINDOW, SignalMatcher, WrapperSignal};
 use super::spawn_and_reap::{ChildEvent, ChildReaper, become_subreaper, set_process_name};
 use crate::output::exit::Exit;
-use crate::output::print::join_with;
+use crate::output::text::join_with;
 use rustix::process::{Signal, WaitStatus};
 use rustix::stdio::dup2_stdout;
 use rustix_libc_wrappers::process::SignalExt as _;

@@ -3,15 +3,19 @@
 use super::collect_state::{ReportedConfig, ReportedLock, ReportedUser};
 use super::{Check, Severity};
 use crate::connect::cluster_status::{ClusterState, ReportedStatus};
-use crate::output::print::join_with;
+use crate::output::text::join_with;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-mod cluster;
+mod api_keys;
+mod clocks;
+mod config;
 mod disks;
+mod locks;
 mod quorum;
 mod servers;
 mod token_keys;
+mod zones;
 
 pub(super) const QUORUM_ONLY: &str = "quorum-only";
 
@@ -34,7 +38,11 @@ pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
     let parts = [
         servers::run_checks,
         quorum::run_checks,
-        cluster::run_checks,
+        config::run_checks,
+        zones::run_checks,
+        locks::run_checks,
+        api_keys::run_checks,
+        clocks::run_checks,
         disks::run_checks,
     ];
     parts.iter().flat_map(|check| check(found)).collect()

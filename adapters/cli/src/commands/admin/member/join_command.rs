@@ -1,7 +1,7 @@
 //! The command with which an invited server joins the cluster.
 
 use crate::connect::credentials;
-use crate::output::print::join_with;
+use crate::output::text::join_with;
 use tenure_core::base::value_parsers::{Address, Invitation};
 use tenure_server::console::shell_quote;
 

@@ -4,12 +4,12 @@ use super::join_command::JoinCommand;
 use super::liveness::is_member_connected;
 use super::{add_member, remove_member};
 use crate::args::ConfigEditArgs;
-use crate::commands::admin::config::{send_config_change, split_settings};
+use crate::commands::admin::config_change::{send_config_change, split_settings};
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::http;
 use crate::output::exit::{Code, Exit};
-use crate::output::print::{self, array_or_empty};
-use crate::output::response_reader::str_or_empty;
+use crate::output::print;
+use crate::output::response_reader::{array_or_empty, str_or_empty};
 use serde_json::Value;
 
 pub(super) async fn replace(id: u64, edit: &ConfigEditArgs) -> Result<(), Exit> {

@@ -2,12 +2,13 @@
 
 use crate::commands::paged_list::ListRow;
 use crate::connect::cluster_status::{ClusterState, ReportedStatus};
+use crate::output::duration::format_optional_duration;
+use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
-use crate::output::print::{
-    array_or_empty, format_json_lock_name, format_optional_duration, join_with, safe_json_text,
-    terminal_safe_text,
-};
+use crate::output::lock_fields::format_json_lock_name;
+use crate::output::response_reader::{array_or_empty, safe_json_text};
 use crate::output::table::{TablePrinter, TextColor, colorize, truncate_to_width};
+use crate::output::text::join_with;
 use serde_json::Value;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -69,7 +69,7 @@ impl Screen {
             queue!(
                 out,
                 MoveTo(0, row),
-                Print(crate::output::print::escape_invisible(text)),
+                Print(crate::output::escape::escape_invisible(text)),
                 rest
             )?;
         }

@@ -3,7 +3,8 @@
 
 use super::{Check, ClusterFindings, QUORUM_ONLY, group_servers_by};
 use crate::connect::cluster_status::{ClusterState, ReportedServer, ReportedStatus};
-use crate::output::print::{format_duration, join_with};
+use crate::output::duration::format_duration;
+use crate::output::text::join_with;
 
 const GROUP: &str = "quorum";
 /// How many entries a server may lag. It is more than are decided during the collection.

@@ -4,13 +4,16 @@ use crate::args::{
     FreshnessArgs, ServiceOutputArgs, ShowReservedArgs, parse_lock_name, parse_lock_prefix,
     selector_parser,
 };
-use crate::commands::acquire::{read_with_reserved_locks, tolerate_outage};
+use crate::commands::inspect::ls::read_with_reserved_locks;
 use crate::connect::native_client::connect_client;
+use crate::output::client_errors::tolerate_outage;
+use crate::output::duration::{format_duration, to_millis};
+use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
-use crate::output::print::{
-    OutputFormat, add_mode_to_json, format_duration, format_event_cause, format_lock_name,
-    format_mode, print_lines, terminal_safe_text, to_millis, warn_if_stale,
+use crate::output::lock_fields::{
+    add_mode_to_json, format_event_cause, format_lock_name, format_mode,
 };
+use crate::output::print::{OutputFormat, print_lines, warn_if_stale};
 use crate::output::table::TablePrinter;
 use bytes::Bytes;
 use clap::Args;
@@ -203,12 +206,12 @@ fn event_to_json(event: &LockEvent, now: ClusterTime) -> Value {
     let value = json!({
         "event": event.what.name(),
         "lock": event.key.to_string(),
-        "holder": crate::output::print::utf8_lossy(&event.holder),
+        "holder": crate::output::text::utf8_lossy(&event.holder),
         "fence": fence,
         "ticket": ticket,
         "lock_delay_ms": event.delay_ms,
-        "by": cause.map(|cause| crate::output::print::utf8_lossy(&cause.by)),
-        "reason": cause.map(|cause| crate::output::print::utf8_lossy(&cause.reason)),
+        "by": cause.map(|cause| crate::output::text::utf8_lossy(&cause.by)),
+        "reason": cause.map(|cause| crate::output::text::utf8_lossy(&cause.reason)),
         "at": event.moment.to_string(),
         "age_ms": to_millis(now.since(event.stamp)),
     });

@@ -1,12 +1,13 @@
-//! `user ls` and `whoami`: users and their permissions, one permission in each row.
+//! The table of users that `user ls` and `whoami` print, with one permission in each row.
 
 use crate::args::ServiceOutputArgs;
 use crate::connect::{credentials, http};
+use crate::output::duration::format_optional_duration;
 use crate::output::exit::Exit;
-use crate::output::print::{
-    self, OutputFormat, array_or_empty, format_optional_duration, join_with, safe_json_text,
-};
+use crate::output::print::{self, OutputFormat};
+use crate::output::response_reader::{array_or_empty, safe_json_text};
 use crate::output::table::TablePrinter;
+use crate::output::text::join_with;
 use serde_json::Value;
 use tenure_client::Key;
 use tenure_core::base::value_parsers::has_invisible_char;

@@ -1,20 +1,18 @@
-//! `renew`: renews a lock, or changes its mode. `resize`: changes the number of permits. `cancel`:
-//! ends the wait of a claim.
+//! `renew`: renews a lock, or changes its mode.
 
 use crate::args::{
-    ADVANCED, DryRunArgs, GrantProofArgs, ModeArgs, ServiceArgs, ServiceOutputArgs, Ttl,
-    parse_duration, parse_lock_name, parse_lock_with_mode, parse_ttl,
+    ADVANCED, DryRunArgs, GrantProofArgs, ModeArgs, ServiceOutputArgs, Ttl, parse_duration,
+    parse_lock_with_mode, parse_ttl,
 };
-use crate::commands::acquire::{
-    connect_with_proof, error_with_holders, not_acquired_error, print_dry_run, token_request_error,
-};
-use crate::connect::native_client::connect_client;
+use crate::commands::claim::explain::print_dry_run;
+use crate::connect::native_client::connect_with_proof;
+use crate::output::client_errors::{error_with_holders, not_acquired_error, token_request_error};
+use crate::output::duration::to_millis;
 use crate::output::exit::Exit;
-use crate::output::print::{self, OutputFormat, print_line};
+use crate::output::grant::{print_conversion, print_grant, print_renewal};
 use clap::Args;
 use std::time::Duration;
-use tenure_client::{Client, ClientRequest, Key, LockSet, Part, Proof, TicketId};
-use tenure_core::base::limits::PERMITS_MAX;
+use tenure_client::{Client, ClientRequest, LockSet, Part, Proof};
 
 /// The arguments of `renew`.
 #[derive(Debug, Args)]
@@ -47,33 +45,6 @@ pub(crate) struct RenewArgs {
     view: ServiceOutputArgs,
 }
 
-/// The arguments of `resize`.
-#[derive(Debug, Args)]
-pub(crate) struct ResizeArgs {
-    /// Name of a semaphore (`tenure acquire --permits 2/5`).
-    #[arg(value_name = "NAME", value_parser = parse_lock_name)]
-    name: Key,
-    /// New number of permits. Holders keep theirs; new claims wait until they fit.
-    #[arg(value_name = "CAPACITY", value_parser = clap::value_parser!(u32).range(1..=i64::from(PERMITS_MAX)))]
-    capacity: u32,
-    #[command(flatten)]
-    trial: DryRunArgs,
-    #[command(flatten)]
-    service: ServiceArgs,
-}
-
-/// The arguments of `cancel`.
-#[derive(Debug, Args)]
-pub(crate) struct CancelArgs {
-    /// Ticket of the waiting claim, from `tenure show` or `tenure queue`.
-    #[arg(value_name = "TICKET")]
-    ticket: u64,
-    #[command(flatten)]
-    trial: DryRunArgs,
-    #[command(flatten)]
-    service: ServiceArgs,
-}
-
 pub(crate) async fn renew(renew: &RenewArgs) -> Result<(), Exit> {
     let (client, proof) = connect_with_proof(&renew.grant, &renew.view.service)?;
     if let Some(mode) = renew.share.mode() {
@@ -92,7 +63,7 @@ pub(crate) async fn renew(renew: &RenewArgs) -> Result<(), Exit> {
         }
     };
     if renew.trial.explain {
-        let ttl_ms = ttl.map(print::to_millis);
+        let ttl_ms = ttl.map(to_millis);
         return print_dry_run(
             &client,
             ClientRequest::Renew { proof, ttl_ms },
@@ -102,7 +73,7 @@ pub(crate) async fn renew(renew: &RenewArgs) -> Result<(), Exit> {
     }
     let renewal = client.renew_following(proof, ttl, renew.follows).await;
     let renewal = renewal.map_err(|error| token_request_error(&error, error_with_holders))?;
-    print::print_renewal(&renew.grant.name, &renewal, renew.view.output)
+    print_renewal(&renew.grant.name, &renewal, renew.view.output)
 }
 
 /// Converts the lock. If the claim wants more than it has, it gets a new grant, whose token is
@@ -116,42 +87,12 @@ async fn convert_lock_mode(
     let wait = renew.wait.unwrap_or_default();
     let (fence, output) = (proof.fence, renew.view.output);
     if renew.trial.explain {
-        let request = ClientRequest::Convert(proof.convert(parts, print::to_millis(wait)));
+        let request = ClientRequest::Convert(proof.convert(parts, to_millis(wait)));
         return print_dry_run(client, request, output).await;
     }
     let converted = client.convert(proof, parts.clone(), wait).await;
     match converted.map_err(|error| token_request_error(&error, not_acquired_error))? {
-        Some((grant, proof)) => print::print_grant(&grant, &proof.text(), output),
-        None => print::print_conversion(&parts, fence, output),
+        Some((grant, proof)) => print_grant(&grant, &proof.text(), output),
+        None => print_conversion(&parts, fence, output),
     }
-}
-
-pub(crate) async fn resize_capacity(resize: &ResizeArgs) -> Result<(), Exit> {
-    let client = connect_client(&resize.service)?;
-    let (key, capacity) = (resize.name.clone(), resize.capacity);
-    if resize.trial.explain {
-        return print_dry_run(
-            &client,
-            ClientRequest::Resize { key, capacity },
-            OutputFormat::Table,
-        )
-        .await;
-    }
-    client.resize(key, capacity).await?;
-    print_line(format!("Capacity: {capacity} permits."))
-}
-
-pub(crate) async fn cancel_waiting_claim(cancel: &CancelArgs) -> Result<(), Exit> {
-    let client = connect_client(&cancel.service)?;
-    let ticket = TicketId::new(cancel.ticket);
-    if cancel.trial.explain {
-        return print_dry_run(
-            &client,
-            ClientRequest::Cancel { ticket },
-            OutputFormat::Table,
-        )
-        .await;
-    }
-    client.cancel(ticket).await?;
-    print_line("Cancelled.")
 }

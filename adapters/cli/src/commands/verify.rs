@@ -1,15 +1,13 @@
-//! Commands for a storage system. `verify` checks whether a grant is still valid, and `gate` that no
-//! higher fencing token was used.
+//! `verify`: checks for a storage system whether a grant is still valid.
 
-use crate::args::{ServiceArgs, ServiceOutputArgs, parse_lock_name, parse_number, parse_token};
+use crate::args::{ServiceOutputArgs, parse_lock_name, parse_number, parse_token};
 use crate::connect::http::{self, percent_encode};
-use crate::connect::native_client::connect_client;
 use crate::output::exit::Exit;
-use crate::output::print::{OutputFormat, print_line, safe_json_text};
-use crate::output::response_reader::str_or_empty;
+use crate::output::print::{OutputFormat, print_line};
+use crate::output::response_reader::{safe_json_text, str_or_empty};
 use clap::Args;
 use serde_json::Value;
-use tenure_client::{Fence, Key};
+use tenure_client::Key;
 use tenure_core::base::token::TokenText;
 
 /// The arguments of `verify`.
@@ -30,23 +28,6 @@ pub(crate) struct VerifyArgs {
     receipt: bool,
     #[command(flatten)]
     view: ServiceOutputArgs,
-}
-
-/// The arguments of `gate`.
-#[derive(Debug, Args)]
-#[group(id = "how", args = ["fence", "remove"], required = true)]
-pub(crate) struct GateArgs {
-    /// Name of the lock; it need not be held.
-    #[arg(value_name = "NAME", value_parser = parse_lock_name)]
-    name: Key,
-    /// Fencing token of the client that wants to write. If a higher one has passed the gate, the exit status is 1: refuse the write.
-    #[arg(long, value_name = "N", value_parser = parse_number)]
-    fence: Option<u64>,
-    /// Remove the gate, so that lower fencing tokens pass again.
-    #[arg(long)]
-    remove: bool,
-    #[command(flatten)]
-    service: ServiceArgs,
 }
 
 /// Fails with exit code 1 if the grant does not hold.
@@ -78,17 +59,6 @@ pub(crate) async fn verify(verify: &VerifyArgs) -> Result<(), Exit> {
     let (name, fence) = (&verify.name, &verdict["fence"]);
     let message = format!("{name} is not held under fence {fence}: {now}");
     Err(Exit::refused(message))
-}
-
-pub(crate) async fn check_fence_at_gate(gate: &GateArgs) -> Result<(), Exit> {
-    let client = connect_client(&gate.service)?;
-    let key = gate.name.clone();
-    let Some(fence) = gate.fence else {
-        client.remove_gate(key).await?;
-        return print_line("Gate removed.");
-    };
-    client.pass(key, Fence::new(fence)).await?;
-    print_line("Passed.")
 }
 
 fn format_held_grant(verdict: &Value) -> String {

@@ -1,24 +1,20 @@
-//! `sessions`: the connected clients and their locks. `queue`: the waiting clients.
+//! `queue`: the waiting clients, and what they wait for.
 
-use crate::args::{ServiceOutputArgs, parse_lock_prefix, selector_parser};
-use crate::connect::http::{self, percent_encode};
+use crate::args::{ServiceOutputArgs, parse_lock_prefix};
+use crate::commands::inspect::client_table::{CUT, format_session_locks, print_all_pages};
+use crate::connect::http::percent_encode;
 use crate::connect::native_client::{NOTICE_DELAY, connect_client};
+use crate::output::duration::format_optional_duration;
 use crate::output::exit::Exit;
-use crate::output::print::{
-    OutputFormat, array_or_empty, format_json_lock_name, format_optional_duration, join_with,
-    print_lines, safe_json_text,
-};
-use crate::output::table::TablePrinter;
+use crate::output::response_reader::{array_or_empty, safe_json_text};
+use crate::output::text::join_with;
 use clap::Args;
 use serde_json::Value;
 use std::collections::BTreeSet;
-use tenure_client::{Key, Paging, Selector};
-use tenure_core::base::limits::{BLOCKERS_SHOWN_MAX, PAGE_MAX, SESSION_SHOWN_MAX};
+use tenure_client::{Key, Paging};
+use tenure_core::base::limits::BLOCKERS_SHOWN_MAX;
 use tenure_core::protocol::key::{KeyKind, check_limit_or_queue_name};
 use tenure_rt::clock;
-
-/// Marks a list that a server cut at its limit.
-const CUT: &str = "…";
 
 /// The arguments of `queue`.
 #[derive(Debug, Args)]
@@ -28,40 +24,6 @@ pub(crate) struct QueueArgs {
     prefix: String,
     #[command(flatten)]
     view: ServiceOutputArgs,
-}
-
-/// The arguments of `sessions`.
-#[derive(Debug, Args)]
-pub(crate) struct SessionsArgs {
-    /// Only clients whose name begins with PREFIX.
-    #[arg(value_name = "PREFIX", default_value = "", hide_default_value = true)]
-    pub(crate) prefix: String,
-    /// Only clients whose name has matching pairs, such as 'app="web" and pid>7u32'.
-    #[arg(long, value_name = "CONDITION", value_parser = selector_parser(), overrides_with = "selector")]
-    selector: Option<Selector>,
-    #[command(flatten)]
-    pub(crate) view: ServiceOutputArgs,
-}
-
-pub(crate) async fn list_sessions(sessions: &SessionsArgs) -> Result<(), Exit> {
-    let head = ["SESSION", "LEFT", "CLIENT", "LOCKS"];
-    let row = |one: &Value| {
-        let (id, left) = (
-            safe_json_text(&one["session"]),
-            format_optional_duration(one["remaining_ms"].as_u64()),
-        );
-        [
-            id,
-            left,
-            safe_json_text(&one["identifier"]),
-            format_session_locks(one),
-        ]
-    };
-    let mut filter = format!("prefix={}", percent_encode(&sessions.prefix));
-    if let Some(selector) = &sessions.selector {
-        filter += &format!("&selector={}", percent_encode(&selector.to_string()));
-    }
-    print_all_pages("sessions", &filter, &sessions.view, head, row).await
 }
 
 /// Lists the claims, the oldest first.
@@ -130,36 +92,4 @@ async fn print_work_queue_hint(queue: &QueueArgs) -> Result<(), Exit> {
         eprintln!("tenure: {name} is a work queue. To list its items, run: tenure items {name}");
     }
     Ok(())
-}
-
-/// Prints all pages of a zone's `sessions` or `tickets` that the parameters in `filter` select.
-async fn print_all_pages<const N: usize>(
-    resource: &str,
-    filter: &str,
-    view: &ServiceOutputArgs,
-    head: [&'static str; N],
-    row: impl Fn(&Value) -> [String; N],
-) -> Result<(), Exit> {
-    let query = format!("{resource}?limit={PAGE_MAX}&{filter}");
-    let first = http::zone_path(&view.service, query.trim_end_matches('&'));
-    let (mut path, mut table) = (first.clone(), TablePrinter::new(head));
-    loop {
-        let page = http::get(&view.service, &path).await?;
-        match view.output {
-            OutputFormat::Table => {
-                table.print_page(array_or_empty(&page[resource]).iter().map(&row))?
-            }
-            OutputFormat::Json => print_lines(array_or_empty(&page[resource]))?,
-        }
-        let Some(cursor) = page["cursor"].as_str() else {
-            return Ok(());
-        };
-        path = format!("{first}&cursor={cursor}");
-    }
-}
-
-fn format_session_locks(one: &Value) -> String {
-    let locks = array_or_empty(&one["locks"]);
-    let more = (locks.len() >= SESSION_SHOWN_MAX).then(|| CUT.to_owned());
-    join_with(locks.iter().map(format_json_lock_name).chain(more), " ")
 }

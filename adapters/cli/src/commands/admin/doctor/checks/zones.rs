@@ -1,0 +1,75 @@
+//! Checks that the zones are open and below their quotas.
+
+use super::{Check, ClusterFindings, Severity};
+use crate::commands::admin::doctor::collect_state::ReportedZone;
+
+/// How much of a quota may be used without a warning, in percent.
+const QUOTA_PERCENT: u64 = 90;
+
+pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
+    check_zones(&found.config.zones)
+}
+
+fn check_zones(zones: &[ReportedZone]) -> Vec<Check> {
+    let mut checks = Vec::new();
+    for zone in zones {
+        checks.extend(check_closed_zone(zone));
+        let used = &zone.used;
+        checks.extend(check_quota(&zone.name, "locks", used.locks, zone.locks));
+        checks.extend(check_quota(
+            &zone.name,
+            "tickets",
+            used.tickets,
+            zone.tickets,
+        ));
+        checks.extend(check_quota(
+            &zone.name,
+            "sessions",
+            used.sessions,
+            zone.sessions,
+        ));
+    }
+    if checks.is_empty() && !zones.is_empty() {
+        checks.push(Check::good("zones", "all are open, and below their quotas"));
+    }
+    checks
+}
+
+fn check_closed_zone(zone: &ReportedZone) -> Option<Check> {
+    let (name, state) = (&zone.name, zone.state.as_deref()?);
+    let cause = match state {
+        "draining" => {
+            "an operator closed it: waiting clients are still served, new claims are refused"
+        }
+        _ => "an operator closed it: no client gets a lock, not even a waiting one",
+    };
+    let summary = format!("zone {name} grants no new locks: it is {state}");
+    let fix = format!("tenure zone {name} state=open");
+    Some(
+        Check::error("zones", summary)
+            .with_cause(cause)
+            .with_fix(fix),
+    )
+}
+
+fn check_quota(name: &str, kind: &str, used: u64, max: Option<u64>) -> Option<Check> {
+    let max = max?;
+    let (state, left) = match used {
+        used if used >= max => (Severity::Wrong, "is used up"),
+        used if used.saturating_mul(100) >= max.saturating_mul(QUOTA_PERCENT) => {
+            (Severity::Warning, "is nearly used up")
+        }
+        _ => return None,
+    };
+    let summary = format!("the quota of zone {name} {left}: {used} of {max} {kind}");
+    let fix = format!(
+        "check which clients use it (`tenure ls --zone {name}`, `tenure sessions --zone {name}`), or raise it: \
+         tenure zone {name} {kind}=N"
+    );
+    let check = Check::new(state, "zones", summary);
+    Some(
+        check
+            .with_cause("requests beyond the quota are refused")
+            .with_fix(fix),
+    )
+}

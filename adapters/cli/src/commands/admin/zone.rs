@@ -1,0 +1,68 @@
+//! `zone`: lists, creates and changes zones.
+
+use crate::args::ZoneArgs;
+use crate::commands::admin::config_change::{
+    print_config_change, send_config_change, split_settings,
+};
+use crate::connect::http::{self, percent_encode};
+use crate::output::exit::Exit;
+use crate::output::print::{self, OutputFormat};
+use crate::output::response_reader::{array_or_empty, safe_json_text};
+use crate::output::table::TablePrinter;
+use serde_json::Value;
+
+pub(crate) async fn run_zone_command(zone: &ZoneArgs) -> Result<(), Exit> {
+    let (name, view) = (zone.name.as_str(), &zone.view);
+    match (name, &*zone.settings) {
+        ("ls" | "list", []) => {
+            let config = http::fetch_shared_config(&view.service, "/v1/config").await?;
+            match view.output {
+                OutputFormat::Json => print::print_lines(array_or_empty(&config["zones"])),
+                OutputFormat::Table => print_zones(&config),
+            }
+        }
+        ("rm" | "remove" | "delete", [other]) if !other.contains('=') => Err(Exit::usage(
+            "a zone cannot be removed. To refuse new locks in it: tenure zone ZONE state=draining",
+        )),
+        (_, []) => Err(Exit::usage(
+            "a setting is missing, such as locks=none. `tenure zone ls` lists the zones",
+        )),
+        (_, settings) => {
+            let path = format!("/v1/zones/{}", percent_encode(name));
+            let changed = send_config_change(
+                "PUT",
+                &path,
+                split_settings(settings)?,
+                zone.expect,
+                &view.service,
+            )
+            .await?;
+            match view.output {
+                OutputFormat::Json => print::print_line(changed),
+                OutputFormat::Table => print_config_change(&changed),
+            }
+        }
+    }
+}
+
+pub(super) fn print_zones(config: &Value) -> Result<(), Exit> {
+    let zones = array_or_empty(&config["zones"]).iter().map(zone_row);
+    TablePrinter::new(["ZONE", "LOCKS", "TICKETS", "SESSIONS", "STATE", "RATE"]).print_page(zones)
+}
+
+fn zone_row(zone: &Value) -> [String; 6] {
+    let bound = |name: &str| {
+        let bound = zone[name].as_u64();
+        bound.map_or_else(|| "none".to_owned(), |bound| bound.to_string())
+    };
+    let state = zone["state"].as_str().unwrap_or("open").to_owned();
+    let [locks, tickets, sessions, rate] = ["locks", "tickets", "sessions", "rate"].map(bound);
+    [
+        safe_json_text(&zone["name"]),
+        locks,
+        tickets,
+        sessions,
+        state,
+        rate,
+    ]
+}

@@ -1,0 +1,7 @@
+//! The commands that make, change and end a claim on a lock.
+
+pub(crate) mod acquire;
+pub(crate) mod cancel;
+pub(crate) mod explain;
+pub(crate) mod release;
+pub(crate) mod renew;

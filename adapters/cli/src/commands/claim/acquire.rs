@@ -1,0 +1,109 @@
+//! `acquire`: takes a lock. `lock` and `explain` build their requests in the same way.
+
+use crate::args::{AcquireArgs, ClaimArgs, Ttl, holder_name};
+use crate::commands::limit::warn_if_no_limit_applies;
+use crate::connect::native_client::{NOTICE_DELAY, client_options};
+use crate::output::client_errors::not_acquired_error;
+use crate::output::escape::terminal_safe_text;
+use crate::output::exit::Exit;
+use crate::output::grant::print_grant;
+use crate::output::lock_fields::format_lock_name;
+use tenure_client::{Client, Error, Guard, LockRequest, Mode};
+use tenure_rt::clock;
+
+pub(crate) async fn acquire(acquire: &AcquireArgs) -> Result<(), Exit> {
+    let client = Client::connect(client_options(
+        &acquire.view.service,
+        acquire.claim.key.as_ref(),
+    ))?;
+    let request =
+        build_lock_request(&client, &acquire.claim, holder_name::for_parent_process()).no_renewal();
+    let outcome = request.wait(acquire.wait).acquire().await;
+    let guard = report_acquire_result(&client, outcome, &acquire.claim).await?;
+    let grant = guard.grant().clone();
+    print_grant(&grant, &guard.leave().text(), acquire.view.output)
+}
+
+/// The request of `lock` and `acquire`. `holder` is the default name.
+pub(crate) fn build_lock_request(
+    client: &Client,
+    claim: &ClaimArgs,
+    holder: String,
+) -> LockRequest {
+    let holder = claim.holder.clone().unwrap_or(holder);
+    let mode = claim.share.mode().unwrap_or(Mode::Exclusive);
+    let mut names = claim.names.iter().cloned();
+    let request = match (names.next(), &claim.limits) {
+        (Some(first), None) => client.lock_key(first),
+        (Some(first), Some(pairs)) => client.lock_key(first).limits(pairs, claim.limit_permits),
+        (None, Some(pairs)) => client.limits(pairs, claim.limit_permits),
+        (None, None) => unreachable!("the parser requires a name or limits"),
+    };
+    let mut request = request.mode(mode).holder(&holder);
+    for key in names {
+        request = request.and_key(key, mode);
+    }
+    for part in &claim.and {
+        request = request.and_key(part.key.clone(), part.mode);
+    }
+    request = claim.or.iter().cloned().fold(request, LockRequest::or_key);
+    if claim.overlap {
+        request = request.overlapping();
+    }
+    if let Some(value) = &claim.value {
+        request = request.value(value.clone());
+    }
+    let request = request.lock_delay(claim.lock_delay);
+    let request = request.priority(claim.priority);
+    let request = match (claim.ttl, claim.expires) {
+        (_, Some(after)) => request.expires(after),
+        (Ttl::Lease(ttl), None) => request.ttl(ttl),
+        (Ttl::None, None) => request.forever(),
+    };
+    request.tolerates(claim.tolerates.clone().unwrap_or_default())
+}
+
+/// Prints the warnings about a grant, or describes why there is none.
+pub(crate) async fn report_acquire_result(
+    client: &Client,
+    outcome: Result<Guard, Error>,
+    claim: &ClaimArgs,
+) -> Result<Guard, Exit> {
+    match outcome {
+        Ok(guard) => {
+            for warning in guard.grant().warnings() {
+                eprintln!("tenure: warning: {warning}");
+            }
+            let written_on = guard.grant().key();
+            if claim.value.is_some() && !claim.names.contains(written_on) && !claim.and.is_empty() {
+                let name = format_lock_name(written_on);
+                eprintln!(
+                    "tenure: warning: --value was written on {name}, because it sorts first among the locks"
+                );
+            }
+            warn_if_no_limit_applies(client, claim).await;
+            Ok(guard)
+        }
+        Err(error) => {
+            let mut exit = not_acquired_error(&error);
+            let ahead =
+                clock::timeout(NOTICE_DELAY, find_waiting_writer(client, claim, &error)).await;
+            if let Some(writer) = ahead.flatten() {
+                exit.message +=
+                    &format!("; {writer} waits to write, and later readers wait behind it");
+            }
+            Err(exit)
+        }
+    }
+}
+
+/// The waiting client that kept a reader from a lock which only readers hold.
+async fn find_waiting_writer(client: &Client, claim: &ClaimArgs, error: &Error) -> Option<String> {
+    let by = &error.rejection()?.by;
+    let only_readers = !by.is_empty() && by.iter().all(|by| by.mode == Mode::Shared);
+    let is_reader = claim.share.mode() == Some(Mode::Shared);
+    let name = claim.names.first().filter(|_| is_reader && only_readers)?;
+    let waiters = client.inspect(name.clone()).await.ok()?.value.waiters;
+    let writer = waiters.iter().find(|waiter| waiter.mode != Mode::Shared)?;
+    Some(terminal_safe_text(&writer.holder))
+}

@@ -1,0 +1,51 @@
+//! `explain`, and the option `--explain` of other commands: what a request would result in.
+
+use crate::args::{ExplainArgs, holder_name};
+use crate::commands::admin::user;
+use crate::commands::claim::acquire::build_lock_request;
+use crate::commands::limit::ApplicableLimits;
+use crate::connect::native_client::connect_client;
+use crate::output::dry_run::print_dry_run_result;
+use crate::output::exit::{Code, Exit};
+use crate::output::print::OutputFormat;
+use std::time::Duration;
+use tenure_client::{Client, ClientRequest, Explained};
+use tenure_core::base::limits::WAIT_MS_MAX;
+
+pub(crate) async fn explain_acquire(words: &ExplainArgs) -> Result<(), Exit> {
+    let args = &words.acquire;
+    if let Some(name) = &words.user {
+        return user::explain(name, args).await;
+    }
+    let client = connect_client(&args.view.service)?;
+    let request =
+        build_lock_request(&client, &args.claim, holder_name::for_parent_process()).wait(args.wait);
+    let explained = request.clone().explain().await?.value;
+    let lacks_wait = args.wait.is_zero() && matches!(explained, Explained::Fail(_)) && {
+        let waiting = request.wait(Duration::from_millis(WAIT_MS_MAX));
+        matches!(waiting.explain().await?.value, Explained::Wait { .. })
+    };
+    let limits = match &args.claim.limits {
+        Some(pairs) => Some(ApplicableLimits::fetch(&client, pairs).await?),
+        None => None,
+    };
+    if let (Some(limits), OutputFormat::Table) = (&limits, args.view.output) {
+        limits.print()?;
+    }
+    let limits = limits.as_ref().map(ApplicableLimits::to_json);
+    print_dry_run_result(&explained, limits, args.view.output).map_err(|mut exit| {
+        if lacks_wait && exit.code == Code::Refused {
+            exit.message += "; with --wait, or in `tenure lock`, it would wait";
+        }
+        exit
+    })
+}
+
+/// Prints what a request would result in.
+pub(crate) async fn print_dry_run(
+    client: &Client,
+    request: ClientRequest,
+    output: OutputFormat,
+) -> Result<(), Exit> {
+    print_dry_run_result(&client.explain(request).await?.value, None, output)
+}

@@ -1,0 +1,79 @@
+//! `ls`: lists the locks with holders or waiting clients.
+
+use crate::args::{LsArgs, ShowReservedArgs};
+use crate::connect::native_client::{await_with_slow_notice, connect_client};
+use crate::output::exit::Exit;
+use crate::output::lock_view;
+use crate::output::print::{self, OutputFormat};
+use crate::output::table::TablePrinter;
+use bytes::Bytes;
+use tenure_client::{Error, Listing, Selector, codes};
+use tenure_core::base::limits::PAGE_MAX;
+use tenure_core::protocol::key::encode_path_prefix;
+use tenure_core::query::selector_including_reserved;
+
+pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
+    let client = connect_client(&ls.view.service)?;
+    let mut table = TablePrinter::new(["LOCK", "MODE", "LEFT", "WAITING", "HOLDER"]);
+    let mut listing = Listing {
+        prefix: ls
+            .prefix
+            .as_deref()
+            .map_or_else(Bytes::new, encode_path_prefix),
+        labels: ls.labels.clone(),
+        tolerates: ls.tolerates.clone(),
+        selector: ls.selector.clone(),
+        order: ls.sort.clone().unwrap_or_default(),
+        after: None,
+        limit: PAGE_MAX,
+    };
+    loop {
+        let read = async |selector| {
+            let listing = Listing {
+                selector,
+                ..listing.clone()
+            };
+            match ls.freshness.stale {
+                true => client.list_stale(listing).await,
+                false => client.list(listing).await,
+            }
+        };
+        let seen = await_with_slow_notice(read_with_reserved_locks(
+            ls.selector.as_ref(),
+            ls.kinds,
+            ls.view.output,
+            read,
+        ))
+        .await?;
+        if listing.after.is_none() {
+            print::warn_if_stale(&seen);
+        }
+        let page = seen.value;
+        match ls.view.output {
+            OutputFormat::Table => table.print_page(page.locks.iter().map(lock_view::to_row))?,
+            OutputFormat::Json => print::print_lines(page.locks.iter().map(lock_view::to_json))?,
+        }
+        match page.locks.last() {
+            Some(last) if page.more => listing.go_on_behind(last.key.clone(), last.waiting),
+            Some(_) | None => return Ok(()),
+        }
+    }
+}
+
+/// Reads with a selector that also selects the locks of limits and work queues. JSON has them only
+/// with `--reserved`, because released scripts do not expect them.
+pub(super) async fn read_with_reserved_locks<T>(
+    selector: Option<&Selector>,
+    kinds: ShowReservedArgs,
+    output: OutputFormat,
+    read: impl AsyncFn(Option<Selector>) -> Result<T, Error>,
+) -> Result<T, Error> {
+    if output == OutputFormat::Json && !kinds.reserved {
+        return read(selector.cloned()).await;
+    }
+    match read(selector_including_reserved(selector)).await {
+        // Servers of the first release have no such locks, and do not know their names.
+        Err(error) if error.is(codes::BAD_VALUE) => read(selector.cloned()).await,
+        result => result,
+    }
+}

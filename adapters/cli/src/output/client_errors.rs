@@ -1,0 +1,101 @@
+//! Turns the errors of the Rust client into messages and exit codes.
+
+use crate::output::exit::{Code, Exit};
+use crate::output::lock_fields::format_holders;
+use crate::output::suggested_commands;
+use tenure_client::{Error, Failed, codes};
+
+/// The error for a lock that was not acquired, with its holders.
+pub(crate) fn not_acquired_error(error: &Error) -> Exit {
+    let mut exit = error_with_holders(error);
+    if error.is(codes::WAIT_TIMEOUT) {
+        exit.code = Code::WaitTimeout;
+    } else if UNAVAILABLE.iter().any(|code| error.is(*code)) {
+        exit.code = Code::NotAcquired;
+    }
+    exit
+}
+
+/// The error for a request with a token. `other` describes all refusals but that of a grant which has
+/// ended.
+pub(crate) fn token_request_error(error: &Error, other: fn(&Error) -> Exit) -> Exit {
+    match error.is(codes::NOT_HELD) {
+        true => Exit::new(Code::Lost, error_with_holders(error)),
+        false => other(error),
+    }
+}
+
+/// The error for a refused request, with the holders of the lock.
+pub(crate) fn error_with_holders(error: &Error) -> Exit {
+    let by = error.rejection().map(|no| no.by.as_slice());
+    let mut exit = refusal_error(error);
+    exit.message += &format_holders(by.unwrap_or_default());
+    exit
+}
+
+/// The error for any other request.
+fn refusal_error(error: &Error) -> Exit {
+    let code = match error {
+        _ if error.is_no_service() => Code::NoService,
+        Error::Key(_) | Error::Options(_) | Error::Failed(Failed::Invalid(_)) => Code::Usage,
+        _ if USAGE.iter().any(|code| error.is(*code)) => Code::Usage,
+        _ if error.is(codes::UNAUTHENTICATED) || error.is(codes::FORBIDDEN) => Code::NotPermitted,
+        _ if error.is(codes::ZONE_CLOSED) || error.is(codes::QUOTA) => Code::NotAcquired,
+        _ => Code::Refused,
+    };
+    let message = match error {
+        _ if error.is(codes::BAD_PROOF) => format!("{error}: {NOT_OF_THIS_LOCK}"),
+        _ if error.is(codes::UNKNOWN_ZONE) => {
+            format!("{error}: {}", suggested_commands::unknown_zone_advice())
+        }
+        _ => error.to_string(),
+    };
+    Exit {
+        code,
+        message,
+        has_reason: error.rejection().is_some(),
+    }
+}
+
+impl From<Error> for Exit {
+    fn from(error: Error) -> Self {
+        refusal_error(&error)
+    }
+}
+
+/// Handles an error of a command that follows events. An outage may be just what the user watches
+/// for, so the command reports it, and continues when a server answers again.
+pub(crate) fn tolerate_outage(error: &Error) -> Result<(), Exit> {
+    if !error.is_no_service() || matches!(error, Error::Closed) {
+        return Err(refusal_error(error));
+    }
+    eprintln!("tenure: {error}");
+    Ok(())
+}
+
+const NOT_OF_THIS_LOCK: &str = "the token belongs to another lock or to another --key";
+
+/// Refusals of a claim that mean "not available now", as a closed zone and a full quota do for any
+/// request: it can succeed once other clients or an operator have acted. Scripts take them for a
+/// normal outcome, so no lasting error may be here.
+const UNAVAILABLE: [codes::Code; 10] = [
+    codes::HELD,
+    codes::HAS_CAPACITY,
+    codes::NO_PERMITS,
+    codes::LIMITED,
+    codes::TAINTED,
+    codes::NO_ITEM,
+    codes::TOO_FAST,
+    codes::CANCELLED,
+    codes::CONVERTING,
+    codes::UPGRADE_DEADLOCK,
+];
+
+/// Refusals of arguments that only a server can recognize as invalid.
+const USAGE: [codes::Code; 5] = [
+    codes::INVALID,
+    codes::INVALID_COMMAND_BODY,
+    codes::BAD_VALUE,
+    codes::TOO_LONG,
+    codes::UNKNOWN_ZONE,
+];

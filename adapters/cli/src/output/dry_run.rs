@@ -1,0 +1,69 @@
+//! Prints what a request would result in.
+
+use crate::output::escape::terminal_safe_text;
+use crate::output::exit::Exit;
+use crate::output::lock_fields::{blocker_to_json, format_holders, format_lock_name};
+use crate::output::lock_view;
+use crate::output::print::{OutputFormat, print_line, print_lines};
+use crate::output::text::{format_ordinal, join_with};
+use serde_json::{Value, json};
+use tenure_client::{Explained, codes};
+use tenure_core::base::limits::BLOCKERS_SHOWN_MAX;
+
+/// Prints the dry run of a request. If it would be refused, the command fails as if it had been.
+/// `limits` is a further field of the JSON.
+pub(crate) fn print_dry_run_result(
+    explained: &Explained,
+    limits: Option<Value>,
+    output: OutputFormat,
+) -> Result<(), Exit> {
+    let (would, position, no, by) = match explained {
+        Explained::Get(_) => ("get", None, None, &[][..]),
+        Explained::Wait { position, by } => ("wait", Some(*position), None, &**by),
+        Explained::Do { ends } => ("do", None, None, &**ends),
+        Explained::Fail(no) => ("fail", None, Some(no), &*no.by),
+    };
+    if output == OutputFormat::Json {
+        let mut json = json!({
+            "would": would,
+            "position": position,
+            "code": no.and_then(|no| codes::by_number(no.code)).map(|code| code.name),
+            "detail": no.map(|no| &no.text),
+            "holders": by.iter().map(blocker_to_json).collect::<Vec<_>>(),
+        });
+        if let Some(limits) = limits {
+            json["limits"] = limits;
+        }
+        print_line(json)?;
+    }
+    if let Some(no) = no {
+        let message = format!("it would be refused: {}{}", no.text, format_holders(by));
+        return Err(Exit::refused(message));
+    }
+    if output == OutputFormat::Json {
+        return Ok(());
+    }
+    print_line(match explained {
+        Explained::Get(parts) => {
+            let names = join_with(
+                parts.iter().map(|part| format_lock_name(&part.key)),
+                " and ",
+            );
+            format!("The claim would get {names} at once.")
+        }
+        Explained::Do { ends } if ends.is_empty() => {
+            "The request would succeed, and no holder would lose a lock.".to_owned()
+        }
+        Explained::Do { .. } => "The request would succeed, and end this grant:".to_owned(),
+        Explained::Wait { position, .. } => {
+            let ordinal = format_ordinal(*position);
+            format!("The claim would wait, as the {ordinal} in the queue.")
+        }
+        Explained::Fail(no) => no.text.clone(),
+    })?;
+    for holder in by {
+        let (holder_name, fence) = (terminal_safe_text(&holder.holder), holder.fence);
+        print_line(format!("  held by   {holder_name}   fence {fence}"))?;
+    }
+    print_lines((by.len() >= BLOCKERS_SHOWN_MAX).then(|| lock_view::truncated_list_line(by.len())))
+}

@@ -1,0 +1,57 @@
+//! Formats durations: for people, and as milliseconds.
+
+use std::time::Duration;
+
+pub(crate) fn to_millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// A duration in milliseconds, or `-` if there is none.
+pub(crate) fn format_optional_duration(millis: Option<u64>) -> String {
+    millis.map_or_else(|| "-".to_owned(), format_duration)
+}
+
+pub(crate) fn format_duration(millis: u64) -> String {
+    let seconds = Duration::from_millis(millis).as_secs();
+    match seconds {
+        0 => format!("{millis} ms"),
+        1..120 => format!("{seconds} s"),
+        120..7200 => format!("{} min", seconds / 60),
+        7200..345_600 => format!("{} h", seconds / 3600),
+        _ => format!("{} d", seconds / 86_400),
+    }
+}
+
+/// An upper limit for a duration. It is rounded up, so that an operator waits long enough.
+pub(crate) fn format_duration_rounded_up(millis: u64) -> String {
+    let unit = match millis {
+        0..1_000 => 1,
+        1_000..120_000 => 1_000,
+        120_000..7_200_000 => 60_000,
+        7_200_000..345_600_000 => 3_600_000,
+        _ => 86_400_000,
+    };
+    format_duration(millis.next_multiple_of(unit))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{format_duration, format_duration_rounded_up};
+
+    #[test]
+    fn times_are_printed_for_people() {
+        let times: Vec<String> = [7, 1000, 119_999, 120_000, 7_200_000]
+            .map(format_duration)
+            .into();
+        assert_eq!(times, ["7 ms", "1 s", "119 s", "2 min", "2 h"]);
+        let bounds: Vec<String> = [7, 1_001, 119_999, 120_001, 299_999, 7_200_001]
+            .map(format_duration_rounded_up)
+            .into();
+        assert_eq!(bounds, ["7 ms", "2 s", "2 min", "3 min", "5 min", "3 h"]);
+        let almost_a_year = 365 * 86_400_000 - 1;
+        assert_eq!(
+            [format_duration, format_duration_rounded_up].map(|it| it(almost_a_year)),
+            ["364 d", "365 d"]
+        );
+    }
+}

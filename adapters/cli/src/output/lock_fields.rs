@@ -1,0 +1,78 @@
+//! Formats the fields that many commands print: names and modes of locks, holders, and causes.
+
+use crate::output::duration::format_duration_rounded_up;
+use crate::output::escape::terminal_safe_text;
+use crate::output::response_reader::safe_json_text;
+use crate::output::text::{join_with, utf8_lossy};
+use serde_json::{Value, json};
+use tenure_client::{Blocker, Cause, Key, Mode};
+use tenure_core::base::limits::BLOCKERS_SHOWN_MAX;
+use tenure_core::base::value_parsers::has_invisible_char;
+
+/// The name of a lock for people to read and to paste into a command. With an invisible character
+/// it is in quotes, since only there an escape is read.
+pub(crate) fn format_lock_name(key: &Key) -> String {
+    let name = key.to_string();
+    match has_invisible_char(&name) {
+        true => key.in_quotes(),
+        false => name,
+    }
+}
+
+/// The name of a lock in an answer over HTTP, as [`format_lock_name`] shows it.
+pub(crate) fn format_json_lock_name(value: &Value) -> String {
+    let key = Key::from_text(value.as_str().unwrap_or_default());
+    key.map_or_else(|_| safe_json_text(value), |key| format_lock_name(&key))
+}
+
+pub(crate) fn format_mode(mode: Mode) -> String {
+    if let Mode::Permits { n, capacity } = mode {
+        return format!("{n} of {capacity}");
+    }
+    mode.name().to_owned()
+}
+
+/// Adds the mode of a lock.
+pub(crate) fn add_mode_to_json(mut value: Value, mode: Mode) -> Value {
+    value["mode"] = mode.name().into();
+    if let Mode::Permits { n, capacity } = mode {
+        value["permits"] = n.into();
+        value["capacity"] = capacity.into();
+    }
+    value
+}
+
+/// The end of a message that lists the holders.
+pub(crate) fn format_holders(by: &[Blocker]) -> String {
+    let each = by.iter().map(|by| {
+        let held = format!(
+            "{} under fence {}",
+            terminal_safe_text(&by.holder),
+            by.fence
+        );
+        match by.delay_ms {
+            Some(left) => format!("{held}, lost, free in {}", format_duration_rounded_up(left)),
+            None => held,
+        }
+    });
+    let more = (by.len() == BLOCKERS_SHOWN_MAX).then(|| "perhaps others".to_owned());
+    match join_with(each.chain(more), ", ") {
+        none if none.is_empty() => none,
+        holders => format!(": {holders}"),
+    }
+}
+
+pub(crate) fn blocker_to_json(by: &Blocker) -> Value {
+    json!({ "holder": utf8_lossy(&by.holder), "fence": by.fence.get() })
+}
+
+/// The reason for an event, after the operator who caused it, if there is one.
+pub(crate) fn format_event_cause(cause: &Cause) -> String {
+    let parts = [&cause.by, &cause.reason].into_iter();
+    join_with(
+        parts
+            .filter(|part| !part.is_empty())
+            .map(terminal_safe_text),
+        ": ",
+    )
+}
