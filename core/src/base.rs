@@ -1,6 +1,7 @@
 //! The basic types and helpers that every other module may use: identifiers, time, limits, hashes,
 //! tokens and parsers of values.
 
+mod api_key;
 pub mod feature_level;
 pub mod hash;
 pub mod ids;

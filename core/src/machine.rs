@@ -17,12 +17,12 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `execute` | the effect of each command, its cost, and its dry run |
+//! | `execute` | the dispatch of each command to its rules, its cost, and its dry run |
 //! | `delivery` | deduplication of requests, and whether their clients still wait for the answer |
 //! | `lock` | the rules of locks: grants, wait queues, and one file for each further feature |
 //! | `session` | the rules of sessions |
 //! | `limit`, `work_queue` | limits and work queues, whose locks the server chooses |
-//! | `access` | the permissions and quotas of users |
+//! | `access` | the permissions and quotas of users, and the quotas of zones |
 //! | `expiry` | what ends by time, and how much work one entry does |
 //! | `store` | the records, and the parts that own their tables |
 //! | `view` | what queries read, and how their work is counted |

@@ -577,6 +577,11 @@ impl Node {
         }
     }
 
+    /// The latest agreed time that this server has heard.
+    fn agreed_time(&self) -> ClusterTime {
+        self.replica.latest_agreed_time().max(self.machine.stamp())
+    }
+
     fn reply(&mut self, tag: Tag, reply: Reply) {
         self.out.push(Output::Reply { tag, reply });
     }

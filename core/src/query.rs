@@ -23,17 +23,22 @@ pub(crate) use incremental_reader::{QueryProgress, QueryReader};
 pub use limits_and_queues::{
     ItemQuery, LimitQuery, Paging, RowPage, list_limits, list_queue_items,
 };
-pub(crate) use lock_list::lock_text_bytes;
-pub use session_query::{SessionContents, SessionPage, SessionQuery, TicketPage, TicketQuery};
+pub(crate) use lock_view::lock_text_bytes;
+pub use session_contents::SessionContents;
+pub use session_list::{SessionPage, SessionQuery};
 pub use sort_order::Order;
+pub use waiting_claim_list::{TicketPage, TicketQuery};
 
 mod event_query;
 mod incremental_reader;
 mod limits_and_queues;
 mod lock_list;
+mod lock_view;
 mod page_search;
-mod session_query;
+mod session_contents;
+mod session_list;
 mod sort_order;
+mod waiting_claim_list;
 
 /// The size of its texts after which a page ends.
 const PAGE_BYTES: usize = 512 * 1024;

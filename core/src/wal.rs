@@ -31,13 +31,14 @@ use crate::base::ids::{ClusterId, Incarnation, NodeId, SegmentNo};
 use crc32fast::Hasher;
 
 pub mod backup_header;
-mod bytes;
 pub mod damage;
 pub mod end_marker;
 mod group_seal;
 mod record;
 pub mod recovery;
 mod segment;
+mod shared_fields;
+mod slices;
 pub mod slot_index;
 pub mod slow_sync_detector;
 pub mod snapshot_file;

@@ -4,26 +4,16 @@
 //! `.<64 hex digits>` of the public key follow.
 
 use crate::base::ids::{Fence, SessionId};
-use alloc::string::String;
 use core::fmt;
 
 mod proof_of_possession;
 
+pub use super::api_key::ApiKey;
 pub use proof_of_possession::{Bound, PrivateKey, PublicKey, Signature, SignedAction};
 
 /// The 32 bytes that prove a grant or a session (rule 24).
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub struct Token(pub [u8; 32]);
-
-/// The API key that proves a user. Empty if there is none.
-#[derive(Clone, Default, Eq, PartialEq)]
-pub struct ApiKey(pub String);
-
-impl fmt::Debug for ApiKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("ApiKey(…)")
-    }
-}
 
 /// Hides the secret, so that a logged answer does not prove a grant.
 impl fmt::Debug for Token {

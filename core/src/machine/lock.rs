@@ -1,6 +1,8 @@
 //! The rules of locks: how claims are granted, wait, change and end.
 
+pub(super) mod acquire;
 pub(super) mod any_of;
+pub(super) mod cancel;
 pub(super) mod claim_plan;
 pub(super) mod convert;
 pub(super) mod deadlock;
@@ -9,9 +11,12 @@ pub(super) mod force_release;
 pub(super) mod grant;
 pub(super) mod lock_delay;
 pub(super) mod locks_by_owner;
+pub(super) mod lost_grants;
 pub(super) mod metadata;
 pub(super) mod reenter;
+pub(super) mod release;
 pub(super) mod renewal;
 pub(super) mod revoke;
+pub(super) mod sharing;
 pub(super) mod transfer;
 pub(super) mod wait_queue;

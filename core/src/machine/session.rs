@@ -1,7 +1,7 @@
 //! Sessions: a client's identity, valid on every server.
 
+use super::access::zone_quota::min_of_limit_and_quota;
 use super::delivery::session_connections::SessionConnections;
-use super::execute::min_of_limit_and_quota;
 use super::lock::grant::millis_rounded_down;
 use super::store::records::{DeferredTask, Session, SessionEnding};
 use super::{LogPosition, Machine};

@@ -34,6 +34,7 @@ pub(super) use rate_limit::RateLimit;
 pub use rate_limit::UserTooFast;
 
 mod audit_log;
+mod authentication;
 mod forbidden;
 mod guessed_ids;
 mod large_session_rights;

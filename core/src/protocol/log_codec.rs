@@ -23,14 +23,14 @@ use field::{FieldReader, LogField};
 
 mod encoder;
 mod field;
+mod leader_start;
 mod level_notice;
 mod lock_claim;
 
 pub use encoder::{Encoder, encode};
-pub(crate) use level_notice::decode_raw_leader_start;
-pub use level_notice::{
-    LevelNotice, decode_leader_start, decode_level_notice, encode_leader_start, encode_level_notice,
-};
+pub(crate) use leader_start::decode_raw_leader_start;
+pub use leader_start::{decode_leader_start, encode_leader_start};
+pub use level_notice::{LevelNotice, decode_level_notice, encode_level_notice};
 
 /// Why bytes are not a valid command.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]

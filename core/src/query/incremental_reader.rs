@@ -64,6 +64,11 @@ impl<'a> QueryReader<'a> {
         self.machine
             .resume_dry_run(command, &mut progress.channels, budget)
     }
+
+    pub(super) fn is_lock_visible(self, key: &[u8], budget: &mut ReadBudget) -> bool {
+        budget.charge_byte_scans(key, self.visible.pattern_count());
+        self.visible.contains(key)
+    }
 }
 
 impl QueryProgress {

@@ -1,8 +1,9 @@
-//! Shows one lock, or lists many.
+//! Lists locks.
 
+use super::lock_view::lock_text_bytes;
 use super::page_search::{RowSource, SortKey};
 use super::{
-    Listing, LockView, Page, QueryProgress, QueryReader, ROW_BYTES, matches_prefix_and_selector,
+    Listing, LockView, Page, QueryProgress, QueryReader, matches_prefix_and_selector,
     selector_term_count,
 };
 use crate::base::hash::hash64_seeded;
@@ -14,18 +15,6 @@ use core::ops::Bound::{Excluded, Included};
 use core::task::{Poll, ready};
 
 impl QueryReader<'_> {
-    /// Continues [`inspect`](super::inspect).
-    pub(crate) fn poll_lock_view(
-        self,
-        key: &Key,
-        progress: &mut QueryProgress,
-        budget: &mut ReadBudget,
-    ) -> Poll<LockView> {
-        let (machine, zone, holders) = (self.machine, self.zone, &mut progress.holders);
-        ready!(machine.skip_expired_holders((zone, key.as_bytes()), holders, budget));
-        Poll::Ready(machine.lock_view_after_holder_search((zone, key), holders, self.now))
-    }
-
     /// Continues [`list`](super::list), for the locks that the reader may see.
     pub(crate) fn poll_lock_list(
         self,
@@ -169,18 +158,4 @@ impl<'a> RowSource for LockRows<'a> {
     fn text_bytes(view: &LockView) -> usize {
         lock_text_bytes(view)
     }
-}
-
-/// The size of a lock's texts, with its holders and waiters.
-pub(crate) fn lock_text_bytes(view: &LockView) -> usize {
-    let holders = view.holders.iter().map(|holder| {
-        let others = holder.others.iter().map(|key| key.as_bytes().len());
-        holder.holder.len() + others.sum::<usize>()
-    });
-    let waiters = view.waiters.iter().map(|waiter| waiter.holder.len());
-    let people = holders.chain(waiters).map(|name| name + ROW_BYTES);
-    let metadata = view.card.as_ref().map_or(0, |metadata| {
-        metadata.value.len() + metadata.labels.as_bytes().len() + metadata.taints.as_bytes().len()
-    });
-    view.key.as_bytes().len() + metadata + people.sum::<usize>()
 }

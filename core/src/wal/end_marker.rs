@@ -10,7 +10,8 @@
 //! one is still true. The copies are written in turn, since the disk may read one while it changes.
 
 use super::ATOM_BYTES;
-use super::bytes::{clamped_slice, put_checksum};
+use super::shared_fields::put_checksum;
+use super::slices::clamped_slice;
 use crate::base::hash::hash64;
 use crate::base::ids::{Incarnation, SegmentNo, Slot};
 use alloc::vec::Vec;

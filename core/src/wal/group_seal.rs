@@ -16,9 +16,10 @@
 //! The seal has its own check in addition to the chain, because the chain cannot be verified after
 //! a damaged record. The seal then tells which record is damaged.
 
-use super::bytes::{get_ballot, put_ballot, put_checksum, to_u32, to_u64, to_usize};
 use super::damage::DamageKind;
 use super::record::{RecordHeader, RecordKind};
+use super::shared_fields::{get_ballot, put_ballot, put_checksum};
+use super::slices::{to_u32, to_u64, to_usize};
 use crate::base::hash::hash64;
 use crate::base::ids::{Ballot, Boot, Lsn, RecordNo, Slot};
 use alloc::vec::Vec;

@@ -15,8 +15,9 @@
 //! The first eight bytes are never all zero. A group is stored with them last, so recovery
 //! recognizes a group that was only partly stored.
 
-use super::bytes::{clamped_slice, extend_crc, get_ballot, put_ballot, round_up, to_u64, to_usize};
 use super::damage::{DamageKind, check_field_equals};
+use super::shared_fields::{extend_crc, get_ballot, put_ballot};
+use super::slices::{clamped_slice, round_up, to_u64, to_usize};
 use crate::base::ids::{Ballot, Epoch, GroupId, Lsn, Slot};
 use bytes::{Buf, BufMut};
 

@@ -2,14 +2,13 @@
 
 use self::group_reader::{BrokenGroup, GroupStart, IntactGroup, Segment};
 use self::slot_records::SlotRecords;
-use super::bytes::{
-    clamped_slice, extend_crc, is_all_zero, nonzero_data_end, round_up, to_u64, to_usize,
-};
 use super::damage::{DamageKind, LogDamage};
 use super::end_marker::LogEnd;
 use super::group_seal::GroupEnd;
 use super::record::CheckedRecord;
 use super::segment::SegmentHeader;
+use super::shared_fields::extend_crc;
+use super::slices::{clamped_slice, is_all_zero, nonzero_data_end, round_up, to_u64, to_usize};
 use super::slot_index::{GroupExtent, SlotIndex};
 use super::superblock::Superblock;
 use super::writer::{LogWriter, WritePosition};

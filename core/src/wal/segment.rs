@@ -11,9 +11,10 @@
 //! The same bytes are repeated at offset 2048. The rest of the sector is filled with 0x5a, so that
 //! no atom of it is all zero.
 
-use super::bytes::{clamped_slice, get_identity, put_identity};
 use super::damage::{DamageKind, check_field_equals};
 use super::group_seal::{GroupEnd, GroupSummary};
+use super::shared_fields::{get_identity, put_identity};
+use super::slices::clamped_slice;
 use super::writer::WritePosition;
 use super::{LogIdentity, SECTOR_BYTES};
 use crate::base::ids::{Boot, COUNTED_BELOW, Lsn, SegmentNo};

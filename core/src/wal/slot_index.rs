@@ -2,9 +2,9 @@
 //! them.
 
 use super::LogIdentity;
-use super::bytes::to_u64;
 use super::damage::{DamageKind, LogDamage};
 use super::record::{CheckedRecord, RecordKind, read_record_at};
+use super::slices::to_u64;
 use crate::base::ids::{Ballot, Lsn, SegmentNo, Slot};
 use crate::base::limits::BATCH_BYTES_MAX;
 use crate::entry::Entry;

@@ -13,8 +13,9 @@
 //! The content of the chunks belongs to `machine`, and so does the hash over them. The file names
 //! the hash, and restoring a machine from the file compares it.
 
-use super::bytes::{clamped_slice, extend_crc, to_u32, to_u64, to_usize};
 use super::damage::{WrongField, check_field_equals};
+use super::shared_fields::extend_crc;
+use super::slices::{clamped_slice, to_u32, to_u64, to_usize};
 use crate::base::ids::{ClusterId, Slot, SnapshotId};
 use alloc::vec::Vec;
 use bytes::{Buf, BufMut};

@@ -23,10 +23,8 @@
 //! back to the old version if one copy rots (rule 4).
 
 use super::LogIdentity;
-use super::bytes::{
-    clamped_slice, get_ballot, get_identity, put_ballot, put_checksum, put_identity, to_u32,
-    to_u64, to_usize,
-};
+use super::shared_fields::{get_ballot, get_identity, put_ballot, put_checksum, put_identity};
+use super::slices::{clamped_slice, to_u32, to_u64, to_usize};
 use crate::base::feature_level::Level;
 use crate::base::hash::hash64;
 use crate::base::ids::{Ballot, Boot, SegmentNo, Slot};

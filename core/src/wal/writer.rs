@@ -1,10 +1,11 @@
 //! Gathers records into groups. One sync makes a group durable.
 
-use super::bytes::{clamped_slice, extend_crc, is_all_zero, round_up, to_u32, to_u64, to_usize};
 use super::end_marker::LogEnd;
 use super::group_seal::{GroupEnd, GroupSummary, Seal, SealEntry, ZeroRun, payload_bytes_max};
 use super::record::{HEAD_BYTES, RecordHeader, RecordKind, record_bytes};
 use super::segment::{FILLER, SegmentHeader};
+use super::shared_fields::extend_crc;
+use super::slices::{clamped_slice, is_all_zero, round_up, to_u32, to_u64, to_usize};
 use super::slot_index::{GroupExtent, SlotIndex};
 use super::{ATOM_BYTES, LogIdentity, SECTOR_BYTES, SegmentSizes};
 use crate::base::ids::{Boot, Epoch, Lsn, RecordNo, SegmentNo, Slot};

@@ -191,8 +191,28 @@ impl Machine {
         }
     }
 
+    pub(in crate::machine) fn confirm_offer(
+        &mut self,
+        (zone, id): (ZoneId, TicketId),
+        command_id: CommandId,
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        let waiting = self.on_waiter_confirmed((zone, id), command_id, events);
+        let at = waiting.ok_or(Refusal::NoSuchTicket)?;
+        let ticket = self.tickets.at(at);
+        if ticket.offered && !ticket.has_caller_at(command_id.node) {
+            return Ok(Answer::Offered { ticket: id }); // its client left since
+        }
+        if ticket.offered {
+            let answer = self.grant_ticket(at, events);
+            self.serve_marked_locks(false, events);
+            return Ok(answer);
+        }
+        Ok(self.queued_answer(ticket))
+    }
+
     /// Notes that a server confirms its client of a claim. Returns the claim if it still waits.
-    pub(in crate::machine) fn on_waiter_confirmed(
+    fn on_waiter_confirmed(
         &mut self,
         (zone, id): (ZoneId, TicketId),
         command_id: CommandId,

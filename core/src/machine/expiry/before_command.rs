@@ -21,6 +21,7 @@ use crate::machine::store::records::{Grant, Lock, Ticket};
 use crate::protocol::answer::{Event, Refusal};
 use crate::protocol::command::{Acquire, Command, Convert, Force, Operation};
 use crate::protocol::key::{Key, KeyKind};
+use crate::protocol::lock_set::{LockSet, Part, PerLock};
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -138,6 +139,23 @@ impl Machine {
             self.remove_expired_claims_of_lock(lock, events);
         }
         Some(lock)
+    }
+
+    /// The locks of a claim, after their expired claims were removed. `None` for a lock that is
+    /// free and not waited for.
+    pub(in crate::machine) fn refresh_and_find_locks(
+        &mut self,
+        zone: ZoneId,
+        parts: &LockSet,
+        events: &mut Vec<Event>,
+    ) -> PerLock<Option<Ref<Lock>>> {
+        let settle = |part: &Part| self.refresh_and_find_lock(zone, &part.key, events);
+        let mut found: PerLock<Option<Ref<Lock>>> = parts.iter().map(settle).collect();
+        // Updating one lock may have removed the record of another.
+        for at in &mut found {
+            *at = at.filter(|at| self.locks.try_at(*at).is_some());
+        }
+        found
     }
 
     /// Uses up the entry's budget for a ticket that is served or ended. Returns false if nothing is

@@ -4,6 +4,7 @@ use crate::base::ids::{Fence, SessionId, TicketId, ZoneId};
 use crate::machine::store::records::{Grant, Ticket};
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::key::{Key, is_limit_counter};
+use alloc::vec::Vec;
 
 /// An item that a request names instead of locks.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -84,6 +85,13 @@ impl Machine {
         let holds = self.grants.holds_of(grant);
         let keys = holds.map(|(_, hold)| &*self.locks.at(hold.lock).key);
         keys.filter(|key| !is_limit_counter(key))
+    }
+
+    /// The keys of a grant, in canonical order.
+    pub(super) fn grant_lock_keys(&self, grant: &Grant) -> Vec<Key> {
+        self.visible_grant_lock_keys(grant)
+            .map(Key::copied)
+            .collect()
     }
 
     /// The keys that a waiting claim named.

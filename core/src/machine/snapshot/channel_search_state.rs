@@ -1,17 +1,12 @@
-//! What the searches for channels and the reviews of limits remember, as bytes. It exists from the third
-//! level on.
+//! What the searches for channels remember, as bytes. It exists from the third level on.
 
 use super::answer_codec::read_text;
-use super::limits_and_items::FULL_NAME_BYTES_MAX;
-use super::lock_records::{SnapshotRecord, read_lock_key};
+use super::lock_records::{SnapshotRecord, read_lock_key, read_queue_key, write_queue_key};
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::validate::{Restorable, ValidationResult, check_zone_exists};
-use crate::base::ids::{TicketId, ZoneId};
+use crate::base::ids::ZoneId;
 use crate::base::limits::{LIMIT_NAME_BYTES_MAX, WORKER_KINDS_MAX};
 use crate::collections::record_table::Ref;
-use crate::machine::limit::LimitReview;
-use crate::machine::store::records::DeferredTask;
-use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::store::{
     ChannelGroup, GroupReopening, KindBits, LockAvailability, ReopenScope, SearchMarks, WorkerKind,
     WorkerKindId, WorkerKinds, WorkerVerdicts,
@@ -55,45 +50,6 @@ pub(super) fn read_item_search_state(from: &mut StateReader<'_>) -> ReadResult<(
     }
     let verdicts = WorkerVerdicts::new(newest, accepting);
     Ok((resumed, SearchMarks { group, verdicts }))
-}
-
-fn write_queue_key(to: &mut StateWriter<'_>, turn: QueueKey) {
-    let (arrival, ticket) = turn.to_numbers();
-    to.stamp(arrival);
-    to.u64(ticket.get());
-}
-
-fn read_queue_key(from: &mut StateReader<'_>) -> ReadResult<QueueKey> {
-    let (arrival, ticket) = (from.stamp()?, TicketId::new(from.u64()?));
-    Ok(QueueKey::from_numbers(arrival, ticket))
-}
-
-pub(super) fn write_limit_review(
-    to: &mut StateWriter<'_>,
-    machine: &Machine,
-    limit: (ZoneId, u64),
-) {
-    let Some(review) = machine.reviews.get(limit) else {
-        panic!("a review in the work list is unfinished");
-    };
-    to.u32(limit.0.get());
-    to.short_string(review.name.as_bytes());
-    write_queue_key(to, review.after);
-}
-
-/// Reads a review into the machine, and returns the work for it.
-pub(super) fn read_limit_review(
-    from: &mut StateReader<'_>,
-    machine: &mut Machine,
-) -> ReadResult<DeferredTask> {
-    let zone = ZoneId::new(from.u32()?);
-    let name = read_text(from, FULL_NAME_BYTES_MAX)?.into();
-    let after = read_queue_key(from)?;
-    let work = machine.reviews.insert(zone, LimitReview { name, after });
-    work.map_or_else(
-        || from.invalid_value_error(0, "one review of a limit", 0),
-        Ok,
-    )
 }
 
 impl SnapshotRecord for ChannelGroup {

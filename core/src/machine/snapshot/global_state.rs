@@ -1,7 +1,7 @@
 //! The state outside the tables, as bytes. It is small, and is written as a whole when a snapshot
 //! starts.
 
-use super::channel_search_state::{read_limit_review, write_limit_review};
+use super::limit_reviews::{read_limit_review, write_limit_review};
 use super::primitives::{ReadResult, SnapshotReadError, StateReader, StateWriter};
 use crate::base::feature_level::Level;
 use crate::base::ids::{

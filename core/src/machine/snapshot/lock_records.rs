@@ -22,6 +22,7 @@ use crate::machine::store::records::{
     LockMetadata, QueueEntry, RequestOutcome, Requester, Revocation, Ticket, TicketAction,
     WaitQueue,
 };
+use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::store::wait_queue_tree::TreeLinks;
 use crate::protocol::command::{CommandId, Lifetime, Mode};
 use crate::protocol::key::Key;
@@ -312,6 +313,17 @@ pub(super) fn read_priority(from: &mut StateReader<'_>) -> ReadResult<u8> {
         priority if priority <= PRIORITY_MAX => Ok(priority),
         other => from.invalid_value_error(1, "a priority, 0 to 9", other.into()),
     }
+}
+
+pub(super) fn write_queue_key(to: &mut StateWriter<'_>, turn: QueueKey) {
+    let (arrival, ticket) = turn.to_numbers();
+    to.stamp(arrival);
+    to.u64(ticket.get());
+}
+
+pub(super) fn read_queue_key(from: &mut StateReader<'_>) -> ReadResult<QueueKey> {
+    let (arrival, ticket) = (from.stamp()?, TicketId::new(from.u64()?));
+    Ok(QueueKey::from_numbers(arrival, ticket))
 }
 
 impl SnapshotRecord for Hold {

@@ -1,40 +1,15 @@
-//! The user that a client is, and what it may see.
+//! The locks that a client may see or use, and the refusal of a read that goes beyond them.
 
 use super::{DeniedTarget, Forbidden, RequiredRight, right_for_query, right_for_watch};
 use crate::base::ids::{TicketId, ZoneId};
-use crate::base::time::ClusterTime;
-use crate::config::{
-    Enforcement, Identity, Locks, PermittedLocks, Principal, Right, Unauthenticated, User,
-    UserQuota, Verb,
-};
+use crate::config::{Enforcement, Identity, PermittedLocks, Unauthenticated, User, Verb};
 use crate::machine::LockOwnerRef;
 use crate::node::Node;
 use crate::node::input::{Query, WatchTarget};
-use crate::node::output::{Failure, Reply};
+use crate::node::output::Failure;
 use alloc::boxed::Box;
-use alloc::vec::Vec;
 
 impl Node {
-    /// The latest agreed time that this server has heard.
-    pub(in crate::node) fn agreed_time(&self) -> ClusterTime {
-        self.replica.latest_agreed_time().max(self.machine.stamp())
-    }
-
-    /// The user that has proved this identity.
-    pub(in crate::node) fn authenticate(
-        &self,
-        principal: Principal,
-    ) -> Result<User<'_>, Unauthenticated> {
-        if let Principal::Key(hash) = principal {
-            let mut known = self.authorities.iter();
-            if !self.authorities.is_empty() && !known.any(|one| hash.names(one)) {
-                return Err(Unauthenticated::UnknownKey);
-            }
-        }
-        let rights = self.machine.shared_config().rights();
-        rights.authenticate(principal, self.agreed_time())
-    }
-
     /// The locks of a zone that a client may see at the moment.
     pub(in crate::node) fn visible_locks(&self, by: (&Identity, ZoneId)) -> PermittedLocks<'_> {
         self.permitted_locks(by, Verb::Read).unwrap_or_default()
@@ -126,35 +101,5 @@ impl Node {
                 .find_unmatched_lock(by.1, LockOwnerRef::Ticket(ticket), is_seen)
         };
         !sight.contains_all() && hidden().is_some()
-    }
-
-    /// The user that the client is, with the rights that rules give.
-    pub(in crate::node) fn whoami_reply(&self, identity: &Identity) -> Reply {
-        let rights = self.machine.shared_config().rights();
-        let user = match self.authenticate(identity.principal) {
-            Ok(user) => user,
-            Err(reason) => return Reply::Failed(Failure::Unauthenticated(reason)),
-        };
-        let all = |verb| {
-            let (locks, zone) = (Locks::All, None);
-            let quota = UserQuota::NONE;
-            Vec::from([Right {
-                verb,
-                locks,
-                zone,
-                quota,
-            }])
-        };
-        let name = identity.effective_name(user.name());
-        let user_rights = match (identity.principal, user) {
-            (Principal::Server, _) => all(Verb::Read),
-            (Principal::Root, _) | (_, User::Local | User::Itself) => all(Verb::Admin),
-            (_, User::Named(_)) => rights.rights_of(&name).cloned().collect(),
-        };
-        Reply::Me {
-            user: name.into_owned(),
-            rights: user_rights,
-            slot: self.machine.applied(),
-        }
     }
 }

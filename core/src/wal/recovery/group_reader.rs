@@ -2,12 +2,12 @@
 
 use super::TailVerdict;
 use crate::base::ids::{Lsn, SegmentNo, Slot};
-use crate::wal::bytes::{clamped_slice, is_all_zero, nonzero_data_end, to_u64};
 use crate::wal::damage::{DamageKind, LogDamage, check_field_equals};
 use crate::wal::group_seal::{Seal, SealEntry};
 use crate::wal::record::{
     ALIGN, CheckedRecord, HEAD_BYTES, RecordKind, read_header_at, read_record_at,
 };
+use crate::wal::slices::{clamped_slice, is_all_zero, nonzero_data_end, to_u64};
 use crate::wal::{ATOM_BYTES, SECTOR_BYTES};
 use alloc::vec::Vec;
 

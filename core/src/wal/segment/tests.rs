@@ -1,8 +1,8 @@
 //! The format of a segment's header is frozen, and every byte of its sector is checked.
 
 use super::*;
-use crate::wal::bytes::is_all_zero;
 use crate::wal::damage::WrongField;
+use crate::wal::slices::is_all_zero;
 use crate::wal::testing::{hex, identity};
 
 fn golden() -> SegmentHeader {

@@ -1,0 +1,44 @@
+//! Cancels a waiting claim.
+
+use crate::base::ids::{TicketId, ZoneId};
+use crate::collections::record_table::Ref;
+use crate::machine::Machine;
+use crate::machine::delivery::request_dedup::RequestSource;
+use crate::machine::store::records::{Session, Ticket};
+use crate::protocol::answer::{Answer, Event, Refusal};
+use alloc::vec::Vec;
+
+impl Machine {
+    pub(in crate::machine) fn cancel_ticket(
+        &mut self,
+        zone: ZoneId,
+        id: TicketId,
+        from: RequestSource,
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        if let Some(at) = self.tickets.find(zone, &id) {
+            self.refresh_and_check_waiting(at, events);
+        }
+        let at = self.require_cancellable_ticket(zone, id, from.session())?;
+        self.refuse_ticket(at, Refusal::Cancelled, events);
+        self.budget.allow_at_least_one_lock();
+        self.serve_marked_locks(false, events);
+        Ok(Answer::Cancelled { ticket: id })
+    }
+
+    /// A waiting ticket. Only a session itself can cancel its tickets.
+    pub(in crate::machine) fn require_cancellable_ticket(
+        &self,
+        zone: ZoneId,
+        id: TicketId,
+        session: Option<Ref<Session>>,
+    ) -> Result<Ref<Ticket>, Refusal> {
+        let found = self.tickets.find(zone, &id);
+        let own = found.filter(|at| {
+            let ticket = self.tickets.at(*at);
+            let owner = ticket.session();
+            self.is_ticket_alive(ticket) && (owner.is_none() || owner == session)
+        });
+        own.ok_or(Refusal::NoSuchTicket)
+    }
+}

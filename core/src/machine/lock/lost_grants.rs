@@ -1,0 +1,108 @@
+//! Grants that end without a request of their holder. Their locks are free at once, or after the
+//! lock delay (`lock_delay.rs`).
+
+use super::lock_delay::lock_delay_of;
+use crate::base::feature_level::Level;
+use crate::collections::record_table::Ref;
+use crate::machine::Machine;
+use crate::machine::store::records::{Grant, GrantState, Session, SessionEnding};
+use crate::machine::view::lock_events::LockEventKind;
+use crate::machine::work_queue::FailureReport;
+use crate::protocol::answer::{Event, Loss};
+use alloc::vec::Vec;
+
+impl Machine {
+    /// Ends a grant without a request of its holder, or the lock delay of a grant that was lost
+    /// earlier. If the client closed the session, it counts as a release. The caller must then call
+    /// [`Self::serve_marked_locks`].
+    pub(in crate::machine) fn end_grant_as_lost(
+        &mut self,
+        at: Ref<Grant>,
+        events: &mut Vec<Event>,
+    ) {
+        let grant = self.grants.at(at);
+        if grant.is_lost() {
+            self.record_grant_event(at, LockEventKind::Freed, None);
+            return self.end_grant(at, events);
+        }
+        match self.session_ending_of(grant) {
+            Some(SessionEnding::Closed) => {
+                self.record_grant_event(at, LockEventKind::Released, None);
+                self.end_grant(at, events);
+            }
+            Some(SessionEnding::Killed) => self.take_grant_from_holder(at, Loss::Killed, events),
+            Some(SessionEnding::Expired) | None => {
+                self.take_grant_from_holder(at, Loss::Expired, events)
+            }
+        }
+    }
+
+    /// Ends the revoked grants of a session whose time is over before the session's. They are lost,
+    /// whatever happens to the session afterwards.
+    pub(in crate::machine) fn end_overdue_revoked_grants(
+        &mut self,
+        session: Ref<Session>,
+        events: &mut Vec<Event>,
+    ) {
+        if self.level < Level::IN_TIME {
+            return;
+        }
+        let session = self.sessions.at(session);
+        let taken = session.taken.iter();
+        let revoked = taken.filter_map(|fence| self.grant_by_fence(session.zone, *fence));
+        let overdue = revoked.filter(|at| !self.is_grant_alive(self.grants.at(*at)));
+        let overdue: Vec<Ref<Grant>> = overdue.collect();
+        for grant in overdue {
+            self.end_grant_as_lost(grant, events);
+        }
+        self.serve_marked_locks(false, events);
+    }
+
+    /// Takes a grant from its holder. Its locks are free at once, or after the lock delay. The
+    /// caller must then call [`Self::serve_marked_locks`].
+    pub(in crate::machine) fn take_grant_from_holder(
+        &mut self,
+        at: Ref<Grant>,
+        loss: Loss,
+        events: &mut Vec<Event>,
+    ) {
+        self.record_item_failure(at, FailureReport::from_loss(&loss));
+        match &loss {
+            Loss::Expired => self.record_grant_event(at, LockEventKind::Expired, None),
+            Loss::Forced(cause) => self.record_grant_event(at, LockEventKind::Forced, Some(cause)),
+            Loss::Killed => {
+                let cause = self.session_kill_cause(self.grants.at(at));
+                self.record_grant_event(at, LockEventKind::Killed, cause.as_ref());
+            }
+        }
+        self.emit_grant_lost(at, loss, events);
+        self.return_item_to_channel(at, true);
+        let grant = self.grants.at(at);
+        if grant.delay_ms == 0 {
+            return self.end_grant(at, events);
+        }
+        let until = self.stamp.plus(lock_delay_of(grant));
+        let holder = self.holder_name(grant).into();
+        self.detach_grant_from_holder(at, events);
+        self.grants.update(at, |grant| {
+            (grant.state, grant.holder) = (GrantState::Lost { until }, holder);
+            (grant.request, grant.entered) = (None, 0);
+        });
+    }
+
+    fn emit_grant_lost(&self, at: Ref<Grant>, loss: Loss, events: &mut Vec<Event>) {
+        let grant = self.grants.at(at);
+        let session = grant.session().map(|session| self.sessions.at(session));
+        events.push(Event::Lost {
+            zone: grant.zone,
+            keys: self.grant_lock_keys(grant),
+            fence: grant.fence,
+            session: session.map(|session| session.id),
+            loss,
+        });
+    }
+
+    pub(super) fn session_ending_of(&self, grant: &Grant) -> Option<SessionEnding> {
+        self.sessions.at(grant.session()?).ending
+    }
+}

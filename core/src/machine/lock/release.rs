@@ -1,0 +1,90 @@
+//! Releases a grant, or one entry of a re-entrant grant, at the request of its holder.
+
+use crate::base::ids::{Fence, ZoneId};
+use crate::collections::record_table::Ref;
+use crate::machine::Machine;
+use crate::machine::delivery::request_dedup::RequestSource;
+use crate::machine::store::records::Grant;
+use crate::machine::view::lock_events::LockEventKind;
+use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::key::Key;
+use alloc::vec::Vec;
+
+/// What a release ends.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::machine) enum ReleasePlan {
+    /// Nothing, because the grant had already ended. Its record may still exist.
+    AlreadyEnded(Option<Ref<Grant>>),
+    /// One entry of a re-entrant grant.
+    Reentry(Ref<Grant>),
+    Grant(Ref<Grant>),
+}
+
+impl Machine {
+    pub(in crate::machine) fn execute_release(
+        &mut self,
+        zone: ZoneId,
+        key: &Key,
+        fence: Fence,
+        all: bool,
+        from: RequestSource,
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        let is_known = !matches!(from, RequestSource::Anonymous);
+        let released = self.plan_release(zone, key, fence, all, is_known)?;
+        let (already, entered) = match released {
+            ReleasePlan::AlreadyEnded(None) => (true, 0),
+            ReleasePlan::AlreadyEnded(Some(dead)) => {
+                self.budget.allow_at_least_one_lock();
+                self.end_grant_as_lost(dead, events);
+                self.serve_marked_locks(false, events);
+                (true, 0)
+            }
+            ReleasePlan::Reentry(at) => {
+                self.grants.update(at, |grant| grant.entered -= 1);
+                (false, self.grants.at(at).entered)
+            }
+            ReleasePlan::Grant(at) => {
+                self.budget.allow_at_least_one_lock();
+                self.remove_taken_grant_record(at);
+                self.record_grant_event(at, LockEventKind::Released, None);
+                self.end_grant(at, events);
+                self.serve_marked_locks(false, events);
+                (false, 0)
+            }
+        };
+        Ok(Answer::Released {
+            fence,
+            already,
+            entered: entered.into(),
+        })
+    }
+
+    /// What a release would end, without changing anything.
+    pub(in crate::machine) fn plan_release(
+        &self,
+        zone: ZoneId,
+        key: &Key,
+        fence: Fence,
+        all: bool,
+        is_known: bool,
+    ) -> Result<ReleasePlan, Refusal> {
+        let highest = self.zones.get(&zone).map(|zone| zone.fence);
+        if fence > highest.unwrap_or_default() {
+            return Err(Refusal::NotHeld);
+        }
+        let found = self.find_grant(zone, key.as_bytes(), fence);
+        let Some(at) = found.filter(|at| self.is_grant_alive(self.grants.at(*at))) else {
+            return Ok(ReleasePlan::AlreadyEnded(found));
+        };
+        if self.grants.at(at).entered <= 1 || all {
+            return Ok(ReleasePlan::Grant(at));
+        }
+        if !is_known {
+            return Err(Refusal::Invalid {
+                what: "a retry of a release that counts down must be known as one",
+            });
+        }
+        Ok(ReleasePlan::Reentry(at))
+    }
+}

@@ -1,0 +1,53 @@
+//! Finds the user that a client is, for the checks of rights and for the answer to `whoami`.
+
+use crate::config::{Identity, Locks, Principal, Right, Unauthenticated, User, UserQuota, Verb};
+use crate::node::Node;
+use crate::node::output::{Failure, Reply};
+use alloc::vec::Vec;
+
+impl Node {
+    /// The user that has proved this identity.
+    pub(in crate::node) fn authenticate(
+        &self,
+        principal: Principal,
+    ) -> Result<User<'_>, Unauthenticated> {
+        if let Principal::Key(hash) = principal {
+            let mut known = self.authorities.iter();
+            if !self.authorities.is_empty() && !known.any(|one| hash.names(one)) {
+                return Err(Unauthenticated::UnknownKey);
+            }
+        }
+        let rights = self.machine.shared_config().rights();
+        rights.authenticate(principal, self.agreed_time())
+    }
+
+    /// The user that the client is, with the rights that rules give.
+    pub(in crate::node) fn whoami_reply(&self, identity: &Identity) -> Reply {
+        let rights = self.machine.shared_config().rights();
+        let user = match self.authenticate(identity.principal) {
+            Ok(user) => user,
+            Err(reason) => return Reply::Failed(Failure::Unauthenticated(reason)),
+        };
+        let all = |verb| {
+            let (locks, zone) = (Locks::All, None);
+            let quota = UserQuota::NONE;
+            Vec::from([Right {
+                verb,
+                locks,
+                zone,
+                quota,
+            }])
+        };
+        let name = identity.effective_name(user.name());
+        let user_rights = match (identity.principal, user) {
+            (Principal::Server, _) => all(Verb::Read),
+            (Principal::Root, _) | (_, User::Local | User::Itself) => all(Verb::Admin),
+            (_, User::Named(_)) => rights.rights_of(&name).cloned().collect(),
+        };
+        Reply::Me {
+            user: name.into_owned(),
+            rights: user_rights,
+            slot: self.machine.applied(),
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! Lists sessions.
+
+use super::page_search::{RowSource, SortKey};
+use super::{QueryProgress, QueryReader, Selector, SessionView};
+use crate::base::ids::{Fence, SessionId};
+use crate::base::limits::PAGE_MAX;
+use crate::machine::{LockOwnerRef, ReadBudget};
+use crate::protocol::session_name;
+use alloc::vec::Vec;
+use bytes::Bytes;
+use core::task::{Poll, ready};
+
+/// Parsing the pairs of an identifier takes as long as reading it this often.
+const PARSE_PASSES: usize = 32;
+
+/// Selects the sessions of a list.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct SessionQuery {
+    /// Only sessions whose identifier begins with this.
+    pub prefix: Bytes,
+    /// Only sessions whose identifier has pairs that this selector matches.
+    pub selector: Option<Selector>,
+    /// Only sessions with a greater number.
+    pub after: SessionId,
+    /// The most sessions on the page.
+    pub limit: usize,
+}
+
+impl SessionQuery {
+    fn matches_name(&self, name: &[u8]) -> bool {
+        self.selector.as_ref().is_none_or(|selector| {
+            let pairs = session_name::parse_identifier_pairs(name).and_then(Result::ok);
+            pairs.is_some_and(|pairs| selector.matches(pairs.as_bytes()))
+        })
+    }
+}
+
+/// A page of sessions, in the order of their numbers.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct SessionPage {
+    /// The sessions on the page.
+    pub sessions: Vec<SessionView>,
+    /// Whether more sessions follow.
+    pub more: bool,
+}
+
+impl QueryReader<'_> {
+    /// Continues to list the sessions that `query` selects, at most its limit and `PAGE_MAX`. A
+    /// reader with limited sight only gets sessions with a lock that it may see, and only those locks.
+    pub(crate) fn poll_session_list(
+        self,
+        query: &SessionQuery,
+        progress: &mut QueryProgress,
+        budget: &mut ReadBudget,
+    ) -> Poll<SessionPage> {
+        let mut list = SessionRows {
+            reader: self,
+            query,
+            grant: progress.grant,
+        };
+        let page = progress.by_session.resume(&mut list, budget);
+        progress.grant = list.grant;
+        page.map(|page| SessionPage {
+            sessions: page.rows,
+            more: page.more,
+        })
+    }
+}
+
+struct SessionRows<'a> {
+    reader: QueryReader<'a>,
+    query: &'a SessionQuery,
+    /// The last grant that was searched for a lock that the reader may see.
+    grant: Option<(SessionId, Fence)>,
+}
+
+impl SessionRows<'_> {
+    /// Whether a session holds or wants a lock that the reader may see.
+    fn is_visible(&mut self, id: SessionId, budget: &mut ReadBudget) -> Poll<bool> {
+        let (reader, session) = (self.reader, (self.reader.zone, id));
+        let last = self.grant.filter(|(of, _)| *of == id);
+        let (_, last) = last.unwrap_or_default();
+        for (fence, mut keys) in reader.machine.session_held_locks_after(session, last) {
+            budget.charge_record();
+            if keys.any(|key| reader.is_lock_visible(key, budget)) {
+                return Poll::Ready(true);
+            }
+            self.grant = Some((id, fence));
+            ready!(budget.yield_if_exhausted());
+        }
+        let mut requested = reader.machine.session_requested_locks(session);
+        Poll::Ready(requested.any(|key| reader.is_lock_visible(key, budget)))
+    }
+}
+
+impl<'a> RowSource for SessionRows<'a> {
+    type Name = SessionId;
+    type Row = SessionId;
+    type View = SessionView;
+
+    fn max_page_rows(&self) -> usize {
+        self.query.limit.min(PAGE_MAX)
+    }
+
+    fn rows(&self, visited: Option<&SessionId>) -> impl Iterator<Item = SessionId> + use<'a> {
+        let after = visited.copied().unwrap_or(self.query.after);
+        self.reader.machine.sessions_after(self.reader.zone, after)
+    }
+
+    fn row_name(id: &SessionId) -> SessionId {
+        *id
+    }
+
+    fn find(&self, id: &SessionId) -> Option<SessionId> {
+        Some(*id)
+    }
+
+    fn write_sort_key(&self, id: &SessionId, rank: &mut SortKey, _: &mut ReadBudget) {
+        rank.extend(id.get().to_be_bytes());
+    }
+
+    fn is_selected(&mut self, id: &SessionId, budget: &mut ReadBudget) -> Poll<bool> {
+        let (reader, query) = (self.reader, self.query);
+        let name = reader.machine.session_identifier(reader.zone, *id);
+        let Some(name) = name.filter(|name| name.starts_with(&query.prefix)) else {
+            return Poll::Ready(false);
+        };
+        if let Some(selector) = &query.selector {
+            budget.charge_byte_scans(name, PARSE_PASSES + selector.term_count());
+        }
+        if !query.matches_name(name) {
+            return Poll::Ready(false);
+        }
+        match reader.visible.contains_all() {
+            true => Poll::Ready(true),
+            false => self.is_visible(*id, budget),
+        }
+    }
+
+    fn view(&self, id: &SessionId) -> Option<SessionView> {
+        let (machine, zone) = (self.reader.machine, self.reader.zone);
+        let mut view = machine.session_view(zone, *id, self.reader.now)?;
+        let is_seen = |key: &[u8]| self.reader.visible.contains(key);
+        view.locks.retain(|key| is_seen(key.as_bytes()));
+        view.tickets.retain(|ticket| {
+            let hidden = machine.find_unmatched_lock(zone, LockOwnerRef::Ticket(*ticket), is_seen);
+            hidden.is_none()
+        });
+        Some(view)
+    }
+
+    fn text_bytes(view: &SessionView) -> usize {
+        let keys = view.locks.iter().map(|key| key.as_bytes().len());
+        view.identifier.len() + keys.sum::<usize>()
+    }
+}

@@ -1,0 +1,124 @@
+//! Lists waiting claims.
+
+use super::page_search::{RowSource, SortKey};
+use super::{
+    BlockedView, QueryProgress, QueryReader, Selector, WaitingView, matches_prefix_and_selector,
+    selector_term_count,
+};
+use crate::base::ids::TicketId;
+use crate::base::limits::PAGE_MAX;
+use crate::machine::ReadBudget;
+use alloc::vec::Vec;
+use bytes::Bytes;
+use core::task::Poll;
+
+/// Selects the waiting claims of a list.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct TicketQuery {
+    /// Only claims for a lock whose key begins with this.
+    pub prefix: Bytes,
+    /// Only claims for a lock that this selector matches.
+    pub selector: Option<Selector>,
+    /// Only claims after this one.
+    pub after: TicketId,
+    /// The most claims on the page.
+    pub limit: usize,
+}
+
+/// A page of waiting claims, the oldest first.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct TicketPage {
+    /// The claims, with the holders that they wait for.
+    pub claims: Vec<BlockedView>,
+    /// Whether more claims follow.
+    pub more: bool,
+}
+
+impl QueryReader<'_> {
+    /// Continues to list the waiting claims that `query` selects, at most its limit and `PAGE_MAX`. A
+    /// claim is left out if the reader may not see all of its locks.
+    pub(crate) fn poll_waiting_claims(
+        self,
+        query: &TicketQuery,
+        progress: &mut QueryProgress,
+        budget: &mut ReadBudget,
+    ) -> Poll<TicketPage> {
+        let mut list = TicketRows {
+            reader: self,
+            query,
+        };
+        let page = progress.by_number.resume(&mut list, budget);
+        page.map(|page| TicketPage {
+            claims: page.rows,
+            more: page.more,
+        })
+    }
+}
+
+struct TicketRows<'a> {
+    reader: QueryReader<'a>,
+    query: &'a TicketQuery,
+}
+
+impl<'a> RowSource for TicketRows<'a> {
+    type Name = u64;
+    type Row = TicketId;
+    type View = BlockedView;
+
+    fn max_page_rows(&self) -> usize {
+        self.query.limit.min(PAGE_MAX)
+    }
+
+    fn rows(&self, visited: Option<&u64>) -> impl Iterator<Item = TicketId> + use<'a> {
+        let after = visited.map_or(self.query.after, |id| TicketId::new(*id));
+        self.reader.machine.tickets_after(self.reader.zone, after)
+    }
+
+    fn row_name(id: &TicketId) -> u64 {
+        id.get()
+    }
+
+    fn find(&self, id: &u64) -> Option<TicketId> {
+        let (reader, id) = (self.reader, TicketId::new(*id));
+        reader
+            .machine
+            .lock_keys_of_ticket(reader.zone, id)
+            .map(|_| id)
+    }
+
+    fn write_sort_key(&self, id: &TicketId, rank: &mut SortKey, _: &mut ReadBudget) {
+        rank.extend(id.get().to_be_bytes());
+    }
+
+    fn is_selected(&mut self, id: &TicketId, budget: &mut ReadBudget) -> Poll<bool> {
+        let (reader, selector) = (self.reader, self.query.selector.as_ref());
+        let keys = reader.machine.lock_keys_of_ticket(reader.zone, *id);
+        let (mut is_meant, mut is_seen) = (false, true);
+        for key in keys.into_iter().flatten() {
+            budget.charge_byte_scans(key, 1 + selector_term_count(selector));
+            is_meant = is_meant || matches_prefix_and_selector(key, &self.query.prefix, selector);
+            is_seen = is_seen && reader.is_lock_visible(key, budget);
+        }
+        Poll::Ready(is_meant && is_seen)
+    }
+
+    fn view(&self, id: &TicketId) -> Option<BlockedView> {
+        let reader = self.reader;
+        let mut view = reader.machine.blocked_view(reader.zone, *id, reader.now)?;
+        // The holders of a limit may have other pairs than the claim.
+        view.by
+            .retain(|by| reader.visible.contains(by.key.as_bytes()));
+        Some(view)
+    }
+
+    fn text_bytes(view: &BlockedView) -> usize {
+        let by = view.by.iter();
+        let by = by.map(|one| one.key.as_bytes().len() + one.holder.len());
+        waiting_text_bytes(&view.claim) + by.sum::<usize>()
+    }
+}
+
+pub(super) fn waiting_text_bytes(view: &WaitingView) -> usize {
+    let keys = view.parts.iter().map(|part| part.key.as_bytes().len());
+    view.waiter.holder.len() + keys.sum::<usize>()
+}
