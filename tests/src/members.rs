@@ -155,6 +155,11 @@ impl Members {
         let mut first = members.command(1);
         members.start_with(1, first.args(arguments));
         members.leader(PATIENCE);
+        // A server leads before its first entry is durable. Killed then, it has no state to back up.
+        wait_until("the first entry is applied", || {
+            let state = members.state(1, PATIENCE);
+            state.is_some_and(|state| state.applied.get() > 0)
+        });
         members
     }
 
