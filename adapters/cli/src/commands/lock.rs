@@ -1,15 +1,16 @@
 //! `tenure lock NAME -- CMD`: runs a command under a lock. `tenure work` does so for one item
-//! after another: see [`mod@work`].
+//! after another: see [`queue_worker`].
 //!
 //! Four processes take part, each the parent of the next. All but the command run this binary:
 //!
-//! 1. The [`wrapper`], which the shell started, represents the command: it reports its signals to
-//!    the supervisor, and exits with the command's status. It may have inherited other children,
-//!    such as the filter in `> >(gzip)`, so it never ends a process.
-//! 2. The [`keeper`] holds the lock. It runs in its own session, so it renews the lock even while
-//!    the shell has stopped the job, and it ends the command before another client can get the lock.
+//! 1. The [wrapper](wrapper_process), which the shell started, represents the command: it reports
+//!    its signals to the supervisor, and exits with the command's status. It may have inherited
+//!    other children, such as the filter in `> >(gzip)`, so it never ends a process.
+//! 2. The [keeper](lock_holder_process) holds the lock. It runs in its own session, so it renews the
+//!    lock even while the shell has stopped the job, and it ends the command before another client
+//!    can get the lock.
 //! 3. The [`supervisor`] runs the command, forwards signals to it, and ends what it leaves running.
-//! 4. The [`command`] itself.
+//! 4. The [command](command_process) itself.
 //!
 //! The keeper and the supervisor are subreapers, and each starts a single child. So the command's
 //! processes are exactly their descendants, and if one of the two is killed, the other still finds

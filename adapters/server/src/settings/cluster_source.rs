@@ -17,7 +17,7 @@ pub enum ClusterSource {
     Bootstrap(Option<Box<Config>>),
     /// It founds a new cluster alone, with a random ID and the state of the backup in this file.
     Restore(PathBuf),
-    /// Like `ListedMember`, for development. Here a list of one member founds a cluster too, even if data
+    /// Like `Listed`, for development. Here a list of one member founds a cluster too, even if data
     /// was lost.
     Dev(Box<Config>),
     /// It joins an existing cluster.
