@@ -14,7 +14,7 @@
 //! | [`snapshot`] | a machine's snapshot  | refused, or written again with the same bytes by a machine that continues |
 //! | [`snapshot_file`] | a snapshot's file | read as it would be written, or refused          |
 //! | [`wal`]      | segments of the log   | recovery returns a prefix of what was written, or refuses |
-//! | [`sample_superblock`] | its four copies     | a promise that was durable is never forgotten          |
+//! | [`superblock`] | its four copies     | a promise that was durable is never forgotten          |
 //! | [`text`]     | a user's text         | what is read is printed as a text with the same meaning |
 //!
 //! Every target also limits the memory to a multiple of the input.

@@ -2,7 +2,7 @@
 //!
 //! - [`bootstrap`][]: founds a cluster, once.
 //! - [`mesh`][]: keeps one connection between each two servers.
-//! - [`native`][]: serves clients of the native protocol.
+//! - [`native_server`][]: serves clients of the native protocol.
 
 pub mod bootstrap;
 pub mod mesh;
