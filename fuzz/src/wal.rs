@@ -179,7 +179,7 @@ fn check_recovered_and_continue(log: &mut ModelLog, tail: LogTail) -> (LogConten
     let groups = groups.expect("what is believed was written, with all that was before it");
     log.continue_after_groups(groups, writer);
     log.check_decided_slots_load(&content);
-    log.append_sealed_record(&content);
+    log.append_record_and_seal(&content);
     let again = log.image.recover().expect("the log goes on where it ended");
     assert_eq!(again.verdict, TailVerdict::Clean, "and ends with a seal");
     assert_eq!(

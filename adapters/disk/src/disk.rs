@@ -76,15 +76,15 @@ impl DiskState {
     }
 
     pub(crate) fn counters(&self) -> MutexGuard<'_, Counters> {
-        lock(&self.counters)
+        lock_ignoring_poison(&self.counters)
     }
 
     pub(crate) fn superblock(&self) -> MutexGuard<'_, Option<DurableSuperblock>> {
-        lock(&self.superblock)
+        lock_ignoring_poison(&self.superblock)
     }
 
     pub(crate) fn set_unsynced_group(&self, group: Option<WriteGroup>) {
-        *lock(&self.unsynced) = group;
+        *lock_ignoring_poison(&self.unsynced) = group;
     }
 
     pub(crate) fn on_snapshot_durable(&self, slot: Slot) {
@@ -93,12 +93,12 @@ impl DiskState {
 
     /// Sets when a snapshot was last written to. `None` means that it is finished or given up.
     pub(crate) fn set_snapshot_write_time(&self, at: Option<Instant>) {
-        *lock(&self.snapshot_written_at) = at;
+        *lock_ignoring_poison(&self.snapshot_written_at) = at;
     }
 
     /// Whether a snapshot is being written. If space is scarce, it goes before a spare segment.
     pub(crate) fn is_writing_snapshot(&self) -> bool {
-        lock(&self.snapshot_written_at).is_some_and(|at| at.elapsed() < KEEPS)
+        lock_ignoring_poison(&self.snapshot_written_at).is_some_and(|at| at.elapsed() < KEEPS)
     }
 
     pub(crate) fn newest_snapshot_slot(&self) -> Slot {
@@ -106,7 +106,7 @@ impl DiskState {
     }
 }
 
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -199,7 +199,7 @@ impl Disk {
     /// The previous group is not synced yet, or the disk failed.
     pub fn seal_group(&mut self) -> Result<SealedWrite, DiskError> {
         self.shared.check_not_failed()?;
-        if lock(&self.shared.unsynced).is_some() {
+        if lock_ignoring_poison(&self.shared.unsynced).is_some() {
             return Err(DiskError::NotSynced);
         }
         let group = if self.writer.is_empty() {
@@ -250,7 +250,7 @@ impl Disk {
             dir: self.dir.clone(),
             segments: self.segments.clone(),
             plan: self.writer.slot_index().plan_read(from, upto),
-            unsynced: lock(&self.shared.unsynced).clone(),
+            unsynced: lock_ignoring_poison(&self.shared.unsynced).clone(),
         })
     }
 

@@ -101,7 +101,7 @@ impl Server {
         let genesis = stored_genesis(&disk, settings)?;
         let newest = members_file::load_config_if_newer(&settings.data, &genesis);
         let config = &startup_config(owner.node, &genesis, newest.as_ref(), &recovered);
-        report.on_data_opened(config, &disk, recovered.boot);
+        report.record_config_and_boot(config, &disk, recovered.boot);
         let contacts = known_peer_addresses(settings, newest.as_ref());
         let (handshake, store) = build_peer_admission(settings, &disk, config, recovered.boot)?;
         let (publisher, published) = tenure_host::config_channel(config.clone());

@@ -183,7 +183,7 @@ impl ModelLog {
     }
 
     /// Adds a record above all others, and a trailing seal.
-    pub(super) fn append_sealed_record(&mut self, content: &LogContent) {
+    pub(super) fn append_record_and_seal(&mut self, content: &LogContent) {
         let slot = content
             .accepted
             .last()

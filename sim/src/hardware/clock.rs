@@ -32,7 +32,7 @@ impl Clock {
         self.rate_ppm != 0
     }
 
-    fn source_time(&self, now: Nanos) -> u64 {
+    fn drifted_time(&self, now: Nanos) -> u64 {
         let elapsed = i128::from(now.saturating_sub(self.anchor_true));
         let local = elapsed + elapsed * i128::from(self.rate_ppm) / 1_000_000;
         self.anchor_local
@@ -42,14 +42,14 @@ impl Clock {
     /// The time that the clock shows. If its source went back, it stands still, as a host's clock
     /// must.
     pub fn read(&mut self, now: Nanos) -> HostTime {
-        self.last_read = self.last_read.max(self.source_time(now));
+        self.last_read = self.last_read.max(self.drifted_time(now));
         HostTime::from_nanos(self.last_read)
     }
 
     /// The first moment at which the clock shows at least `local`, if it is not changed before.
     pub fn true_time_of(&self, now: Nanos, local: HostTime) -> Nanos {
         let target = local.as_nanos();
-        if target <= self.last_read.max(self.source_time(now)) {
+        if target <= self.last_read.max(self.drifted_time(now)) {
             return now;
         }
         let ahead = i128::from(target - self.anchor_local);
@@ -58,7 +58,7 @@ impl Clock {
     }
 
     fn reset_anchor(&mut self, now: Nanos) {
-        self.anchor_local = self.source_time(now);
+        self.anchor_local = self.drifted_time(now);
         self.anchor_true = now;
     }
 

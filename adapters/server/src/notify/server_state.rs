@@ -75,7 +75,7 @@ impl Reporter {
     }
 
     /// The server has read its data directory, which has stored the number of this start.
-    pub(crate) fn on_data_opened(&self, config: &Config, disk: &Disk, boot: Boot) {
+    pub(crate) fn record_config_and_boot(&self, config: &Config, disk: &Disk, boot: Boot) {
         let incarnation = disk.superblock().map(|block| block.identity.incarnation);
         self.update(|state| {
             state.config = Some(Arc::new(config.clone()));

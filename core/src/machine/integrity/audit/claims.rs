@@ -322,7 +322,7 @@ impl Machine {
         }
         ensure(keys.count > 0, "a claim has a key")?;
         self.audit_any_of_alternatives(ticket)?;
-        self.audit_requested_locks(ticket)?;
+        self.audit_indirect_claim(ticket)?;
         let is_due = || {
             self.can_serve_ticket(ticket)
                 || self.find_reentry_for_ticket(ticket).is_some()

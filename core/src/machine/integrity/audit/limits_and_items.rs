@@ -51,7 +51,7 @@ impl Machine {
         Ok(())
     }
 
-    pub(super) fn audit_requested_locks(&self, ticket: &Ticket) -> AuditResult {
+    pub(super) fn audit_indirect_claim(&self, ticket: &Ticket) -> AuditResult {
         let Some(requested) = ticket.requested_locks() else {
             let is_plain = |key| KeyKind::of(key) == KeyKind::Plain;
             let are_plain = self.requested_lock_keys(ticket).all(is_plain);
