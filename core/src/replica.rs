@@ -12,23 +12,23 @@
 //! | module | contents |
 //! |---|---|
 //! | `effect` | the actions that a replica asks its host for |
-//! | `message`, `record` | the messages between servers, and what a server stores durably |
+//! | `message`, `durable_state` | the messages between servers, and what a server stores durably |
 //! | `acceptor` | promises and accepts (Paxos Made Simple, §2.2, phases 1b and 2b) |
 //! | `acceptor::deferred_sync` | records that wait for a larger sync |
 //! | `election` | when to suspect a leader, and which server stands first |
 //! | `election::candidate` | pre-vote, prepare, and the choice of values (phases 1a and 2a) |
-//! | `quorum` | the only place where votes become evidence |
+//! | `promise_quorum` | the only place where votes become evidence |
 //! | `leader` | proposing, replication, commit |
 //! | `leader::agreed_clock` | agreed time |
 //! | `leader::transfer` | leader transfer |
-//! | `fitness` | which server is best suited to lead |
+//! | `leader_fitness` | which server is best suited to lead |
 //! | `epochs` | the change from one set of voters to the next |
 //! | `heartbeats` | pings: failure detection, confirmation of reads and of time |
 //! | `clock_skew` | alarms about wrong clocks |
 //! | `log` | accepted and decided entries |
 //! | `catchup` | fetching and sending decided entries |
 //! | `snapshot_transfer` | fetching and sending snapshots |
-//! | `bounds`, `memory_use` | the limits of the queues, and how full they are |
+//! | `size_limits`, `queue_usage` | the limits of the queues, and how full they are |
 
 mod acceptor;
 mod catchup;

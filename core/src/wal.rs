@@ -3,18 +3,20 @@
 //! the files.
 //!
 //! ```text
-//! host                          this module                             the disk
-//!   ----                          ---------                               --------
-//!   Output::Append ────────────>  Writer::append    (gathers)
-//!   everything at hand was done   Writer::seal      Group {segment, offset, bytes, through}
-//!                                                   ──────────────────>   store, then sync
-//!   Input::Durable {through}  <────────────────────────────────────────   synced
-//!   a snapshot is durable         Writer::first_needed, Durable::truncate  superblock, then unlink
-//!   start                         superblock::open  Pending: writes       store and sync, each
-//!                                 snapshot_file::Reader, chunks ────────────<─ the newest snapshot
-//!                                 Recovery::segment, above its Floor ──<─ every segment
-//!                                 Recovery::finish  Tail: what to zero    zero, then sync
-//!                                 Tail::done        Recovered and Writer
+//! host                         this module                                the disk
+//! ----                         -----------                                --------
+//! Output::Append ────────────> LogWriter::append (gathers)
+//! everything at hand was done  LogWriter::seal: a WriteGroup ───────────> store, then sync
+//! Input::Durable {through} <───────────────────────────────────────────── synced
+//! a snapshot is durable        LogWriter::first_needed_segment,
+//!                              DurableSuperblock::begin_log_truncation ─> superblock, then unlink
+//! start                        superblock::open: a PendingSuperblock ───> store and sync each write
+//!                              SnapshotReader: chunks <────────────────── the newest snapshot
+//!                              Recovery::read_segment, <───────────────── every segment
+//!                                above its SnapshotFloor
+//!                              Recovery::finish: a LogTail ─────────────> zero, then sync
+//!                              LogTail::confirm_durable:
+//!                                RecoveredState and LogWriter
 //! ```
 //!
 //! The disk's side must keep four rules, because recovery relies on them:

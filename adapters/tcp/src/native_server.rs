@@ -22,7 +22,7 @@ use tenure_rt::tls::{AuthenticatedUser, PeerIdentity};
 use tenure_rt::write_through_socket::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::{clock, lock, select, spawn, yield_now};
 
-/// Limits for answers that a client has not read. Above `deaf_above_bytes` the server reads no more
+/// Limits for answers that a client has not read. Above `pause_read_bytes` the server reads no more
 /// requests until the client reads. A client that reaches `output_bytes_max` has thousands of open
 /// requests and reads nothing, so its connection is closed.
 const LIMITS: OutputLimits = OutputLimits {

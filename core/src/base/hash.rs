@@ -39,6 +39,6 @@ impl StreamHasher {
 
 impl fmt::Debug for StreamHasher {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Stream64({:016x})", self.digest())
+        write!(f, "StreamHasher({:016x})", self.digest())
     }
 }

@@ -127,7 +127,7 @@ impl Order {
         }
     }
 
-    /// How often [`Self::write_rank`] reads a key.
+    /// How often [`Self::write_sort_key`] reads a key.
     pub(super) fn key_pass_count(&self) -> usize {
         match &self.by {
             SortBy::Pairs(names) => 1 + 2 * names.len(),

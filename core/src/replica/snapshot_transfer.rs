@@ -13,7 +13,7 @@
 //!     │ SnapshotGet 90-a4 2 3 4 5  │                               │
 //!     ├──────────────────────────────────────────────────────────>│  equal ids are equal bytes
 //! ```
-//! A server that cannot make snapshots asks for one when one is due. It then sends `SnapshotWanted`
+//! A server that cannot make snapshots asks for one when one is due. It then sends `SnapshotNeeded`
 //! instead of `CatchUp`, keeps the snapshot for others, and goes on with its own log.
 //!
 //! This module only moves bytes. The node checks their content, and the replica's state changes

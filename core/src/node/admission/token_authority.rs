@@ -98,7 +98,7 @@ pub struct TokenAuthority {
 
 impl core::fmt::Debug for TokenAuthority {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        f.write_str("Proofs(..)")
+        f.write_str("TokenAuthority(..)")
     }
 }
 
