@@ -38,6 +38,12 @@ impl Convert {
         modes_signing_text(&self.parts)
     }
 
+    /// The released name of [`Convert::signing_text`], which programs reach through a request.
+    #[deprecated(note = "use `signing_text`")]
+    pub fn said(&self) -> String {
+        self.signing_text()
+    }
+
     /// The proof of the grant. Its token belongs to the first of the keys.
     pub fn proof(&self) -> Proof {
         Proof {
