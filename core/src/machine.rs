@@ -274,7 +274,7 @@ impl LogPosition {
     }
 
     const fn ticket_id(self) -> TicketId {
-        // This only widens the number, and `RequestSource` is not const.
+        // This only widens the number, and `From` is not const.
         TicketId::new(self.to_u64())
     }
 

@@ -1,5 +1,5 @@
 //! The records of the tables as bytes. They contain what decides future answers, but nothing that
-//! can be computed from the rest: `rebuild_derived` restores rings, counts and back references.
+//! can be computed from the rest: `rebuild_derived_data` restores rings, counts and back references.
 //!
 //! The numbers of the kinds must never change. `tests/vectors/snapshot.txt` holds golden bytes.
 

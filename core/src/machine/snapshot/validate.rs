@@ -18,7 +18,7 @@ pub(super) trait Restorable: SnapshotRecord + TableRecord {
     /// Checks that all records it refers to exist.
     fn check_references(&self, machine: &Machine) -> ValidationResult;
 
-    /// Links the record, if the check of later ones depends on that. `rebuild_derived` does the rest.
+    /// Links the record, if the check of later ones depends on that. `rebuild_derived_data` does the rest.
     fn link(_: &mut Machine, _: Ref<Self>) {}
 }
 
