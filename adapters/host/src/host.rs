@@ -261,8 +261,8 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     ///
     /// The server must not continue.
     pub async fn run(mut self) -> Result<(), HostError> {
-        let keeper = self.log.take_snapshot_store();
-        self.snapshots.start(keeper).map_err(disk_error("kept"))?;
+        let store = self.log.take_snapshot_store();
+        self.snapshots.start(store).map_err(disk_error("kept"))?;
         // The node may have outputs from its start.
         self.inputs.push(Input::Tick);
         while !self.stopping {
@@ -438,12 +438,12 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             () = self.superblock.wait_done() => {}
             () = self.loader.wait_done() => {}
             event = self.snapshots.wait_result() => self.snapshot_result = Some(event),
-            told = self.inbox.peers.recv() => match told {
-                Some(told) => self.from_peer = Some(told),
+            event = self.inbox.peers.recv() => match event {
+                Some(event) => self.from_peer = Some(event),
                 // All senders were dropped, so no further input can arrive.
                 None => self.stopping = true,
             },
-            told = self.inbox.callers.recv() => self.from_caller = told,
+            event = self.inbox.callers.recv() => self.from_caller = event,
             () = self.alarm.wait_until(wake_at) => {}
         }
     }
@@ -462,9 +462,6 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     }
 }
 
-const fn disk_error(doing: &'static str) -> impl FnOnce(io::Error) -> HostError {
-    move |error| HostError::Disk {
-        action: doing,
-        error,
-    }
+const fn disk_error(action: &'static str) -> impl FnOnce(io::Error) -> HostError {
+    move |error| HostError::Disk { action, error }
 }

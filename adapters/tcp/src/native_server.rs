@@ -279,7 +279,7 @@ async fn read_requests(
                 conn.report_drained().await;
                 continue;
             }
-            heard = reader.read(&mut input) => heard?,
+            read = reader.read(&mut input) => read?,
         };
         if count == 0 {
             return Ok(());

@@ -34,7 +34,7 @@ impl UnidentifiedPermit {
     /// place by then.
     pub(crate) async fn wait_for_hello<T>(self, hello: impl Future<Output = T>) -> Option<T> {
         select! { biased;
-            said = hello => Some(said),
+            received = hello => Some(received),
             _ = self.0 => None,
         }
     }

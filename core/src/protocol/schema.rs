@@ -14,7 +14,7 @@
 //! |---|---|
 //! | `= REGISTER` | the field in the native protocol, as `wire/client/fields.rs` describes it |
 //! | `native` | the command that ends the message, with its number and its row in `docs/WIRE.md` |
-//! | `log`, `kept` | the number in the log, and in snapshots. Empty if it depends on the values: see `protocol/log_codec.rs` |
+//! | `log`, `snapshot` | the number in the log, and in snapshots. Empty if it depends on the values: see `protocol/log_codec.rs` |
 //! | `since` | the `Level` from which all servers know the command. It is refused before that |
 //! | `check` | whether the values are within their limits |
 //! | `needs` | the right that a user needs, in the terms of `node/rights.rs` |
@@ -247,21 +247,21 @@ macro_rules! schema {
                     /// (rule 32).
                     to: TicketId = TICKET,
                 }
-                native: TRANSFER, kept: 18;
+                native: TRANSFER, snapshot: 18;
 
                 /// The grant was converted to less, or to as much, and keeps its fence.
                 Converted {
                     /// The fence of the grant.
                     fence: Fence = FENCE,
                 }
-                native: CONVERT, kept: 14;
+                native: CONVERT, snapshot: 14;
 
                 /// The claim does not wait any more.
                 Cancelled {
                     /// The ticket of the claim.
                     ticket: TicketId = TICKET,
                 }
-                native: CANCEL, kept: 6;
+                native: CANCEL, snapshot: 6;
 
                 /// The session is open.
                 SessionOpened {
@@ -270,49 +270,49 @@ macro_rules! schema {
                     /// How long the session outlives its last keep-alive, in agreed time.
                     ttl_ms: u64 = TTL_MS,
                 }
-                native: OPEN_SESSION, kept: 7;
+                native: OPEN_SESSION, snapshot: 7;
 
                 /// The session was closed.
                 SessionClosed {
                     /// The number of the session.
                     session: SessionId = SESSION_ID,
                 }
-                native: CLOSE_SESSION, kept: 9;
+                native: CLOSE_SESSION, snapshot: 9;
 
                 /// The lock has a new number of permits.
                 Resized {
                     /// The new number of permits.
                     capacity: u32 = CAPACITY,
                 }
-                native: RESIZE, kept: 12;
+                native: RESIZE, snapshot: 12;
 
                 /// The data was written on the lock.
                 Written {
                     /// The version of the data. Zero if there is none any more.
                     version: Version = { CARD_VERSION or Version::default() },
                 }
-                native: WRITE, kept: 19;
+                native: WRITE, snapshot: 19;
 
                 /// The fence passed the lock's gate.
                 Passed {
                     /// The lowest fence that may still pass. Zero if there is no gate.
                     gate: Fence = { GATE or Fence::default() },
                 }
-                native: PASS, kept: 20;
+                native: PASS, snapshot: 20;
 
                 /// The limit or override has its maximum.
                 LimitSet {
                     /// Whether it did not exist before.
                     is_new: bool = [CREATED],
                 }
-                native: SET_LIMIT, kept: 21;
+                native: SET_LIMIT, snapshot: 21;
 
                 /// The limit or override was removed.
                 LimitRemoved {
                     /// The number of overrides that were removed with it.
                     overrides: u64 = [OVERRIDES],
                 }
-                native: REMOVE_LIMIT, kept: 22;
+                native: REMOVE_LIMIT, snapshot: 22;
 
                 /// The item is in its channel.
                 Pushed {
@@ -321,14 +321,14 @@ macro_rules! schema {
                     /// Whether an item that was there got the data, instead of a new one.
                     replaced: bool = [REPLACE],
                 }
-                native: PUSH, kept: 23;
+                native: PUSH, snapshot: 23;
 
                 /// The item was removed as done, and its channel was released.
                 Completed {
                     /// The item.
                     item: ItemId = ITEM,
                 }
-                native: ITEM_DONE, kept: 24;
+                native: ITEM_DONE, snapshot: 24;
 
                 /// The attempt at an item ended, and its channel was released.
                 AttemptFailed {
@@ -338,21 +338,21 @@ macro_rules! schema {
                     /// the item, and `None` if its attempts are used up.
                     retry_ms: Option<u64> = DELAY_MS,
                 }
-                native: ITEM_FAILED, kept: 25;
+                native: ITEM_FAILED, snapshot: 25;
 
                 /// The item waits for a worker, with all of its attempts.
                 ItemRetried {
                     /// The item.
                     item: ItemId = ITEM,
                 }
-                native: RETRY_ITEM, kept: 26;
+                native: RETRY_ITEM, snapshot: 26;
 
                 /// The item was removed.
                 ItemDropped {
                     /// The item.
                     item: ItemId = ITEM,
                 }
-                native: DROP_ITEM, kept: 27;
+                native: DROP_ITEM, snapshot: 27;
             }
         }
     };

@@ -282,7 +282,7 @@ fn what_is_converted_by_its_proof_is_not_believed_in() {
         !world
             .requests
             .iter()
-            .any(|asked| is_for_new_grant(&asked.request.ask))
+            .any(|sent| is_for_new_grant(&sent.request.ask))
     );
 
     let mut world = holder();

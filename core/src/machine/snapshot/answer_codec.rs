@@ -1,6 +1,6 @@
 //! Answers as bytes: snapshots keep some of them for retries, and the digest has all of them.
 //!
-//! `kept!` lists what is in both, each with its number and its fields in order. The fields are a
+//! `stored_answers!` lists what is in both, each with its number and its fields in order. The fields are a
 //! pattern when an answer is written, and an expression when it is read.
 
 use super::limits_and_items::FULL_NAME_BYTES_MAX;
@@ -28,7 +28,7 @@ pub(in crate::machine) trait SnapshotField: Sized {
     fn add_to_digest(&self, to: &mut DigestInput<'_>);
 }
 
-macro_rules! kept {
+macro_rules! stored_answers {
     (
         $({ $($number:literal $variant:ident $shape:tt = $($field:ident)*;)* })+
         $enum:ident: $expected:literal;
@@ -71,7 +71,7 @@ macro_rules! kept {
     };
 }
 
-schema! { kept [kept!] {
+schema! { snapshot [stored_answers!] {
     {
         10 Refused(refusal) = refusal;
         13 Forced { fence, holder, remaining_ms, hard: true } = fence holder remaining_ms;
@@ -171,7 +171,7 @@ schema! { kept [kept!] {
 
 const BESIDE: &str = "the configuration itself tells the answers to its changes";
 
-kept! {
+stored_answers! {
     {
         1 Held { by } = by;
         2 WaitTimeout { by } = by;

@@ -316,7 +316,7 @@ fn all_searches_of_one_entry_have_an_end() {
     let answers = |events: Vec<Event>| {
         let count = |refusal: Refusal| {
             let answer = Answer::Refused(refusal);
-            let is_it = |event: &&Event| matches!(event, Event::Answered { answer: told, .. } if *told == answer);
+            let is_it = |event: &&Event| matches!(event, Event::Answered { answer: actual, .. } if *actual == answer);
             events.iter().filter(is_it).count()
         };
         (count(Refusal::SearchLimit), count(Refusal::Outdated))

@@ -20,7 +20,7 @@ macro_rules! parts {
         )*}
         answers {$(
             $(#[$a_doc:meta])* $a:ident { $($(#[$af_doc:meta])* $af:ident: $af_type:ty = $af_register:tt,)* }
-            native: $a_native:ident, kept: $a_kept:literal;
+            native: $a_native:ident, snapshot: $a_snapshot:literal;
         )*}
     ) => {
         $crate::protocol::schema::pick! {
@@ -77,7 +77,7 @@ macro_rules! parts {
                 $(Operation::$c { .. } => Level::$c_since,)*
             }
 
-            // Rows of `commands!`, `formats!`, `messages!` and `kept!`.
+            // Rows of `commands!`, `formats!`, `messages!` and `stored_answers!`.
             numbers {
                 $($(#[$p_meaning])* $p_native = $p_number Execute,)*
                 $($(#[$c_meaning])* $c_native = $c_number Execute,)*
@@ -93,8 +93,8 @@ macro_rules! parts {
             native_answers {{
                 $($a_native $a { $($af),* } = $($af:$af_register)*;)*
             }}
-            kept {{
-                $($a_kept $a { $($af),* } = $($af)*;)*
+            snapshot {{
+                $($a_snapshot $a { $($af),* } = $($af)*;)*
             }}
         }
     };
@@ -115,6 +115,6 @@ macro_rules! define_pick {
     };
 }
 
-define_pick!($ asks operations answers to_operation signs needs counted check since numbers log native_asks native_answers kept);
+define_pick!($ asks operations answers to_operation signs needs counted check since numbers log native_asks native_answers snapshot);
 
 pub(crate) use {parts, pick_part as pick};

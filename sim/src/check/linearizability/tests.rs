@@ -103,11 +103,11 @@ fn fences_that_go_back_are_found() {
 
 #[test]
 fn one_that_has_less_is_held_beside_another() {
-    let (fence, mode, kept) = (Fence::new(2), Mode::Shared, true);
+    let (fence, mode, endless) = (Fence::new(2), Mode::Shared, true);
     let shared = CallOutcome::Granted {
         fence,
         mode,
-        endless: kept,
+        endless,
     };
     let fence = Fence::new(1);
     let less = CallOutcome::Converted { fence, mode };

@@ -46,13 +46,13 @@ proptest! {
     #[test]
     fn it_is_a_sorted_list(steps in prop::collection::vec((0u32..60, any::<bool>()), 0..200)) {
         let (mut entries, mut root, mut all) = (Table::default(), None, Vec::new());
-        for (wanted, comes) in steps {
-            let found: Result<usize, usize> = all.binary_search(&wanted);
+        for (number, comes) in steps {
+            let found: Result<usize, usize> = all.binary_search(&number);
             match (found, comes) {
                 (Err(at), true) => {
-                    all.insert(at, wanted);
-                    let new = entries.insert(queue_entry(wanted));
-                    let is_before = |place: &QueueEntry| place.ticket.raw() - 1 < wanted;
+                    all.insert(at, number);
+                    let new = entries.insert(queue_entry(number));
+                    let is_before = |place: &QueueEntry| place.ticket.raw() - 1 < number;
                     root = Some(insert(&mut entries, root, new, is_before));
                 }
                 (Ok(at), false) => {

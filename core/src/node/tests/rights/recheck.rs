@@ -234,7 +234,7 @@ fn a_user_may_cancel_its_conversion_of_a_grant_that_was_handed_to_it() {
     )));
     let cancelled = request_as(&mut world, "lock", ClientRequest::Cancel { ticket });
     let answer = Answer::Cancelled { ticket };
-    assert!(matches!(cancelled, Reply::Decided { answer: said, .. } if said == answer));
+    assert!(matches!(cancelled, Reply::Decided { answer: actual, .. } if actual == answer));
 }
 
 #[test]

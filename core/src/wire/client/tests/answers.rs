@@ -480,8 +480,8 @@ proptest! {
         let (holder, fence) = (Bytes::from(holder), Fence::new(fence));
         let grant = Grant { fence, session, life, holder, remaining_ms, replayed, ..grant() };
         let reply = decided(Answer::Granted(grant), Some(Token(token)));
-        let heard = messages(&mut answer_bytes("set_lock", &reply));
-        prop_assert_eq!(&heard[0].message, &expected_message(reply, false));
+        let received = messages(&mut answer_bytes("set_lock", &reply));
+        prop_assert_eq!(&received[0].message, &expected_message(reply, false));
     }
 }
 

@@ -353,9 +353,9 @@ proptest! {
         let ask = ClientRequest::Acquire(Acquire { wait_ms, holder, reentrant, delay_ms, priority, ..Acquire::of(parts, life) });
         let mut server = server();
         prove_session(&mut server);
-        let (asked, _) = read(&mut server, &bytes_of(&client, &ask));
-        prop_assert_eq!(&asked[0].request.ask, &ask);
-        prop_assert_eq!(asked[0].request.client, client);
+        let (received, _) = read(&mut server, &bytes_of(&client, &ask));
+        prop_assert_eq!(&received[0].request.ask, &ask);
+        prop_assert_eq!(received[0].request.client, client);
     }
 
     #[test]
@@ -370,8 +370,8 @@ proptest! {
         let session = session.filter(|id| *id != 0).map(SessionId::new);
         let proof = Proof { key, fence: Fence::new(fence), session, token: Token(token), bound: None };
         for ask in [ClientRequest::Release { proof: proof.clone(), all }, ClientRequest::Renew { proof, ttl_ms }] {
-            let (asked, _) = read(&mut server(), &bytes_of(&RetryIdentity::None, &ask));
-            prop_assert_eq!(&asked[0].request.ask, &ask);
+            let (received, _) = read(&mut server(), &bytes_of(&RetryIdentity::None, &ask));
+            prop_assert_eq!(&received[0].request.ask, &ask);
         }
     }
 }
