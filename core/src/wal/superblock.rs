@@ -42,8 +42,8 @@ pub const COPY_STRIDE: u64 = 64 << 10;
 /// The length of the whole file.
 pub const FILE_BYTES: u64 = COPY_STRIDE * 4;
 /// The space for the configuration.
-pub const CONFIG_BYTES_MAX: usize = COPY_BYTES - HEAD_BYTES - MEMBERSHIP_BYTES - size_of::<u16>();
-/// The space for the membership, including its length.
+pub const CONFIG_BYTES_MAX: usize = COPY_BYTES - HEAD_BYTES - MEMBERSHIP_BYTES;
+/// The space for the membership, with its length before it and the level after it.
 const MEMBERSHIP_BYTES: usize = 128;
 
 const HEAD_BYTES: usize = 128;
@@ -380,7 +380,7 @@ impl Superblock {
         let membership = self.membership.as_ref().map(Membership::encode);
         let membership = membership.unwrap_or_default();
         assert!(
-            membership.len() + 2 <= MEMBERSHIP_BYTES,
+            membership.len() + 2 * size_of::<u16>() <= MEMBERSHIP_BYTES,
             "the limit of members bounds a membership"
         );
         to.put_u16_le(u16::try_from(membership.len()).unwrap_or(u16::MAX));
@@ -412,6 +412,9 @@ impl Superblock {
             return Err(SuperblockError::Version { found: version });
         }
         let config_bytes = to_usize(head.get_u32_le());
+        if config_bytes > CONFIG_BYTES_MAX {
+            return Ok(None); // Tenure did not write this, and could not write it again
+        }
         let (config, mut rest) = rest.split_at(config_bytes.min(rest.len()));
         let membership = decode_membership(&mut rest)?;
         let level = match version {

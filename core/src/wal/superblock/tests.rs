@@ -329,3 +329,28 @@ fn one_copy_with_an_unknown_level_or_version_is_refused() {
         assert_eq!(file.promised(), Err(error));
     }
 }
+
+#[test]
+fn a_configuration_beyond_its_room_is_a_damaged_copy() {
+    let good = promised(1).1.superblock().clone();
+    let open_with_len = |len: usize| {
+        let copies = [0, 1, 2, 3].map(|copy| {
+            let mut bytes = Superblock {
+                level: Level::FIRST,
+                ..good.clone()
+            }
+            .encode(copy);
+            bytes[28..32].copy_from_slice(&(len as u32).to_le_bytes());
+            put_checksum(&mut bytes);
+            bytes
+        });
+        let opened = open(
+            [0, 1, 2, 3].map(|copy: usize| &*copies[copy]),
+            Duration::ZERO,
+        );
+        opened.map(|pending| pending.confirm_durable().superblock().config.len())
+    };
+    assert_eq!(open_with_len(CONFIG_BYTES_MAX), Ok(CONFIG_BYTES_MAX));
+    let lost = SuperblockError::QuorumLost { readable: 0 };
+    assert_eq!(open_with_len(CONFIG_BYTES_MAX + 1), Err(lost));
+}
