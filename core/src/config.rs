@@ -17,9 +17,11 @@ use serde::{Deserialize, Serialize};
 
 pub mod bootstrap;
 mod change;
+mod change_summary;
 mod codec;
 mod member_admission;
 mod membership;
+mod retention;
 mod rights;
 mod shared;
 
@@ -28,9 +30,10 @@ pub use codec::FormError;
 pub(crate) use member_admission::AdmissionRules;
 pub use member_admission::UsedInvite;
 pub use membership::{Membership, PlannedRole, Role, Seat};
+pub use retention::Retention;
 pub use rights::{
-    ApiKeyRecord, Enforcement, Identity, KeyHash, Locks, PermittedLocks, Principal, Right, Rights,
-    Rule, Unauthenticated, User, UserQuota, Verb, check_user_name,
+    ApiKeyRecord, Enforcement, Identity, KeyHash, Locks, OwnedPermittedLocks, PermittedLocks,
+    Principal, Right, Rights, Rule, Unauthenticated, User, UserQuota, Verb, check_user_name,
 };
 pub(crate) use rights::{UserQuotaRules, delegating_service_of, grant_command_hint};
 pub(crate) use shared::check_zone_name;

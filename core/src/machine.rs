@@ -26,6 +26,7 @@
 //! | `expiry` | what ends by time, and how much work one entry does |
 //! | `store` | the records, and the parts that own their tables |
 //! | `view` | what queries read, and how their work is counted |
+//! | `history` | the time of day, and the records for the history on disk |
 //! | `snapshot` | the state as bytes, and the start of a new cluster from a backup |
 //! | `integrity` | the digest that servers compare, and the audit of all invariants |
 //!
@@ -49,6 +50,8 @@ use delivery::applied_commands::AppliedCommands;
 use execute::level_upgrade::UpgradeProgress;
 use expiry::deferred_work::DeferredWork;
 use expiry::entry_work_budget::WorkBudget;
+use history::recorder::HistoryRecorder;
+use history::wall_clock::WallClock;
 use limit::LimitReviews;
 use snapshot::SnapshotSchedule;
 use store::records::{FailoverGrace, Lock, Zone};
@@ -63,6 +66,7 @@ mod access;
 mod delivery;
 mod execute;
 mod expiry;
+mod history;
 mod integrity;
 pub mod limit;
 mod lock;
@@ -73,6 +77,7 @@ mod view;
 pub mod work_queue;
 
 pub use execute::dry_run::DryRun;
+pub(crate) use history::live_grants::LiveHold;
 pub use integrity::audit::Violation;
 pub(crate) use lock::locks_by_owner::LockOwnerRef;
 pub use lock::metadata::MetadataView;
@@ -83,7 +88,7 @@ pub use view::grant_validity::Verdict;
 pub use view::hold_times::EndedGrant;
 pub(crate) use view::live_holder_search::HolderSearches;
 pub(crate) use view::lock_events::EventSearch;
-pub use view::lock_events::{Claim, EventId, EventPage, LockEvent, LockEventKind};
+pub use view::lock_events::{EventPage, LockEvent};
 pub use view::old_token_key_usage::OldTokenCount;
 pub use view::queue_position::PositionView;
 pub(crate) use view::read_budget::ReadBudget;
@@ -212,6 +217,7 @@ pub struct Machine {
     /// Commands whose header could not be decoded.
     unreadable_count: u64,
     grace: FailoverGrace,
+    wall_clock: WallClock,
     fence_floor: Fence,
     /// The latest leader whose start was applied.
     leader_start: LeadershipStart,
@@ -241,6 +247,7 @@ pub struct Machine {
     /// The events of locks. They are not part of the agreed state.
     event_logs: ZoneEventLogs,
     ended_grants: Vec<EndedGrant>,
+    history: HistoryRecorder,
 
     /// A buffer that every entry reuses.
     scratch: Vec<u8>,
@@ -436,6 +443,7 @@ impl Machine {
         self.end_entry_searches();
         self.users.remove_idle();
         self.applied = slot;
+        self.end_history_entry();
         self.snapshots.on_entry_applied(entry, &self.limits);
         self.update_digest(entry, events.get(earlier_events..).unwrap_or_default());
     }
@@ -487,8 +495,10 @@ impl Machine {
     ) {
         for (number, command) in (0..).zip(entry.commands()) {
             let Ok(header) = log_codec::decode_header_in_entry(entry.bytes(), command) else {
-                self.unreadable_count += 1;
-                self.on_level_notice(command);
+                if !self.apply_if_time_notice(command, entry.stamp()) {
+                    self.unreadable_count += 1;
+                    self.on_level_notice(command);
+                }
                 continue;
             };
             let command_id = header.command_id;

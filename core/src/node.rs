@@ -12,6 +12,7 @@
 
 mod admission;
 mod apply;
+mod history_output;
 mod idle_time_entries;
 pub mod input;
 mod level_upgrade;
@@ -21,6 +22,7 @@ mod queue_usage;
 mod reads;
 mod rights;
 pub mod storage;
+mod time_of_day;
 mod watches;
 mod work_counter;
 
@@ -59,6 +61,7 @@ pub use storage::disk_reads::CatchUpBudget;
 use storage::disk_reads::DiskReads;
 use storage::output_barrier::Outbox;
 use storage::snapshots::{RestoredSnapshot, Snapshots};
+use time_of_day::TimeOfDayLog;
 use watches::Watches;
 use work_counter::WorkCounter;
 
@@ -86,6 +89,8 @@ pub struct Node {
     bad_proof_alarms: AlarmThrottle,
     attached: AttachedSessions,
     level_upgrade: LevelUpgrade,
+    time_of_day: TimeOfDayLog,
+    records_history: bool,
     restart_cleanup: RestartCleanup,
     leader_status: LeaderStatus,
     tokens: TokenAuthority,
@@ -278,6 +283,8 @@ impl Node {
             rates: RateLimiter::default(),
             bad_proof_alarms: AlarmThrottle::default(),
             attached: AttachedSessions::default(),
+            time_of_day: TimeOfDayLog::default(),
+            records_history: false,
             restart_cleanup: RestartCleanup::default(),
             leader_status: LeaderStatus::default(),
             tokens: TokenAuthority::new(secrets),
@@ -445,6 +452,7 @@ impl Node {
             }
             Input::LevelStored { level } => self.on_level_stored(level),
             Input::Loaded { first, entries } => self.on_entries_loaded(first, entries),
+            Input::WallClock { at, time } => self.on_wall_clock_read(at, time),
             Input::Space { space } => self.on_disk_space(space),
             Input::ChunkStored { slot, index } => self.on_chunk_stored(slot, index),
             Input::SnapshotDurable { id } => self.on_snapshot_durable(id, None),

@@ -2,8 +2,10 @@
 
 pub mod answer;
 pub mod command;
+pub mod history_record;
 pub mod key;
 pub mod limit_group_pattern;
+pub mod lock_event;
 pub mod lock_set;
 pub mod log_codec;
 pub(crate) mod schema;

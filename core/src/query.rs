@@ -6,19 +6,22 @@ use crate::config::PermittedLocks;
 pub use crate::machine::limit::LimitView;
 pub use crate::machine::work_queue::{ItemFailure, ItemState, ItemView, QueueView};
 pub use crate::machine::{
-    BlockedView, BlockerView, Claim, DryRun, EventId, EventPage, HolderView, LockEvent,
-    LockEventKind, LockView, MetadataView, PositionView, SessionView, Verdict, WaiterView,
-    WaitingView, ZoneUsage,
+    BlockedView, BlockerView, DryRun, EventPage, HolderView, LockEvent, LockView, MetadataView,
+    PositionView, SessionView, Verdict, WaiterView, WaitingView, ZoneUsage,
 };
 use crate::machine::{Machine, ReadBudget};
+pub use crate::protocol::history_record::Claim;
 use crate::protocol::key::{Key, has_reserved_pairs};
 pub use crate::protocol::limit_group_pattern::Group;
+pub use crate::protocol::lock_event::{EventId, LockEventKind};
 pub use crate::protocol::selector::{Selector, SelectorError};
 use crate::protocol::tags::Tags;
 pub use crate::protocol::worker_request::ChannelOrder;
 use alloc::vec::Vec;
 use bytes::Bytes;
 pub use event_query::{EventQuery, Scope, list_lock_events};
+pub use grant_page::{GrantPage, GrantPeriod};
+pub use history_query::{HistoryAccess, HistoryQuery, LiveGrantQuery};
 pub(crate) use incremental_reader::{QueryProgress, QueryReader};
 pub use limits_and_queues::{
     ItemQuery, LimitQuery, Paging, RowPage, list_limits, list_queue_items,
@@ -30,6 +33,8 @@ pub use sort_order::Order;
 pub use waiting_claim_list::{TicketPage, TicketQuery};
 
 mod event_query;
+mod grant_page;
+mod history_query;
 mod incremental_reader;
 mod limits_and_queues;
 mod lock_list;

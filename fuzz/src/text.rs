@@ -7,9 +7,9 @@ use std::fmt::Display;
 use tenure_core::base::limits::LOCK_PATTERN_BYTES_MAX;
 use tenure_core::base::token::{PublicKey, SessionText, Signature, TokenText};
 use tenure_core::base::value_parsers::{self, Address, Invitation, ParsedDuration};
-use tenure_core::machine::EventId;
 use tenure_core::protocol::key::{Key, Value, format_pattern, parse_pattern};
 use tenure_core::protocol::tags::Tags;
+use tenure_core::query::EventId;
 use tenure_core::query::{Group, Order, Selector};
 
 /// The memory limit, as a multiple of the input. The worst case is a condition with many terms.

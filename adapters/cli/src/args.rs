@@ -29,6 +29,7 @@ mod list_parsers;
 mod lock_request;
 mod parsers;
 mod serve;
+pub(crate) mod time;
 mod webhook;
 mod work;
 
@@ -250,7 +251,7 @@ pub(crate) struct LsArgs {
 pub(crate) enum ConfigCommand {
     /// Print the configuration.
     Show(ServiceOutputArgs),
-    /// Change settings of the cluster: members_min, leader_location or rights.
+    /// Change settings of the cluster: members_min, leader_location, rights, history_age or history_size.
     Set(ConfigEditArgs),
     /// List the last changes and their authors, the newest first.
     History(ServiceOutputArgs),

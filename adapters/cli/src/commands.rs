@@ -9,7 +9,7 @@ use crate::commands::admin::{
     config, doctor, force_unlock, kill, member, snapshot, token_key, top, user, zone,
 };
 use crate::commands::claim::{acquire, cancel, explain, release, renew};
-use crate::commands::inspect::{lock_events, ls, observe, queue, sessions, show};
+use crate::commands::inspect::{history, lock_events, ls, observe, queue, sessions, show};
 use crate::output::exit::Exit;
 use clap::{Parser, Subcommand};
 use std::io::IsTerminal as _;
@@ -114,8 +114,8 @@ If the lock has a ttl, `tenure revoke` is safer.")]
     Sessions(sessions::SessionsArgs),
     /// List waiting clients (for work queues, see `items`).
     Queue(queue::QueueArgs),
-    /// Show past events of locks: grants, waits and releases.
-    History(lock_events::HistoryArgs),
+    /// Show who held locks and when: past events, holders and statistics.
+    History(Box<history::HistoryArgs>),
     /// Print events of locks as they happen.
     Watch(lock_events::WatchArgs),
     /// Show and change the configuration that all servers share.
@@ -196,7 +196,7 @@ pub(crate) fn run(command: CliCommand) -> Result<ExitCode, Exit> {
         CliCommand::Gate(words) => block_on_command(gate::check_fence_at_gate(&words))?,
         CliCommand::Verify(words) => block_on_command(verify::verify(&words))?,
         CliCommand::Observe(words) => block_on_command(observe::observe_leader(&words))?,
-        CliCommand::History(words) => block_on_command(lock_events::print_lock_history(&words))?,
+        CliCommand::History(words) => block_on_command(history::print_history(&words))?,
         CliCommand::Watch(words) => block_on_command(lock_events::watch_events(&words))?,
         CliCommand::Top(words) => block_on_command(top::run(&words))?,
         CliCommand::Doctor(words) => block_on_command(doctor::run(&words))?,

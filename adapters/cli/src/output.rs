@@ -1,6 +1,7 @@
 //! What the program prints, and its exit codes.
 
 pub(crate) mod client_errors;
+pub(crate) mod csv;
 pub(crate) mod dry_run;
 pub(crate) mod duration;
 pub(crate) mod escape;

@@ -10,6 +10,7 @@ use crate::request_backlog::Backlog;
 use crate::snapshot_thread::{JobResult, SnapshotJob, SnapshotThread};
 use crate::storage_traits::Log;
 use crate::wal_syncer::{SyncMode, Syncer};
+use crate::wall_clock::WallClockReader;
 use std::collections::VecDeque;
 use std::io;
 use std::time::Duration;
@@ -23,6 +24,7 @@ use tenure_core::node::input::{DiskSpace, Input};
 use tenure_core::node::output::{HaltReason, Output};
 use tenure_core::node::{Node, NodeView};
 use tenure_core::replica::durable_state::Record;
+use tenure_history::HistoryThread;
 use tenure_rt::clock::{self, Alarm};
 use tenure_rt::sync::{oneshot, watch};
 use tenure_rt::{blocking_calls, select, yield_now};
@@ -127,6 +129,10 @@ pub struct Host<N, L: Log, P> {
     node: N,
     /// Stands before `log`, so that its thread has ended when the data directory is released.
     snapshots: SnapshotThread<L::Truncation>,
+    /// Stands before `log` for the same reason.
+    history: Option<HistoryThread>,
+    /// `None` if the node gets no time of day.
+    wall_clock: Option<WallClockReader>,
     log: L,
     peers: P,
     inbox: Inbox,
@@ -194,6 +200,8 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             me: options.me,
             node,
             snapshots: SnapshotThread::unstarted(),
+            history: None,
+            wall_clock: None,
             log,
             peers,
             inbox,
@@ -244,6 +252,14 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         self
     }
 
+    /// Gives the node the time of day, and passes its records to `history`. A leader without a
+    /// history still logs the time for the other servers.
+    #[must_use]
+    pub fn with_history(mut self, history: Option<HistoryThread>) -> Self {
+        (self.history, self.wall_clock) = (history, Some(WallClockReader::default()));
+        self
+    }
+
     /// This server's number.
     pub const fn id(&self) -> NodeId {
         self.me
@@ -262,7 +278,10 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     /// The server must not continue.
     pub async fn run(mut self) -> Result<(), HostError> {
         let store = self.log.take_snapshot_store();
-        self.snapshots.start(store).map_err(disk_error("kept"))?;
+        let history = self.history.as_ref().map(|it| it.history().clone());
+        self.snapshots
+            .start(store, history)
+            .map_err(disk_error("kept"))?;
         // The node may have outputs from its start.
         self.inputs.push(Input::Tick);
         while !self.stopping {
@@ -298,6 +317,10 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     /// Passes the gathered inputs to the node and handles its outputs, until there are no further
     /// inputs.
     fn run_round(&mut self) -> Result<(), HostError> {
+        if let Some(reader) = &mut self.wall_clock {
+            let reading = reader.on_reading(clock::now(), clock::time_of_day(), clock::now());
+            self.inputs.extend(reading);
+        }
         while !self.inputs.is_empty() {
             // After the last of these inputs was received (rule 23), and anew for each group of
             // them.
@@ -358,6 +381,11 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                     self.next_truncation = Some((upto, snapshot))
                 }
                 Output::LoadChunk { id, index } => self.queue_chunk_load(id, index),
+                Output::History(batch) => {
+                    if let Some(thread) = &self.history {
+                        thread.history().append(batch);
+                    }
+                }
                 Output::Configured { config } => self.on_config_changed(*config),
                 Output::Event(note) => {
                     self.metrics.count_operator_event(&note);

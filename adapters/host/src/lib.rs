@@ -12,6 +12,7 @@
 //!                                         ├──> Replies  one write to each connection a round
 //!                                         ├──> Log      append, seal, sync ──> Durable ──> Node::step
 //!                                         ├──> DiskJob  promises, levels and loads, on other threads
+//!                                         ├──> History  events of locks, on their own thread
 //!                                         └──> Keeper   snapshots, truncation, on their own thread
 //! ```
 
@@ -29,6 +30,7 @@ mod request_backlog;
 mod snapshot_thread;
 pub mod storage_traits;
 mod wal_syncer;
+mod wall_clock;
 
 pub use arrival_clock::ArrivalClock;
 pub use host::{Host, HostError, HostOptions, NodeInterface, Status};

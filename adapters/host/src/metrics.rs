@@ -356,6 +356,7 @@ const fn refusal_code(reply: &Reply) -> Option<Code> {
         | Reply::Verdict { .. }
         | Reply::Locks { .. }
         | Reply::Events { .. }
+        | Reply::History(_)
         | Reply::Position { .. }
         | Reply::DryRun { .. }
         | Reply::Sessions { .. }

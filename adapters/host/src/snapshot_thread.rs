@@ -12,9 +12,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
+use std::time::Duration;
 use tenure_core::base::ids::{Slot, SnapshotId};
 use tenure_core::base::limits::{MEMBERS_MAX, SNAPSHOT_CHUNKS_OPEN};
 use tenure_core::node::output::{RetiredMachine, SnapshotRestorePlan};
+use tenure_history::History;
 use tenure_rt::sync::mpsc::{self, error::TryRecvError};
 
 /// How many chunks for peers can wait. A peer that asks for one more gets none, and asks again.
@@ -22,6 +24,10 @@ const LOADS_MAX: usize = 8 * MEMBERS_MAX;
 /// The capacity of the thread's queue: chunks, the end of their snapshot or its abandonment, a
 /// truncation and its cleanup, a machine to drop, and loads.
 const JOBS_MAX: usize = SNAPSHOT_CHUNKS_OPEN + 5 + LOADS_MAX;
+
+/// How long a snapshot waits for the history. After a crash, the events that a snapshot covers can't
+/// be made from the log again.
+const HISTORY_COMMIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A job for the thread.
 pub(crate) enum SnapshotJob<T> {
@@ -84,7 +90,11 @@ impl<T: Send + 'static> SnapshotThread<T> {
     }
 
     /// Starts the thread, if the log keeps snapshots.
-    pub(crate) fn start(&mut self, keeper: Option<Box<dyn SnapshotStore<T>>>) -> io::Result<()> {
+    pub(crate) fn start(
+        &mut self,
+        keeper: Option<Box<dyn SnapshotStore<T>>>,
+        history: Option<History>,
+    ) -> io::Result<()> {
         let Some(mut keeper) = keeper else {
             return Ok(());
         };
@@ -93,6 +103,9 @@ impl<T: Send + 'static> SnapshotThread<T> {
         let stop = Arc::clone(&self.stopping);
         let work = move || {
             for job in jobs {
+                if let (SnapshotJob::Finish(..), Some(history)) = (&job, &history) {
+                    history.commit_within(HISTORY_COMMIT_TIMEOUT);
+                }
                 let event = run_job(&mut *keeper, job);
                 let failed = matches!(event, JobResult::Failed(..));
                 // The receiver is gone when the server stops.

@@ -17,8 +17,9 @@ use tenure_core::base::ids::TraceId;
 use tenure_rt::net::{Dialer, Stream, resolve_all};
 use tenure_rt::spawn;
 
-/// The maximum size of an answer. The largest one is the whole configuration, as JSON.
-const ANSWER_BYTES_MAX: usize = 4 << 20;
+/// The maximum size of an answer. The largest one is a page of the history, with long names that
+/// consist of escapes.
+const ANSWER_BYTES_MAX: usize = 16 << 20;
 /// How long one of several addresses may take to connect.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -242,7 +243,12 @@ impl Download {
         Ok(None)
     }
 
-    async fn read_to_end(&mut self) -> io::Result<Vec<u8>> {
+    /// The whole body.
+    ///
+    /// # Errors
+    ///
+    /// The body is cut off, or too long.
+    pub async fn read_to_end(&mut self) -> io::Result<Vec<u8>> {
         let mut body = Vec::new();
         while let Some(piece) = self.next_chunk().await? {
             body.extend_from_slice(&piece);

@@ -38,6 +38,7 @@ use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::Key;
 use tenure_core::query::ItemView;
+use tenure_history::History;
 use tenure_host::PublishedConfig;
 use tenure_rt::net::Dialer;
 use tenure_rt::tls::{AuthenticatedUser, OperatorCerts};
@@ -68,6 +69,8 @@ pub(crate) struct AppState {
     /// The certificates that an operator provided.
     pub(crate) operator_certs: OperatorCerts,
     pub(crate) snapshot_path: SnapshotPath,
+    /// `None` if this server's history can't be opened.
+    pub(crate) history: Option<History>,
     pub(crate) metrics: HttpMetrics,
     pub(crate) trace_ids: TraceIdGenerator,
     pub(crate) status_cache: StatusCache,

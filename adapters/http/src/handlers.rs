@@ -4,7 +4,6 @@ pub(crate) mod acquire;
 pub(crate) mod backup;
 pub(crate) mod cluster;
 pub(crate) mod config;
-pub(crate) mod event_stream;
 pub(crate) mod events;
 pub(crate) mod force_unlock;
 pub(crate) mod health;

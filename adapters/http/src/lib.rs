@@ -9,7 +9,7 @@
 //! `request/params/field_table.rs` one for each field, and `context.rs` what the handlers share. Modules
 //! import each other in one direction only.
 //!
-//! This code does not wait for the disk and takes no decisions. It turns each request into one
+//! This thread does not wait for the disk and takes no decisions. It turns each request into one
 //! `ClientRequest` for the node, and each reply into one document. When a client disconnects, its
 //! call is dropped, and the node is notified.
 
@@ -26,6 +26,7 @@ mod transport;
 mod ui;
 
 pub use context::SnapshotPath;
+pub use handlers::events::history::extract::extract_path;
 pub use handlers::health::readiness_monitor::OnReadiness;
 pub use serve::{HttpServerConfig, ServeError, require_loopback_address, serve, serve_not_ready};
 pub use state::token_derived_keys::{ClusterTlsInfo, Keyring, SharedKeyring, token_key_ids};

@@ -27,6 +27,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use tenure_history::History;
 use tenure_host::metrics::ConnectionRefusal;
 use tenure_host::{NodeSender, PublishedConfig, Stopped};
 use tenure_rt::connection_limit::{ConnectionLimit, ConnectionPermit};
@@ -102,6 +103,8 @@ pub struct HttpServerConfig {
     pub registry: Registry,
     /// Finds the snapshots for backups.
     pub snapshot_path: SnapshotPath,
+    /// The history on this server's disk, if it has one.
+    pub history: Option<History>,
     /// Gets the result of `/readyz` several times a second.
     pub on_readiness: Option<OnReadiness>,
 }
@@ -131,6 +134,7 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
         keyring: served.keyring,
         operator_certs: served.operator_certs,
         snapshot_path: served.snapshot_path,
+        history: served.history,
         metrics: HttpMetrics::new(served.registry),
         trace_ids: TraceIdGenerator::default(),
         status_cache: StatusCache::default(),

@@ -4,7 +4,7 @@ use std::pin::Pin;
 #[cfg(not(madsim))]
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
-use tenure_core::base::time::HostTime;
+use tenure_core::base::time::{HostTime, TimeOfDay};
 
 /// Nanoseconds since the machine started, as its hardware counts them, including suspends.
 ///
@@ -53,6 +53,11 @@ pub fn since_1970() -> Duration {
     let now = std::time::SystemTime::now();
     now.duration_since(std::time::UNIX_EPOCH)
         .unwrap_or(Duration::ZERO)
+}
+
+/// [`since_1970`], for the history.
+pub fn time_of_day() -> TimeOfDay {
+    TimeOfDay::ZERO.plus(since_1970())
 }
 
 /// A duration in whole milliseconds, at most `u64::MAX`.

@@ -2,6 +2,7 @@
 
 pub(crate) mod bootstrap_file;
 pub(crate) mod disk_usage;
+pub(crate) mod history;
 pub(crate) mod members_file;
 pub(crate) mod open;
 pub(crate) mod peers_file;

@@ -1,6 +1,7 @@
 //! Runs HTTP on its own thread and runtime, so that parsing requests does not delay the node.
 
 use crate::console::catch_up_progress;
+use crate::history_gaps::GapFiller;
 use crate::security::cert_folder::CertificateFolder;
 use crate::token_key::live_rotation::KeyRotation;
 use std::io;
@@ -128,6 +129,10 @@ async fn run_http_thread(
     };
     drop(spawn(rotation.watch_key_file()));
     let (config, dialer) = (served.config.clone(), served.dialer.clone());
+    if let Some(history) = served.history.clone() {
+        let filler = GapFiller::new(history, config.clone(), dialer.clone(), &served.registry);
+        drop(spawn(filler.run()));
+    }
     drop(spawn(catch_up_progress::show_progress(
         config,
         dialer,

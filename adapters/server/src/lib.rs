@@ -4,6 +4,7 @@ pub mod backup;
 pub mod console;
 mod data_dir;
 mod first_start;
+mod history_gaps;
 mod http_thread;
 mod join;
 mod moved_member_discovery;

@@ -2,7 +2,7 @@
 
 use crate::console::stderr_writer;
 use crate::data_dir::wal_adapter::FileLog;
-use crate::data_dir::{disk_usage, members_file, open, peers_file};
+use crate::data_dir::{disk_usage, history, members_file, open, peers_file};
 use crate::first_start::{self, BootstrapListeners};
 use crate::http_thread::{HttpListener, HttpThread};
 use crate::notify::{self, Reporter};
@@ -121,7 +121,10 @@ impl Server {
             members_file::persist_config_changes(settings.data.clone(), published.clone());
         drop(spawn(keeping));
 
-        let (registry, metrics) = build_metrics(settings, &sender, &listening.operator_certs);
+        let history_thread = history::open_history(&settings.data, config.cluster())?;
+        let history = history_thread.as_ref().map(|it| it.history().clone());
+        let (registry, metrics) = build_metrics(&sender, &listening.operator_certs);
+        disk_usage::register_metrics(&registry, settings.data.clone(), history.clone());
         let mesh = TimedMesh::new(mesh, published.clone(), &registry);
         let (rotation, keyrings) =
             KeyRotation::new(settings, (&secrets, &security), &published, &sender);
@@ -136,6 +139,7 @@ impl Server {
             operator_certs: listening.operator_certs.clone(),
             registry,
             snapshot_path: snapshot_path_resolver(settings.data.clone()),
+            history,
             on_readiness: report.readiness_callback(),
         };
         let web = listening.http.serve(served, rotation);
@@ -145,10 +149,12 @@ impl Server {
         let (origin, now) = (initial_state(genesis), clock::now());
         let node = Node::boot(config, origin, recovered, restored, &secrets, seed, now);
         let node = node.with_stored_level(level);
-        let node = node.with_accepted_ca_ids(security.authority_ids());
+        let node = node
+            .with_accepted_ca_ids(security.authority_ids())
+            .with_history();
         let (counting, log) = (disk.counter_reader(), FileLog::new(disk, keeper));
         let host = Host::new(node, log, mesh, inbox, host_options(config, metrics));
-        let host = host.with_publisher(publisher);
+        let host = host.with_publisher(publisher).with_history(history_thread);
         spawn_member_discovery(settings, (security.dialer(), finder), host.status(), is_new);
         report.on_listening();
         Ok(Self {
@@ -292,13 +298,8 @@ async fn check_token_key_with_peers(
 }
 
 /// The metrics for Prometheus, including those that the host measures.
-fn build_metrics(
-    settings: &Settings,
-    sender: &NodeSender,
-    certs: &OperatorCerts,
-) -> (Registry, Metrics) {
+fn build_metrics(sender: &NodeSender, certs: &OperatorCerts) -> (Registry, Metrics) {
     let registry = Registry::new();
-    disk_usage::register_metrics(&registry, settings.data.clone());
     register(&registry, Ok(stderr_writer::LEFT_OUT.clone()));
     register(&registry, Ok(notify::POSTED.clone()));
     cert_folder::register_expiry_metric(&registry, certs.clone());

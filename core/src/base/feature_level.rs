@@ -12,7 +12,7 @@ impl Level {
     /// on one lock is bounded, and there are users with rights, limits and work queues.
     pub const IN_TIME: Self = Self(2);
     /// Time counts from the sender: a request can carry its client's deadline, and only a renewal
-    /// that names its predecessor shortens a lease.
+    /// that names its predecessor shortens a lease. The log has the time of day, for the history.
     pub const SENDER_TIME: Self = Self(3);
     /// The newest level that this program knows. A new cluster begins with it.
     pub const LATEST: Self = Self::SENDER_TIME;

@@ -293,6 +293,16 @@ pub const HISTORY_PAGE_BYTES: usize = 32 << 10;
 pub const HISTORY_PAGE_MAX: usize = 1000;
 /// Bytes of the keys and names in one answer with more than one event.
 pub const HISTORY_ANSWER_BYTES: usize = 1 << 20;
+/// The records that a node gathers for the history on disk before it passes them to its host.
+pub const HISTORY_BATCH_BYTES: usize = 64 << 10;
+/// The smallest `history_size` but zero. A smaller one would not hold the events of one entry.
+pub const HISTORY_SIZE_MIN: u64 = 1 << 20;
+/// The largest `history_size`. The list of the files grows with it, and is written as a whole.
+pub const HISTORY_SIZE_MAX: u64 = 100 << 30;
+/// The largest `history_age` in milliseconds: ten years.
+pub const HISTORY_AGE_MS_MAX: u64 = 3653 * 24 * 3600 * 1000;
+/// Corrections of the time of day that the state remembers, for the starts of grants.
+pub const CLOCK_STEPS_MAX: usize = 256;
 /// Waiters that are listed before a waiting claim when its client asks for its position.
 pub const AHEAD_SHOWN_MAX: usize = 16;
 /// Recent grants of a lock from which its waiting time is estimated.

@@ -4,12 +4,14 @@
 //! A refusal states its cause. `Key::from_text` reads the names of locks.
 
 mod address;
+mod byte_size;
 mod duration;
 mod file_path;
 mod invisible_chars;
 mod invitation;
 
 pub use address::{Address, AddressError};
+pub use byte_size::parse_byte_size;
 pub use duration::{DurationError, ParsedDuration};
 pub use file_path::{PathError, check_no_shell_syntax};
 pub use invisible_chars::{chars_with_invisibility, has_invisible_char};

@@ -2,7 +2,7 @@
 
 use super::{
     Access, AdmissionRules, ConfigVersion, Enforcement, KeyHash, Member, Membership, PlannedRole,
-    Policy, Quota, Right, Role, Rule, SharedConfig, Zone, codec,
+    Policy, Quota, Retention, Right, Role, Rule, SharedConfig, Zone, codec,
 };
 use crate::base::ids::{ChangeId, NodeId, Slot, ZoneId};
 use crate::base::limits::{
@@ -128,6 +128,8 @@ pub enum Change {
     Disallow(Rule),
     /// Remove all API keys and rules of a user.
     RemoveUser(String),
+    /// Choose how much history the servers keep.
+    Retention(Retention),
 }
 
 impl Change {
@@ -154,7 +156,8 @@ impl Change {
             | Self::Epoch(_)
             | Self::Drain { .. }
             | Self::Access { .. }
-            | Self::Rate { .. } => false,
+            | Self::Rate { .. }
+            | Self::Retention(_) => false,
         }
     }
 }
@@ -341,6 +344,7 @@ impl SharedConfig {
             restricted: self.restricted.clone(),
             rates: self.rates.clone(),
             rights: self.rights.clone(),
+            retention: self.retention,
             policy: policy.clone(),
             ..genesis.clone()
         };
@@ -454,6 +458,10 @@ impl SharedConfig {
             Change::Allow(rule) => self.add_access_rule(rule),
             Change::Disallow(rule) => self.rights.remove_rule(rule),
             Change::RemoveUser(user) => self.rights.remove_user(user),
+            Change::Retention(retention) => {
+                self.retention = *retention;
+                Ok(())
+            }
         }
     }
 

@@ -1,7 +1,7 @@
 //! Encodes a shared configuration for superblocks and snapshots.
 //!
 //! ```text
-//! config  = version  cluster  genesis-hash  body  leaving  history  closed  rates  rights  used
+//! config  = version  cluster  genesis-hash  body  leaving  history  closed  rates  rights  used  retention
 //! body    = epoch  members  zones  policy  since  node-last  invites  draining
 //! closed  = (zone  access)*       zones that are restricted in what they may begin
 //! rates   = (zone  rate)*         zones that may begin only so much per second
@@ -10,9 +10,10 @@
 //! history = past*                 past = mark  stamp  by  change
 //! ```
 //!
-//! Version 1 ends with the history, version 2 with the rates, and version 3 with the rights. The
-//! hash of a configuration covers the body. If there are restrictions or rights, it also covers
-//! `closed` and `rates`. It covers the rights and the used invitations, if there are any.
+//! Version 1 ends with the history, version 2 with the rates, version 3 with the rights, and
+//! version 4 with the used invitations. The hash of a configuration covers the body. If there are restrictions or rights, it also covers
+//! `closed` and `rates`. It covers the rights and the used invitations, if there are any, and a
+//! retention that is not the default.
 //!
 //! The encoding is Postcard: numbers are varints, and texts and lists begin with a varint length.
 //! The fields have the order of their structs. `config/tests.rs` contains encoded examples.
@@ -20,7 +21,7 @@
 use super::rights::check_user_name;
 use super::shared::{check_location, check_member_texts, check_members, check_zone_name};
 use super::{
-    Access, AppliedChange, Change, ConfigError, Invite, Member, Policy, Right, Rights,
+    Access, AppliedChange, Change, ConfigError, Invite, Member, Policy, Retention, Right, Rights,
     SharedConfig, Zone,
 };
 use crate::base::ids::{ChangeId, ClusterId, Epoch, NodeId, Slot, ZoneId};
@@ -40,7 +41,9 @@ const VERSION_OPEN: u8 = 1;
 const VERSION_HELD_BACK: u8 = 2;
 /// The version without used invitations.
 const VERSION_USERS: u8 = 3;
-const VERSION: u8 = 4;
+/// The version without the retention of the history.
+const VERSION_USED_INVITES: u8 = 4;
+const VERSION: u8 = 5;
 
 /// Why bytes are not a valid configuration.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -49,7 +52,7 @@ pub enum FormError {
     #[error("the configuration cannot be read")]
     Form,
     /// A newer Tenure wrote the configuration.
-    #[error("configuration version {found}; this server supports 1 to 4")]
+    #[error("configuration version {found}; this server supports 1 to 5")]
     Version {
         /// The version read.
         found: u8,
@@ -95,6 +98,9 @@ pub(super) fn hashed_bytes(shared: &SharedConfig) -> Vec<u8> {
     }
     if !shared.used_invites.is_empty() {
         body.extend(serialize(&shared.used_invites));
+    }
+    if shared.retention != Retention::default() {
+        body.extend(serialize(&shared.retention));
     }
     body
 }
@@ -155,8 +161,11 @@ impl SharedConfig {
         if version >= VERSION_USERS {
             bytes.extend(serialize(&self.rights));
         }
-        if version == VERSION {
+        if version >= VERSION_USED_INVITES {
             bytes.extend(serialize(&self.used_invites));
+        }
+        if version == VERSION {
+            bytes.extend(serialize(&self.retention));
         }
         assert!(
             bytes.len() <= CONFIG_BYTES_MAX,
@@ -187,8 +196,12 @@ impl SharedConfig {
             _ => (Rights::default(), rest),
         };
         let (used_invites, rest) = match found {
-            VERSION => decode_prefix(rest)?,
+            VERSION_USED_INVITES.. => decode_prefix(rest)?,
             _ => (Vec::new(), rest),
+        };
+        let (retention, rest) = match found {
+            VERSION => decode_prefix(rest)?,
+            _ => (Retention::default(), rest),
         };
         if !rest.is_empty() {
             return Err(FormError::Trailing { extra: rest.len() });
@@ -216,6 +229,7 @@ impl SharedConfig {
             restricted: closed,
             rates,
             rights,
+            retention,
             leaving,
             genesis_hash: genesis,
             history,
@@ -231,10 +245,14 @@ impl SharedConfig {
     /// The lowest version that can express this configuration, so that older servers can read it as
     /// long as possible.
     fn format_version(&self) -> u8 {
-        if !self.used_invites.is_empty() {
+        let mut made = self.history.iter().map(|past| &past.change);
+        let sets_retention = |change: &Change| matches!(change, Change::Retention(_));
+        if self.retention != Retention::default() || made.clone().any(sets_retention) {
             return VERSION;
         }
-        let mut made = self.history.iter().map(|past| &past.change);
+        if !self.used_invites.is_empty() {
+            return VERSION_USED_INVITES;
+        }
         if self.rights != Rights::default() || made.clone().any(Change::is_of_rights) {
             return VERSION_USERS;
         }
@@ -257,6 +275,7 @@ impl SharedConfig {
             return Err("two zones have one name");
         }
         check_location(&self.policy.leader_location)?;
+        self.retention.check()?;
         let is_member = |node: &NodeId| self.member(*node).is_some();
         if !self.draining.iter().all(is_member) {
             return Err("a server that is not a member is listed as draining");
@@ -334,6 +353,7 @@ impl Change {
                 right.as_ref().map_or(Ok(()), Right::check)
             }
             Self::Allow(rule) | Self::Disallow(rule) => rule.check(),
+            Self::Retention(retention) => retention.check(),
             Self::Role { .. }
             | Self::Remove { .. }
             | Self::Invite { .. }

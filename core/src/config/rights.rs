@@ -25,7 +25,7 @@ mod user_quota;
 pub use on_behalf_of::Identity;
 pub(crate) use on_behalf_of::delegating_service_of;
 pub(crate) use permission_hint::grant_command_hint;
-pub use permitted_locks::PermittedLocks;
+pub use permitted_locks::{OwnedPermittedLocks, PermittedLocks};
 pub use principal::{KeyHash, Principal, Unauthenticated, User};
 pub use user_quota::UserQuota;
 pub(crate) use user_quota::UserQuotaRules;

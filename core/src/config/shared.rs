@@ -3,7 +3,7 @@
 use super::change::{AppliedChange, Invite};
 use super::member_admission::UsedInvite;
 use super::rights::Rights;
-use super::{ConfigError, ConfigVersion, Member, Role, codec};
+use super::{ConfigError, ConfigVersion, Member, Retention, Role, codec};
 use crate::base::hash::{hash64, hash64_seeded};
 use crate::base::ids::{ChangeId, ClusterId, Epoch, NodeId, Slot, ZoneId};
 use crate::base::limits::{
@@ -106,6 +106,7 @@ pub struct SharedConfig {
     pub(super) rates: BTreeMap<ZoneId, NonZeroU32>,
     /// Users with their rights.
     pub(super) rights: Rights,
+    pub(super) retention: Retention,
     /// Voters of the previous epoch that have left. They are listed until this epoch works.
     pub(super) leaving: Vec<Member>,
     pub(super) genesis_hash: u64,
@@ -244,6 +245,11 @@ impl SharedConfig {
     /// The settings for the whole cluster.
     pub const fn policy(&self) -> &Policy {
         &self.policy
+    }
+
+    /// How much history the servers keep.
+    pub const fn retention(&self) -> Retention {
+        self.retention
     }
 
     /// The latest changes, ordered from old to new. There are at most [`CONFIG_HISTORY_MAX`].

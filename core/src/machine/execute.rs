@@ -86,11 +86,11 @@ impl Machine {
             Operation::Write(write) => self.write_metadata(origin, command, write, events),
             Operation::Pass { key, fence } => self.check_and_raise_fence_gate(zone, key, *fence),
             Operation::SetLimit { name, group, max } => {
-                self.set_limit(zone, name, group, *max, events)
+                self.set_limit(command, name, group, *max, events)
             }
-            Operation::RemoveLimit { name } => self.remove_limit(zone, name, events),
+            Operation::RemoveLimit { name } => self.remove_limit(command, name, events),
             push @ Operation::Push { .. } => {
-                self.push_item((origin, zone), PushFields::from_operation(push), events)
+                self.push_item((origin, command), PushFields::from_operation(push), events)
             }
             Operation::Complete { key, fence } => {
                 self.complete_or_fail_item(zone, key, *fence, None, events)
@@ -100,11 +100,11 @@ impl Machine {
                 self.complete_or_fail_item(zone, key, *fence, Some(failure), events)
             }
             Operation::RetryItem { queue, item } => {
-                self.retry_item((origin, zone), (queue, *item), events)
+                self.retry_item((origin, command), (queue, *item), events)
             }
-            Operation::DropItem { queue, item } => self.drop_item(zone, (queue, *item), events),
+            Operation::DropItem { queue, item } => self.drop_item(command, (queue, *item), events),
             Operation::DropFailedItem { queue, item } => {
-                self.drop_failed_item(zone, (queue, *item), events)
+                self.drop_failed_item(command, (queue, *item), events)
             }
             Operation::Renew { .. } | Operation::KeepAlive { .. } => panic!("renewals go first"),
             Operation::Configure(_) => panic!("a change of the configuration asks for no lock"),

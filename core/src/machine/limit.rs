@@ -16,7 +16,7 @@ use crate::base::limits::PERMITS_MAX;
 use crate::base::lock_name_pairs::RawPair;
 use crate::collections::record_table::Ref;
 use crate::protocol::answer::{Answer, Event, LimitFull, Refusal, Table as QuotaTable};
-use crate::protocol::command::Mode;
+use crate::protocol::command::{Command, Mode};
 use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, reserved_pair_text};
 use crate::protocol::limit_group_pattern::Group;
 use crate::protocol::lock_set::Part;
@@ -155,12 +155,13 @@ impl Machine {
     /// Adds a limit or an override, or changes its maximum.
     pub(super) fn set_limit(
         &mut self,
-        zone: ZoneId,
+        command: &Command,
         name: &str,
         group: &Group,
         max: Option<u32>,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
+        let zone = command.zone;
         let (limit, is_new) = self.plan_set_limit(zone, name, group, max)?;
         let name = limit.name.clone();
         self.reviews.check_not_under_review(zone, &name)?;
@@ -177,6 +178,7 @@ impl Machine {
                 .schedule_limit_reopening(zone, &limit.name, ReopenScope::Limit);
         }
         self.limit_store.upsert(limit);
+        self.record_limit_change(command);
         self.on_limit_changed(zone, &name, events);
         Ok(Answer::LimitSet { is_new })
     }
@@ -233,13 +235,15 @@ impl Machine {
     /// Removes an override, or a limit with its overrides.
     pub(super) fn remove_limit(
         &mut self,
-        zone: ZoneId,
+        command: &Command,
         name: &str,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
+        let zone = command.zone;
         let at = self.require_limit(zone, name)?;
         self.reviews.check_not_under_review(zone, name)?;
         let overrides = len_to_u64(self.limit_store.remove(at));
+        self.record_limit_change(command);
         self.dissolve_groups_of_limit(zone, name);
         self.on_limit_changed(zone, name, events);
         Ok(Answer::LimitRemoved { overrides })

@@ -7,7 +7,6 @@
 
 use super::store::SearchMarks;
 use super::store::records::Grant;
-use super::view::lock_events::LockEventKind;
 use super::{LogPosition, Machine};
 use crate::base::feature_level::Level;
 use crate::base::ids::{Fence, ItemId, ZoneId};
@@ -16,8 +15,10 @@ use crate::collections::record_table::Ref;
 use crate::config::Access;
 use crate::machine::lock::grant::millis_rounded_down;
 use crate::protocol::answer::{Answer, Event, Refusal, Table as QuotaTable};
-use crate::protocol::command::Operation;
+use crate::protocol::command::{Command, Operation};
+use crate::protocol::history_record::ItemEventKind;
 use crate::protocol::key::{Key, KeyKind};
+use crate::protocol::lock_event::LockEventKind;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -145,10 +146,11 @@ impl Machine {
     /// Adds an item to the end of its channel, or updates the last one.
     pub(super) fn push_item(
         &mut self,
-        (origin, zone): (LogPosition, ZoneId),
+        (origin, command): (LogPosition, &Command),
         push: PushFields<'_>,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
+        let zone = command.zone;
         let (new, last) = self.plan_push((origin, zone), push)?;
         let (at, replaced) = match last {
             Some(at) if self.items.at(at).state != ItemState::Taken => {
@@ -163,6 +165,7 @@ impl Machine {
             None => (self.items.insert(new), false),
         };
         let item = self.items.at(at).id;
+        self.record_item_event(at, ItemEventKind::Pushed, &command.principal);
         self.serve_workers_of_channel(zone, push.channel, events);
         Ok(Answer::Pushed { item, replaced })
     }
@@ -202,6 +205,7 @@ impl Machine {
     ) -> Option<Duration> {
         let (at, now) = (self.item_taken_by_grant(self.grants.at(grant))?, self.stamp);
         if self.items.at(at).is_replaced {
+            self.record_item_attempt_end(at, ItemEventKind::Dropped, grant);
             self.items.remove(at);
             return Some(Duration::ZERO);
         }
@@ -213,8 +217,11 @@ impl Machine {
                 item.attempts = item.attempts.saturating_sub(1);
             }
         });
-        let item = self.items.at(at);
-        (item.state != ItemState::Failed).then(|| item.until.since(now))
+        if self.items.at(at).state == ItemState::Failed {
+            self.record_item_attempt_end(at, ItemEventKind::Failed, grant);
+            return None;
+        }
+        Some(self.items.at(at).until.since(now))
     }
 
     /// Stores why the attempt of a grant failed, if it has an item.
@@ -261,6 +268,7 @@ impl Machine {
                 .map(millis_rounded_down);
             Answer::AttemptFailed { item, retry_ms }
         } else {
+            self.record_item_attempt_end(at, ItemEventKind::Done, grant);
             self.items.remove(at);
             Answer::Completed { item }
         };
@@ -278,6 +286,7 @@ impl Machine {
     pub(super) fn on_item_due(&mut self, at: Ref<Item>) {
         let item = self.items.at(at);
         if item.state == ItemState::Failed {
+            self.record_item_event(at, ItemEventKind::Dropped, &[]);
             return self.items.remove(at);
         }
         let (zone, channel) = (item.zone, item.channel.clone());
@@ -323,15 +332,17 @@ impl Machine {
     /// Lets an item wait for a worker at once, with all of its attempts.
     pub(super) fn retry_item(
         &mut self,
-        (origin, zone): (LogPosition, ZoneId),
+        (origin, command): (LogPosition, &Command),
         (queue, item): (&Key, ItemId),
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
+        let zone = command.zone;
         let at = self.require_idle_item(zone, queue, item)?;
         self.items.update(at, |item| {
             item.return_to_waiting(origin.to_u64(), self.level);
             item.attempts = 0;
         });
+        self.record_item_event(at, ItemEventKind::Retried, &command.principal);
         self.serve_workers_of_channel(zone, &self.items.at(at).channel.clone(), events);
         Ok(Answer::ItemRetried { item })
     }
@@ -339,23 +350,25 @@ impl Machine {
     /// Removes an item if it has used up its attempts.
     pub(super) fn drop_failed_item(
         &mut self,
-        zone: ZoneId,
+        command: &Command,
         (queue, item): (&Key, ItemId),
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        self.require_failed_item(zone, queue, item)?;
-        self.drop_item(zone, (queue, item), events)
+        self.require_failed_item(command.zone, queue, item)?;
+        self.drop_item(command, (queue, item), events)
     }
 
     /// Removes an item that no worker has.
     pub(super) fn drop_item(
         &mut self,
-        zone: ZoneId,
+        command: &Command,
         (queue, item): (&Key, ItemId),
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
+        let zone = command.zone;
         let at = self.require_idle_item(zone, queue, item)?;
         let channel = self.items.at(at).channel.clone();
+        self.record_item_event(at, ItemEventKind::Dropped, &command.principal);
         self.items.remove(at);
         self.serve_workers_of_channel(zone, &channel, events);
         Ok(Answer::ItemDropped { item })

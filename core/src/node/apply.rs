@@ -102,6 +102,7 @@ impl Node {
             self.out
                 .extend(ended.map(|ended| Output::Event(OperatorEvent::Ended(ended))));
         }
+        self.emit_history_if_due();
         self.begin_snapshot_if_due();
         self.record_digest();
         let has_new_rights = self.machine.has_rights_changed_since(change);

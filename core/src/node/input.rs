@@ -6,6 +6,7 @@ use crate::base::ids::{
     Ballot, Boot, Fence, ItemId, NodeId, RecordNo, SessionId, Slot, SnapshotId, Tag, TicketId,
     TraceId, ZoneId,
 };
+use crate::base::time::{HostTime, TimeOfDay};
 pub use crate::base::token::Token;
 use crate::base::token::{Bound, SignedAction};
 use crate::config::{Identity, Principal};
@@ -17,7 +18,8 @@ use crate::protocol::command::{
 use crate::protocol::key::Key;
 use crate::protocol::schema::schema;
 use crate::query::{
-    EventQuery, Group, ItemQuery, ItemState, LimitQuery, Listing, Paging, SessionQuery, TicketQuery,
+    EventQuery, Group, HistoryQuery, ItemQuery, ItemState, LimitQuery, Listing, Paging,
+    SessionQuery, TicketQuery,
 };
 pub use crate::replica::leader_fitness::DiskSpace;
 use crate::replica::message::Message;
@@ -91,6 +93,14 @@ pub enum Input {
     Space {
         /// How much space is left.
         space: DiskSpace,
+    },
+    /// A reading of the host's wall clock. The host gives one at the start, and whenever that clock
+    /// has moved against its own.
+    WallClock {
+        /// When the clock was read.
+        at: HostTime,
+        /// What it showed.
+        time: TimeOfDay,
     },
     /// A chunk of the snapshot under construction was written, or dropped together with the
     /// snapshot. There is room for another one. At most [`crate::base::limits::SNAPSHOT_CHUNKS_OPEN`]
@@ -331,6 +341,8 @@ pub enum Query {
     List(Listing),
     /// Past events of some locks, as far as the answering server remembers them.
     Events(EventQuery),
+    /// What a search of this server's history on disk needs from the state.
+    History(Box<HistoryQuery>),
     /// The position of a waiting claim.
     Position {
         /// The ticket of the claim.
@@ -370,6 +382,7 @@ impl Query {
             | Self::Explain(_) => false,
             Self::List(_)
             | Self::Events(_)
+            | Self::History(_)
             | Self::Sessions(_)
             | Self::SessionContents { .. }
             | Self::Waiting(_)

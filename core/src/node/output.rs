@@ -13,10 +13,11 @@ use crate::machine::snapshot::SnapshotRestorer;
 use crate::machine::{self, EndedGrant, Machine, StateScope, ZoneUsage};
 use crate::protocol::answer::{Answer, Refusal};
 use crate::protocol::command::{Cause, UndeliveredGrant};
+use crate::protocol::history_record::HistoryBatch;
 use crate::protocol::key::Key;
 use crate::query::{
-    DryRun, EventPage, ItemView, LimitView, LockView, Page, PositionView, QueueView, RowPage,
-    SessionContents, SessionPage, TicketPage, Verdict,
+    DryRun, EventPage, HistoryAccess, ItemView, LimitView, LockView, Page, PositionView, QueueView,
+    RowPage, SessionContents, SessionPage, TicketPage, Verdict,
 };
 use crate::replica::durable_state::Record;
 pub use crate::replica::leader::transfer::TransferReason;
@@ -125,6 +126,9 @@ pub enum Output {
         /// The number of the chunk, from 0.
         index: u32,
     },
+    /// Append these records to the history on disk. Nothing waits for this, and the host may drop
+    /// them. It should sync them before it reports the next snapshot as durable.
+    History(Box<HistoryBatch>),
     /// Drop this machine, which is no longer used. This takes long, so it must not block the node.
     Retire(RetiredMachine),
     /// The shared configuration has changed. The transports send it to new peers and clients.
@@ -510,6 +514,8 @@ pub enum Reply {
         /// The agreed time at that slot, to compute how long ago an event was.
         stamp: ClusterTime,
     },
+    /// What a search of the history on disk needs.
+    History(Box<HistoryAccess>),
     /// The servers of the cluster, with the leader that this server knows.
     Servers {
         /// All servers, ordered by number.

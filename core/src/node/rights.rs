@@ -116,6 +116,7 @@ fn right_for_query(query: &Query) -> RequiredRight<'_> {
         Query::Inspect { key } => right_for_locks(Verb::Read, [key]),
         Query::Verify(verify) => right_for_locks(Verb::Read, [&verify.key]),
         Query::Events(query) => right_for_scope(&query.of),
+        Query::History(query) => right_for_scope(&query.of),
         Query::Position { ticket } => {
             right_for_targets(Verb::Read, [], [LockOwnerRef::Ticket(*ticket)])
         }
@@ -167,7 +168,8 @@ const fn right_for_change(change: &Change) -> RequiredRight<'_> {
         | Change::ApiKey { .. }
         | Change::Allow(_)
         | Change::Disallow(_)
-        | Change::RemoveUser(_) => RequiredRight::Everything(Verb::Admin),
+        | Change::RemoveUser(_)
+        | Change::Retention(_) => RequiredRight::Everything(Verb::Admin),
     }
 }
 

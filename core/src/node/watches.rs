@@ -13,7 +13,7 @@ use crate::base::ids::{Tag, TicketId, ZoneId};
 use crate::base::limits::{DISMISSALS_MAX, WATCH_MS_MAX, WATCH_PAUSE};
 use crate::base::time::HostTime;
 use crate::config::{Identity, Verb};
-use crate::machine::EventId;
+use crate::protocol::lock_event::EventId;
 use crate::query::EventPage;
 use alloc::vec::Vec;
 use core::time::Duration;

@@ -1,7 +1,9 @@
 //! The group of a limit: the pairs that a claim must have, with or without their values.
 
 use crate::base::lock_name_pairs::{BYTES, RawPair};
-use crate::protocol::key::{Key, KeyError, QUEUE_NAME, Value, parse_pair_list, write_pairs};
+use crate::protocol::key::{
+    Key, KeyError, KeyKind, QUEUE_NAME, Value, parse_pair_list, write_pairs,
+};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -95,6 +97,11 @@ impl Group {
             let found = RawPair::find(pairs, own.name);
             found.is_some_and(|found| own == found || own == found.to_wildcard())
         })
+    }
+
+    /// Whether a limit with this group counts the claims for the lock with this canonical key.
+    pub fn counts_claims_for(&self, key: &[u8]) -> bool {
+        matches!(KeyKind::of(key), KeyKind::Limited | KeyKind::Channel) && self.applies_to(key)
     }
 
     /// The group of the claims to which both groups apply. `None` if there is no such claim.

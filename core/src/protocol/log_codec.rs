@@ -26,11 +26,13 @@ mod field;
 mod leader_start;
 mod level_notice;
 mod lock_claim;
+mod time_notice;
 
 pub use encoder::{Encoder, encode};
 pub(crate) use leader_start::decode_raw_leader_start;
 pub use leader_start::{decode_leader_start, encode_leader_start};
 pub use level_notice::{LevelNotice, decode_level_notice, encode_level_notice};
+pub use time_notice::{decode_time_notice, encode_time_notice};
 
 /// Why bytes are not a valid command.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]

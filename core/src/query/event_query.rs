@@ -38,7 +38,7 @@ pub enum Scope {
 
 impl Scope {
     /// Whether the scope includes a lock.
-    pub(crate) fn contains(&self, key: &[u8]) -> bool {
+    pub fn contains(&self, key: &[u8]) -> bool {
         match self {
             Self::Lock(one) => one.as_bytes() == key,
             Self::Locks { prefix, selector } => {

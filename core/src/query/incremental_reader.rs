@@ -1,5 +1,6 @@
 //! A query that visits many records, and continues in later slices.
 
+use super::history_query::LiveGrantSearch;
 use super::page_search::PageSearch;
 use crate::base::ids::{Fence, SessionId, ZoneId};
 use crate::base::time::ClusterTime;
@@ -35,6 +36,7 @@ pub(crate) struct QueryProgress {
     /// A page of limits whose use is being counted, and whether more follow.
     pub(super) limits: Option<(LimitUsageScan, bool)>,
     pub(super) events: Option<EventSearch>,
+    pub(super) live_grants: Option<LiveGrantSearch>,
     pub(super) holders: HolderSearches,
     channels: Option<ChannelScan>,
 }

@@ -28,6 +28,7 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use batching::BatchingStats;
+use bytes::Bytes;
 use core::time::Duration;
 use higher_ballot::HigherPromise;
 pub(super) use proposal_queue::LaneAndCost;
@@ -76,6 +77,8 @@ pub(super) struct LeaderState {
     batching: BatchingStats,
     /// Whether the node wants an entry even without commands, because agreed time must be written.
     needs_entry: bool,
+    /// A command for the end of the next entry, which is no reason to write one.
+    entry_note: Option<Bytes>,
     /// Whether the node has decided entries to apply first.
     is_held: bool,
     /// Since when commands wait, and no entry could be proposed.
@@ -128,6 +131,7 @@ impl LeaderState {
             queue: ProposalQueue::default(),
             batching: BatchingStats::default(),
             needs_entry: false,
+            entry_note: None,
             is_held: false,
             blocked_since: None,
             clock,
@@ -362,6 +366,15 @@ impl Replica {
         }
     }
 
+    /// Replaces the command that the next entry of commands gets at its end, and returns the one
+    /// that no entry has taken. Unlike a proposal it waits in no queue, and no other leader gets it.
+    pub(crate) fn replace_entry_note(&mut self, note: Option<Bytes>) -> Option<Bytes> {
+        match &mut self.role {
+            Role::Leading(leading) => core::mem::replace(&mut leading.entry_note, note),
+            Role::Following | Role::Polling(_) | Role::Preparing(_) => note,
+        }
+    }
+
     /// Keeps commands in the queue while the node is behind with applying the log. In the log a flood
     /// would be ahead of all later commands, and in the queue it is not.
     pub(crate) fn set_proposals_held(&mut self, is_held: bool) {
@@ -457,12 +470,13 @@ impl Replica {
             let was_stalled =
                 blocked_since.is_some_and(|at| self.now.since(at) >= ELECTION_TIMEOUT);
             let most = self.bounds.entry_commands;
-            let (builder, traces) = leading.queue.take_entry_batch(most, was_stalled);
+            let (mut builder, traces) = leading.queue.take_entry_batch(most, was_stalled);
             if builder.is_empty() && !leading.needs_entry {
                 return;
             }
             leading.needs_entry = false;
             leading.batching.on_proposed(builder.len());
+            leading.entry_note.take_if(|note| builder.push(note));
             let stamp = leading.clock.read(self.now);
             self.propose_entry(builder.finish(EntryKind::Batch, stamp), out);
             if let Role::Leading(leading) = &mut self.role

@@ -39,6 +39,7 @@ fn destination(output: &Output) -> Destination {
         Output::SnapshotChunk { .. }
         | Output::SnapshotAbandoned
         | Output::SnapshotDone { .. }
+        | Output::History(_)
         | Output::Truncate { .. } => Destination::Snapshots,
         Output::Retire(_) | Output::Configured { .. } | Output::Event(_) | Output::Halt { .. } => {
             Destination::Operator

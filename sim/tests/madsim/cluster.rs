@@ -172,6 +172,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
     let clients = native_server::serve(for_clients, published.clone(), sender.clone(), limit);
     drop(spawn(clients));
     let served = HttpServerConfig {
+        history: None,
         config: published,
         genesis: config.shared().encode(),
         sender,

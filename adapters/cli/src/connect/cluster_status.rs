@@ -55,6 +55,8 @@ pub(crate) struct ReportedStatus {
     pub(crate) tickets: u64,
     pub(crate) sessions: u64,
     pub(crate) lock_changes: u64,
+    /// The gaps in its history that it may still copy.
+    pub(crate) history_gaps: u64,
     sync_ms: f64,
     recent_sync_ms: f64,
     /// The longest recent round of its loop. Version 0.1 does not report it.

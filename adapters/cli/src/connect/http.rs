@@ -48,6 +48,13 @@ pub(crate) async fn send_request(
     send_with_failover(credentials::dialer(), &addresses, until, request).await
 }
 
+/// The HTTP addresses of the servers, those that answer first, for a series of requests.
+pub(crate) async fn responsive_addresses(service: &ServiceArgs) -> Result<Vec<String>, Exit> {
+    let until = clock::now().plus(service.timeout());
+    let addresses = discover_addresses(service).await?;
+    Ok(sort_responsive_first(credentials::dialer(), &addresses, until).await)
+}
+
 /// Reads a resource from a server that answers.
 pub(crate) async fn get(service: &ServiceArgs, path: &str) -> Result<Value, Exit> {
     send_request(service, &HttpRequest::get(path)).await

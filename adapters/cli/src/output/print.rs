@@ -20,9 +20,13 @@ pub(crate) enum OutputFormat {
 /// Prints one line. If the reader has closed the pipe (`tenure ls | head`), the command ends like
 /// other programs do.
 pub(crate) fn print_line(text: impl Display) -> Result<(), Exit> {
+    print_raw(&(escape_invisible(&text.to_string()) + "\n"))
+}
+
+/// Like [`print_line`], for text that has its escapes and its line end already.
+pub(super) fn print_raw(text: &str) -> Result<(), Exit> {
     // Standard output gets the text in one piece, which saves system calls.
-    let text = escape_invisible(&text.to_string());
-    match writeln!(std::io::stdout(), "{text}") {
+    match std::io::stdout().write_all(text.as_bytes()) {
         Err(error) if error.kind() == ErrorKind::BrokenPipe => std::process::exit(BROKEN_PIPE),
         printed => printed.map_err(Exit::with_subject(Code::System, "standard output")),
     }

@@ -146,7 +146,8 @@ fn log_user_change(shared: &SharedConfig, past: &AppliedChange) {
         | Change::Epoch(_)
         | Change::Drain { .. }
         | Change::Access { .. }
-        | Change::Rate { .. } => return,
+        | Change::Rate { .. }
+        | Change::Retention(_) => return,
     };
     let user = &past.by;
     tracing::info!(target: "audit", user, "users changed: {message}");

@@ -9,7 +9,8 @@ use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, Registry};
 use std::collections::BTreeMap;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::config::SharedConfig;
-use tenure_core::machine::{EndedGrant, LockEventKind};
+use tenure_core::machine::EndedGrant;
+use tenure_core::query::LockEventKind;
 
 /// The metrics of a zone.
 #[derive(Clone, Debug)]

@@ -8,7 +8,10 @@ use crate::api::operation::{ApiOperation, operations, schema_for};
 use crate::handlers::cluster::{self, ClusterBody};
 use crate::handlers::config::change::MarkBody;
 use crate::handlers::config::{self, ConfigBody, HistoryBody, MembersBody};
-use crate::handlers::events::EventsBody;
+use crate::handlers::events::history::grants::{self, PastGrantsBody};
+use crate::handlers::events::history::statistics::{self, StatisticsBody};
+use crate::handlers::events::history::{self, PastEventsBody, extract};
+use crate::handlers::events::{EventsBody, stream};
 use crate::handlers::force_unlock::{self, ForcedBody, KilledBody};
 use crate::handlers::health::{self, HealthBody};
 use crate::handlers::limits::{self, LimitsBody, OneLimitBody, RemovedLimitBody};
@@ -30,7 +33,7 @@ use crate::handlers::users::{self, MeBody, NewKeyBody, UsersBody};
 use crate::handlers::work_queues::{
     self, ChangedItemBody, ChangedItemsBody, FailedAttemptBody, ItemsBody, PushedBody, QueuesBody,
 };
-use crate::handlers::{backup, event_stream, locks, metrics, receipt_keys, zone_settings};
+use crate::handlers::{backup, locks, metrics, receipt_keys, zone_settings};
 use crate::request::field_reader::ITEM_BODY_BYTES_MAX;
 use crate::response::receipt::KeySet;
 use schemars::{Schema, SchemaGenerator, json_schema};
@@ -209,10 +212,26 @@ operations! {
     DELETE "/v1/tickets/{ticket}" cancelTicket, tickets::cancel => Json(schema_for::<CancelledBody>),
         "Cancel a waiting claim", "Removes a waiting claim from the queue.",
         is_basic: true, headers: KEYED, error_codes: &[codes::NO_SUCH_TICKET];
-    GET "/v1/events" listEvents, event_stream::list_or_stream => JsonOrEvents(schema_for::<EventsBody>),
+    GET "/v1/events" listEvents, stream::list_or_stream => JsonOrEvents(schema_for::<EventsBody>),
         "List events of locks",
         "Grants, waits, releases and operators' interventions, the oldest first. With `wait` the answer comes with the next event. With `Accept: text/event-stream` the answer is a stream of all further events; `heartbeat=true` adds the event `heartbeat` every 15 s.",
         is_basic: true, headers: &["Last-Event-ID"], in_example: &["prefix", "limit"];
+    GET "/v1/history" listHistory, history::list_events => Json(schema_for::<PastEventsBody>),
+        "List past events",
+        "The events in this server's history on disk, with their times and users. A page may be short or empty and still have a `cursor`.",
+        in_example: &["prefix", "from", "limit"];
+    GET "/v1/history/grants" listPastGrants, grants::list_grants => Json(schema_for::<PastGrantsBody>),
+        "Find who held locks",
+        "The grants that held locks `at` a time, or at any time of a period, by fence. A grant of several locks has a row for each.",
+        in_example: &["lock", "at"];
+    GET "/v1/history/statistics" showStatistics, statistics::show_statistics => Json(schema_for::<StatisticsBody>),
+        "Show statistics of a period",
+        "Grants, wait and hold times, expiries and forced ends of some locks, a limit or a work queue. The default period is the last hour.",
+        in_example: &["prefix", "from", "steps"], error_codes: &[codes::NO_SUCH_LIMIT];
+    GET "/v1/history/extract" copyHistory, extract::send_extract => File(backup::BINARY),
+        "Copy a part of the history",
+        "Servers fill the gaps of their histories with it. The answer is empty if this server has nothing of these entries.",
+        required: &["entries"];
     POST "/v1/sessions" openSession, sessions::open => Json(schema_for::<OpenedBody>),
         "Open a session",
         "A session renews many locks with one request, and can take its own locks again. Its `secret` proves it at every server.",

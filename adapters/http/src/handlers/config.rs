@@ -15,10 +15,10 @@ use std::iter::zip;
 use std::num::NonZeroU32;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::base::value_parsers::Address;
+use tenure_core::base::value_parsers::{Address, ParsedDuration};
 use tenure_core::config::{
-    Access, AppliedChange, Change, Enforcement, Invite, Member, PlannedRole, Quota, Role,
-    SharedConfig, Zone,
+    Access, AppliedChange, Change, Enforcement, Invite, Member, PlannedRole, Quota, Retention,
+    Role, SharedConfig, Zone,
 };
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
@@ -28,7 +28,7 @@ use tenure_rt::clock::millis;
 pub(crate) mod change;
 
 requests! {
-    PolicyParams { members_min, leader_location, rights, by }
+    PolicyParams { members_min, leader_location, rights, history_age, history_size, by }
 }
 
 documents! {
@@ -47,6 +47,10 @@ documents! {
         leader_location: &'a str = &shared.policy().leader_location,
         /// Whether permissions are enforced: `on`, `warn` or `off`.
         rights: &'static str = shared.rights().enforcement().name(),
+        /// How long each server keeps its history.
+        history_age_ms: u64 = shared.retention().age_ms,
+        /// The most bytes of history that each server keeps.
+        history_size: u64 = shared.retention().bytes,
     }
 
     /// A member of the cluster.
@@ -197,6 +201,10 @@ pub(crate) enum ChangeBody<'a> {
     RemoveUser {
         user: &'a str,
     },
+    History {
+        history_age_ms: u64,
+        history_size: u64,
+    },
 }
 
 impl<'a> MemberBody<'a> {
@@ -294,6 +302,10 @@ impl<'a> ChangeBody<'a> {
             Change::Allow(rule) => Self::Allow(RuleBody::of(shared, rule)),
             Change::Disallow(rule) => Self::Disallow(RuleBody::of(shared, rule)),
             Change::RemoveUser(user) => Self::RemoveUser { user },
+            Change::Retention(retention) => Self::History {
+                history_age_ms: retention.age_ms,
+                history_size: retention.bytes,
+            },
         }
     }
 }
@@ -349,6 +361,27 @@ fn find_member_without_tls(shared: &SharedConfig) -> Option<&Member> {
 /// Changes the settings for the whole cluster.
 pub(crate) async fn change_policy(context: Context, fields: Box<PolicyParams>) -> HandlerResult {
     let (members_min, location) = (fields.members_min, fields.leader_location);
+    let (age, size) = (fields.history_age, fields.history_size);
+    if age.is_some() || size.is_some() {
+        let name = if age.is_some() {
+            "history_age"
+        } else {
+            "history_size"
+        };
+        let others = [
+            members_min.is_some(),
+            location.is_some(),
+            fields.rights.is_some(),
+        ];
+        reject_other_fields(name, &others)?;
+        let change = |shared: &SharedConfig| {
+            Ok(Change::Retention(Retention {
+                age_ms: age.map_or(shared.retention().age_ms, ParsedDuration::as_ms),
+                bytes: size.unwrap_or(shared.retention().bytes),
+            }))
+        };
+        return context.change_and_respond(fields.by, change).await;
+    }
     if let Some(enforcement) = fields.rights {
         reject_other_fields("rights", &[members_min.is_some(), location.is_some()])?;
         let change = |shared: &SharedConfig| build_enforcement_change(shared, enforcement);

@@ -19,6 +19,9 @@ use tenure_core::protocol::key::{Key, encode_path_prefix};
 use tenure_core::query::{EventPage, EventQuery, LockEvent, Scope, Selector};
 use tenure_rt::clock::millis;
 
+pub(crate) mod history;
+pub(crate) mod stream;
+
 documents! {
     /// Events of locks, the oldest first.
     struct EventsBody<'a> of(page: &'a EventPage, now: ClusterTime) {

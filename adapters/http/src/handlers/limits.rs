@@ -260,7 +260,7 @@ fn limit_response(
     Ok(json_response(status, JSON, Some(slot), &body))
 }
 
-async fn query_limits(
+pub(super) async fn query_limits(
     context: &Context,
     query: LimitQuery,
     is_stale: bool,

@@ -77,6 +77,8 @@ documents! {
         /// The longest time for which it answered nothing, in the last one to two minutes.
         longest_round_ms?: Option<f64> = Some(numbers.first_value("tenure_round_longest_seconds") * 1000.0),
         disk: DiskBody = DiskBody::of(numbers),
+        /// The gaps in its history that it may still copy from other servers.
+        history_gaps?: u64 = numbers.labeled_value("tenure_history_gaps", "copying"),
         /// The ID of its token key. Servers with the same key have the same ID.
         token_key: String = keyring.key_ids(),
         /// The last step of a rotation of the token key. `added`: the new key is accepted. `swapped`: the
@@ -108,6 +110,7 @@ documents! {
     struct DiskBody of(numbers: &MetricValues) {
         log_bytes: u64 = numbers.labeled_value("tenure_disk_used_bytes", "log"),
         snapshots_bytes: u64 = numbers.labeled_value("tenure_disk_used_bytes", "snapshots"),
+        history_bytes: u64 = numbers.labeled_value("tenure_disk_used_bytes", "history"),
         free_bytes: u64 = numbers.integer_value("tenure_disk_free_bytes"),
         full: bool = numbers.integer_value("tenure_disk_full") == 1,
     }

@@ -15,7 +15,10 @@ pub(crate) fn percent_decode(part: &str) -> Result<String, Problem> {
 
 /// Whether an address belongs to a zone.
 pub(crate) fn is_zone_scoped(path: &str) -> bool {
-    let mut areas = ["locks", "tickets", "events", "sessions", "limits", "queues"].iter();
+    let mut areas = [
+        "locks", "tickets", "events", "history", "sessions", "limits", "queues",
+    ]
+    .iter();
     let address = path.strip_prefix("/v1/").unwrap_or_default();
     areas.any(|area| {
         let after = address.strip_prefix(area);

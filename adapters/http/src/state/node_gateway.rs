@@ -328,6 +328,7 @@ const fn is_list_reply(reply: &Reply) -> bool {
         reply,
         Reply::Locks { .. }
             | Reply::Events { .. }
+            | Reply::History(_)
             | Reply::Sessions { .. }
             | Reply::SessionContents { .. }
             | Reply::Waiting { .. }

@@ -19,6 +19,7 @@ const LOCK: &str = "/v1/locks/deploy/prod";
 
 pub(super) fn served(world: &World) -> HttpServerConfig {
     HttpServerConfig {
+        history: None,
         registry: Registry::new(),
         config: config_channel(config(1)).1,
         genesis: config(1).shared().encode(),

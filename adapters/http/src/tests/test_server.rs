@@ -32,6 +32,7 @@ use tenure_core::node::output::{Output, Reply};
 use tenure_core::node::{InitialState, Node, Secrets};
 use tenure_core::replica::durable_state::{Record, RecoveredState};
 use tenure_core::replica::message::Message;
+use tenure_history::{HistoryThread, MemoryFiles, Store};
 use tenure_host::{
     Appended, DiskJob, Host, HostOptions, Log, NodeInterface, NodeSender, Peers, SealedGroup,
     SyncMode, config_channel,
@@ -224,11 +225,18 @@ impl World {
         let genesis = config.shared().encode();
         let (publisher, published) = config_channel(config);
         let host = Host::new(node, MemoryLog::default(), NoIo, inbox, options);
-        let host = host.with_publisher(publisher);
+        let store = Store::open(
+            Arc::new(MemoryFiles::default()),
+            published.current().cluster(),
+        );
+        let thread = HistoryThread::start(store.expect("it is empty")).expect("threads start");
+        let history = Some(thread.history().clone());
+        let host = host.with_publisher(publisher).with_history(Some(thread));
         drop(spawn(host.run()));
         let (gateway, _) = Gateway::open(&sender).await.expect("the host runs");
         let state = AppState {
             snapshot_path: Box::new(|_| SNAPSHOT.into()),
+            history,
             gateway: Arc::clone(&gateway),
             config: published,
             genesis,

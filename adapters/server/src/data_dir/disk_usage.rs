@@ -3,10 +3,11 @@
 use prometheus::{IntGauge, IntGaugeVec, Opts, Registry};
 use std::path::PathBuf;
 use tenure_disk::DiskUsage;
+use tenure_history::History;
 use tenure_host::metrics::{VALID, register_on_scrape, to_gauge_value};
 
 /// Registers the metrics of the data directory `data`.
-pub(crate) fn register_metrics(registry: &Registry, data: PathBuf) {
+pub(crate) fn register_metrics(registry: &Registry, data: PathBuf, history: Option<History>) {
     let help = "Size of the data directory, by part.";
     let parts = Opts::new("tenure_disk_used_bytes", help);
     let parts = IntGaugeVec::new(parts, &["part"]).expect(VALID);
@@ -16,7 +17,12 @@ pub(crate) fn register_metrics(registry: &Registry, data: PathBuf) {
     register_on_scrape(registry, metrics, move || match DiskUsage::measure(&data) {
         Ok(used) => {
             free.set(to_gauge_value(used.free));
-            for (part, bytes) in [("log", used.log), ("snapshots", used.snapshots)] {
+            let history = history.as_ref().map_or(0, History::bytes);
+            for (part, bytes) in [
+                ("log", used.log),
+                ("snapshots", used.snapshots),
+                ("history", history),
+            ] {
                 parts.with_label_values(&[part]).set(to_gauge_value(bytes));
             }
         }

@@ -15,7 +15,7 @@ const OTHERS: u32 = 0o077;
 
 /// Takes the rights of other accounts from the server's own files and folders in `dir`.
 pub(crate) fn restrict_to_owner(dir: &Path) {
-    let own = [members_file::NAME, peers_file::NAME];
+    let own = [members_file::NAME, peers_file::NAME, tenure_history::FOLDER];
     for name in tenure_disk::NAMES.iter().chain(&own) {
         let path = dir.join(name);
         if let Err(error) = restrict_recursively(&path) {

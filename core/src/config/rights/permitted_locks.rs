@@ -12,6 +12,26 @@ pub struct PermittedLocks<'a> {
     patterns: Vec<&'a Locks>,
 }
 
+/// A copy of [`PermittedLocks`], for a search on another thread.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct OwnedPermittedLocks(Vec<Locks>);
+
+impl OwnedPermittedLocks {
+    /// Whether it includes the lock with these canonical bytes.
+    pub fn contains(&self, lock: &[u8]) -> bool {
+        self.0.iter().any(|locks| locks.contains(lock))
+    }
+}
+
+impl From<&PermittedLocks<'_>> for OwnedPermittedLocks {
+    fn from(permitted: &PermittedLocks<'_>) -> Self {
+        Self(match permitted.is_all {
+            true => alloc::vec![Locks::All],
+            false => permitted.patterns.iter().copied().cloned().collect(),
+        })
+    }
+}
+
 impl PermittedLocks<'_> {
     /// All locks.
     pub const ALL: Self = Self {

@@ -23,6 +23,11 @@ impl Machine {
         user.map(|at| self.users.at(at))
     }
 
+    /// The name of a claim's user. Empty if it has none.
+    pub(in crate::machine) fn user_name(&self, user: Option<Ref<User>>) -> &[u8] {
+        user.map_or(&[], |at| &self.users.at(at).name)
+    }
+
     /// The record of the user who sent a command that is about to get locks or to wait. It is created if necessary.
     pub(in crate::machine) fn ensure_user_record(
         &mut self,

@@ -3,7 +3,7 @@
 
 use crate::base::feature_level::Level;
 use crate::base::time::ClusterTime;
-use crate::config::{AdmissionRules, ConfigVersion, Refused, SharedConfig};
+use crate::config::{AdmissionRules, Change, ConfigVersion, Refused, SharedConfig};
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Refusal};
 use crate::protocol::command::{Command, Configure};
@@ -25,6 +25,7 @@ impl Machine {
             Ok((mark, next)) => {
                 if let Some(next) = next {
                     self.install_config(next, self.stamp);
+                    self.record_config_change(&command.principal);
                     self.continue_claim_recheck();
                 }
                 Answer::Configured { mark }
@@ -64,6 +65,10 @@ impl Machine {
             // Servers of the first release cannot decode this change, and refuse it in the same
             // way.
             let reason = "some servers run a version without users: upgrade them first";
+            return Err(Refusal::Invalid { what: reason });
+        }
+        if matches!(change, Change::Retention(_)) && self.level < Level::SENDER_TIME {
+            let reason = "some servers run a version without this history: upgrade them first";
             return Err(Refusal::Invalid { what: reason });
         }
         let admission = match self.level >= Level::SENDER_TIME {

@@ -22,10 +22,10 @@ use crate::machine::store::records::{
     WaitQueue,
 };
 use crate::machine::store::wait_queue_order::QueueKey;
-use crate::machine::view::lock_events::LockEventKind;
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Blocker, Event, Refusal};
 use crate::protocol::command::Convert;
+use crate::protocol::lock_event::LockEventKind;
 use alloc::vec::Vec;
 
 /// How many waiting conversions are searched for the one to show in a refusal.

@@ -13,10 +13,10 @@ use crate::machine::store::records::{
     Session, Ticket, TicketAction,
 };
 use crate::machine::store::wait_queue_order::QueueKey;
-use crate::machine::view::lock_events::LockEventKind;
 use crate::protocol::answer::{self, Blocker, Event, Refusal};
 use crate::protocol::command::{CommandId, Lifetime, Mode};
 use crate::protocol::key::{Key, is_limit_counter};
+use crate::protocol::lock_event::LockEventKind;
 use crate::protocol::lock_set::LockSet;
 use alloc::boxed::Box;
 use alloc::vec::Vec;

@@ -6,9 +6,9 @@ use crate::base::feature_level::Level;
 use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::{Grant, GrantState, Session, SessionEnding};
-use crate::machine::view::lock_events::LockEventKind;
 use crate::machine::work_queue::FailureReport;
 use crate::protocol::answer::{Event, Loss};
+use crate::protocol::lock_event::LockEventKind;
 use alloc::vec::Vec;
 
 impl Machine {

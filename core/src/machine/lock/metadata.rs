@@ -10,10 +10,10 @@
 use crate::base::ids::{Fence, Version, ZoneId};
 use crate::collections::record_table::Ref;
 use crate::machine::store::records::{Grant, LockMetadata};
-use crate::machine::view::lock_events::LockEventKind;
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Event, Refusal, Table as QuotaTable};
 use crate::protocol::command::{Command, Write};
+use crate::protocol::lock_event::LockEventKind;
 use crate::protocol::lock_set::LockSet;
 use crate::protocol::tags::Tags;
 use alloc::boxed::Box;

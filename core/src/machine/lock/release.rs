@@ -5,9 +5,9 @@ use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::delivery::request_dedup::RequestSource;
 use crate::machine::store::records::Grant;
-use crate::machine::view::lock_events::LockEventKind;
 use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::key::Key;
+use crate::protocol::lock_event::LockEventKind;
 use alloc::vec::Vec;
 
 /// What a release ends.

@@ -14,9 +14,9 @@ use crate::collections::record_table::Ref;
 use crate::config::Access;
 use crate::machine::Machine;
 use crate::machine::store::records::{Grant, Ticket};
-use crate::machine::view::lock_events::LockEventKind;
 use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::key::Key;
+use crate::protocol::lock_event::LockEventKind;
 use alloc::vec::Vec;
 
 impl Machine {

@@ -18,9 +18,9 @@ use crate::machine::store::records::{
     TicketAction, WaitQueue,
 };
 use crate::machine::store::wait_queue_order::QueueKey;
-use crate::machine::view::lock_events::LockEventKind;
 use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::command::Lifetime;
+use crate::protocol::lock_event::LockEventKind;
 use crate::protocol::lock_set::LockSet;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -325,6 +325,7 @@ impl Machine {
             ticket.keyed_request(),
             ticket.requests_to_answer(),
         );
+        self.history.set_served_claim_start(Some(ticket.since));
         let grant = match ticket.action {
             TicketAction::Convert(old) => self.upgrade_grant(old, &claimed, request, events),
             TicketAction::Acquire(mut options) => {
@@ -343,6 +344,7 @@ impl Machine {
                 self.create_grant(&claimed, terms)
             }
         };
+        self.history.set_served_claim_start(None);
         self.finish_granted_ticket((ticket.id, &ticket.requester), grant, events)
     }
 

@@ -7,19 +7,20 @@ use crate::base::feature_level::Level;
 use crate::base::ids::{
     Ballot, Boot, Epoch, Fence, NodeId, Round, SessionId, Slot, TicketId, ZoneId,
 };
-use crate::base::limits::{CONFIG_BYTES_MAX, KILLED_SESSIONS_MAX};
-use crate::base::time::ClusterTime;
+use crate::base::limits::{CLOCK_STEPS_MAX, CONFIG_BYTES_MAX, KILLED_SESSIONS_MAX};
+use crate::base::time::{ClusterTime, TimeOfDay};
 use crate::config::SharedConfig;
 use crate::entry::LeadershipStart;
 use crate::machine::access::waiting_claim_recheck::RecheckPass;
 use crate::machine::delivery::applied_commands::AppliedCommands;
+use crate::machine::history::wall_clock::{ClockStep, WallClock};
 use crate::machine::store::records::{DeferredTask, FailoverGrace, Zone};
 use crate::machine::{Machine, SLOT_MAX, len_to_u64};
 use alloc::collections::VecDeque;
 
 /// The version of the content, its first two bytes. Any change of the format gets a new version,
 /// and what a release wrote can still be read. Version 13 has the numbers of renewals, what
-/// the searches for channels remember, and a pass over the waiting claims.
+/// the searches for channels remember, a pass over the waiting claims, and the time of day.
 pub(super) const VERSION: u16 = 13;
 /// The version with the tables of limits and items. A cluster at the second level writes it.
 const VERSION_WITH_ITEMS: u16 = 12;
@@ -62,6 +63,9 @@ pub(super) fn write_global_state(to: &mut StateWriter<'_>, machine: &Machine) {
     write_shared_config(to, &machine.shared);
     if !is_first {
         to.u16(machine.level.get());
+    }
+    if machine.level >= Level::SENDER_TIME {
+        write_wall_clock(to, &machine.wall_clock);
     }
     to.list_len(machine.zones.len());
     for (id, zone) in &machine.zones {
@@ -139,7 +143,34 @@ pub(super) fn read_version_and_globals(
     machine.grace = read_failover_grace(from)?;
     machine.shared = read_shared_config(from)?;
     machine.level = read_cluster_level(from)?;
+    if from.version >= 13 {
+        machine.wall_clock = read_wall_clock(from)?;
+    }
     Ok(())
+}
+
+fn write_wall_clock(to: &mut StateWriter<'_>, clock: &WallClock) {
+    to.list_len(clock.steps().len());
+    for step in clock.steps() {
+        to.stamp(step.after);
+        to.u64(step.origin.as_millis());
+        to.u64(step.floor.as_millis());
+    }
+}
+
+fn read_wall_clock(from: &mut StateReader<'_>) -> ReadResult<WallClock> {
+    let count = from.list_len(len_to_u64(CLOCK_STEPS_MAX), "as many as are remembered")?;
+    let read_step = |_| {
+        Ok(ClockStep {
+            after: from.stamp()?,
+            origin: TimeOfDay::from_millis(from.u64()?),
+            floor: TimeOfDay::from_millis(from.u64()?),
+        })
+    };
+    match WallClock::from_steps((0..count).map(read_step).collect::<ReadResult<_>>()?) {
+        Some(clock) => Ok(clock),
+        None => from.invalid_value_error(24, "steps of the clock in order", count.into()),
+    }
 }
 
 fn read_cluster_level(from: &mut StateReader<'_>) -> ReadResult<Level> {

@@ -1,11 +1,11 @@
 //! Records how grants end and how long they were held, for metrics. This is not part of the agreed
 //! state.
 
-use super::lock_events::LockEventKind;
 use crate::base::ids::ZoneId;
 use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::Grant;
+use crate::protocol::lock_event::LockEventKind;
 use core::time::Duration;
 
 /// A grant that ended.
@@ -17,21 +17,6 @@ pub struct EndedGrant {
     pub kind: LockEventKind,
     /// How long it was held, in agreed time.
     pub held: Duration,
-}
-
-impl LockEventKind {
-    const fn is_grant_end(self) -> bool {
-        match self {
-            Self::Released | Self::Replaced | Self::Expired | Self::Forced | Self::Killed => true,
-            Self::Waits
-            | Self::Left
-            | Self::Granted
-            | Self::Converted
-            | Self::Revoked
-            | Self::Freed
-            | Self::Written => false,
-        }
-    }
 }
 
 impl Machine {

@@ -5,114 +5,26 @@
 //! only exception is the name of an operator who ended a session before the snapshot that one of
 //! them began with. A [`EventId`] means the same on all servers.
 
-use crate::base::ids::{Fence, SessionId, Slot, TicketId, ZoneId};
+use crate::base::ids::{SessionId, Slot, ZoneId};
 use crate::base::limits::{CLAIM_KEYS_MAX, HISTORY_BYTES_MAX, HISTORY_PAGE_BYTES, PACE_GRANTS};
 use crate::base::time::ClusterTime;
 use crate::collections::record_table::Ref;
 use crate::collections::record_visit_counter::VisitCounter;
 use crate::machine::Machine;
+use crate::machine::history::recorder::HistoryRecorder;
 use crate::machine::store::records::{Grant, Lock, Ticket};
 use crate::protocol::command::{Cause, Command, Mode, Write};
+use crate::protocol::history_record::Claim;
 use crate::protocol::key::{Key, is_limit_counter};
+use crate::protocol::lock_event::{EventId, LockEventKind};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
-use core::fmt;
-use core::fmt::{Display, Formatter};
 use core::time::Duration;
 pub(crate) use search::EventSearch;
 
 mod search;
-
-/// The position of an event in the log.
-#[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-pub struct EventId {
-    /// The slot of the log entry.
-    pub slot: Slot,
-    /// The number of the event among those of the entry in one zone, from 1.
-    pub number: u32,
-}
-
-impl EventId {
-    /// The position after all events of this entry.
-    pub const fn end_of(slot: Slot) -> Self {
-        let number = u32::MAX;
-        Self { slot, number }
-    }
-}
-
-/// Writes `4711.2`, or `4711` for the end of an entry. Every answer names its slot in the second
-/// form.
-impl Display for EventId {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        if *self == Self::end_of(self.slot) {
-            return write!(f, "{}", self.slot);
-        }
-        write!(f, "{}.{}", self.slot, self.number)
-    }
-}
-
-impl EventId {
-    /// Parses the text that `Display` writes.
-    pub fn parse(text: &str) -> Option<Self> {
-        let (slot, number) = match text.split_once('.') {
-            Some((slot, number)) => (slot, number.parse().ok()?),
-            None => (text, u32::MAX),
-        };
-        let slot = Slot::new(slot.parse().ok()?);
-        Some(Self { slot, number })
-    }
-}
-
-/// The kinds of events of a lock.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum LockEventKind {
-    /// A claim began to wait for the lock.
-    Waits,
-    /// A claim stopped waiting. If it got the lock, that event comes next.
-    Left,
-    /// A claim got the lock.
-    Granted,
-    /// The holder released the lock, or closed its session.
-    Released,
-    /// The holder changed its mode and kept its fence.
-    Converted,
-    /// The holder converted its grant to more. The new grant is the next event.
-    Replaced,
-    /// An operator revoked the grant. Its holder may finish.
-    Revoked,
-    /// The holder's time ended.
-    Expired,
-    /// An operator took the lock.
-    Forced,
-    /// An operator ended the session that held the lock.
-    Killed,
-    /// The lock delay after one of the last three events ended.
-    Freed,
-    /// Data was written on the lock.
-    Written,
-}
-
-impl LockEventKind {
-    /// The name of the event.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Waits => "waits",
-            Self::Left => "left",
-            Self::Granted => "granted",
-            Self::Released => "released",
-            Self::Converted => "converted",
-            Self::Replaced => "replaced",
-            Self::Revoked => "revoked",
-            Self::Expired => "expired",
-            Self::Forced => "forced",
-            Self::Killed => "killed",
-            Self::Freed => "freed",
-            Self::Written => "written",
-        }
-    }
-}
 
 /// An event of one lock.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -150,15 +62,6 @@ pub struct EventPage {
     /// first event. The server may have forgotten them. Or they are of a kind that the client's
     /// version does not know.
     pub is_cut: bool,
-}
-
-/// A grant or a waiting claim.
-#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum Claim {
-    /// A grant with this fence.
-    Grant(Fence),
-    /// A waiting claim with this ticket.
-    Ticket(TicketId),
 }
 
 /// An event without its texts.
@@ -308,8 +211,14 @@ impl ZoneEventLog {
         }
     }
 
-    /// Adds the event of a claim for one of its locks.
-    fn push(&mut self, event: &ClaimEvent<'_>, key: &[u8], mode: Mode, machine: &Machine) {
+    /// Adds the event of a claim for one of its locks, and returns its position.
+    fn push(
+        &mut self,
+        event: &ClaimEvent<'_>,
+        key: &[u8],
+        mode: Mode,
+        machine: &Machine,
+    ) -> EventId {
         let cause = event.cause;
         let (by, reason) = cause.map_or(("", ""), |cause| (&cause.by, &cause.reason));
         let texts = [key, event.holder, by.as_bytes(), reason.as_bytes()];
@@ -348,6 +257,7 @@ impl ZoneEventLog {
             offset: at,
             lens: texts.map(|text| u16::try_from(text.len()).unwrap_or_default()),
         });
+        EventId { slot, number }
     }
 
     /// Forgets the oldest events beyond `most`, and those whose texts exceed `pages`.
@@ -365,12 +275,30 @@ impl ZoneEventLog {
 }
 
 /// An event of a claim, which is the same for each of its locks.
-struct ClaimEvent<'a> {
-    kind: LockEventKind,
-    claim: Claim,
-    delay_ms: u16,
-    holder: &'a [u8],
-    cause: Option<&'a Cause>,
+pub(in crate::machine) struct ClaimEvent<'a> {
+    pub(in crate::machine) kind: LockEventKind,
+    pub(in crate::machine) claim: Claim,
+    pub(in crate::machine) delay_ms: u16,
+    /// When the claim began to wait, or the grant to be held.
+    pub(in crate::machine) since: ClusterTime,
+    pub(in crate::machine) holder: &'a [u8],
+    pub(in crate::machine) user: &'a [u8],
+    pub(in crate::machine) cause: Option<&'a Cause>,
+}
+
+/// Adds events of one zone to those in memory, and to the records for the disk.
+struct EventWriter<'a> {
+    zone: ZoneId,
+    log: &'a mut ZoneEventLog,
+    recorder: &'a mut HistoryRecorder,
+}
+
+impl EventWriter<'_> {
+    fn push(&mut self, event: &ClaimEvent<'_>, key: &[u8], mode: Mode, machine: &Machine) {
+        let id = self.log.push(event, key, mode, machine);
+        let record = || machine.lock_event_record(id, event, (key, mode));
+        self.recorder.push(self.zone, machine, record);
+    }
 }
 
 impl Machine {
@@ -404,7 +332,12 @@ impl Machine {
                 kind,
                 claim: Claim::Grant(grant.fence),
                 delay_ms: if is_lost { grant.delay_ms } else { 0 },
+                since: match kind == LockEventKind::Granted {
+                    true => history.recorder.served_claim_start().unwrap_or(grant.since),
+                    false => grant.since,
+                },
                 holder: machine.holder_name(grant),
+                user: machine.user_name(grant.user),
                 cause,
             };
             let holds = machine.grants.holds_of(grant).map(|(_, hold)| hold);
@@ -454,7 +387,9 @@ impl Machine {
                 kind: LockEventKind::Written,
                 claim: Claim::Grant(write.fence.unwrap_or_default()),
                 delay_ms: 0,
+                since: machine.stamp,
                 holder: holder.unwrap_or(&command.principal),
+                user: &command.principal,
                 cause: None,
             };
             history.push(&event, write.key.as_bytes(), Mode::Null, machine);
@@ -480,7 +415,9 @@ impl Machine {
                 kind,
                 claim: Claim::Ticket(ticket.id),
                 delay_ms: 0,
+                since: ticket.since,
                 holder: machine.waiter_name(ticket),
+                user: machine.user_of_claim(ticket).map_or(&[], |user| &user.name),
                 cause: None,
             };
             if let Some(requested) = ticket
@@ -504,7 +441,7 @@ impl Machine {
     fn append_to_zone_event_log(
         &mut self,
         zone: ZoneId,
-        append: impl FnOnce(&Self, &mut ZoneEventLog),
+        append: impl FnOnce(&Self, &mut EventWriter<'_>),
     ) {
         let mut histories = core::mem::take(&mut self.event_logs);
         let (forgotten, zones) = (histories.since, histories.by_zone.len());
@@ -518,7 +455,14 @@ impl Machine {
         };
         let history = histories.by_zone.entry(zone).or_insert_with(begin);
         let before = history.recorded;
-        append(self, history);
+        let mut recorder = core::mem::take(&mut self.history);
+        let mut writer = EventWriter {
+            zone,
+            log: history,
+            recorder: &mut recorder,
+        };
+        append(self, &mut writer);
+        self.history = recorder;
         histories.recorded += history.recorded - before;
         if histories.by_zone.len() > zones {
             // With another zone, each one has a smaller share.

@@ -3,7 +3,6 @@
 //! The whole list is made at one position of the log. If each lock were read separately, the
 //! answers could show a cycle that never existed.
 
-use super::lock_events::Claim;
 use super::sessions::WaitingView;
 use crate::base::ids::{SessionId, TicketId, ZoneId};
 use crate::base::limits::{BLOCKERS_SHOWN_MAX, BLOCKERS_SOUGHT_MAX};
@@ -13,6 +12,7 @@ use crate::machine::Machine;
 use crate::machine::lock::grant::ClaimedLock;
 use crate::machine::store::records::{QueueEntry, Ticket};
 use crate::protocol::answer::LimitFull;
+use crate::protocol::history_record::Claim;
 use crate::protocol::key::{Key, LIMIT_NAME, is_limit_counter, reserved_pair_text};
 use alloc::vec::Vec;
 use bytes::Bytes;

@@ -98,6 +98,7 @@ impl Node {
 
     /// Lets the replica propose and send what it has gathered.
     pub(in crate::node) fn flush_replica(&mut self) {
+        let time_notice = self.offer_time_notice();
         let machine = &self.machine;
         let is_behind = machine.applied() < self.replica.decided();
         self.replica
@@ -107,5 +108,8 @@ impl Node {
             &|command| machine.command_lane_and_cost(command),
             &mut self.effects,
         );
+        if let Some(offered) = time_notice {
+            self.settle_time_notice(offered);
+        }
     }
 }

@@ -110,6 +110,9 @@ impl Node {
             let (key, fence) = (verify.key, verify.fence);
             self.report_bad_proof(ready.requester.1, BadProofTarget::Grant { key, fence });
         }
+        if matches!(reply, Reply::History(_)) {
+            self.emit_history();
+        }
         self.reply(tag, reply);
     }
 }

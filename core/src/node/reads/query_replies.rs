@@ -116,6 +116,11 @@ impl Node {
                 let page = ready!(reader.poll_lock_events(query, progress, budget));
                 Reply::Events { page, slot, stamp }
             }
+            Query::History(query) => {
+                let live = ready!(reader.poll_live_grants(query, progress, budget));
+                budget.charge(sight.pattern_count());
+                self.history_reply((identity, sight), live)
+            }
             Query::List(listing) => {
                 let mut page = ready!(reader.poll_lock_list(listing, progress, budget));
                 for view in &mut page.locks {

@@ -79,13 +79,29 @@ impl Node {
         (identity, zone): (&Identity, ZoneId),
         verb: Verb,
     ) -> Result<PermittedLocks<'_>, Unauthenticated> {
+        self.permitted_locks_in(identity, Some(zone), verb)
+    }
+
+    /// Without a zone, only rules for all zones count.
+    fn permitted_locks_in(
+        &self,
+        identity: &Identity,
+        zone: Option<ZoneId>,
+        verb: Verb,
+    ) -> Result<PermittedLocks<'_>, Unauthenticated> {
         let rights = self.machine.shared_config().rights();
         Ok(match self.authenticate(identity.principal)? {
             User::Named(name) if rights.enforcement() == Enforcement::On => {
-                rights.permitted_locks(&identity.effective_name(name), verb, Some(zone))
+                rights.permitted_locks(&identity.effective_name(name), verb, zone)
             }
             User::Named(_) | User::Local | User::Itself => PermittedLocks::ALL,
         })
+    }
+
+    /// Whether a client may see the shared configuration at the moment.
+    pub(in crate::node) fn may_read_config(&self, identity: &Identity) -> bool {
+        let in_all_zones = self.permitted_locks_in(identity, None, Verb::Read);
+        in_all_zones.is_ok_and(|locks| locks.contains_all())
     }
 
     /// Whether a waiting claim is for locks that the client may not see.

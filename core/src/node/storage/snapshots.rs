@@ -192,6 +192,7 @@ impl Node {
     }
 
     fn begin_local_snapshot(&mut self) {
+        self.emit_history();
         self.machine.begin_snapshot();
         self.level_upgrade.snapshot_level = self.machine.level();
         self.snapshots.activity = SnapshotActivity::Local(SweepProgress {
@@ -293,6 +294,7 @@ impl Node {
             self.replica.postpone_snapshot_download(id); // one snapshot at a time
             return false;
         }
+        self.emit_history();
         self.report_operator_event(OperatorEvent::Fetching { id, from });
         self.snapshots.activity = SnapshotActivity::Received(id);
         true
@@ -412,7 +414,12 @@ impl Node {
         );
         self.snapshots.floor = id.slot;
         self.level_upgrade.snapshot_level = machine.level();
+        self.emit_history();
         let before = core::mem::replace(&mut self.machine, machine);
+        if self.records_history {
+            self.machine.start_recording_history();
+            self.emit_history(); // without records: it shows the gap
+        }
         self.work.on_machine_replaced(
             before.total_record_visits(),
             self.machine.total_record_visits(),

@@ -1,8 +1,9 @@
 //! Events for logs and metrics are reported once, by one server.
 
 use super::*;
-use crate::machine::{EndedGrant, LockEventKind};
+use crate::machine::EndedGrant;
 use crate::node::input::Proof;
+use crate::query::LockEventKind;
 
 fn ended(world: &World) -> Vec<(u64, EndedGrant)> {
     let ended = |(node, note): &(u64, OperatorEvent)| match note {

@@ -3,10 +3,10 @@
 use super::*;
 use crate::base::ids::TicketId;
 use crate::base::limits::WATCH_PAUSE;
-use crate::machine::EventId;
 use crate::node::input::{Watch, WatchTarget};
 use crate::protocol::key;
 use crate::protocol::lock_set::Part;
+use crate::query::EventId;
 use crate::query::{EventPage, EventQuery, LockEventKind, Scope};
 
 const WAIT: Duration = Duration::from_secs(5);

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 /// No zone number begins with these bytes. The first release takes a notice for a command without a
 /// valid header, and ignores it.
-const NOTICE: [u8; 5] = [0xff; 5];
+pub(super) const NOTICE: [u8; 5] = [0xff; 5];
 
 /// Encodes `notice` for a log entry.
 pub fn encode_level_notice(notice: LevelNotice) -> Bytes {

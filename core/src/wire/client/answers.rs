@@ -244,7 +244,8 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config,
         Reply::Config { .. }
         | Reply::Snapshot { .. }
         | Reply::Sessions { .. }
-        | Reply::Waiting { .. } => n::CONFIGURE,
+        | Reply::Waiting { .. }
+        | Reply::History(_) => n::CONFIGURE,
         Reply::Failed(failure) => {
             put_error_code(out, codes::of_failure(failure), &failure.to_string());
             if let Failure::Late { slot } = failure {
@@ -313,6 +314,7 @@ fn put_query_result(out: &mut BytesMut, reply: &Reply) -> u16 {
         | Reply::Snapshot { .. }
         | Reply::Sessions { .. }
         | Reply::Waiting { .. }
+        | Reply::History(_)
         | Reply::Failed(_) => panic!("the reply is of a query about locks"),
     }
 }

@@ -49,7 +49,16 @@ fn print_config(config: &Value) -> Result<(), Exit> {
     );
     let rights = format!("rights {}", safe_json_text(&config["rights"]));
     let (location, rights) = (location.trim_end(), rights.trim_end());
-    print::print_lines([&cluster, &members_min, location, rights, ""])?;
+    print::print_lines([&cluster, &members_min, location, rights])?;
+    // Earlier versions have no history on disk.
+    if let Some(bytes) = config["history_size"].as_u64() {
+        let age = format_optional_duration(config["history_age_ms"].as_u64());
+        print::print_lines([
+            format!("history_age {age}"),
+            format!("history_size {} MiB", bytes >> 20),
+        ])?;
+    }
+    print::print_line("")?;
     TablePrinter::new(MEMBER_COLUMNS)
         .print_page(array_or_empty(&config["members"]).iter().map(member_row))?;
     print::print_line("")?;

@@ -1,8 +1,8 @@
-//! `history`: the past events of locks. `watch`: their events as they happen.
+//! The events that a server has in memory. `watch` prints them as they happen, and `history` those
+//! after a position.
 
 use crate::args::{
-    FreshnessArgs, ServiceOutputArgs, ShowReservedArgs, parse_lock_name, parse_lock_prefix,
-    selector_parser,
+    ServiceOutputArgs, ShowReservedArgs, parse_lock_name, parse_lock_prefix, selector_parser,
 };
 use crate::commands::inspect::ls::read_with_reserved_locks;
 use crate::connect::native_client::connect_client;
@@ -13,100 +13,48 @@ use crate::output::exit::Exit;
 use crate::output::lock_fields::{
     add_mode_to_json, format_event_cause, format_lock_name, format_mode,
 };
-use crate::output::print::{OutputFormat, print_lines, warn_if_stale};
+use crate::output::print::{OutputFormat, print_lines};
 use crate::output::table::TablePrinter;
 use bytes::Bytes;
 use clap::Args;
 use serde_json::{Value, json};
 use tenure_client::{
-    Claim, ClusterTime, EventId, EventPage, EventQuery, Key, LockEvent, LockEventKind, Scope, Seen,
-    Selector,
+    Claim, ClusterTime, EventId, EventPage, Key, LockEvent, LockEventKind, Scope, Seen, Selector,
 };
-use tenure_core::base::limits::HISTORY_PAGE_MAX;
-use tenure_core::base::value_parsers;
 use tenure_core::protocol::key::encode_path_prefix;
-
-/// The arguments of `history`.
-#[derive(Debug, Args)]
-pub(crate) struct HistoryArgs {
-    #[command(flatten)]
-    of: EventScopeArgs,
-    /// Maximum number of events.
-    #[arg(long, short = 'n', value_name = "N", default_value_t = 20, value_parser = parse_event_count)]
-    limit: usize,
-    #[command(flatten)]
-    freshness: FreshnessArgs,
-    #[command(flatten)]
-    view: ServiceOutputArgs,
-}
 
 /// The arguments of `watch`.
 #[derive(Debug, Args)]
 pub(crate) struct WatchArgs {
     #[command(flatten)]
     of: EventScopeArgs,
+    /// Only events after this position: the `at` of an event in `--output json`.
+    #[arg(long, value_name = "POSITION", value_parser = parse_event_id)]
+    since: Option<EventId>,
     #[command(flatten)]
     view: ServiceOutputArgs,
 }
 
-/// The locks whose events are read, and where to begin.
+/// The locks whose events are read.
 #[derive(Debug, Args)]
-struct EventScopeArgs {
+pub(super) struct EventScopeArgs {
     /// Name of the lock. Default: all locks.
     #[arg(value_name = "NAME", value_parser = parse_lock_name, conflicts_with_all = ["prefix", "selector"])]
-    name: Option<Key>,
+    pub(super) name: Option<Key>,
     /// Only locks whose path begins with PREFIX.
     #[arg(long, value_name = "PREFIX", value_parser = parse_lock_prefix)]
-    prefix: Option<String>,
+    pub(super) prefix: Option<String>,
     /// Only locks on matching pairs, such as 'env="prod" and shard>=5u8'.
     #[arg(long, value_name = "CONDITION", value_parser = selector_parser(), overrides_with = "selector")]
-    selector: Option<Selector>,
-    /// Only events after this position: the `at` of an event in `--output json`.
-    #[arg(long, value_name = "MOMENT", value_parser = parse_event_id)]
-    since: Option<EventId>,
+    pub(super) selector: Option<Selector>,
     #[command(flatten)]
-    kinds: ShowReservedArgs,
-}
-
-/// Prints the last events, or with `--since` the first ones after that position.
-pub(crate) async fn print_lock_history(history: &HistoryArgs) -> Result<(), Exit> {
-    let client = connect_client(&history.view.service)?;
-    let read = async |selector| {
-        let query = EventQuery {
-            of: history.of.scope(selector),
-            after: history.of.since,
-            limit: history.limit,
-        };
-        match history.freshness.stale {
-            true => client.history_stale(query).await,
-            false => client.history(query).await,
-        }
-    };
-    let seen = read_with_reserved_locks(
-        history.of.selector.as_ref(),
-        history.of.kinds,
-        history.view.output,
-        read,
-    )
-    .await?;
-    warn_if_stale(&seen);
-    print_events(&seen, &mut event_table(), history.view.output)?;
-    let is_full = seen.value.transitions.len() >= history.limit;
-    if history.of.since.is_none() && is_full {
-        let limit = history.limit;
-        eprintln!("tenure: these are the last {limit} events; --limit shows more");
-    }
-    if history.of.since.is_some() && seen.value.upto < EventId::end_of(seen.slot) {
-        let upto = seen.value.upto;
-        eprintln!("tenure: there are later events: --since {upto}");
-    }
-    Ok(())
+    pub(super) kinds: ShowReservedArgs,
 }
 
 /// Prints events as they happen, from now on or from the given position.
 pub(crate) async fn watch_events(watch: &WatchArgs) -> Result<(), Exit> {
     let client = connect_client(&watch.view.service)?;
-    let begin = async |selector| client.watch(watch.of.scope(selector), watch.of.since).await;
+    let begin = async |selector| client.watch(watch.of.scope(selector), watch.since).await;
     let mut watching = read_with_reserved_locks(
         watch.of.selector.as_ref(),
         watch.of.kinds,
@@ -124,7 +72,7 @@ pub(crate) async fn watch_events(watch: &WatchArgs) -> Result<(), Exit> {
 }
 
 impl EventScopeArgs {
-    fn scope(&self, selector: Option<Selector>) -> Scope {
+    pub(super) fn scope(&self, selector: Option<Selector>) -> Scope {
         match &self.name {
             Some(name) => Scope::Lock(name.clone()),
             None => Scope::Locks {
@@ -139,7 +87,7 @@ impl EventScopeArgs {
 }
 
 /// Prints events, the oldest first.
-fn print_events(
+pub(super) fn print_events(
     seen: &Seen<EventPage>,
     table: &mut TablePrinter<7>,
     output: OutputFormat,
@@ -173,7 +121,7 @@ fn is_dequeued_by_grant(event: &LockEvent, later: &[LockEvent]) -> bool {
             .is_some_and(|next| next.what == LockEventKind::Granted && next.holder == event.holder)
 }
 
-fn event_table() -> TablePrinter<7> {
+pub(super) fn event_table() -> TablePrinter<7> {
     TablePrinter::new(["AGO", "EVENT", "LOCK", "MODE", "CLAIM", "HOLDER", "WHY"])
 }
 
@@ -220,10 +168,4 @@ fn event_to_json(event: &LockEvent, now: ClusterTime) -> Value {
 
 fn parse_event_id(text: &str) -> Result<EventId, String> {
     EventId::parse(text).ok_or_else(|| "expected a position such as 4711.2".to_owned())
-}
-
-fn parse_event_count(text: &str) -> Result<usize, String> {
-    let count = value_parsers::parse_integer(text);
-    let count = count.filter(|count| (1..=HISTORY_PAGE_MAX).contains(count));
-    count.ok_or_else(|| format!("expected a number from 1 to {HISTORY_PAGE_MAX}"))
 }

@@ -36,6 +36,15 @@ pub(super) fn add_ms_unit<'a>(name: &str, value: RawField<'a>) -> Result<RawFiel
     ))
 }
 
+/// Reads `history_age`. A number that was meant as days would delete the history, so it needs a unit.
+pub(super) fn parse_history_age(text: &str) -> Result<ParsedDuration, String> {
+    let age = ParsedDuration::parse(text).map_err(|error| error.to_string())?;
+    match age.has_unit() {
+        true => Ok(age),
+        false => Err("the age needs a unit, such as 30d".to_owned()),
+    }
+}
+
 /// The warning for a duration without a unit.
 pub(super) fn missing_unit_warning(
     name: &str,

@@ -16,18 +16,19 @@ use super::field_spec::ValueSyntax::{
 use super::field_spec::{FieldSpec, Parameter};
 use super::lock_set;
 use super::parsers::{self, AnyOfStrategy, ROLES};
+use super::time::{self, TimeParam};
 use crate::request::field_reader::BODY_BYTES_MAX;
 use std::num::NonZeroU32;
 use tenure_core::base::ids::{Fence, NodeId, RequestSeq, TicketId, Version};
 use tenure_core::base::limits::{
     ADDRESS_BYTES_MAX, FIXED_MS_MAX, HOLDER_BYTES_MAX, ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX,
-    LOCATION_BYTES_MAX, LOCK_DELAY_MS_MAX, NAME_BYTES_MAX, PAGE_MAX, PERMITS_MAX,
-    PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX, SELECTOR_BYTES_MAX, TAGS_BYTES_MAX,
-    VALUE_BYTES_MAX, WAIT_MS_MAX, ZONE_NAME_BYTES_MAX,
+    LIMIT_NAME_BYTES_MAX, LOCATION_BYTES_MAX, LOCK_DELAY_MS_MAX, NAME_BYTES_MAX, PAGE_MAX,
+    PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX, SELECTOR_BYTES_MAX,
+    TAGS_BYTES_MAX, VALUE_BYTES_MAX, WAIT_MS_MAX, ZONE_NAME_BYTES_MAX,
 };
 use tenure_core::base::token::{PublicKey, SessionText, Signature, TokenText};
 use tenure_core::base::value_parsers::{
-    ParsedDuration, parse_bool, parse_integer, trim_pasted_value,
+    ParsedDuration, parse_bool, parse_byte_size, parse_integer, trim_pasted_value,
 };
 use tenure_core::config::{Access, Enforcement, Role};
 use tenure_core::protocol::command::Mode;
@@ -45,6 +46,7 @@ const BOUND: FieldParser<Option<u64>> = Parsed(
 );
 const SELECTOR: FieldParser<Selector> = Custom(parsers::parse_selector);
 const ORDER: FieldParser<Order> = Checked(|text| Order::parse(text).map_err(|it| it.to_string()));
+const TIME: FieldParser<TimeParam> = Checked(time::parse_time);
 const SEQ: FieldParser<RequestSeq> = Parsed(
     parsers::parse_request_seq,
     "expected the number of a request: 1, 2, 3 …",
@@ -266,6 +268,20 @@ fields! {
     id: NodeId = Custom(parsers::parse_member_id), Digits, "3", "The number of a member that was added.";
     level: u8 = Parsed(parse_integer, "expected a small number"), Number(0, 255), "3",
         "The highest level that the server's program knows. The default is 2.";
+    from: TimeParam = TIME, Text(64), "24h",
+        "The start of the period: a time with its offset (RFC 3339), an age such as `24h`, or `now`.";
+    at: TimeParam = TIME, Text(64), "5m", "Instead of a period: one time, written like `from`.";
+    newest: bool = FLAG, Flag, "true", "List the newest events first.";
+    steps: u32 = Custom(parsers::parse_count), Number(1, 1000), "4", "Into how many steps the period is divided. Default: 60.";
+    limit_name: String = WORD, Text(2 * LIMIT_NAME_BYTES_MAX + 1), "per-repo",
+        "Instead of locks: the claims that have the pairs of this limit, or of this `LIMIT/OVERRIDE`.";
+    entries: String = PLAIN, Pattern("^[0-9]+(\\.[0-9]+){3}$"), "0.0.100.0",
+        "The slot and the time of the log entry before the wanted ones, and those of the last one.";
+    history_age: ParsedDuration = Checked(duration::parse_history_age), Duration, "30d",
+        "How long each server keeps its history; at most ten years. `0` deletes the history and turns it off. Not with other settings, except `history_size`.";
+    history_size: u64 = Parsed(parse_byte_size, "expected a size, such as 500MiB or 1GiB"), Text(32), "1GiB",
+        "The most history that each server keeps: 1MiB to 100GiB. `0` deletes the history and turns it off.";
+    queue: String = WORD, Pattern(NAME), "deploys", "Instead of locks: the items of this work queue.";
     heartbeat: bool = FLAG, Flag, "true", "Send an event every 15 s, also while nothing happens.";
     limits: Key = Custom(parsers::parse_limit_pairs), TextOr(PAIRS), r#"repo="web", user="ann""#,
         "Also take permits of all limits that apply to these pairs, given like `key_values` or as text: `repo=\"web\", user=\"ann\"`.";
@@ -303,6 +319,8 @@ variants! {
 namesakes! {
     row_selector as selector: Selector = SELECTOR, Text(SELECTOR_BYTES_MAX), r#"kind="web""#,
         "Only matching pairs, such as `kind=\"web\"`. A limit has the pairs of its group and `_limit`, a channel its own and `_queue`, and a queue only `_queue`.";
+    period_end as to: TimeParam = TIME, Text(64), "now", "The end of the period, written like `from`. Default: `now`.";
+    history_user as user: String = WORD, Text(PRINCIPAL_BYTES_MAX), "ci", "Only those of this authenticated user.";
     claim_value as value: String = Custom(parsers::parse_bounded_text), Text(VALUE_BYTES_MAX), "10.0.0.7:9000",
         "A text that the grant writes on the lock in the same step, such as a leader's address. Not with several locks, `limits` or `reentrant`.";
     failure_reason as reason: String = Custom(parsers::parse_failure_reason), Text(BODY_BYTES_MAX), "no such image",

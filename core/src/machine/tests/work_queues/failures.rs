@@ -1,8 +1,8 @@
 //! What an item keeps of its last failed attempt.
 
 use super::*;
-use crate::machine::view::lock_events::LockEventKind;
 use crate::machine::work_queue::ItemFailure;
+use crate::protocol::lock_event::LockEventKind;
 
 fn failure_of(world: &World, id: ItemId) -> Option<ItemFailure> {
     let machine = &world.machine;

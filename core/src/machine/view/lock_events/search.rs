@@ -1,9 +1,10 @@
 //! Searches the events of a zone, in slices.
 
-use super::{EventHeader, EventId, EventPage, LockEvent, ZoneEventLog};
+use super::{EventHeader, EventPage, LockEvent, ZoneEventLog};
 use crate::base::ids::ZoneId;
 use crate::base::limits::{HISTORY_ANSWER_BYTES, HISTORY_PAGE_MAX};
 use crate::machine::{Machine, ReadBudget};
+use crate::protocol::lock_event::EventId;
 use alloc::vec::Vec;
 use core::task::{Poll, ready};
 

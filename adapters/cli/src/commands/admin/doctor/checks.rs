@@ -11,6 +11,7 @@ mod api_keys;
 mod clocks;
 mod config;
 mod disks;
+mod history;
 mod locks;
 mod quorum;
 mod servers;
@@ -44,6 +45,7 @@ pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
         api_keys::run_checks,
         clocks::run_checks,
         disks::run_checks,
+        history::run_checks,
     ];
     parts.iter().flat_map(|check| check(found)).collect()
 }

@@ -5,7 +5,7 @@
 //! tells it if there were more events than it remembers. Listeners at the same position share the
 //! watch and its page.
 
-use super::events::{EventBody, list_page, parse_lock_scope};
+use super::{EventBody, list_page, parse_lock_scope};
 use crate::context::{Context, reply_to_problem};
 use crate::request::cursor::PAGE_DEFAULT;
 use crate::request::head::single_header_text;

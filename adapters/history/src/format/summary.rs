@@ -1,0 +1,86 @@
+//! What a search must know to skip a block or a segment.
+
+use serde::{Deserialize, Serialize};
+use tenure_core::base::ids::{Fence, Slot};
+use tenure_core::base::time::TimeOfDay;
+use tenure_core::protocol::history_record::{HistoryRecord, LogPoint, LogSpan};
+
+/// The ranges of some records.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Summary {
+    pub(crate) slots: Bounds<Slot>,
+    pub(crate) times: Bounds<TimeOfDay>,
+    /// The grants that the records end, if any.
+    pub(crate) ended: Option<EndedGrants>,
+    /// The size of the records before compression.
+    pub(crate) record_bytes: u64,
+}
+
+/// The lowest and the highest of some values.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Bounds<T> {
+    pub(crate) min: T,
+    pub(crate) max: T,
+}
+
+/// The ranges of some grants that have ended.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
+pub(crate) struct EndedGrants {
+    pub(crate) fences: Bounds<Fence>,
+    pub(crate) earliest_start: TimeOfDay,
+}
+
+impl<T: Copy + Ord> Bounds<T> {
+    const fn of(value: T) -> Self {
+        let (min, max) = (value, value);
+        Self { min, max }
+    }
+
+    fn union(self, other: Self) -> Self {
+        let (min, max) = (self.min.min(other.min), self.max.max(other.max));
+        Self { min, max }
+    }
+}
+
+impl Summary {
+    /// The summary of one record of this size.
+    pub(crate) fn of_record(record: &HistoryRecord<'_>, bytes: usize) -> Self {
+        let ended = record.ended_grant().map(|(fence, began)| EndedGrants {
+            fences: Bounds::of(fence),
+            earliest_start: began,
+        });
+        Self {
+            slots: Bounds::of(record.slot),
+            times: Bounds::of(record.time),
+            ended,
+            record_bytes: bytes as u64,
+        }
+    }
+
+    pub(crate) fn union(self, other: Self) -> Self {
+        let both = self.ended.zip(other.ended).map(|(own, other)| EndedGrants {
+            fences: own.fences.union(other.fences),
+            earliest_start: own.earliest_start.min(other.earliest_start),
+        });
+        Self {
+            slots: self.slots.union(other.slots),
+            times: self.times.union(other.times),
+            ended: both.or(self.ended).or(other.ended),
+            record_bytes: self.record_bytes.saturating_add(other.record_bytes),
+        }
+    }
+
+    /// The entries from the first record to the last.
+    pub(crate) const fn span(&self) -> LogSpan {
+        LogSpan {
+            after: LogPoint {
+                slot: Slot::new(self.slots.min.get().saturating_sub(1)),
+                time: self.times.min,
+            },
+            through: LogPoint {
+                slot: self.slots.max,
+                time: self.times.max,
+            },
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! Finds the grants that held locks during a period.
+//!
+//! Those are the grants that began by its end, and either still live or ended after its start. The
+//! record of an end has the start, so a grant is found even if its first event was deleted long ago.
+
+use super::filter::{Filter, Period};
+use crate::format::summary::Summary;
+use crate::view::{BlockVisitor, ZoneView};
+use bytes::Bytes;
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+use tenure_core::base::ids::Fence;
+use tenure_core::base::time::TimeOfDay;
+use tenure_core::protocol::command::Cause;
+use tenure_core::protocol::history_record::{HistoryRecord, RecordReader};
+use tenure_core::protocol::key::Key;
+use tenure_core::query::{GrantPage, GrantPeriod, LockEventKind};
+
+struct EndCollector<'a> {
+    filter: &'a Filter,
+    period: Period,
+    page: &'a mut GrantPage,
+}
+
+/// Looks for the events that began the grants of a page, which have the waits.
+struct WaitCollector<'a> {
+    starts: BTreeSet<TimeOfDay>,
+    page: &'a mut GrantPage,
+}
+
+impl ZoneView {
+    /// Adds the grants that have ended to a `page` that has the live ones. It reads only blocks that
+    /// end a grant which is old enough; in the worst case these are all blocks after the period.
+    pub fn find_grants(
+        &mut self,
+        filter: &Filter,
+        period: Period,
+        mut page: GrantPage,
+    ) -> GrantPage {
+        let mut ends = EndCollector {
+            filter,
+            period,
+            page: &mut page,
+        };
+        self.scan(filter.scan_plan(), &mut ends);
+        let mut waits = WaitCollector {
+            starts: page.grants().values().map(|grant| grant.began).collect(),
+            page: &mut page,
+        };
+        self.scan(filter.scan_plan(), &mut waits);
+        page
+    }
+}
+
+impl EndCollector<'_> {
+    fn to_grant_if_selected(&self, record: &HistoryRecord<'_>) -> Option<(Fence, GrantPeriod)> {
+        let ((fence, began), event) = record.ended_grant().zip(record.lock_event())?;
+        let is_selected = began <= self.period.to
+            && record.time > self.period.from
+            && self.page.has_room_for(fence, fence)
+            && self.filter.matches_claim(record);
+        let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
+        let grant = || GrantPeriod {
+            locks: [(Key::copied(record.lock), event.mode)].into(),
+            holder: Bytes::copy_from_slice(record.holder),
+            user: Bytes::copy_from_slice(record.user),
+            began,
+            waited_ms: None,
+            end: Some((record.time, event.kind)),
+            cause: (!record.reason.is_empty()).then(|| Cause {
+                by: text(record.by),
+                reason: text(record.reason),
+            }),
+        };
+        is_selected.then(|| (fence, grant()))
+    }
+}
+
+impl BlockVisitor for EndCollector<'_> {
+    fn wants(&self, summary: &Summary) -> bool {
+        summary.times.max > self.period.from
+            && summary.ended.is_some_and(|ended| {
+                ended.earliest_start <= self.period.to
+                    && self.page.has_room_for(ended.fences.min, ended.fences.max)
+            })
+    }
+
+    fn visit(&mut self, _: &Summary, records: Option<RecordReader<'_>>) -> ControlFlow<()> {
+        for record in records.into_iter().flatten() {
+            if let Some((fence, grant)) = self.to_grant_if_selected(&record) {
+                self.page.add(fence, grant);
+            }
+        }
+        ControlFlow::Continue(())
+    }
+}
+
+impl BlockVisitor for WaitCollector<'_> {
+    fn wants(&self, summary: &Summary) -> bool {
+        let first = self.starts.range(summary.times.min..).next();
+        first.is_some_and(|start| *start <= summary.times.max)
+    }
+
+    fn visit(&mut self, _: &Summary, records: Option<RecordReader<'_>>) -> ControlFlow<()> {
+        let events = records
+            .into_iter()
+            .flatten()
+            .filter_map(|it| it.lock_event());
+        for event in events.filter(|event| event.kind == LockEventKind::Granted) {
+            if let Some(fence) = event.claim.fence() {
+                self.page.set_wait(fence, event.elapsed_ms);
+            }
+        }
+        ControlFlow::Continue(())
+    }
+}

@@ -1,0 +1,257 @@
+//! Writes the history of all zones.
+//!
+//! Only what the manifest lists counts. A commit syncs the segments and then replaces the manifest, so
+//! a crash leaves the state of the last commit, and no torn block has to be found. The node applies
+//! its log again from the last snapshot, and the store takes what it lacks of that. Where the batches
+//! do not follow each other, it records a gap. A failed write becomes a gap too: no error leaves the
+//! store, because none may stop the server.
+
+use crate::files::Files;
+use crate::format::block::OpenBlock;
+use crate::format::summary::Summary;
+use crate::search::extract::Extract;
+use crate::view::ZoneView;
+use crate::zone_log::{Segment, ZoneLog};
+use manifest::Manifest;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::Arc;
+use tenure_core::base::ids::{ClusterId, ZoneId};
+use tenure_core::protocol::history_record::{HistoryBatch, LogSpan, RecordReader};
+
+mod manifest;
+mod retention;
+
+pub use manifest::OpenError;
+
+/// The history of a server.
+#[derive(Debug)]
+pub struct Store {
+    files: Arc<dyn Files>,
+    manifest: Manifest,
+    /// The newest records of each zone.
+    open: BTreeMap<ZoneId, OpenBlock>,
+    /// The segments that were written since the last commit.
+    unsynced: BTreeSet<(ZoneId, u64)>,
+    /// Whether anything has changed since the last commit.
+    is_dirty: bool,
+    /// Whether the last write has failed. Only the first failure is logged.
+    is_failing: bool,
+    /// Whether the disk has too little room for any history.
+    is_disk_low: bool,
+}
+
+impl Store {
+    /// Opens the history of a server of `cluster`, and deletes segments that were never committed.
+    ///
+    /// # Errors
+    ///
+    /// The manifest can't be used. Nothing was changed.
+    pub fn open(files: Arc<dyn Files>, cluster: ClusterId) -> Result<Self, OpenError> {
+        let manifest = Manifest::load(&*files, cluster)?;
+        let mut unlisted = BTreeSet::from_iter(files.list()?);
+        let mut store = Self {
+            files,
+            manifest,
+            open: BTreeMap::new(),
+            unsynced: BTreeSet::new(),
+            is_dirty: false,
+            is_failing: false,
+            is_disk_low: false,
+        };
+        for (zone, log) in store.manifest.zones.clone() {
+            for segment in log.segments() {
+                if !unlisted.remove(&segment.file_name(zone)) {
+                    store.mark_damaged(zone, segment.number);
+                }
+            }
+        }
+        for name in unlisted.iter().filter(|name| Segment::is_file_name(name)) {
+            store.files.remove(name)?;
+        }
+        Ok(store)
+    }
+
+    /// Adds the records of the entries that are new to the store.
+    pub fn append(&mut self, batch: &HistoryBatch) {
+        let known = self.manifest.through;
+        if batch.span.through.slot < known.slot {
+            return;
+        }
+        self.is_dirty |= batch.span.through.slot > known.slot;
+        (self.manifest.through, self.manifest.retention) = (batch.span.through, batch.retention);
+        let gap = LogSpan {
+            after: known,
+            through: batch.span.after,
+        };
+        if !gap.is_empty() {
+            self.write_open_blocks();
+            self.manifest
+                .logs_mut()
+                .for_each(|(_, log)| log.add_gap(gap));
+        }
+        for (zone, records) in &batch.records {
+            let mut reader = RecordReader::new(records);
+            while reader
+                .clone()
+                .next()
+                .is_some_and(|it| it.slot <= known.slot)
+            {
+                reader.next();
+            }
+            let open = self.open.remove(zone).unwrap_or_default();
+            let open = self.write_full_blocks(*zone, open, reader);
+            self.open.insert(*zone, open);
+        }
+    }
+
+    /// Adds the records of another server to a gap of `zone`, or in place of a damaged segment.
+    /// Returns false if they are not missing.
+    pub fn fill(&mut self, zone: ZoneId, extract: &Extract) -> bool {
+        let log = self.manifest.log_mut(zone);
+        let replaced = log.take_damaged_segment(extract.span());
+        if !log.remove_from_gap(extract.span()) {
+            return false;
+        }
+        self.remove_segment_files(zone, replaced.as_slice());
+        self.is_dirty = true;
+        let rest = self.write_full_blocks(zone, OpenBlock::default(), extract.records());
+        self.write_block(zone, rest);
+        !self.is_failing
+    }
+
+    /// Makes everything durable that was added.
+    pub fn commit(&mut self) {
+        if !self.is_dirty {
+            return;
+        }
+        self.write_open_blocks();
+        for (zone, number) in std::mem::take(&mut self.unsynced) {
+            let mut segments = self.manifest.log(zone).segments().iter();
+            let name = segments
+                .find(|it| it.number == number)
+                .map(|it| it.file_name(zone));
+            if name.is_some_and(|name| self.files.sync(&name).is_err()) {
+                self.mark_damaged(zone, number);
+            }
+        }
+        let saved = self.manifest.save(&*self.files);
+        self.is_dirty = !self.log_write_result(saved);
+    }
+
+    /// The history of a zone, for searches.
+    pub fn view(&self, zone: ZoneId) -> ZoneView {
+        let open = self.open.get(&zone).cloned().unwrap_or_default();
+        let log = (zone, self.manifest.log(zone).clone());
+        ZoneView::new(Arc::clone(&self.files), log, open, self.manifest.through)
+    }
+
+    /// Marks the segments in which the searches of a view have found damage.
+    pub fn record_damage(&mut self, view: &ZoneView) {
+        for number in view.damaged_segments() {
+            self.mark_damaged(view.zone(), *number);
+        }
+    }
+
+    /// The entries for which another server may have records of `zone` that this one lacks.
+    pub fn missing_spans(&self, zone: ZoneId) -> Vec<LogSpan> {
+        self.manifest.log(zone).missing_spans()
+    }
+
+    /// A number that changes when entries go missing, or are no longer missing.
+    pub(crate) fn missing_fingerprint(&self) -> u64 {
+        let spans = self.manifest.logs().flat_map(ZoneLog::missing_spans);
+        spans.fold(0, |sum, span| sum.wrapping_add(span.through.slot.get()))
+    }
+
+    /// The size of all segments.
+    pub fn bytes(&self) -> u64 {
+        self.manifest.zones.values().map(ZoneLog::bytes).sum()
+    }
+
+    fn mark_damaged(&mut self, zone: ZoneId, number: u64) {
+        if self.manifest.log_mut(zone).mark_damaged(number) {
+            tracing::warn!(%zone, segment = number, "a file of the history is damaged: it is copied from another server, if one has it");
+            self.is_dirty = true;
+        }
+    }
+
+    /// Adds records to `open`, writes the blocks that become full, and returns the last one.
+    fn write_full_blocks(
+        &mut self,
+        zone: ZoneId,
+        mut open: OpenBlock,
+        mut records: RecordReader<'_>,
+    ) -> OpenBlock {
+        while open.fill_from(&mut records) {
+            self.write_block(zone, std::mem::take(&mut open));
+        }
+        open
+    }
+
+    fn write_open_blocks(&mut self) {
+        for (zone, block) in std::mem::take(&mut self.open) {
+            self.write_block(zone, block);
+        }
+    }
+
+    fn write_block(&mut self, zone: ZoneId, block: OpenBlock) {
+        let Some((summary, bytes)) = block.seal() else {
+            return;
+        };
+        if self.is_disk_low {
+            return self.delete_through(zone, summary.span().through);
+        }
+        let written = self.append_to_segment(zone, summary, &bytes);
+        if !self.log_write_result(written) {
+            self.manifest.log_mut(zone).add_gap(summary.span());
+        }
+    }
+
+    fn append_to_segment(
+        &mut self,
+        zone: ZoneId,
+        summary: Summary,
+        block: &[u8],
+    ) -> io::Result<()> {
+        let (retention, number) = (self.manifest.retention, self.manifest.next_segment);
+        let log = self.manifest.log_mut(zone);
+        let before = log.segment_before(&summary);
+        if let Some(segment) = before.filter(|it| retention::has_room(it, &summary, retention)) {
+            self.files
+                .write_at(&segment.file_name(zone), segment.bytes, block)?;
+            segment.bytes += block.len() as u64;
+            segment.summary = segment.summary.union(summary);
+            self.unsynced.insert((zone, segment.number));
+            return Ok(());
+        }
+        let segment = Segment {
+            number,
+            bytes: block.len() as u64,
+            summary,
+            is_damaged: false,
+        };
+        self.files.write_at(&segment.file_name(zone), 0, block)?;
+        log.insert_segment(segment);
+        self.manifest.next_segment += 1;
+        self.unsynced.insert((zone, number));
+        Ok(())
+    }
+
+    fn remove_segment_files(&mut self, zone: ZoneId, segments: &[Segment]) {
+        for segment in segments {
+            if let Err(error) = self.files.remove(&segment.file_name(zone)) {
+                self.log_write_result(Err(error)); // the next start tries again
+            }
+        }
+    }
+
+    /// Returns whether the write has succeeded.
+    fn log_write_result(&mut self, result: io::Result<()>) -> bool {
+        if let (Err(error), false) = (&result, self.is_failing) {
+            tracing::warn!(%error, "the history can't be written, and gets a gap; locks are not affected");
+        }
+        self.is_failing = result.is_err();
+        result.is_ok()
+    }
+}

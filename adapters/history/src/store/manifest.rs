@@ -1,0 +1,93 @@
+//! The file that lists the segments and gaps of all zones.
+
+use crate::files::Files;
+use crate::format::frame::{decode_frame, encode_frame};
+use crate::zone_log::ZoneLog;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
+use tenure_core::base::ids::{ClusterId, ZoneId};
+use tenure_core::config::Retention;
+use tenure_core::protocol::history_record::LogPoint;
+
+const NAME: &str = "manifest";
+const MAGIC: &[u8] = b"TNRHIST";
+/// The version of the manifest, the blocks and the records.
+const VERSION: u8 = 1;
+
+/// Why a history can't be opened.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    /// The folder or the manifest can't be read.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    /// The manifest has a wrong checksum.
+    #[error("its manifest is damaged")]
+    Damaged,
+    /// A newer Tenure wrote it.
+    #[error("it has version {0}, and this program supports version {VERSION}")]
+    Version(u8),
+    /// Its slots are those of another log.
+    #[error("it belongs to cluster {0}")]
+    OtherCluster(ClusterId),
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Manifest {
+    cluster: ClusterId,
+    /// The last entry that the store has got.
+    pub(super) through: LogPoint,
+    pub(super) retention: Retention,
+    pub(super) next_segment: u64,
+    /// The start and the gaps of all zones that have no segment yet.
+    blank: ZoneLog,
+    pub(super) zones: BTreeMap<ZoneId, ZoneLog>,
+}
+
+impl Manifest {
+    /// Reads the manifest, or begins one. A restored cluster continues that of its backup's cluster,
+    /// since its slots are above all of that one.
+    pub(super) fn load(files: &dyn Files, cluster: ClusterId) -> Result<Self, OpenError> {
+        let stored = match files.read(NAME) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Self {
+                cluster,
+                ..Self::default()
+            },
+            read => Self::decode(&read?)?,
+        };
+        if stored.cluster != cluster && !cluster.succeeds(stored.cluster) {
+            return Err(OpenError::OtherCluster(stored.cluster));
+        }
+        Ok(Self { cluster, ..stored })
+    }
+
+    fn decode(bytes: &[u8]) -> Result<Self, OpenError> {
+        match bytes.strip_prefix(MAGIC).and_then(<[u8]>::split_first) {
+            Some((&VERSION, frame)) => decode_frame(frame).ok_or(OpenError::Damaged),
+            Some((&version, _)) => Err(OpenError::Version(version)),
+            None => Err(OpenError::Damaged),
+        }
+    }
+
+    pub(super) fn save(&self, files: &dyn Files) -> io::Result<()> {
+        files.replace(NAME, &[MAGIC, &[VERSION], &encode_frame(self)].concat())
+    }
+
+    pub(super) fn log(&self, zone: ZoneId) -> &ZoneLog {
+        self.zones.get(&zone).unwrap_or(&self.blank)
+    }
+
+    pub(super) fn log_mut(&mut self, zone: ZoneId) -> &mut ZoneLog {
+        self.zones.entry(zone).or_insert_with(|| self.blank.clone())
+    }
+
+    pub(super) fn logs(&self) -> impl Iterator<Item = &ZoneLog> {
+        self.zones.values().chain([&self.blank])
+    }
+
+    /// The logs of all zones. That without a zone stands for those that have none of their own.
+    pub(super) fn logs_mut(&mut self) -> impl Iterator<Item = (Option<ZoneId>, &mut ZoneLog)> {
+        let own = self.zones.iter_mut().map(|(zone, log)| (Some(*zone), log));
+        own.chain([(None, &mut self.blank)])
+    }
+}

@@ -1,0 +1,223 @@
+//! Reads the history of one zone as it was at one moment, while the store goes on.
+
+use crate::files::Files;
+use crate::format::block::{BlockHead, OpenBlock};
+use crate::format::frame::{PREFIX_BYTES, decode_frame, frame_len};
+use crate::format::summary::Summary;
+use crate::zone_log::{Segment, ZoneLog};
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use tenure_core::base::hash::hash64;
+use tenure_core::base::ids::{Slot, ZoneId};
+use tenure_core::base::time::TimeOfDay;
+use tenure_core::protocol::history_record::{LogPoint, LogSpan, RecordReader};
+
+/// The history of a zone. A file that is deleted meanwhile counts as a gap.
+#[derive(Debug)]
+pub struct ZoneView {
+    files: Arc<dyn Files>,
+    zone: ZoneId,
+    log: ZoneLog,
+    open: OpenBlock,
+    /// The last entry that the store has got.
+    through: LogPoint,
+    /// What searches could not read, and the numbers of its segments.
+    unreadable: Vec<LogSpan>,
+    damaged: BTreeSet<u64>,
+}
+
+/// The times for which a server has all events.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct Coverage {
+    /// The history begins after this time. `None` if it begins with the cluster.
+    pub from: Option<TimeOfDay>,
+    /// The first and last times of later events that may be missing.
+    pub gaps: Vec<(TimeOfDay, TimeOfDay)>,
+}
+
+/// A search that goes through blocks.
+pub(crate) trait BlockVisitor {
+    /// Whether records with this summary may matter.
+    fn wants(&self, summary: &Summary) -> bool;
+
+    /// Takes a block that it wants. `records` is `None` if the block lacks the lock of the search, or
+    /// can't be read.
+    fn visit(&mut self, summary: &Summary, records: Option<RecordReader<'_>>) -> ControlFlow<()>;
+}
+
+/// The order in which blocks are visited, and the lock that they must have.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ScanPlan<'a> {
+    pub(crate) is_newest_first: bool,
+    pub(crate) lock: Option<&'a [u8]>,
+    /// Whether the visitor gets no bytes, but an empty reader for each block that may have the lock.
+    pub(crate) skips_bodies: bool,
+}
+
+impl Coverage {
+    /// Whether no event from `from` to `to` can be missing.
+    pub fn is_complete(&self, from: TimeOfDay, to: TimeOfDay) -> bool {
+        let is_apart = |(first, last): &(TimeOfDay, TimeOfDay)| *last < from || to < *first;
+        self.from.is_none_or(|start| start < from) && self.gaps.iter().all(is_apart)
+    }
+}
+
+impl ZoneView {
+    pub(crate) fn new(
+        files: Arc<dyn Files>,
+        (zone, log): (ZoneId, ZoneLog),
+        open: OpenBlock,
+        through: LogPoint,
+    ) -> Self {
+        Self {
+            files,
+            zone,
+            log,
+            open,
+            through,
+            unreadable: Vec::new(),
+            damaged: BTreeSet::new(),
+        }
+    }
+
+    /// What the history covers of the log up to `end`, with the damage that searches have found.
+    pub fn coverage(&self, end: LogPoint) -> Coverage {
+        let tail = LogSpan {
+            after: self.through,
+            through: end,
+        };
+        let mut gaps = [self.log.gaps(), &self.unreadable, &[tail]].concat();
+        gaps.retain(|gap| !gap.is_empty());
+        gaps.sort_by_key(|gap| gap.after.slot);
+        gaps.dedup();
+        let (mut start, mut later) = (self.log.start(), Vec::new());
+        for LogSpan { after, through } in gaps {
+            if after.slot > start.slot {
+                later.push((after.time.min(through.time), after.time.max(through.time)));
+            } else if through.slot > start.slot {
+                start = through;
+            }
+        }
+        Coverage {
+            from: (start.slot > Slot::default()).then_some(start.time),
+            gaps: later,
+        }
+    }
+
+    /// The first entries within `wanted` of which no record is known to be missing.
+    pub(crate) fn first_complete_span(&self, wanted: LogSpan) -> Option<LogSpan> {
+        let by_slot = |point: &LogPoint| point.slot;
+        let mut span = LogSpan {
+            after: std::cmp::max_by_key(self.log.start(), wanted.after, by_slot),
+            through: std::cmp::min_by_key(wanted.through, self.through, by_slot),
+        };
+        for missing in self.log.missing_spans() {
+            if missing.after.slot <= span.after.slot {
+                span.after = std::cmp::max_by_key(missing.through, span.after, by_slot);
+            } else {
+                span.through = std::cmp::min_by_key(span.through, missing.after, by_slot);
+            }
+        }
+        (!span.is_empty()).then_some(span)
+    }
+
+    /// The numbers of the segments in which searches have found damage.
+    pub(crate) const fn damaged_segments(&self) -> &BTreeSet<u64> {
+        &self.damaged
+    }
+
+    pub(crate) const fn zone(&self) -> ZoneId {
+        self.zone
+    }
+
+    /// Gives `visitor` the blocks that it wants. The records of a block are always oldest first.
+    pub(crate) fn scan(&mut self, plan: ScanPlan<'_>, visitor: &mut impl BlockVisitor) {
+        // `None` is the open block.
+        let mut parts = Vec::from_iter(self.log.segments().iter().copied().map(Some));
+        parts.push(None);
+        if plan.is_newest_first {
+            parts.reverse();
+        }
+        let _ = parts.into_iter().try_for_each(|part| match part {
+            Some(segment) => self.scan_segment(&segment, plan, visitor),
+            None => match self.open.summary().filter(|it| visitor.wants(it)) {
+                Some(it) => visitor.visit(&it, Some(RecordReader::new(self.open.records()))),
+                None => ControlFlow::Continue(()),
+            },
+        });
+    }
+
+    fn scan_segment(
+        &mut self,
+        segment: &Segment,
+        plan: ScanPlan<'_>,
+        visitor: &mut impl BlockVisitor,
+    ) -> ControlFlow<()> {
+        if !visitor.wants(&segment.summary) {
+            return ControlFlow::Continue(());
+        }
+        let (name, lock) = (segment.file_name(self.zone), plan.lock.map(hash64));
+        let mut heads = self.read_heads(segment, &name);
+        if plan.is_newest_first {
+            heads.reverse();
+        }
+        for (head, offset) in heads {
+            if !visitor.wants(&head.summary) {
+                continue;
+            }
+            let records = match lock.is_none_or(|lock| head.locks.may_contain(lock)) {
+                true if plan.skips_bodies => Some(Vec::new()),
+                true => self.read_records(segment, &name, (&head, offset)),
+                false => None,
+            };
+            visitor.visit(&head.summary, records.as_deref().map(RecordReader::new))?;
+        }
+        ControlFlow::Continue(())
+    }
+
+    /// The heads of a segment's blocks, each with the offset of its body. After a damaged head the
+    /// next block can't be found.
+    fn read_heads(&mut self, segment: &Segment, name: &str) -> Vec<(BlockHead, u64)> {
+        let (mut heads, mut offset) = (Vec::<(BlockHead, u64)>::new(), 0);
+        while offset < segment.bytes {
+            let Some((head, body)) = self.read_head(name, offset, segment.bytes) else {
+                let mut lost = segment.summary.span();
+                lost.after = heads
+                    .last()
+                    .map_or(lost.after, |(it, _)| it.summary.span().through);
+                self.record_damage(segment, lost);
+                break;
+            };
+            offset = body + u64::from(head.body_len);
+            heads.push((head, body));
+        }
+        heads
+    }
+
+    fn read_head(&self, name: &str, offset: u64, end: u64) -> Option<(BlockHead, u64)> {
+        let len = frame_len(&self.files.read_at(name, offset, PREFIX_BYTES).ok()?)?;
+        let body = Some(offset + len as u64).filter(|body| *body <= end)?;
+        let head: BlockHead = decode_frame(&self.files.read_at(name, offset, len).ok()?)?;
+        (body + u64::from(head.body_len) <= end).then_some((head, body))
+    }
+
+    fn read_records(
+        &mut self,
+        segment: &Segment,
+        name: &str,
+        (head, offset): (&BlockHead, u64),
+    ) -> Option<Vec<u8>> {
+        let body = self.files.read_at(name, offset, head.body_len as usize);
+        let records = body.ok().and_then(|body| head.decompress(&body));
+        if records.is_none() {
+            self.record_damage(segment, head.summary.span());
+        }
+        records
+    }
+
+    fn record_damage(&mut self, segment: &Segment, lost: LogSpan) {
+        self.unreadable.push(lost);
+        self.damaged.insert(segment.number);
+    }
+}

@@ -1,0 +1,61 @@
+//! Sends a part of the history to a server that lacks it.
+
+use super::reader::HistoryReader;
+use crate::client::percent_encode;
+use crate::context::Context;
+use crate::handlers::backup::BINARY;
+use crate::handlers::events::parse_lock_scope;
+use crate::request::params::requests;
+use crate::response::json_document::response_with_content_type;
+use crate::response::problem::{HandlerResult, Problem};
+use crate::transport::body::Body;
+use bytes::Bytes;
+use http::{HeaderValue, StatusCode};
+use tenure_core::base::ids::Slot;
+use tenure_core::base::time::TimeOfDay;
+use tenure_core::protocol::history_record::{LogPoint, LogSpan};
+
+requests! {
+    ExtractParams { entries }
+}
+
+/// The address at which a server sends what it has of these entries of a zone's history.
+pub fn extract_path(zone: &str, LogSpan { after, through }: LogSpan) -> String {
+    let [after, through] =
+        [after, through].map(|it| format!("{}.{}", it.slot, it.time.as_millis()));
+    let zone = percent_encode(zone);
+    format!("/v1/zones/{zone}/history/extract?entries={after}.{through}")
+}
+
+fn parse_span(text: &str) -> Option<LogSpan> {
+    let mut numbers = text.split('.').map(|number| number.parse().ok());
+    let mut next_point = || {
+        Some(LogPoint {
+            slot: Slot::new(numbers.next()??),
+            time: TimeOfDay::from_millis(numbers.next()??),
+        })
+    };
+    let (after, through) = (next_point()?, next_point()?);
+    numbers
+        .next()
+        .is_none()
+        .then_some(LogSpan { after, through })
+}
+
+pub(crate) async fn send_extract(context: Context, fields: Box<ExtractParams>) -> HandlerResult {
+    // An extract has all records, whatever their locks are.
+    context.require_global_read_right().await?;
+    let detail = "two slots with their times are required, such as 0.0.100.0";
+    let entries = fields
+        .entries
+        .ok_or_else(|| Problem::missing_field("entries", detail))?;
+    let wanted = parse_span(&entries).ok_or_else(|| Problem::bad_value("entries", detail))?;
+    let all_locks = parse_lock_scope(None, None, None, None)?;
+    let reader = HistoryReader::begin(&context, all_locks, None, Some(true)).await?;
+    let (bytes, _) = reader
+        .search(move |view| view.extract(wanted).map(|it| it.encode()))
+        .await?;
+    let body = Body::from(Bytes::from(bytes.unwrap_or_default()));
+    let kind = HeaderValue::from_static(BINARY);
+    Ok(response_with_content_type(StatusCode::OK, kind, None, body))
+}

@@ -1,0 +1,41 @@
+//! Describes a change of the configuration in one line, for the history on disk.
+
+use super::Change;
+use alloc::format;
+use alloc::string::String;
+
+impl Change {
+    /// The kind of the change, and its subject. It has no secret, and no hash of one.
+    pub(crate) fn summary(&self) -> String {
+        match self {
+            Self::Member(member) => format!("change member {}", member.node),
+            Self::Zone { name, .. } => format!("set zone {name}"),
+            Self::Policy(policy) => format!(
+                "set members_min={} leader_location={}",
+                policy.members_min, policy.leader_location
+            ),
+            Self::Add(member) => format!("add member {}", member.node),
+            Self::Role { node, .. } => format!("change the role of member {node}"),
+            Self::Remove { node } => format!("remove member {node}"),
+            Self::Replace { old, new } => format!("replace member {old} by {}", new.node),
+            Self::Invite { .. } => "invite a server".into(),
+            Self::Uninvite { .. } => "withdraw an invitation".into(),
+            Self::Join { member, .. } => format!("member {} joins", member.node),
+            Self::Approve { node } => format!("approve member {node}"),
+            Self::Epoch(next) => format!("begin epoch {}", next.epoch()),
+            Self::Drain { node, drains: true } => format!("drain member {node}"),
+            Self::Drain { node, .. } => format!("undrain member {node}"),
+            Self::Access { name, access } => format!("set zone {name}: {}", access.name()),
+            Self::Rate { name, .. } => format!("set the rate of zone {name}"),
+            Self::Enforce(enforcement) => format!("set rights={}", enforcement.name()),
+            Self::ApiKey { user, .. } => format!("add an API key of user {user}"),
+            Self::Allow(rule) => format!("give user {} a permission", rule.user),
+            Self::Disallow(rule) => format!("remove a permission of user {}", rule.user),
+            Self::RemoveUser(user) => format!("remove user {user}"),
+            Self::Retention(retention) => format!(
+                "set history_age={}ms history_size={}B",
+                retention.age_ms, retention.bytes
+            ),
+        }
+    }
+}

@@ -1,0 +1,8 @@
+//! What the history on disk needs from the machine: the time of day, records of events, and the
+//! grants that have not ended. No rule depends on any of it.
+
+mod change_records;
+mod item_records;
+pub(super) mod live_grants;
+pub(super) mod recorder;
+pub(super) mod wall_clock;

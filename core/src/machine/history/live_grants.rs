@@ -1,0 +1,44 @@
+//! The grants that have no end in the history, because they still hold their locks.
+
+use crate::base::ids::{Fence, ZoneId};
+use crate::base::time::TimeOfDay;
+use crate::machine::Machine;
+use crate::protocol::command::Mode;
+
+/// One lock of a grant whose end was not recorded. Its time may be over already.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LiveHold<'a> {
+    pub(crate) fence: Fence,
+    pub(crate) mode: Mode,
+    pub(crate) holder: &'a [u8],
+    pub(crate) user: &'a [u8],
+    /// `None` if the grant has ended, and only its lock delay lasts; or if the time of day is unknown.
+    pub(crate) began: Option<TimeOfDay>,
+}
+
+impl Machine {
+    /// The holds of a lock by fence, after that of the grant `last`. If that does not hold it, all.
+    pub(crate) fn live_holds_after<'a>(
+        &'a self,
+        (zone, key): (ZoneId, &[u8]),
+        last: Fence,
+    ) -> impl Iterator<Item = LiveHold<'a>> + use<'a> {
+        let found = self.locks.find(zone, key).into_iter();
+        found.flat_map(move |at| {
+            let lock = self.locks.at(at);
+            let holders = self.grants.holders_after((at, lock), last);
+            holders.map(move |(grant, hold)| LiveHold {
+                fence: grant.fence,
+                mode: self.locks.mode_of(lock, hold.packed_mode),
+                holder: self.holder_name(grant),
+                user: self.user_name(grant.user),
+                began: self.time_of_day(grant.since).filter(|_| !grant.is_lost()),
+            })
+        })
+    }
+
+    /// Whether any zone has a grant.
+    pub(crate) fn has_grants(&self) -> bool {
+        self.grants.len() > 0
+    }
+}

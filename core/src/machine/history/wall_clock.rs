@@ -1,0 +1,169 @@
+//! Converts agreed time to the time of day.
+//!
+//! Agreed time stands still without a majority, so the difference between the two changes. The leader
+//! logs it (`node/time_of_day.rs`), and all servers therefore give an event the same time, also when
+//! they apply the log again. Earlier differences are kept for the starts of grants that are older.
+
+use crate::base::feature_level::Level;
+use crate::base::limits::CLOCK_STEPS_MAX;
+use crate::base::time::{ClusterTime, TimeOfDay};
+use crate::machine::Machine;
+use crate::protocol::log_codec;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+/// If a leader's clock is behind by at most this much, the time of day stands still until that clock
+/// has caught up. Otherwise two holders of an exclusive lock would seem to overlap. A larger step is
+/// the correction of a wrong clock, which must not stop the time for years.
+const STANDSTILL_MAX: Duration = Duration::from_secs(60);
+
+/// The differences between agreed time and the time of day, the oldest first.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(in crate::machine) struct WallClock {
+    steps: Vec<ClockStep>,
+}
+
+/// A difference between agreed time and the time of day.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(in crate::machine) struct ClockStep {
+    /// It applies to agreed times after this one. The first step also applies to all earlier ones.
+    pub(in crate::machine) after: ClusterTime,
+    /// The time of day of agreed time zero, if the difference had always been this one.
+    pub(in crate::machine) origin: TimeOfDay,
+    /// The earliest time of day that this step gives.
+    pub(in crate::machine) floor: TimeOfDay,
+}
+
+impl WallClock {
+    /// The clock with these steps. `None` if they are not in order.
+    pub(in crate::machine) fn from_steps(steps: Vec<ClockStep>) -> Option<Self> {
+        let is_sorted = steps.is_sorted_by(|one, next| one.after < next.after);
+        is_sorted.then_some(Self { steps })
+    }
+
+    pub(in crate::machine) fn steps(&self) -> &[ClockStep] {
+        &self.steps
+    }
+
+    fn time_at(&self, stamp: ClusterTime) -> Option<TimeOfDay> {
+        let step = match self.steps.last()? {
+            last if last.after < stamp => last,
+            _ => {
+                let later = self.steps.partition_point(|step| step.after < stamp);
+                self.steps.get(later.saturating_sub(1))?
+            }
+        };
+        let time = step.origin.plus(stamp.since(ClusterTime::ZERO));
+        Some(time.max(step.floor))
+    }
+
+    /// Records that agreed time `stamp` is `time`. That changes no time up to `after`.
+    fn add_step(&mut self, after: ClusterTime, stamp: ClusterTime, time: TimeOfDay) {
+        let reached = self.time_at(after).unwrap_or_default();
+        let is_near = reached.since(time) <= STANDSTILL_MAX;
+        self.steps.pop_if(|last| last.after == after);
+        self.steps.push(ClockStep {
+            after,
+            origin: time.minus(stamp.since(ClusterTime::ZERO)),
+            floor: if is_near { reached } else { TimeOfDay::ZERO },
+        });
+        if self.steps.len() > CLOCK_STEPS_MAX {
+            self.remove_smallest_step();
+        }
+    }
+
+    /// Forgets the step that changes the times least, but never the one in force.
+    fn remove_smallest_step(&mut self) {
+        let older = self.steps.split_last().map_or(&[][..], |(_, older)| older);
+        let pairs = older.iter().zip(older.iter().enumerate().skip(1));
+        let smallest = pairs.min_by_key(|(before, (_, it))| before.origin.distance_to(it.origin));
+        if let Some((_, (index, _))) = smallest {
+            self.steps.remove(index);
+        }
+    }
+}
+
+impl Machine {
+    /// The time of day at an agreed time. `None` until a leader has logged it.
+    pub fn time_of_day(&self, stamp: ClusterTime) -> Option<TimeOfDay> {
+        self.wall_clock.time_at(stamp)
+    }
+
+    /// Applies a command of the entry with this `stamp`, if it is a notice of the time of day.
+    /// Programs of the first two levels cannot read one.
+    pub(in crate::machine) fn apply_if_time_notice(
+        &mut self,
+        command: &[u8],
+        stamp: ClusterTime,
+    ) -> bool {
+        let time = log_codec::decode_time_notice(command);
+        let time = time.filter(|_| self.level >= Level::SENDER_TIME);
+        time.inspect(|time| self.wall_clock.add_step(self.stamp, stamp, *time))
+            .is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOON: u64 = 1_800_000_000_000;
+
+    fn stamp(ms: u64) -> ClusterTime {
+        ClusterTime::ZERO.plus(Duration::from_millis(ms))
+    }
+
+    /// Adds a step for the entry at agreed millisecond `ms`, which follows one a millisecond earlier.
+    fn step(clock: &mut WallClock, ms: u64, time: u64) {
+        clock.add_step(stamp(ms - 1), stamp(ms), TimeOfDay::from_millis(time));
+    }
+
+    fn time(clock: &WallClock, ms: u64) -> u64 {
+        clock.time_at(stamp(ms)).unwrap().as_millis()
+    }
+
+    #[test]
+    fn an_outage_does_not_move_the_times_before_it() {
+        let mut clock = WallClock::default();
+        assert_eq!(clock.time_at(stamp(5)), None);
+        step(&mut clock, 100, NOON);
+        step(&mut clock, 200, NOON + 3_600_000);
+        assert_eq!(time(&clock, 40), NOON - 60);
+        assert_eq!(time(&clock, 199), NOON + 99);
+        assert_eq!(time(&clock, 201), NOON + 3_600_001);
+    }
+
+    #[test]
+    fn the_time_waits_for_a_clock_that_is_slightly_behind() {
+        let mut clock = WallClock::default();
+        step(&mut clock, 100, NOON);
+        step(&mut clock, 200, NOON - 400);
+        assert_eq!(time(&clock, 300), NOON + 99);
+        assert_eq!(time(&clock, 1200), NOON + 600);
+    }
+
+    #[test]
+    fn a_clock_that_was_years_ahead_does_not_stop_the_time() {
+        let mut clock = WallClock::default();
+        step(&mut clock, 100, 2 * NOON);
+        step(&mut clock, 200, NOON);
+        assert_eq!(time(&clock, 300), NOON + 100);
+    }
+
+    #[test]
+    fn small_corrections_are_forgotten_before_an_outage() {
+        let mut clock = WallClock::default();
+        step(&mut clock, 100, NOON);
+        step(&mut clock, 200, NOON + 3_600_000);
+        for number in 1..1000 {
+            step(
+                &mut clock,
+                200 + number * 10,
+                NOON + 3_600_000 + number * 110,
+            );
+        }
+        assert_eq!(clock.steps().len(), CLOCK_STEPS_MAX);
+        assert_eq!(time(&clock, 150), NOON + 50);
+        assert_eq!(time(&clock, 205), NOON + 3_600_005);
+    }
+}

@@ -1,0 +1,45 @@
+//! Passes the records of events to the host, which keeps them on disk.
+//!
+//! Records are gathered, so that the host's thread for them is rarely woken. They leave earlier when
+//! a query needs them, and before a snapshot replaces the entries from which they could be made again.
+
+use super::Node;
+use super::output::{Output, Reply};
+use crate::config::{Identity, PermittedLocks};
+use crate::query::{GrantPage, HistoryAccess};
+use alloc::boxed::Box;
+
+impl Node {
+    /// Makes this server give [`Output::History`]. Call it last before the first step.
+    #[must_use]
+    pub fn with_history(mut self) -> Self {
+        self.records_history = true;
+        self.machine.start_recording_history();
+        self
+    }
+
+    pub(super) fn emit_history(&mut self) {
+        let batch = self.machine.take_history_batch();
+        self.out.extend(batch.map(Box::new).map(Output::History));
+    }
+
+    pub(super) fn emit_history_if_due(&mut self) {
+        if self.records_history && self.machine.is_history_batch_due() {
+            self.emit_history();
+        }
+    }
+
+    pub(super) fn history_reply(
+        &self,
+        (identity, visible): (&Identity, &PermittedLocks<'_>),
+        live: GrantPage,
+    ) -> Reply {
+        Reply::History(Box::new(HistoryAccess {
+            slot: self.machine.applied(),
+            time: self.machine.time_of_day(self.machine.stamp()),
+            visible: visible.into(),
+            may_read_config: self.may_read_config(identity),
+            live,
+        }))
+    }
+}

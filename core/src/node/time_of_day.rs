@@ -1,0 +1,74 @@
+//! The leader logs the time of day, so that all servers give events the same times.
+//!
+//! It adds a notice to its first entry of commands, and to the next one whenever agreed time and its
+//! clock have drifted apart. The notice is in the entry whose events it dates, so not even the first
+//! event after an outage gets a time from before it. An idle cluster writes nothing.
+
+use super::Node;
+use crate::base::feature_level::Level;
+use crate::base::ids::{Ballot, Slot};
+use crate::base::time::{ClusterTime, HostTime, TimeOfDay};
+use crate::protocol::log_codec;
+use core::time::Duration;
+
+/// The drift at which the time of day is logged again.
+const DRIFT_MAX: Duration = Duration::from_millis(100);
+
+/// What this server knows and has logged about the time of day.
+#[derive(Debug, Default)]
+pub(super) struct TimeOfDayLog {
+    /// The last reading of the host's wall clock.
+    reading: Option<(HostTime, TimeOfDay)>,
+    logged: Option<LoggedTime>,
+}
+
+/// A notice of this server.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LoggedTime {
+    ballot: Ballot,
+    stamp: ClusterTime,
+    time: TimeOfDay,
+}
+
+impl Node {
+    pub(super) const fn on_wall_clock_read(&mut self, at: HostTime, time: TimeOfDay) {
+        self.time_of_day.reading = Some((at, time));
+    }
+
+    /// Before a flush of the replica: gives it a notice for its next entry, if one is due.
+    pub(super) fn offer_time_notice(&mut self) -> Option<LoggedTime> {
+        let (read_at, read) = self.time_of_day.reading?;
+        // The level of a new cluster is unknown until its first entry is applied.
+        let is_level_known = self.machine.applied() > Slot::default();
+        if is_level_known && self.machine.level() < Level::SENDER_TIME {
+            self.time_of_day.logged = None;
+            return None;
+        }
+        let now = LoggedTime {
+            ballot: self.replica.ballot(),
+            stamp: self.replica.leader_time(self.now)?,
+            time: read.plus(self.now.since(read_at)),
+        };
+        let is_still_right = |last: LoggedTime| {
+            let expected = last.time.plus(now.stamp.since(last.stamp));
+            last.ballot == now.ballot && expected.distance_to(now.time) < DRIFT_MAX
+        };
+        if self.time_of_day.logged.is_some_and(is_still_right) {
+            return None;
+        }
+        // After an upgrade, the history of static locks must not wait for a request.
+        if self.machine.has_grants() && self.machine.time_of_day(now.stamp).is_none() {
+            self.replica.request_time_entry();
+        }
+        let notice = log_codec::encode_time_notice(now.time);
+        self.replica.replace_entry_note(Some(notice));
+        Some(now)
+    }
+
+    /// After that flush: takes the notice back if no entry was written, because it is true only now.
+    pub(super) fn settle_time_notice(&mut self, offered: LoggedTime) {
+        if self.replica.replace_entry_note(None).is_none() {
+            self.time_of_day.logged = Some(offered);
+        }
+    }
+}

@@ -1,0 +1,317 @@
+//! The records of the history on disk, and the batches in which a node passes them to its host.
+//!
+//! Records follow each other without a frame. Each is encoded by Postcard, with its fields in the
+//! order of the struct. None refers to another, so any selection of them is valid again. What repeats
+//! is left to the compression. Stored formats never change: the tests below have golden bytes.
+
+use super::command::Mode;
+use super::lock_event::{EventId, LockEventKind};
+use crate::base::ids::{Fence, ItemId, Slot, TicketId, ZoneId};
+use crate::base::time::TimeOfDay;
+use crate::config::Retention;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::time::Duration;
+use serde::{Deserialize, Serialize, Serializer};
+
+/// One event in the history. All servers record the same ones, in the same order.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
+pub struct HistoryRecord<'a> {
+    /// The slot of the entry that caused the event.
+    pub slot: Slot,
+    /// The time of the event, by the leader's clock.
+    pub time: TimeOfDay,
+    /// What happened.
+    pub event: HistoryEvent,
+    /// The canonical key of the lock or channel. Empty for a change of a limit or of the
+    /// configuration.
+    #[serde(serialize_with = "serialize_bytes")]
+    pub lock: &'a [u8],
+    /// The name that the client gave itself.
+    #[serde(serialize_with = "serialize_bytes")]
+    pub holder: &'a [u8],
+    /// The authenticated user of the claim or the change. Empty if there is none.
+    #[serde(serialize_with = "serialize_bytes")]
+    pub user: &'a [u8],
+    /// The name of the operator who caused the event.
+    #[serde(serialize_with = "serialize_bytes")]
+    pub by: &'a [u8],
+    /// The operator's or worker's reason, or the description of a change.
+    #[serde(serialize_with = "serialize_bytes")]
+    pub reason: &'a [u8],
+}
+
+// The order of the variants is their number on disk: add at the end only.
+/// What a record is about.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
+pub enum HistoryEvent {
+    /// An event of a lock.
+    Lock(RecordedLockEvent),
+    /// An event of an item of a work queue.
+    Item {
+        /// What happened to the item.
+        kind: ItemEventKind,
+        /// The item.
+        item: ItemId,
+        /// The items in the queue afterwards, without failed ones.
+        queue_len: u64,
+    },
+    /// A limit was set or removed.
+    LimitChanged,
+    /// The shared configuration was changed.
+    Configured,
+}
+
+/// The numbers of an event of a lock.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
+pub struct RecordedLockEvent {
+    /// What happened to the lock.
+    pub kind: LockEventKind,
+    /// The number in the event's [`EventId`].
+    pub number: u32,
+    /// The claim. For written data it is the grant that wrote, or fence zero.
+    pub claim: Claim,
+    /// The claim's mode.
+    pub mode: Mode,
+    /// After a loss, the lock delay in milliseconds.
+    pub delay_ms: u16,
+    /// For `granted` and `left`, how long the claim waited. For the other events of a grant, how long
+    /// it has been held. So the event that ends a grant has its start, and the holders at any time
+    /// can be found without a checkpoint.
+    pub elapsed_ms: u64,
+}
+
+// The order of the variants is their number on disk: add at the end only.
+/// A grant or a waiting claim.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd, Serialize, Deserialize)]
+pub enum Claim {
+    /// A grant with this fence.
+    Grant(Fence),
+    /// A waiting claim with this ticket.
+    Ticket(TicketId),
+}
+
+// The order of the variants is their number on disk: add at the end only.
+/// The kinds of events of an item.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
+pub enum ItemEventKind {
+    /// The item was added, or got the data of a later push.
+    Pushed,
+    /// Its worker reported it as done.
+    Done,
+    /// It has used up its attempts.
+    Failed,
+    /// An operator let it wait for a worker again.
+    Retried,
+    /// It was removed without being done.
+    Dropped,
+}
+
+/// The end of an entry of the log, with its time.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Serialize, Deserialize)]
+pub struct LogPoint {
+    /// The slot of the entry.
+    pub slot: Slot,
+    /// The time of day of the entry.
+    pub time: TimeOfDay,
+}
+
+/// Consecutive entries of the log.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Serialize, Deserialize)]
+pub struct LogSpan {
+    /// The entry before the first one.
+    pub after: LogPoint,
+    /// The last entry.
+    pub through: LogPoint,
+}
+
+/// All records of some consecutive entries.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct HistoryBatch {
+    /// The entries.
+    pub span: LogSpan,
+    /// The encoded records of each zone that has any.
+    pub records: BTreeMap<ZoneId, Vec<u8>>,
+    /// How much history to keep, according to the last of the entries.
+    pub retention: Retention,
+}
+
+/// Serde would write a slice byte by byte.
+fn serialize_bytes<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_bytes(bytes)
+}
+
+impl HistoryRecord<'_> {
+    /// Appends the encoded record to `records`.
+    pub fn append_to(&self, records: &mut Vec<u8>) {
+        let written = postcard::serialize_with_flavor(self, VecAppender(records));
+        assert!(written.is_ok(), "numbers and bytes can always be encoded");
+    }
+
+    /// The position of an event of a lock. Other events have none.
+    pub const fn position(&self) -> Option<EventId> {
+        match self.event {
+            HistoryEvent::Lock(RecordedLockEvent { number, .. }) => Some(EventId {
+                slot: self.slot,
+                number,
+            }),
+            HistoryEvent::Item { .. } | HistoryEvent::LimitChanged | HistoryEvent::Configured => {
+                None
+            }
+        }
+    }
+
+    /// The event of a lock, if the record is one.
+    pub const fn lock_event(&self) -> Option<RecordedLockEvent> {
+        match self.event {
+            HistoryEvent::Lock(event) => Some(event),
+            HistoryEvent::Item { .. } | HistoryEvent::LimitChanged | HistoryEvent::Configured => {
+                None
+            }
+        }
+    }
+
+    /// The fence and the start of the grant that this record ends, if it ends one.
+    pub fn ended_grant(&self) -> Option<(Fence, TimeOfDay)> {
+        let event = self.lock_event().filter(|it| it.kind.is_grant_end())?;
+        let began = self.time.minus(Duration::from_millis(event.elapsed_ms));
+        Some((event.claim.fence()?, began))
+    }
+}
+
+/// Lets Postcard append to a buffer that it does not own.
+struct VecAppender<'a>(&'a mut Vec<u8>);
+
+impl postcard::ser_flavors::Flavor for VecAppender<'_> {
+    type Output = ();
+
+    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+        self.0.push(byte);
+        Ok(())
+    }
+
+    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+        self.0.extend_from_slice(bytes);
+        Ok(())
+    }
+
+    fn finalize(self) -> postcard::Result<()> {
+        Ok(())
+    }
+}
+
+/// Decodes records one by one. It ends before the first bytes that are no record.
+#[derive(Clone, Debug)]
+pub struct RecordReader<'a>(&'a [u8]);
+
+impl<'a> RecordReader<'a> {
+    /// Reads these encoded records.
+    pub const fn new(records: &'a [u8]) -> Self {
+        Self(records)
+    }
+
+    /// The bytes that were not read.
+    pub const fn rest(&self) -> &'a [u8] {
+        self.0
+    }
+}
+
+impl<'a> Iterator for RecordReader<'a> {
+    type Item = HistoryRecord<'a>;
+
+    fn next(&mut self) -> Option<HistoryRecord<'a>> {
+        let (record, rest) = postcard::take_from_bytes(self.0).ok()?;
+        self.0 = rest;
+        Some(record)
+    }
+}
+
+impl Claim {
+    /// The fence, if the claim is a grant.
+    pub const fn fence(self) -> Option<Fence> {
+        match self {
+            Self::Grant(fence) => Some(fence),
+            Self::Ticket(_) => None,
+        }
+    }
+}
+
+impl HistoryEvent {
+    /// The name of the event.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Lock(event) => event.kind.name(),
+            Self::Item { kind, .. } => match kind {
+                ItemEventKind::Pushed => "pushed",
+                ItemEventKind::Done => "done",
+                ItemEventKind::Failed => "failed",
+                ItemEventKind::Retried => "retried",
+                ItemEventKind::Dropped => "dropped",
+            },
+            Self::LimitChanged => "limit_changed",
+            Self::Configured => "configured",
+        }
+    }
+}
+
+impl LogSpan {
+    /// Whether it has no entry.
+    pub fn is_empty(&self) -> bool {
+        self.through.slot <= self.after.slot
+    }
+
+    /// Whether the entry of this slot is one of them.
+    pub fn contains(&self, slot: Slot) -> bool {
+        self.after.slot < slot && slot <= self.through.slot
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn record(event: HistoryEvent) -> HistoryRecord<'static> {
+        HistoryRecord {
+            slot: Slot::new(300),
+            time: TimeOfDay::from_millis(1000),
+            event,
+            lock: b"l",
+            holder: b"h",
+            user: b"u",
+            by: b"b",
+            reason: b"",
+        }
+    }
+
+    #[test]
+    fn stored_records_keep_their_bytes() {
+        let forced = HistoryEvent::Lock(RecordedLockEvent {
+            kind: LockEventKind::Forced,
+            number: 2,
+            claim: Claim::Grant(Fence::new(9)),
+            mode: Mode::Permits { n: 1, capacity: 3 },
+            delay_ms: 5,
+            elapsed_ms: 70,
+        });
+        let dropped = HistoryEvent::Item {
+            kind: ItemEventKind::Dropped,
+            item: ItemId::new(7),
+            queue_len: 3,
+        };
+        let golden: [(HistoryEvent, &[u8]); 4] = [
+            (forced, &[0, 8, 2, 0, 9, 6, 1, 3, 5, 70]),
+            (dropped, &[1, 4, 7, 3]),
+            (HistoryEvent::LimitChanged, &[2]),
+            (HistoryEvent::Configured, &[3]),
+        ];
+        for (event, bytes) in golden {
+            let whole = [&[0xac, 2, 0xe8, 7], bytes, b"\x01l\x01h\x01u\x01b\x00"].concat();
+            let mut written = Vec::new();
+            record(event).append_to(&mut written);
+            assert_eq!(written, whole);
+            assert_eq!(Vec::from_iter(RecordReader::new(&whole)), [record(event)]);
+        }
+        let began = TimeOfDay::from_millis(930);
+        assert_eq!(record(forced).ended_grant(), Some((Fence::new(9), began)));
+    }
+}
