@@ -20,6 +20,7 @@ mod durable;
 mod expiry_backlog;
 mod failover;
 mod faults;
+mod history;
 mod host_names;
 mod http_faults;
 mod http_oracle;

@@ -211,6 +211,7 @@ fn every_example_with_the_command_line_runs() {
             limits,
             queues,
             syntax,
+            history,
             readme,
             operating,
         ] {
@@ -420,4 +421,18 @@ fn readme(shell: &mut Shell) -> Vec<String> {
     let ran = ["limit add ci-jobs", "push photos"].map(|with| shell.run_block(with));
     shell.run(BOTH_RESIZED, "");
     ran.into()
+}
+
+fn history(shell: &mut Shell) -> Vec<String> {
+    shell.serve("tenure serve --dev");
+    shell.run("tenure limit add ci-jobs --group repo --max 3", "");
+    // The example's dates must be in the past.
+    shell.set("2026-12-0", "2020-12-0");
+    let examples = [
+        "--at 'yesterday 14:03'",
+        "# the last 20 events",
+        "--of-limit",
+        "history_age=90d",
+    ];
+    examples.map(|with| shell.run_block(with)).into()
 }

@@ -9,6 +9,7 @@ mod enable_tls;
 mod feature_level;
 mod fixtures;
 mod frames;
+mod history;
 mod matched;
 #[expect(deprecated, reason = "a program of a release uses the old names")]
 mod program;

@@ -11,21 +11,25 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("core", &[]),
     ("adapters/rt", &["core"]),
     ("adapters/disk", &["core"]),
-    ("adapters/host", &["core", "rt"]),
+    ("adapters/history", &["core", "rt"]),
+    ("adapters/host", &["core", "rt", "history"]),
     ("adapters/tcp", &["core", "rt", "host"]),
-    ("adapters/http", &["core", "rt", "host"]),
+    ("adapters/http", &["core", "rt", "history", "host"]),
     ("adapters/client", &["core", "rt"]),
     ("adapters/service", &["core", "rt", "client", "http"]),
     (
         "adapters/server",
-        &["core", "rt", "host", "disk", "tcp", "http"],
+        &["core", "rt", "history", "host", "disk", "tcp", "http"],
     ),
     (
         "adapters/cli",
         &["core", "rt", "server", "client", "service", "tests"],
     ),
-    ("sim", &["core", "rt", "host", "tcp", "http", "client"]),
-    ("fuzz", &["core"]),
+    (
+        "sim",
+        &["core", "rt", "history", "host", "tcp", "http", "client"],
+    ),
+    ("fuzz", &["core", "history"]),
     ("tests", &["core", "service"]),
 ];
 

@@ -1,4 +1,4 @@
-//! Checks that the top modules of `core`, the HTTP adapter and the command line depend on each other
+//! Checks that the top modules of `core`, the history, the HTTP adapter and the command line depend on each other
 //! in one direction, and that only the users of the machine's state import it.
 
 use crate::source::{self, File};
@@ -49,6 +49,15 @@ const CORE: Layers = Layers {
     exempts_tests: false,
 };
 
+const HISTORY: Layers = Layers {
+    folder: "adapters/history/src",
+    order: &[
+        "files", "format", "zone_log", "view", "search", "store", "threads",
+    ],
+    independent: &[],
+    exempts_tests: true,
+};
+
 const HTTP: Layers = Layers {
     folder: "adapters/http/src",
     order: &[
@@ -78,7 +87,7 @@ const CLI: Layers = Layers {
 #[test]
 fn modules_use_only_modules_below_them() {
     let mut offences = Vec::new();
-    for layers in [CORE, HTTP, CLI] {
+    for layers in [CORE, HISTORY, HTTP, CLI] {
         let files = source::files(layers.folder);
         assert!(!files.is_empty(), "{} was moved", layers.folder);
         offences.extend(files.iter().flat_map(|file| layers.offences_of(file)));

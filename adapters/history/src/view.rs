@@ -187,10 +187,16 @@ impl ZoneView {
                     .last()
                     .map_or(lost.after, |(it, _)| it.summary.span().through);
                 self.record_damage(segment, lost);
-                break;
+                return heads;
             };
             offset = body + u64::from(head.body_len);
             heads.push((head, body));
+        }
+        // Intact blocks may still be those of another file.
+        let summaries = heads.iter().map(|(head, _)| head.summary);
+        if summaries.reduce(Summary::union) != Some(segment.summary) {
+            self.record_damage(segment, segment.summary.span());
+            heads.clear();
         }
         heads
     }

@@ -141,6 +141,7 @@ impl NodeInterface for Script {
             | Input::LevelStored { .. }
             | Input::ChunkStored { .. }
             | Input::HandOver { .. }
+            | Input::WallClock { .. }
             | Input::Secrets { .. }
             | Input::Stop
             | Input::SnapshotDurable { .. }

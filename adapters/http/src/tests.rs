@@ -10,6 +10,7 @@ mod documents;
 mod event_stream;
 mod events;
 mod explain;
+mod history;
 mod http2;
 mod invalid_requests;
 mod large_state;

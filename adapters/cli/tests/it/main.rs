@@ -10,6 +10,7 @@ mod escaping;
 mod exit_codes;
 mod explain;
 mod forced;
+mod history;
 mod http;
 mod input;
 mod job_control;

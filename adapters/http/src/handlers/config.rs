@@ -375,10 +375,14 @@ pub(crate) async fn change_policy(context: Context, fields: Box<PolicyParams>) -
         ];
         reject_other_fields(name, &others)?;
         let change = |shared: &SharedConfig| {
-            Ok(Change::Retention(Retention {
+            let retention = Retention {
                 age_ms: age.map_or(shared.retention().age_ms, ParsedDuration::as_ms),
                 bytes: size.unwrap_or(shared.retention().bytes),
-            }))
+            };
+            retention
+                .check()
+                .map_err(|reason| Problem::bad_value(name, reason))?;
+            Ok(Change::Retention(retention))
         };
         return context.change_and_respond(fields.by, change).await;
     }

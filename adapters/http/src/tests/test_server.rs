@@ -134,7 +134,7 @@ pub(super) fn boot(config: &Config, now: HostTime) -> Node {
         InitialState::from_config(config, Fence::new(1000)),
         Secrets::new([9; 32]),
     );
-    Node::boot(config, origin, recovered, None, &secrets, Seed::new(1), now)
+    Node::boot(config, origin, recovered, None, &secrets, Seed::new(1), now).with_history()
 }
 
 /// A running server, and the connections to it.

@@ -5,22 +5,26 @@ use http::Method;
 use std::fs;
 use std::path::Path;
 
-/// The addresses of all files in a folder of the dashboard.
+/// The addresses of all files in a folder of the dashboard, and in its subfolders.
 fn files(folder: &str) -> Vec<String> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
     let found = fs::read_dir(path).expect("the folder is there");
     let found = found.map(|entry| entry.expect("it can be read"));
-    let found = found.filter(|entry| entry.path().is_file());
-    found
-        .map(|entry| format!("/{folder}/{}", entry.file_name().to_string_lossy()))
-        .collect()
+    let within = |entry: fs::DirEntry| {
+        let name = format!("{folder}/{}", entry.file_name().to_string_lossy());
+        match entry.path().is_dir() {
+            true => files(&name),
+            false => vec![format!("/{name}")],
+        }
+    };
+    found.flat_map(within).collect()
 }
 
 #[test]
 fn every_file_of_the_dashboard_is_served() {
     test(async {
         let world = World::real().await;
-        let files = [files("ui"), files("ui/vendor")].concat();
+        let files = files("ui");
         assert!(files.len() > 15, "{files:?}");
         for file in files {
             let got = world.get(&file).await;

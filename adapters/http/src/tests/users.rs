@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use tenure_core::base::hash::hash64;
 
 /// Adds a user with a right, and returns the API key.
-async fn add(world: &World, user: &str, right: &str) -> String {
+pub(super) async fn add(world: &World, user: &str, right: &str) -> String {
     let right = right.replace(' ', "%20");
     let got = world
         .post(&format!("/v1/users?user={user}&right={right}"))
