@@ -2,26 +2,34 @@
 
 import { zone } from "./ask.js";
 import { Cluster } from "./cluster.js";
+import { isHidden } from "./common/api.js";
 import { Events } from "./events.js";
 import { time } from "./format.js";
 import { useAsk, useLive } from "./live.js";
 import { Lock } from "./lock.js";
-import { Locks } from "./locks.js";
 import { Login, useMe, User } from "./login.js";
 import { remember } from "./memory.js";
 import { Sessions } from "./sessions.js";
 import { html, render, useEffect, useState } from "./vendor/preact.js";
+import { Limit } from "./views/limits/limit.js";
+import { Locks } from "./views/locks/list.js";
+import { Overview } from "./views/overview/overview.js";
+import { Queue } from "./views/queues/queue.js";
 import { Waits } from "./waits.js";
 import { Limits, Queues, useHasAny } from "./work.js";
 
-const VIEWS = { cluster: Cluster, locks: Locks, waits: Waits, limits: Limits, queues: Queues, sessions: Sessions, events: Events };
-const TITLES = { cluster: "Cluster", locks: "Locks", waits: "Waits", limits: "Limits", queues: "Queues", sessions: "Sessions", events: "Events" };
+const VIEWS = { overview: Overview, locks: Locks, waits: Waits, limits: Limits, queues: Queues, sessions: Sessions, events: Events, cluster: Cluster };
+const TITLES = { overview: "Overview", locks: "Locks", waits: "Waits", limits: "Limits", queues: "Queues", sessions: "Sessions", events: "Events", cluster: "Cluster" };
+/// The pages of one lock, limit or queue, by the view that lists them.
+const DETAILS = { locks: Lock, limits: Limit, queues: Queue };
 
-/// The current view: `#/locks?prefix=deploy/`, `#/lock/NAME`.
+/// The current view, and the name of what it shows: `#/locks?prefix=deploy/`, `#/lock/NAME`.
 function place() {
   const [path, query] = location.hash.slice(2).split("?");
-  const [view, lock] = path.split("/");
-  return { view: view || "cluster", lock: lock && plain(lock), params: Object.fromEntries(new URLSearchParams(query)) };
+  const [first, ...rest] = path.split("/");
+  const isDetail = Object.hasOwn(DETAILS, `${first}s`);
+  const view = isDetail ? `${first}s` : Object.hasOwn(VIEWS, first) ? first : "overview";
+  return { view, name: isDetail ? plain(rest.join("/")) : "", params: Object.fromEntries(new URLSearchParams(query)) };
 }
 
 /// Decodes a part of the address. People may type one with invalid escapes.
@@ -49,27 +57,27 @@ function App() {
   return html`<header><${Mark} /><${Colours} /></header><${Login} why=${stranger.why} />`;
 }
 
-const Mark = () => html`<a class="mark" href="#/cluster"><img src="/ui/mark.svg" alt="" width="26" height="26" />Tenure</a>`;
+const Mark = () => html`<a class="mark" href="#/overview"><img src="/ui/mark.svg" alt="" width="26" height="26" />Tenure</a>`;
 
 function Frame() {
-  const { view, lock, params } = usePlace();
+  const { view, name, params } = usePlace();
   const { goneSince } = useLive();
-  const servers = useAsk("/v1/servers", view === "cluster" ? 3 : 15, false);
+  const servers = useAsk("/v1/servers", view === "cluster" || view === "overview" ? 3 : 15, false);
   const me = useMe();
-  const open = view === "lock" ? "locks" : view;
-  const View = VIEWS[open] ?? Cluster;
-  const hasAny = { limits: useHasAny("limits"), queues: useHasAny("queues") };
-  const offered = Object.entries(TITLES).filter(([name]) => name === open || (hasAny[name] ?? true));
+  const View = name ? DETAILS[view] : VIEWS[view];
+  const hasAny = { limits: useHasAny("limits"), queues: useHasAny("queues"), cluster: !isHidden(servers) };
+  const offered = Object.entries(TITLES).filter(([other]) => other === view || (hasAny[other] ?? true));
   useEffect(() => {
-    document.title = `${lock ?? TITLES[open] ?? "Cluster"} · Tenure`;
-  }, [open, lock]);
+    document.title = `${name || TITLES[view]} · Tenure`;
+  }, [view, name]);
+  useEffect(() => openOwnZone(me), [me]);
   return html`
     <a class="skip" href="#main" onClick=${skip}>Skip to the content</a>
     <header>
       <${Mark} />
       <nav aria-label="Views">
         ${offered.map(([name, title]) => html`
-          <a href="#/${name}" aria-current=${name === open ? "page" : undefined}>${title}</a>`)}
+          <a href="#/${name}" aria-current=${name === view ? "page" : undefined}>${title}</a>`)}
       </nav>
       <${Zones} me=${me} />
       <${User} name=${me?.user} />
@@ -78,8 +86,16 @@ function Frame() {
     </header>
     ${goneSince && html`<${Gone} since=${goneSince} servers=${servers.body?.servers ?? []} />`}
     <main id="main" tabindex="-1" class=${goneSince ? "old" : ""}>
-      ${view === "lock" ? html`<${Lock} key=${lock} lock=${lock} />` : html`<${View} params=${params} servers=${servers} />`}
+      <${View} key=${name} name=${name} params=${params} servers=${servers} />
     </main>`;
+}
+
+/// Takes a user who has no right in the zone `default` to the first zone with one, unless the address
+/// names a zone.
+function openOwnZone(me) {
+  const zones = me?.rights?.map((right) => right.zone) ?? [];
+  if (new URLSearchParams(location.search).has("zone") || !zones.length || zones.some((name) => ["default", "*", undefined].includes(name))) return;
+  location.replace(`?${new URLSearchParams({ zone: zones[0] })}${location.hash}`);
 }
 
 /// The address contains the view, so a normal link to a part of the page would leave the view.

@@ -52,12 +52,12 @@ export async function send(path, { headers, ...options }) {
   throw problem;
 }
 
-/// Sends a request, and returns the document. With a `form` this is a POST. A request with a `key`
-/// is done only once, however often it is sent.
-export async function ask(path, form, key) {
+/// Sends a request, and returns the document. With a `form` this is a change, by `method`. A request
+/// with a `key` is done only once, however often it is sent.
+export async function ask(path, form, key, method = "POST") {
   const headers = { accept: "application/json", ...(key && { "idempotency-key": key }) };
   const options = { signal: AbortSignal.timeout(PATIENCE_MS), headers };
-  if (form) Object.assign(options, { method: "POST", body: new URLSearchParams(form) });
+  if (form) Object.assign(options, { method, body: new URLSearchParams(form) });
   try {
     const answer = await send(path, options);
     return await answer.json();

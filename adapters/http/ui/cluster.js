@@ -1,6 +1,7 @@
 // The status of the servers. Problems come first, in words.
 
 import { Chart } from "./chart.js";
+import { Figures } from "./common/widgets.js";
 import { about, bytes, count, number } from "./format.js";
 import { useLive } from "./live.js";
 import { State, Table, Trouble } from "./parts.js";
@@ -19,11 +20,7 @@ const STATES = { leader: "leads", follower: "follows", candidate: "election" };
 export function Cluster({ servers: told }) {
   useLive();
   if (!told.body) return html`<h1>Cluster</h1><${Trouble} told=${told} />`;
-  const servers = told.body.servers.map((server) => ({ ...server, status: server.status ?? {} }));
-  const leader = servers.find((server) => server.status.state === "leader");
-  const best = leader?.status ?? newest(servers);
-  const wrong = servers.flatMap((server) => troublesOf(server, best));
-  if (!leader) wrong.unshift("There is no leader. Until a majority of the servers is connected, no lock can be granted, renewed or released.");
+  const { servers, leader, best, wrong } = assess(told.body);
   const columns = [
     ["Server", (server) => html`<a class="name" href="//${server.http}/ui">${server.id}</a> <span class="soft">${server.location || server.http}</span>`, "main"],
     ["State", stateOf, "bare"],
@@ -40,7 +37,7 @@ export function Cluster({ servers: told }) {
   return html`
     <h1>Cluster</h1>
     <${Verdict} wrong=${wrong} leader=${leader} servers=${servers} />
-    <${Figures} status=${best} />
+    <${Totals} status=${best} />
     <section>
       <h2>Servers</h2>
       <${Table} label="Servers" columns=${columns} rows=${servers} keyOf=${(server) => server.id} />
@@ -49,6 +46,27 @@ export function Cluster({ servers: told }) {
       <h2>Contention</h2>
       <${Chart} />
     </section>`;
+}
+
+/// The problems of the servers and the state of each, without their numbers.
+export function ServerHealth({ told }) {
+  if (!told.body) return html`<${Trouble} told=${told} />`;
+  const { servers, leader, wrong } = assess(told.body);
+  return html`
+    <${Verdict} wrong=${wrong} leader=${leader} servers=${servers} />
+    <nav class="chips servers" aria-label="Servers">
+      ${servers.map((server) => html`<a href="#/cluster">Server ${server.id} ${stateOf(server)}</a>`)}
+    </nav>`;
+}
+
+/// The servers, their leader, the most recent status, and the problems in words.
+function assess(body) {
+  const servers = body.servers.map((server) => ({ ...server, status: server.status ?? {} }));
+  const leader = servers.find((server) => server.status.state === "leader");
+  const best = leader?.status ?? newest(servers);
+  const wrong = servers.flatMap((server) => troublesOf(server, best));
+  if (!leader) wrong.unshift("There is no leader. Until a majority of the servers is connected, no lock can be granted, renewed or released.");
+  return { servers, leader, best, wrong };
 }
 
 /// The server that knows most, while there is no leader.
@@ -85,7 +103,7 @@ const amount = (value, show) => (value === undefined ? html`<span class="soft">â
 
 function stateOf({ error, role, status }) {
   if (error) return html`<${State} kind="lost">no answer<//>`;
-  const kind = status.state === "leader" ? "held" : status.state === "follower" ? "free" : "kept";
+  const kind = status.state === "leader" ? "held leader" : status.state === "follower" ? "held" : "kept";
   return html`<${State} kind=${kind}>${STATES[status.state] ?? status.state}${role === "voter" ? "" : `, ${role}`}<//>`;
 }
 
@@ -96,9 +114,7 @@ function offset(status, best) {
   return `${ms < 0 ? "âˆ’" : ms > 0 ? "+" : ""}${Math.abs(ms) < 1000 ? `${Math.abs(ms)} ms` : about(Math.abs(ms))}`;
 }
 
-function Figures({ status }) {
-  const figures = [["Locks", status.locks], ["Grants", status.grants], ["Waiting", status.tickets], ["Sessions", status.sessions], ["Epoch", status.epoch]];
-  return html`<dl class="figures">${figures.map(([title, value]) => html`
-    <div><dt>${title}</dt><dd>${amount(value, number)}</dd></div>`)}
-  </dl>`;
+function Totals({ status }) {
+  const figures = [["Locks in use", status.locks], ["Grants to holders", status.grants], ["Waiting claims", status.tickets], ["Sessions", status.sessions], ["Epoch", status.epoch]];
+  return html`<${Figures} figures=${figures.map(([title, value]) => [title, amount(value, number)])} />`;
 }

@@ -28,7 +28,14 @@ export function bytes(value) {
   return `${scaled.toFixed(scaled < 10 && power ? 1 : 0)} ${["B", "kB", "MB", "GB", "TB"][power]}`;
 }
 
-export const time = (ms) => new Date(ms).toLocaleTimeString("en-GB");
+/// A time of day, with its date unless that is today: `14:03:20`, `2026-03-09 14:03:20`.
+export function time(ms) {
+  const date = new Date(ms);
+  const clock = date.toLocaleTimeString("en-GB");
+  if (date.toDateString() === new Date().toDateString()) return clock;
+  const day = [date.getFullYear(), date.getMonth() + 1, date.getDate()].map((part) => String(part).padStart(2, "0"));
+  return `${day.join("-")} ${clock}`;
+}
 
 /// The mode of a lock, for people.
 export function sharing({ mode, permits, capacity }) {

@@ -12,7 +12,8 @@ const COLUMNS_MAX = 5;
 const BETWEEN = 0.4;
 
 /// The clients that wait or block others. A client that does both is a single party, so that there
-/// are chains. All others have one party for each claim, so that no line crosses the picture.
+/// are chains. All others have one party for each claim, so that no line crosses the picture. A
+/// full limit is a party too, between the holders of its permits and the jobs that wait for it.
 export function partiesOf(tickets) {
   const blockers = new Set(tickets.flatMap(({ blocked_by: by }) => by.map(idOf)));
   const parties = new Map();
@@ -20,18 +21,26 @@ export function partiesOf(tickets) {
     if (!parties.has(id)) parties.set(id, { id, name, waits: [], keeps: new Set(), has: new Set(), ms: 0 });
     return parties.get(id);
   };
-  for (const { ticket, holder, session, blocked_by: by, waiting_ms: ms } of tickets) {
+  const block = (waiter, blocker, lock) => {
+    blocker.keeps.add(waiter);
+    waiter.waits.push({ of: blocker, lock });
+  };
+  for (const { ticket, holder, session, locks, limit, blocked_by: by, waiting_ms: ms } of tickets) {
     // A client without a session is identified by its name. If two clients have the same name and
     // one blocks the other, they are two parties.
     const id = idOf({ holder, session });
     const isBoth = blockers.has(id) && !by.some((other) => idOf(other) === id);
     const waiter = party(isBoth ? id : `ticket ${ticket}`, holder);
     waiter.ms = Math.max(waiter.ms, ms);
+    const full = limit && party(`limit ${limit.name} ${limit.pairs}`, `limit ${limit.name}`);
+    if (full) {
+      Object.assign(full, { limit, ms: Math.max(full.ms, ms) });
+      block(waiter, full, locks[0]);
+    }
     for (const other of by) {
       const blocker = party(idOf(other), other.holder);
       if (other.fence) blocker.has.add(other.lock);
-      blocker.keeps.add(waiter);
-      waiter.waits.push({ of: blocker, lock: other.lock });
+      if (!blocker.keeps.has(full)) block(full ?? waiter, blocker, other.lock);
     }
   }
   return [...parties.values()];
@@ -40,7 +49,7 @@ export function partiesOf(tickets) {
 const idOf = ({ session, holder }) => session ?? `name ${holder}`;
 
 /// All clients that a client blocks, also indirectly.
-export function behind(party, seen = new Set()) {
+function behind(party, seen = new Set()) {
   for (const waiter of party.keeps) {
     if (seen.has(waiter)) continue;
     seen.add(waiter);
@@ -48,6 +57,9 @@ export function behind(party, seen = new Set()) {
   }
   return seen;
 }
+
+/// How many clients a party blocks, also indirectly.
+export const blockedCount = (party) => [...behind(party)].filter(({ limit }) => !limit).length;
 
 /// Boxes with a `column` and a `row`, and the lines between them. There is no space for the
 /// `hidden` clients.
@@ -68,7 +80,7 @@ export function layOut(parties) {
     row = place(root, 0, row) + BETWEEN;
   }
   const drawn = new Map(boxes.flatMap((box) => box.parties.map((party) => [party, box])));
-  return { boxes, lines: linesOf(boxes, drawn), rows: row, hidden: parties.length - drawn.size };
+  return { boxes, lines: linesOf(boxes, drawn), hidden: parties.length - drawn.size };
 
   /// Places a client and all clients under it, from this row on. Returns the first free row.
   function place(party, column, row) {

@@ -74,15 +74,15 @@ export function useLive() {
 
 /// The latest answer to a request. It is repeated when there are events, and every `seconds`. The
 /// last good answer stays next to a later `problem`. It also stays until another request is
-/// answered, with `isOld` set.
-export function useAsk(path, seconds = 10, byEvents = true) {
+/// answered, with `isOld` set. `read` may build the answer from several requests.
+export function useAsk(path, seconds = 10, byEvents = true, read = (path, request) => request(path)) {
   const [told, tell] = useState({});
   const more = (news) => tell((old) => ({ ...old, ...news }));
-  useEffect(() => keepAsking(path, seconds, byEvents, more), [path, seconds]);
+  useEffect(() => keepAsking(path, seconds, byEvents, read, more), [path, seconds]);
   return { ...told, isOld: told.of !== path };
 }
 
-function keepAsking(path, seconds, byEvents, tell) {
+function keepAsking(path, seconds, byEvents, read, tell) {
   let timer, earliest = 0, isAsking = false, isDue = false, isOver = false;
   async function again() {
     clearTimeout(timer);
@@ -95,7 +95,7 @@ function keepAsking(path, seconds, byEvents, tell) {
     }
     isAsking = true;
     const begun = performance.now();
-    const news = await answerOf(path, byEvents);
+    const news = await answerOf(path, byEvents, read);
     isAsking = false;
     if (isOver) return;
     if (news) tell(news);
@@ -116,9 +116,9 @@ function keepAsking(path, seconds, byEvents, tell) {
   };
 }
 
-async function answerOf(path, isOfLocks) {
+async function answerOf(path, isOfLocks, read) {
   try {
-    const body = await (isOfLocks ? askOfLocks(path, live.hears) : ask(path));
+    const body = await read(path, (next) => (isOfLocks ? askOfLocks(next, live.hears) : ask(next)));
     return { body, at: Date.now(), of: path, problem: undefined };
   } catch (problem) {
     if (!(problem instanceof Silence)) return { problem };

@@ -1,46 +1,58 @@
 // One lock: its holders, its queue, its data and its history.
 
 import { addressOf, withParams } from "./ask.js";
+import { useDialog } from "./common/hooks.js";
+import { limitRoute, pathOf, queueRoute, reservedText } from "./common/names.js";
 import { EventList } from "./events.js";
-import { Force } from "./force.js";
 import { about, count, sharing } from "./format.js";
 import { now, useAsk, useLive } from "./live.js";
-import { ends } from "./locks.js";
 import { Empty, State, Table, Trouble } from "./parts.js";
-import { html, useState } from "./vendor/preact.js";
+import { html } from "./vendor/preact.js";
+import { CancelButton, HolderActions } from "./views/locks/actions.js";
+import { FolderTrail } from "./views/locks/folders.js";
+import { timeLeft } from "./views/locks/list.js";
 
-export function Lock({ lock }) {
+export function Lock({ name: lock }) {
   useLive();
   const told = useAsk(addressOf(lock));
   const past = useAsk(withParams("/v1/events", { lock, limit: 50 }));
-  const [taken, take] = useState();
+  const [dialog, openDialog] = useDialog();
   const { body } = told;
   const grown = now() - told.at;
   return html`
-    <p class="trail"><a href="#/locks">Locks</a></p>
+    <${Trail} lock=${lock} />
     <h1 class="name">${lock}</h1>
     <${Trouble} told=${told} />
     ${body && html`
       <p class="verdict"><${State} kind=${body.state} /> ${body.waiting > 0 && html`<span class="soft">· ${body.waiting} waiting</span>`}</p>
-      <${Holders} holders=${body.holders} lost=${body.lost ?? []} grown=${grown} take=${take} />
-      <${Line} body=${body} grown=${grown} />
+      <${Holders} lock=${lock} holders=${body.holders} lost=${body.lost ?? []} grown=${grown} openDialog=${openDialog} />
+      <${Line} body=${body} grown=${grown} openDialog=${openDialog} />
       <${Written} body=${body} />`}
     <section>
       <h2>History</h2>
       ${past.body && html`<${EventList} events=${past.body.events.toReversed()} at=${past.at} />`}
     </section>
-    ${taken && html`<${Force} lock=${lock} holder=${taken} close=${() => take()} />`}`;
+    ${dialog}`;
 }
 
-function Holders({ holders, lost, grown, take }) {
+/// Links to what the lock belongs to: a limit, a work queue, or folders.
+function Trail({ lock }) {
+  const [limit, queue] = [reservedText(lock, "_limit"), reservedText(lock, "_queue")];
+  if (!limit && !queue) return html`<${FolderTrail} path=${pathOf(lock) ?? ""} />`;
+  return html`<nav class="trail" aria-label="Parent pages">
+    ${limit ? html`<a href="#/limits">Limits</a><a href=${limitRoute(limit)}>${limit}</a>` : html`<a href="#/queues">Queues</a><a href=${queueRoute(queue)}>${queue}</a>`}
+  </nav>`;
+}
+
+function Holders({ lock, holders, lost, grown, openDialog }) {
   const columns = [
-    ["Holder", ({ holder }) => holder, "main"],
-    ["Mode", sharing, "bare"],
+    ["Holder", ({ holder, revoked_ms: revoked }) => html`${holder}${revoked !== undefined && html` <span class="warning">revoked</span>`}`, "main"],
+    ["Mode", sharing],
     ["Fence", ({ fence }) => html`<code>${fence}</code>`, "num"],
     ["Held for", ({ held_ms: held }) => about(held + grown), "num"],
-    ["Ends in", (holder) => ends(holder, grown), "num"],
+    ["Ends in", (holder) => timeLeft(holder, grown), "num"],
     holders.some(({ session }) => session) && ["Session", ({ session }) => session && html`<code title=${session}>…${session.slice(-8)}</code>`],
-    ["", (holder) => html`<button class="grave" onClick=${() => take(holder)}>Force-unlock …</button>`, "act"],
+    ["", (holder) => html`<${HolderActions} lock=${lock} holder=${holder} openDialog=${openDialog} />`, "act"],
   ];
   return html`<section>
     <h2>Holders</h2>
@@ -51,13 +63,14 @@ function Holders({ holders, lost, grown, take }) {
   </section>`;
 }
 
-function Line({ body, grown }) {
+function Line({ body, grown, openDialog }) {
   const columns = [
     ["Position", ({ place }) => place, "fit"],
     ["Client", ({ holder }) => holder, "main"],
-    ["Mode", sharing, "bare"],
+    ["Mode", sharing],
     ["Waiting for", ({ waiting_ms: ms }) => about(ms + grown), "num"],
     body.waiters.some(({ priority }) => priority) && ["Priority", ({ priority }) => priority, "num"],
+    ["", (waiter) => html`<${CancelButton} waiter=${waiter} openDialog=${openDialog} />`, "act"],
   ];
   const waiters = body.waiters.map((waiter, before) => ({ ...waiter, place: before + 1 }));
   const hidden = body.waiting - waiters.length;

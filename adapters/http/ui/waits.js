@@ -1,13 +1,19 @@
 // Which clients wait for others.
 
+import { useWidth } from "./common/hooks.js";
+import { isIdleWorker, limitRoute, listPairs, reservedText } from "./common/names.js";
+import { LimitLink, WaitTarget } from "./common/widgets.js";
 import { about, count } from "./format.js";
-import { behind, layOut, partiesOf } from "./graph.js";
+import { blockedCount, layOut, partiesOf } from "./graph.js";
 import { now, useAsk, useLive } from "./live.js";
 import { Empty, LockLink, lockRoute, Table, Trouble } from "./parts.js";
 import { html } from "./vendor/preact.js";
 
-const BOX = { width: 204, height: 42 };
-const STEP = { x: 256, y: 50 };
+const BOX = { minWidth: 204, height: 42 };
+const ROW_HEIGHT = 50;
+const COLUMN_GAP = 52;
+/// How far each column is indented if the boxes stand below each other.
+const INDENT = 22;
 /// The space between the edge of a box and its text, and between two texts.
 const EDGE = 11;
 const GAP = 8;
@@ -18,7 +24,9 @@ const LISTED = 8;
 export function Waits() {
   useLive();
   const told = useAsk("/v1/tickets?limit=1000");
-  const tickets = told.body?.tickets ?? [];
+  const all = told.body?.tickets ?? [];
+  const tickets = all.filter((ticket) => !isIdleWorker(ticket));
+  const workers = all.length - tickets.length;
   // A client to which its locks are offered waits for no other.
   const parties = partiesOf(tickets).filter(({ waits, keeps }) => waits.length || keeps.size);
   const grown = now() - told.at;
@@ -32,51 +40,94 @@ export function Waits() {
       <div class="beside">
         <${Most} parties=${parties} />
         <${Longest} tickets=${tickets} grown=${grown} />
-      </div>`}`;
+      </div>`}
+    ${workers > 0 && html`<p class="soft">${count(workers, "idle worker waits", "idle workers wait")} for the items of <a href="#/queues">queues</a>.</p>`}`;
 }
 
 function Graph({ parties, grown }) {
-  const { boxes, lines, rows, hidden } = layOut(parties);
-  const width = (Math.max(...boxes.map(({ column }) => column)) + 1) * STEP.x - STEP.x + BOX.width + 2;
-  return html`<figure class="graph" tabindex="0" role="region" aria-label="Graph of the waiting clients">
-    <svg width=${width} height=${rows * STEP.y} role="group" aria-label="${count(boxes.length, "box", "boxes")}, ${count(lines.length, "line")}">
+  const [figure, width] = useWidth();
+  const { boxes, lines, hidden } = layOut(parties);
+  const texts = new Map(boxes.map((box) => [box, textsOf(box.parties, grown)]));
+  const { frames, isStacked } = arrange(boxes, texts, width);
+  const height = Math.max(0, ...[...frames.values()].map(({ y }) => y + ROW_HEIGHT));
+  const line = ({ from, to }) => (from.column <= to.column ? circle : isStacked ? elbow : curve)(frames.get(from), frames.get(to));
+  return html`<figure class="graph" ref=${figure} role="region" aria-label="Graph of the waiting clients">
+    <svg width=${width} height=${height} role="group" aria-label="${count(boxes.length, "box", "boxes")}, ${count(lines.length, "line")}">
       <marker id="to" viewBox="0 0 8 8" refX="2" refY="4" markerWidth="8" markerHeight="8" markerUnits="userSpaceOnUse" orient="auto"><path d="M0 0L8 4L0 8z" /></marker>
-      ${lines.map(line)}
-      ${boxes.map((box) => html`<${Box} ...${box} grown=${grown} />`)}
+      ${width > 0 && lines.map(line)}
+      ${width > 0 && boxes.map((box) => html`<${Box} party=${box.parties[0]} ...${texts.get(box)} ...${frames.get(box)} />`)}
     </svg>
-    <figcaption class="soft">Clients on the left do not wait. A line leads from each waiting client to the one that it waits for.
+    <figcaption class="soft">Clients on the left do not wait. A line leads from each waiting client to the client or the full limit that it waits for.
       ${hidden > 0 && ` ${count(hidden, "more is", "more are")} not drawn.`}</figcaption>
   </figure>`;
 }
 
+/// The position and width of each box. Columns share the width by the length of their texts. If they
+/// do not fit side by side, the boxes stand below each other, indented by column.
+function arrange(boxes, texts, width) {
+  const columns = Math.max(0, ...boxes.map(({ column }) => column)) + 1;
+  const spare = width - columns * (BOX.minWidth + COLUMN_GAP) + COLUMN_GAP;
+  if (spare < 0) {
+    const frame = ({ column }, row) => ({ x: column * INDENT, y: row * ROW_HEIGHT, width: width - column * INDENT });
+    return { isStacked: true, frames: new Map(boxes.map((box, row) => [box, frame(box, row)])) };
+  }
+  const wanted = Array(columns).fill(0);
+  for (const box of boxes) {
+    const { name, what, how } = texts.get(box);
+    const text = Math.max(widthOf(name, FONTS.who) + GAP + widthOf(how, FONTS.how), widthOf(what, FONTS.what));
+    // In steps, so that the boxes stay in place while their times grow.
+    wanted[box.column] = Math.max(wanted[box.column], Math.ceil((text + 2 * EDGE + 2 - BOX.minWidth) / 40) * 40);
+  }
+  const sum = (values) => values.reduce((all, value) => all + value, 0);
+  const widths = wanted.map((extra) => BOX.minWidth + Math.floor(extra * Math.min(1, spare / (sum(wanted) || 1))));
+  const frame = ({ column, row }) => ({ x: sum(widths.slice(0, column)) + column * COLUMN_GAP, y: row * ROW_HEIGHT, width: widths[column] });
+  return { isStacked: false, frames: new Map(boxes.map((box) => [box, frame(box)])) };
+}
+
 /// A line from the left side of a waiting client to the right side of the one that blocks it.
-function line({ from, to }) {
-  if (from.column <= to.column) return circle({ from, to });
-  const [x1, y1] = [from.column * STEP.x + 1, from.row * STEP.y + BOX.height / 2];
-  const [x2, y2] = [to.column * STEP.x + BOX.width, to.row * STEP.y + BOX.height / 2];
-  const bend = (STEP.x - BOX.width) / 2;
+function curve(from, to) {
+  const [x1, y1, x2, y2] = [from.x + 1, from.y + BOX.height / 2, to.x + to.width, to.y + BOX.height / 2];
+  const bend = COLUMN_GAP / 2;
   return html`<path d="M${x1} ${y1}C${x1 - bend} ${y1} ${x2 + bend} ${y2} ${x2 + 5} ${y2}" marker-end="url(#to)" />`;
 }
 
+/// The same line between boxes that stand below each other. It ends at the nearer edge.
+function elbow(from, to) {
+  const end = to.y < from.y ? to.y + BOX.height + 5 : to.y - 5;
+  return html`<path d="M${from.x + 1} ${from.y + BOX.height / 2}H${to.x + INDENT / 2}V${end}" marker-end="url(#to)" />`;
+}
+
 /// In a cycle one line leads back, below the boxes.
-function circle({ from, to }) {
-  const [[x1, y1], [x2, y2]] = [from, to].map(({ column, row }) => [column * STEP.x + BOX.width / 2, row * STEP.y + BOX.height]);
+function circle(from, to) {
+  const [[x1, y1], [x2, y2]] = [from, to].map(({ x, y, width }) => [x + width / 2, y + BOX.height]);
   return html`<path class="circle" d="M${x1} ${y1}C${x1} ${y1 + 26} ${x2} ${y2 + 26} ${x2} ${y2 + 2}" />`;
 }
 
-function Box({ parties, column, row, grown }) {
+/// The three texts of a box, and the page that it opens.
+function textsOf(parties, grown) {
   const [party, ...others] = parties;
-  const [wait] = party.waits;
+  const { limit, waits: [wait] } = party;
+  const kept = blockedCount(party);
+  const how = [wait && !limit && about(party.ms + grown), kept > 0 && `${kept} behind`].filter(Boolean).join(", ");
   const name = others.length ? count(parties.length, "more", "more") : party.name;
-  const kept = behind(party).size;
-  const what = wait ? `wants ${wait.lock}` : `has ${[...party.has].join(", ")}`;
-  const how = [wait && about(party.ms + grown), kept > 0 && `${kept} behind`].filter(Boolean).join(", ");
-  const lock = wait?.lock ?? [...party.has][0];
-  const room = BOX.width - 2 - 2 * EDGE;
-  return html`<a href=${lockRoute(lock)} class="box ${kept ? "keeps" : ""} ${wait ? "waits" : ""}"
-      transform="translate(${column * STEP.x + 1} ${row * STEP.y + 1})">
+  if (limit) return { name, how, what: `${limit.used} of ${limit.max} in use: ${listPairs(limit.pairs)}`, href: limitRoute(limit.name) };
+  const awaited = wait?.of.limit;
+  if (awaited) return { name, how, what: `wants a permit of ${awaited.name}`, href: limitRoute(awaited.name) };
+  const what = wait ? `wants ${wait.lock}` : `has ${[...party.has].map(describe).join(", ")}`;
+  return { name, how, what, href: lockRoute(wait?.lock ?? [...party.has][0]) };
+}
+
+function describe(lock) {
+  const limit = reservedText(lock, "_limit");
+  return limit ? `a permit of ${limit}` : lock;
+}
+
+function Box({ party, name, what, how, href, x, y, width }) {
+  const room = width - 2 - 2 * EDGE;
+  return html`<a href=${href} class="box ${party.keeps.size ? "keeps" : ""} ${party.waits.length ? "waits" : ""} ${party.limit ? "limit" : ""}"
+      transform="translate(${x + 1} ${y + 1})">
     <title>${name} ${what}, ${how}</title>
-    <rect width=${BOX.width - 2} height=${BOX.height - 2} rx="6" />
+    <rect width=${width - 2} height=${BOX.height - 2} rx="6" />
     <text x=${EDGE} y="17" class="who">${cut(name, room - widthOf(how, FONTS.how) - GAP, FONTS.who)}</text>
     <text x=${EDGE + room} y="17" class="how">${how}</text>
     <text x=${EDGE} y="32" class="what">${cut(what, room, FONTS.what)}</text>
@@ -107,12 +158,17 @@ function cut(text, width, font) {
   return without(enough);
 }
 
+function linkTo(lock) {
+  const limit = reservedText(lock, "_limit");
+  return limit ? html`<span><${LimitLink} name=${limit} pairs=${lock} /></span>` : html`<${LockLink} lock=${lock} />`;
+}
+
 function Most({ parties }) {
-  const rows = parties.map((party) => ({ ...party, kept: behind(party).size })).filter(({ kept }) => kept);
+  const rows = parties.filter(({ limit }) => !limit).map((party) => ({ ...party, kept: blockedCount(party) })).filter(({ kept }) => kept);
   rows.sort((a, b) => b.kept - a.kept);
   const columns = [
     ["Client", ({ name }) => name, "main"],
-    ["Holds", ({ has }) => [...has].slice(0, 2).map((lock) => html`<${LockLink} lock=${lock} /> `)],
+    ["Holds", ({ has }) => html`<span class="names">${[...has].slice(0, 2).map(linkTo)}</span>`],
     ["Blocks", ({ kept }) => html`<strong>${kept}</strong>`, "num"],
   ];
   return html`<section><h2>Most blocking clients</h2>
@@ -123,7 +179,7 @@ function Longest({ tickets, grown }) {
   const rows = tickets.toSorted((a, b) => b.waiting_ms - a.waiting_ms).slice(0, LISTED);
   const columns = [
     ["Client", ({ holder }) => holder, "main"],
-    ["Lock", ({ locks }) => html`<${LockLink} lock=${locks[0]} />${locks.length > 1 && ` and ${locks.length - 1} more`}`],
+    ["Lock or limit", (ticket) => html`<${WaitTarget} ticket=${ticket} />`],
     ["Waiting for", ({ waiting_ms: ms }) => about(ms + grown), "num"],
   ];
   return html`<section><h2>Longest waits</h2>

@@ -1,40 +1,39 @@
 // Limits and work queues. The stream of events leaves out their locks, so these views ask regularly.
 
 import { withParams } from "./ask.js";
+import { POLL_SECONDS } from "./common/api.js";
+import { queueRoute } from "./common/names.js";
+import { emphasized, LimitLink } from "./common/widgets.js";
 import { about, count, number } from "./format.js";
 import { now, useAsk, useLive } from "./live.js";
 import { Empty, Pages, Table, Trouble } from "./parts.js";
 import { html, useState } from "./vendor/preact.js";
 
 const PAGE = 100;
-/// The pause between two requests of a view, in seconds.
-const PAUSE_S = 2;
 
 /// Whether the zone has any `limits`, or any `queues`.
 export const useHasAny = (list) => useAsk(`/v1/${list}?limit=1&stale=true`, 15, false).body?.[list].length > 0;
 
-const marked = (value) => (value ? html`<strong>${number(value)}</strong>` : 0);
-
 export function Limits() {
   const columns = () => [
-    ["Limit", ({ name }) => name, "main"],
+    ["Limit", ({ name }) => html`<${LimitLink} name=${name} />`, "main"],
     ["Group", ({ group }) => html`<code>${group}</code>`],
-    ["Maximum", ({ max }) => (max === null ? "none" : number(max)), "num"],
-    ["In use", ({ used }) => number(used), "num"],
-    ["Waiting", ({ waiting }) => marked(waiting), "num"],
+    ["Maximum for each value", ({ max }) => (max === null ? "none" : number(max)), "num"],
+    ["In use, all values", ({ used }) => number(used), "num"],
+    ["Waiting", ({ waiting }) => emphasized(waiting), "num"],
   ];
   return html`<${List} title="Limits" one="limit" columns=${columns} keyOf=${({ name }) => name}>
-    The maximum holds for each combination of values. The other numbers are sums over all values.
+    Open a limit to see its use for each value, and the jobs that wait.
   <//>`;
 }
 
 export function Queues() {
   const columns = (grown) => [
-    ["Queue", ({ queue }) => queue, "main"],
+    ["Queue", ({ queue }) => html`<a class="name" href=${queueRoute(queue)}>${queue}</a>`, "main"],
     ["Depth", ({ depth }) => number(depth), "num"],
     ["Oldest item", ({ oldest_ms: ms }) => ms !== null && about(ms + grown), "num"],
     ["Taken", ({ taken }) => number(taken), "num"],
-    ["Failed", ({ failed }) => marked(failed), "num"],
+    ["Failed", ({ failed }) => emphasized(failed), "num"],
     ["Idle workers", ({ workers }) => number(workers), "num"],
   ];
   return html`<${List} title="Queues" one="queue" columns=${columns} keyOf=${({ queue }) => queue}>
@@ -47,7 +46,7 @@ function List({ title, one, columns, keyOf, children }) {
   useLive();
   const list = title.toLowerCase();
   const [cursors, go] = useState([]);
-  const told = useAsk(withParams(`/v1/${list}`, { limit: PAGE, cursor: cursors.at(-1) }), PAUSE_S);
+  const told = useAsk(withParams(`/v1/${list}`, { limit: PAGE, cursor: cursors.at(-1) }), POLL_SECONDS);
   const rows = told.body?.[list] ?? [];
   return html`
     <h1>${title}</h1>

@@ -1,0 +1,77 @@
+// The documents of the HTTP API that the views read, and a typed way to keep requesting them.
+
+import { now, useAsk, useLive } from "../live.js";
+
+/**
+ * @typedef {{ mode: string, permits?: number, capacity?: number }} Mode
+ * @typedef {Mode & { holder: string, fence: number, held_ms: number, remaining_ms: number | null, revoked_ms?: number }} Holder
+ * @typedef {Mode & { holder: string, ticket: string, waiting_ms: number }} Waiter
+ * @typedef {{
+ *   lock: string, state: string, holders: Holder[], waiters: Waiter[], waiting: number,
+ *   lost?: { holder: string, lock_delay_remaining_ms: number }[], written?: { taints?: string },
+ * }} Lock
+ * @typedef {{ locks: Lock[], cursor?: string }} LockPage
+ *
+ * @typedef {{ name: string, pairs?: string, max: number, used: number }} FullLimit
+ * @typedef {Waiter & {
+ *   locks: string[], session?: string, limit?: FullLimit,
+ *   blocked_by: { lock: string, holder: string, fence?: number }[],
+ * }} Ticket
+ * @typedef {{ tickets: Ticket[], cursor?: string }} TicketPage
+ *
+ * @typedef {{ name: string, group: string, max: number | null, used: number, waiting: number, uncounted?: number, overrides?: Limit[] }} Limit
+ * @typedef {{ limits: Limit[], cursor?: string }} LimitPage
+ *
+ * @typedef {{ queue: string, depth: number, taken: number, failed: number, workers: number, oldest_ms: number | null }} Queue
+ * @typedef {{ queues: Queue[], cursor?: string }} QueuePage
+ * @typedef {{
+ *   item: string, queue: string, channel?: string, state: string, data?: string, data_hex?: string,
+ *   attempts: number, attempts_max: number | null, age_ms: number, remaining_ms?: number, holder?: string,
+ *   last_failure?: { worker: string, exit_status?: number, reason?: string },
+ * }} Item
+ * @typedef {{ items: Item[], cursor?: string }} ItemPage
+ *
+ * @typedef {{ message?: string, detail?: string, code?: string, outcome?: string, holders?: Holder[] }} Problem
+ * @typedef {Record<string, string | undefined>} Params The query in the address of a view.
+ * @typedef {<Body>(path: string) => Promise<Body>} Request Requests one document.
+ */
+
+/**
+ * The latest answer. It `isOld` if it belongs to an earlier path. Add `elapsedMs` to its ages.
+ * @template Body
+ * @typedef {{ body?: Body, problem?: Problem, isOld: boolean, elapsedMs: number }} Answer
+ */
+
+/**
+ * A column of a `Table`: its title, its content for a row, and its classes.
+ * @template Row
+ * @typedef {[string, (row: Row) => unknown, string?] | false} Column
+ */
+
+/** The most rows that the server returns at once. */
+export const PAGE_MAX = 1000;
+/** The seconds between two requests for what can change without an event, such as items. */
+export const POLL_SECONDS = 2;
+
+/**
+ * Keeps requesting `path`, and draws the view again as its ages grow.
+ * @template Body
+ * @param {string} path
+ * @param {object} [options]
+ * @param {number} [options.seconds] The longest pause between two requests.
+ * @param {boolean} [options.followsEvents] Whether each event is a reason to repeat the request.
+ * @param {(path: string, request: Request) => Promise<Body>} [options.read] Builds the answer from several requests.
+ * @returns {Answer<Body>}
+ */
+export function useAnswer(path, { seconds, followsEvents, read } = {}) {
+  useLive();
+  const answer = /** @type {Answer<Body> & { at: number }} */ (useAsk(path, seconds, followsEvents, read));
+  return { ...answer, elapsedMs: answer.body ? now() - answer.at : 0 };
+}
+
+/**
+ * Whether the user lacks the right to this answer. A zone that the user may not see appears not to
+ * exist.
+ * @param {{ problem?: Problem }} answer
+ */
+export const isHidden = ({ problem }) => problem?.code === "forbidden" || problem?.code === "no-such-zone";

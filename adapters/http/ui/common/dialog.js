@@ -1,0 +1,111 @@
+// The dialog of an operator's action. It checks the action by a dry run, asks for confirmation,
+// sends it once, and shows the result.
+
+import { ask, Silence } from "../ask.js";
+import { html, useEffect, useRef, useState } from "../vendor/preact.js";
+
+/**
+ * @typedef {import("./api.js").Problem} Problem
+ * @typedef {Record<string, string>} Fields The values of the dialog's inputs.
+ * @typedef {{ method?: string, path: string, form?: Record<string, unknown> }} Change
+ */
+
+/** @param {Problem} problem */
+const isOutcomeUnknown = (problem) => problem instanceof Silence || problem.outcome === "unknown";
+
+/**
+ * Sends a change, and once more if its outcome is unknown. Its key makes it take effect only once.
+ * @template Body
+ * @param {Change} change
+ * @returns {Promise<Body>}
+ */
+export function sendChange({ method, path, form = {} }) {
+  // `randomUUID` exists only on pages with TLS.
+  const key = crypto.getRandomValues(new Uint32Array(4)).join("-");
+  const send = () => ask(path, form, key, method);
+  return send().catch((problem) => (isOutcomeUnknown(problem) ? send() : Promise.reject(problem)));
+}
+
+/**
+ * The reason for which a change would fail, if there is one.
+ * @param {Change} change
+ * @returns {Promise<Problem | undefined>}
+ */
+async function findObstacle({ method, path, form = {} }) {
+  try {
+    const forecast = await ask(`${path}?explain=true`, form, undefined, method);
+    return forecast.would === "fail" ? forecast : undefined;
+  } catch (error) {
+    const problem = /** @type {Problem} */ (error);
+    return isOutcomeUnknown(problem) ? { detail: "the server did not answer in time" } : problem;
+  }
+}
+
+/**
+ * @param {object} props
+ * @param {unknown} props.title
+ * @param {unknown} props.effect What the action will do. It is shown after the dry run.
+ * @param {unknown} [props.children] The inputs.
+ * @param {string} props.confirmLabel
+ * @param {string} [props.dismissLabel]
+ * @param {boolean} [props.isGrave] Whether the action cannot be undone.
+ * @param {Change} props.dryRun
+ * @param {(fields: Fields) => Promise<string>} props.perform Returns the text of the result.
+ * @param {(reason: string, problem: Problem) => string} props.describeRefusal
+ * @param {string} props.whereToCheck Where the user finds the outcome if no answer comes.
+ * @param {() => void} props.onClose
+ */
+export function ActionDialog({ title, effect, children, confirmLabel, dismissLabel = "Cancel", isGrave, dryRun, perform, describeRefusal, whereToCheck, onClose }) {
+  const dialog = useRef(/** @type {HTMLDialogElement | null} */ (null));
+  const isSending = useRef(false);
+  const [stage, setStage] = useState("checking");
+  const [result, setResult] = useState("");
+  const [inputError, setInputError] = useState("");
+  /** @param {Problem} problem */
+  const showProblem = (problem) => setResult(isOutcomeUnknown(problem)
+    ? `There was no answer in time. ${whereToCheck}`
+    : describeRefusal(problem.message ?? problem.detail ?? "", problem));
+  useEffect(() => {
+    dialog.current?.showModal();
+    findObstacle(dryRun).then((obstacle) => (obstacle ? showProblem(obstacle) : setStage("ready")));
+  }, []);
+  /** @param {SubmitEvent & { target: HTMLFormElement }} event */
+  const submit = async (event) => {
+    event.preventDefault();
+    // A double click submits twice before the dialog is drawn again.
+    if (isSending.current) return;
+    isSending.current = true;
+    setStage("sending");
+    try {
+      setResult(await perform(/** @type {Fields} */ (Object.fromEntries(new FormData(event.target)))));
+    } catch (error) {
+      const problem = /** @type {Problem & { status?: number }} */ (error);
+      // The user can correct an input without typing the others again.
+      if (problem.status === 400) setInputError(problem.message ?? "");
+      else showProblem(problem);
+    }
+    isSending.current = false;
+    setStage("ready");
+  };
+  const close = () => dialog.current?.close();
+  return html`<dialog ref=${dialog} aria-labelledby="dialog-title" onClose=${onClose}>
+    <h2 id="dialog-title">${title}</h2>
+    ${result ? html`<p role="status">${result}</p><p class="acts"><button ref=${focus} onClick=${close}>Close</button></p>` : html`
+      <form onSubmit=${submit}>
+        <p>${stage === "checking" ? "Checking the effect …" : effect}</p>
+        ${children}
+        ${inputError && html`<p class="trouble" role="alert">${inputError}</p>`}
+        <p class="acts">
+          <button type="button" onClick=${close}>${dismissLabel}</button>
+          <button class=${isGrave ? "grave" : "primary"} disabled=${stage !== "ready"}>${confirmLabel}${stage === "sending" && " …"}</button>
+        </p>
+      </form>`}
+  </dialog>`;
+}
+
+/**
+ * The button that had the focus is gone. Without this the keyboard would start at the top of the
+ * page.
+ * @param {HTMLElement | null} button
+ */
+const focus = (button) => button?.focus();

@@ -1,0 +1,122 @@
+// What an operator can do about a lock: revoke it, take it from its holder, or cancel a wait.
+
+import { addressOf } from "../../ask.js";
+import { ActionDialog, sendChange } from "../../common/dialog.js";
+import { about, span } from "../../format.js";
+import { recall, remember } from "../../memory.js";
+import { html } from "../../vendor/preact.js";
+
+/**
+ * @import { Holder, Problem, Waiter } from "../../common/api.js"
+ * @import { Fields } from "../../common/dialog.js"
+ * @import { OpenDialog } from "../../common/hooks.js"
+ * @typedef {{ lock: string, holder: Holder, onClose: () => void }} GrantDialogProps
+ */
+
+/** The server requires a reason for a dry run too, but does not store it. */
+const DRY_RUN_REASON = "?";
+
+/**
+ * The buttons for one holder. A lock that never expires cannot be revoked.
+ * @param {{ lock: string, holder: Holder, openDialog: OpenDialog }} props
+ */
+export function HolderActions({ lock, holder, openDialog }) {
+  /** @param {(props: GrantDialogProps) => unknown} Dialog */
+  const open = (Dialog) => () => openDialog((onClose) => html`<${Dialog} lock=${lock} holder=${holder} onClose=${onClose} />`);
+  return html`${holder.remaining_ms !== null && html`<button onClick=${open(RevokeDialog)}>Revoke …</button>`}
+    <button class="grave" onClick=${open(ForceDialog)}>Force-unlock …</button>`;
+}
+
+/** @param {{ waiter: Waiter, openDialog: OpenDialog }} props */
+export function CancelButton({ waiter, openDialog }) {
+  const open = () => openDialog((onClose) => html`<${CancelDialog} waiter=${waiter} onClose=${onClose} />`);
+  return html`<button onClick=${open}>Cancel wait …</button>`;
+}
+
+/** @param {GrantDialogProps} props */
+function ForceDialog({ lock, holder, onClose }) {
+  const path = addressOf(lock, "force-unlock");
+  const grant = { fence: holder.fence, hard: true };
+  /** @param {number | null} ms */
+  const howLong = (ms) => (ms === null ? "for ever" : `for another ${about(ms)}`);
+  /** @param {Fields} fields */
+  const perform = async (fields) => {
+    const ended = await endGrant(path, grant, fields);
+    return `Taken. ${ended.holder} may still rely on it ${howLong(ended.remaining_ms)}.`;
+  };
+  const effect = html`The holder loses the lock at once, with all other locks of the same claim (fence <code>${holder.fence}</code>).
+    ${" "}It may still rely on the lock ${howLong(holder.remaining_ms)}: only a storage that checks fences refuses its writes.`;
+  return html`<${ActionDialog} title=${html`Take <span class="name">${lock}</span> from ${holder.holder}?`} effect=${effect}
+      confirmLabel="Take the lock" isGrave dryRun=${{ path, form: { ...grant, reason: DRY_RUN_REASON } }} perform=${perform}
+      describeRefusal=${describeGrantRefusal("taken")} whereToCheck="The history of the lock shows whether it was taken." onClose=${onClose}>
+    <${CauseInputs} />
+  <//>`;
+}
+
+/** @param {GrantDialogProps} props */
+function RevokeDialog({ lock, holder, onClose }) {
+  const path = addressOf(lock, "revoke");
+  const grant = { fence: holder.fence };
+  /** @param {Fields} fields */
+  const perform = async (fields) => {
+    const ended = await endGrant(path, { ...grant, after: fields.after }, fields);
+    return `Revoked. ${ended.holder} loses the lock in ${span(ended.remaining_ms ?? 0)} at the latest.`;
+  };
+  const effect = html`The holder is asked to finish and release the lock (fence <code>${holder.fence}</code>).
+    ${" "}The lock ends after the time to finish, or with its current lease if that is later.`;
+  return html`<${ActionDialog} title=${html`Revoke <span class="name">${lock}</span> from ${holder.holder}?`} effect=${effect}
+      confirmLabel="Revoke the lock" dryRun=${{ path, form: { ...grant, reason: DRY_RUN_REASON } }} perform=${perform}
+      describeRefusal=${describeGrantRefusal("revoked")} whereToCheck="The history of the lock shows whether it was revoked." onClose=${onClose}>
+    <${CauseInputs} />
+    <label class="field"><span>Time to finish</span>
+      <select name="after">
+        <option value="0s">Until its lease ends</option>
+        <option value="1m">1 minute</option>
+        <option value="5m">5 minutes</option>
+        <option value="15m">15 minutes</option>
+        <option value="1h">1 hour</option>
+      </select></label>
+  <//>`;
+}
+
+const CauseInputs = () => html`
+  <label class="field"><span>Reason, for the logs and the history</span>
+    <input name="reason" required maxlength="255" autocomplete="off" autofocus /></label>
+  <label class="field"><span>Your name</span>
+    <input name="by" maxlength="128" defaultValue=${recall("by") ?? ""} placeholder="default: your user or IP address" /></label>`;
+
+/**
+ * @param {string} path
+ * @param {Record<string, unknown>} grant
+ * @param {Fields} fields Those of `CauseInputs`.
+ * @returns {Promise<{ holder: string, remaining_ms: number | null }>}
+ */
+function endGrant(path, grant, fields) {
+  const by = fields.by.trim();
+  remember("by", by);
+  return sendChange({ path, form: { ...grant, reason: fields.reason.trim(), ...(by && { by }) } });
+}
+
+/**
+ * @param {string} action "taken" or "revoked"
+ * @returns {(reason: string, problem: Problem) => string}
+ */
+const describeGrantRefusal = (action) => (reason, { code, holders }) => {
+  if (code !== "fence-changed") return `The lock was not ${action}: ${reason}.`;
+  const current = holders?.map(({ holder, fence }) => `${holder} (fence ${fence})`).join(", ");
+  return `The lock has changed, and was not ${action}. ${current ? `Its holder is ${current}` : "It is free"}.`;
+};
+
+/** @param {{ waiter: Waiter, onClose: () => void }} props */
+function CancelDialog({ waiter, onClose }) {
+  const change = { method: "DELETE", path: `/v1/tickets/${waiter.ticket}` };
+  const perform = () => sendChange(change).then(() => `Cancelled. ${waiter.holder} has left the queue.`);
+  /** @type {(reason: string, problem: Problem) => string} */
+  const describeRefusal = (reason, { code }) => (code === "no-such-ticket"
+    ? "The wait was not cancelled. It has already ended, or it belongs to a session: then only its own client can cancel it."
+    : `The wait was not cancelled: ${reason}.`);
+  return html`<${ActionDialog} title="Cancel the wait of ${waiter.holder}?"
+    effect="The client loses its position in the queue, and its claim fails. It can claim again."
+    confirmLabel="Cancel the wait" dismissLabel="Keep it" isGrave dryRun=${change} perform=${perform}
+    describeRefusal=${describeRefusal} whereToCheck="The queue shows whether the client still waits." onClose=${onClose} />`;
+}

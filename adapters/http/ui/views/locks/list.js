@@ -1,0 +1,139 @@
+// Locks with a holder, a waiter or data, the contended ones first.
+
+import { withParams } from "../../ask.js";
+import { PAGE_MAX, useAnswer } from "../../common/api.js";
+import { useCursors } from "../../common/hooks.js";
+import { about, count, number, sharing } from "../../format.js";
+import { Empty, Field, LockLink, Pages, State, Table, Trouble } from "../../parts.js";
+import { html, useState } from "../../vendor/preact.js";
+import { Folders, FolderTrail } from "./folders.js";
+import { searchLocks } from "./search.js";
+
+/** @import { Column, Holder, Lock, LockPage, Params } from "../../common/api.js" */
+
+const PAGE = 100;
+const BASIC_FILTERS = [
+  ["search", "Name or holder", "storefront, ci-runner-14"],
+  ["prefix", "Begins with", "deploy/"],
+];
+const FURTHER_FILTERS = [
+  ["selector", "Pairs", "env=prod and shard>=5u8"],
+  ["labels", "Labels", "team=search"],
+  ["sort", "Sorted by", "shard,-env"],
+];
+
+/** @param {{ params: Params }} props */
+export function Locks({ params }) {
+  const { search, prefix = "", selector, labels } = params;
+  const isFiltered = Boolean(search || selector || labels);
+  return html`
+    ${prefix && html`<${FolderTrail} path=${prefix.replace(/\/$/, "")} />`}
+    <h1>Locks${prefix.endsWith("/") && html` in <span class="name">${prefix}</span>`}</h1>
+    <${Filters} params=${params} />
+    ${!isFiltered && html`<${Folders} key=${`folders ${prefix}`} prefix=${prefix} />`}
+    ${search ? html`<${SearchResults} key=${`search ${search}`} params=${params} />` : html`<${PagedLocks} params=${params} />`}`;
+}
+
+/** @param {{ params: Params }} props */
+function Filters({ params }) {
+  const [isExpanded, setExpanded] = useState(false);
+  const hasFurther = FURTHER_FILTERS.some(([name]) => params[name]);
+  /** @param {string[]} filter */
+  const field = ([name, label, hint]) => html`<${Field} key=${name} label=${label} hint=${hint} wide=${name === "search"} value=${params[name] ?? ""}
+    onText=${(/** @type {string} */ text) => {
+      // The fields stay when the user empties the last of them.
+      if (hasFurther) setExpanded(true);
+      location.hash = withParams("#/locks", { ...params, [name]: text });
+    }} />`;
+  return html`<search class="filters">
+    ${BASIC_FILTERS.map(field)}
+    ${isExpanded || hasFurther ? FURTHER_FILTERS.map(field) : html`<button onClick=${() => setExpanded(true)}>More filters</button>`}
+  </search>`;
+}
+
+/**
+ * The list as the server filters, sorts and pages it.
+ * @param {{ params: Params }} props
+ */
+function PagedLocks({ params: { prefix, selector, labels, sort } }) {
+  const query = { prefix, selector, labels, sort: sort || "waiting()", reserved: true, limit: PAGE };
+  const [cursors, setCursors] = useCursors(JSON.stringify(query));
+  /** @type {import("../../common/api.js").Answer<LockPage>} */
+  const answer = useAnswer(withParams("/v1/locks", { ...query, cursor: cursors.at(-1) }));
+  const { body } = answer;
+  return html`
+    <${Trouble} told=${answer} />
+    ${body && html`
+      <${LockTable} locks=${body.locks} elapsedMs=${answer.elapsedMs}>
+        ${prefix || selector || labels ? "No lock matches." : "There are no locks with holders or waiting clients."}
+      <//>
+      <${Pages} cursors=${cursors} next=${answer.isOld ? undefined : body.cursor} go=${setCursors}>${count(body.locks.length, "lock")}<//>`}`;
+}
+
+/** @param {{ params: Params }} props */
+function SearchResults({ params: { search = "", prefix, selector, labels, sort } }) {
+  // The page sorts by contention itself: the server would visit all locks for each page.
+  const answer = useAnswer(withParams("/v1/locks", { prefix, selector, labels, sort, reserved: true, limit: PAGE_MAX }), {
+    read: (path, request) => searchLocks(search, path, request),
+  });
+  const { locks = [], stoppedAfter } = answer.body ?? {};
+  const sorted = sort ? locks : locks.toSorted((a, b) => b.waiting - a.waiting);
+  return html`
+    <${Trouble} told=${answer} />
+    ${stoppedAfter && html`<p class="notice">Only the first ${number(stoppedAfter)} locks were searched. Use “Begins with” to search the others.</p>`}
+    ${answer.body && html`
+      <${LockTable} locks=${sorted.slice(0, PAGE)} elapsedMs=${answer.elapsedMs}>No lock matches.<//>
+      <p class="pages">${locks.length > PAGE && `The first ${PAGE} of `}${count(locks.length, "lock")}</p>`}`;
+}
+
+/** @param {{ locks: Lock[], elapsedMs: number, children: unknown }} props `children` stand for an empty list. */
+function LockTable({ locks, elapsedMs, children }) {
+  if (!locks.length) return html`<${Empty}>${children}<//>`;
+  /** @type {Column<Lock>[]} */
+  const columns = [
+    ["Lock", ({ lock }) => html`<${LockLink} lock=${lock} />`, "main"],
+    ["State", ({ state }) => html`<${State} kind=${state} />`, "fit"],
+    ["Holder", (lock) => describeHolders(lock, elapsedMs)],
+    ["Held for", ({ holders: [first] }) => first && about(first.held_ms + elapsedMs), "num"],
+    ["Ends in", ({ holders: [first] }) => first && timeLeft(first, elapsedMs), "num"],
+    ["Queue", (lock) => describeQueue(lock, elapsedMs)],
+  ];
+  return html`<${Table} label="Locks" columns=${columns} rows=${locks} keyOf=${(/** @type {Lock} */ { lock }) => lock} />`;
+}
+
+/**
+ * The holder of a lock, or why it has none.
+ * @param {Lock} lock
+ * @param {number} elapsedMs
+ */
+function describeHolders({ state, holders, waiters, lost = [], written }, elapsedMs) {
+  const [first, ...others] = holders;
+  const permits = holders.reduce((sum, holder) => sum + (holder.permits ?? 0), 0);
+  const notes = [
+    others.length > 0 && `and ${others.length} more`,
+    first && first.mode !== "exclusive" && sharing({ mode: first.mode, capacity: first.capacity, permits }),
+    first?.revoked_ms !== undefined && "revoked by an operator",
+    state === "kept" && `${waiters[0]?.holder ?? "a client"} is first in the queue`,
+    state === "delayed" && `${lost[0].holder} lost it; free in ${about(Math.max(0, lost[0].lock_delay_remaining_ms - elapsedMs))}`,
+    written?.taints && `tainted: ${written.taints}`,
+  ].filter(Boolean);
+  const name = first?.holder ?? (state !== "free" && html`<span class="soft">none:</span>`);
+  return html`${name}${notes.length > 0 && html` <span class="soft">${notes.join(", ")}</span>`}`;
+}
+
+/**
+ * When a holder loses the lock if it does not renew it.
+ * @param {Holder} holder
+ * @param {number} elapsedMs
+ */
+export const timeLeft = ({ remaining_ms: left }, elapsedMs) => (left === null ? "never" : about(Math.max(0, left - elapsedMs)));
+
+/**
+ * @param {Lock} lock
+ * @param {number} elapsedMs
+ */
+function describeQueue({ waiting, waiters: [first] }, elapsedMs) {
+  if (!waiting) return null;
+  return html`<strong class="warning">${number(waiting)} waiting</strong>
+    ${first && html` <span class="soft">first ${first.holder}, for ${about(first.waiting_ms + elapsedMs)}</span>`}`;
+}

@@ -1,0 +1,106 @@
+// The first page: what needs attention, then the health of the servers. It leaves out what the user
+// may not read.
+
+import { ServerHealth } from "../../cluster.js";
+import { isHidden, PAGE_MAX, POLL_SECONDS, useAnswer } from "../../common/api.js";
+import { isIdleWorker, queueRoute } from "../../common/names.js";
+import { emphasized, firstNames, WaitTarget } from "../../common/widgets.js";
+import { about, count, number } from "../../format.js";
+import { Empty, Table, Trouble } from "../../parts.js";
+import { html } from "../../vendor/preact.js";
+import { isFull, UsageTable, useUsage } from "../limits/usage.js";
+import { describeFailure } from "../queues/items.js";
+import { findLongWaits, LONG_WAIT_MS, readFailingQueues, ROWS_SHOWN } from "./findings.js";
+
+/**
+ * @import { Answer, Column, Ticket, TicketPage } from "../../common/api.js"
+ * @import { FailingQueue, LongWait } from "./findings.js"
+ */
+
+/** @param {{ servers: Answer<unknown> }} props */
+export function Overview({ servers }) {
+  /** @type {Answer<TicketPage>} */
+  const tickets = useAnswer(`/v1/tickets?limit=${PAGE_MAX}`);
+  const usage = useUsage("_limit = any");
+  const failures = useAnswer(`/v1/queues?limit=${PAGE_MAX}`, { seconds: POLL_SECONDS, read: readFailingQueues });
+  const answers = [tickets, usage, failures].filter((answer) => !isHidden(answer));
+  const unfinished = answers.find(({ problem }) => problem) ?? answers.find(({ body }) => !body);
+  const claims = tickets.body?.tickets.filter((ticket) => !isIdleWorker(ticket)) ?? [];
+  const waits = findLongWaits(claims, tickets.elapsedMs);
+  const full = usage.body?.values.filter(isFull) ?? [];
+  const queues = failures.body?.queues ?? [];
+  const failed = queues.reduce((sum, queue) => sum + queue.failed, 0);
+  const isPartial = tickets.body?.cursor || usage.body?.hasMore || failures.body?.hasMore;
+  return html`
+    <h1>Overview</h1>
+    ${unfinished && html`<${Trouble} told=${unfinished} />`}
+    ${!answers.length && html`<${Empty}>You may not read any lock in this zone. An admin can allow it with <code>tenure user allow</code>.<//>`}
+    ${answers.length > 0 && !unfinished && html`<dl class="summary">
+      <${Tile} title="Long waits" value=${waits.length} tone="warning" href="#/waits">${count(claims.length, "claim waits", "claims wait")} in all<//>
+      <${Tile} title="Full limits" value=${full.length} tone="warning" href="#/limits">${count(full.reduce((sum, { waiting }) => sum + waiting, 0), "job waits", "jobs wait")}<//>
+      <${Tile} title="Failed items" value=${failed} tone="danger" href="#/queues">in ${count(queues.length, "queue")}<//>
+    </dl>`}
+    ${isPartial && html`<p class="notice">There may be more. This page reads at most ${number(PAGE_MAX)} waiting claims, limits, values of limits and queues.</p>`}
+    <${Section} title="Long waits" rows=${waits} href="#/waits" note="A claim has waited for ${about(LONG_WAIT_MS)} or more.">
+      <${LongWaits} waits=${waits.slice(0, ROWS_SHOWN)} elapsedMs=${tickets.elapsedMs} />
+    <//>
+    <${Section} title="Full limits" rows=${full} href="#/limits">
+      <${UsageTable} label="Full limits" values=${full.slice(0, ROWS_SHOWN)} />
+    <//>
+    <${Section} title="Failed items" rows=${queues} href="#/queues">
+      <${FailedItems} queues=${queues.slice(0, ROWS_SHOWN)} />
+    <//>
+    ${!isHidden(servers) && html`<section>
+      <h2>Servers</h2>
+      <${ServerHealth} told=${servers} />
+    </section>`}`;
+}
+
+/** @param {{ title: string, value: number, tone: string, href: string, children: unknown }} props */
+const Tile = ({ title, value, tone, href, children }) => html`<div class=${value ? tone : ""}>
+  <dt><a href=${href}>${title}</a></dt>
+  <dd class="value">${number(value)}</dd>
+  <dd class="soft">${children}</dd>
+</div>`;
+
+/**
+ * A section that appears only if it has rows, with a link to those that it leaves out.
+ * @param {{ title: string, rows: unknown[], href: string, note?: string, children: unknown }} props
+ */
+function Section({ title, rows, href, note, children }) {
+  if (!rows.length) return null;
+  return html`<section>
+    <div class="heading"><h2>${title}</h2>${note && html`<p class="soft">${note}</p>`}</div>
+    ${children}
+    ${rows.length > ROWS_SHOWN && html`<p class="footnote"><a href=${href}>and ${number(rows.length - ROWS_SHOWN)} more</a></p>`}
+  </section>`;
+}
+
+/** @param {{ waits: LongWait[], elapsedMs: number }} props */
+function LongWaits({ waits, elapsedMs }) {
+  /** @type {Column<LongWait>[]} */
+  const columns = [
+    ["Lock or limit", ({ longest }) => html`<${WaitTarget} ticket=${longest} />`, "main"],
+    ["Blocked by", ({ longest }) => describeBlockers(longest)],
+    ["Longest wait", ({ longest }) => html`${about(longest.waiting_ms + elapsedMs)} <span class="soft">${longest.holder}</span>`],
+    ["Waiting", ({ waiting }) => emphasized(waiting), "num"],
+  ];
+  return html`<${Table} label="Long waits" columns=${columns} rows=${waits} keyOf=${(/** @type {LongWait} */ { id }) => id} />`;
+}
+
+/** @param {Ticket} ticket */
+function describeBlockers({ blocked_by: blockers }) {
+  const names = blockers.map(({ holder, fence }) => (fence ? holder : `${holder} (ahead in the queue)`));
+  return firstNames(names) || html`<span class="soft">no client</span>`;
+}
+
+/** @param {{ queues: FailingQueue[] }} props */
+function FailedItems({ queues }) {
+  /** @type {Column<FailingQueue>[]} */
+  const columns = [
+    ["Queue", ({ queue }) => html`<a class="name" href=${queueRoute(queue, { state: "failed" })}>${queue}</a>`, "main"],
+    ["Why the oldest failed", ({ oldestFailed }) => oldestFailed && describeFailure(oldestFailed)],
+    ["Failed", ({ failed }) => emphasized(failed), "num"],
+  ];
+  return html`<${Table} label="Failed items" columns=${columns} rows=${queues} keyOf=${(/** @type {FailingQueue} */ { queue }) => queue} />`;
+}

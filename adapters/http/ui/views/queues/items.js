@@ -1,0 +1,87 @@
+// The items of a work queue, with their failures.
+
+import { withParams } from "../../ask.js";
+import { POLL_SECONDS, useAnswer } from "../../common/api.js";
+import { useCursors, useDialog } from "../../common/hooks.js";
+import { listPairs, queueRoute } from "../../common/names.js";
+import { about, count } from "../../format.js";
+import { Empty, Pages, State, Table, Trouble } from "../../parts.js";
+import { html } from "../../vendor/preact.js";
+import { FailedItemsActions, ItemActions, queuePath } from "./actions.js";
+
+/** @import { Answer, Column, Item, ItemPage } from "../../common/api.js" */
+
+const PAGE = 50;
+/** Longer data is folded. */
+const DATA_SHOWN = 60;
+/**
+ * The symbol of each state.
+ * @type {Record<string, string>}
+ */
+const STATES = { waiting: "free", delayed: "delayed", retrying: "kept", taken: "held", failed: "lost" };
+
+/** @param {{ queue: string, state?: string, selector?: string }} props */
+export function Items({ queue, state, selector }) {
+  const [cursors, setCursors] = useCursors(JSON.stringify([state, selector]));
+  const [dialog, openDialog] = useDialog();
+  /** @type {Answer<ItemPage>} */
+  const answer = useAnswer(withParams(`${queuePath(queue)}/items`, { state, selector, limit: PAGE, cursor: cursors.at(-1) }), { seconds: POLL_SECONDS });
+  // Rows of another filter must not stand under buttons that act on this one.
+  const page = answer.isOld ? undefined : answer.body;
+  const items = page?.items ?? [];
+  /** @type {Column<Item>[]} */
+  const columns = [
+    ["Item", ({ item }) => html`<code>${item}</code>`, "fit"],
+    ["Channel", ({ channel }) => html`<code>${channelName(channel)}</code>`, "main"],
+    ["State", (item) => describeState(item, answer.elapsedMs)],
+    ["Attempts", ({ attempts, attempts_max: max }) => (max === null ? attempts : `${attempts} of ${max}`), "num"],
+    ["Age", ({ age_ms: ms }) => about(ms + answer.elapsedMs), "num"],
+    ["Data", describeData],
+    items.some(({ last_failure: failure }) => failure) && ["Last failure", describeFailure],
+    ["", (item) => html`<${ItemActions} item=${item} openDialog=${openDialog} />`, "act"],
+  ];
+  return html`<section>
+    <h2>Items</h2>
+    <div class="toolbar">
+      <nav class="chips" aria-label="States">
+        ${["", ...Object.keys(STATES)].map((name) => html`
+          <a href=${queueRoute(queue, { selector, state: name })} aria-current=${name === (state ?? "") ? "true" : undefined}>${name || "all"}</a>`)}
+      </nav>
+      ${items.some((item) => item.state === "failed") && html`
+        <p class="acts"><${FailedItemsActions} queue=${queue} selector=${selector} openDialog=${openDialog} /></p>`}
+    </div>
+    <${Trouble} told=${{ ...answer, body: page }} />
+    ${items.length > 0 && html`<${Table} label="Items" columns=${columns} rows=${items} keyOf=${(/** @type {Item} */ { item }) => item} />`}
+    ${page && !items.length && html`<${Empty}>${state || selector ? "No item matches." : "There are no items."}<//>`}
+    ${page && html`<${Pages} cursors=${cursors} next=${page.cursor} go=${setCursors}>${items.length > 0 && count(items.length, "item")}<//>`}
+    ${dialog}
+  </section>`;
+}
+
+/** @param {string} [channel] */
+export const channelName = (channel) => listPairs(channel) || "(no pairs)";
+
+/**
+ * @param {Item} item
+ * @param {number} elapsedMs
+ */
+export function describeState({ state, holder, remaining_ms: ms = 0 }, elapsedMs) {
+  const left = about(Math.max(0, ms - elapsedMs));
+  const note = { taken: `by ${holder}`, delayed: `for ${left}`, retrying: `in ${left}` }[state];
+  return html`<${State} kind=${STATES[state]}>${state}<//>${note && html` <span class="soft">${note}</span>`}`;
+}
+
+/** @param {Item} item */
+export function describeFailure({ last_failure: failure }) {
+  if (!failure) return null;
+  const source = [failure.worker, failure.exit_status !== undefined && `exit status ${failure.exit_status}`];
+  return html`${failure.reason} <span class="soft">${source.filter(Boolean).join(", ")}</span>`;
+}
+
+/** @param {Item} item */
+function describeData({ data, data_hex: hex }) {
+  const text = data ?? `0x${hex}`;
+  const letters = [...text];
+  if (letters.length <= DATA_SHOWN) return text ? html`<code>${text}</code>` : null;
+  return html`<details class="data"><summary><code>${letters.slice(0, DATA_SHOWN).join("")}…</code></summary><code>${text}</code></details>`;
+}

@@ -1,0 +1,81 @@
+// One work queue: its numbers, its channels and its items.
+
+import { withParams } from "../../ask.js";
+import { PAGE_MAX, POLL_SECONDS, useAnswer } from "../../common/api.js";
+import { listPairs, pairsOf, queueRoute, quote } from "../../common/names.js";
+import { emphasized, Figures } from "../../common/widgets.js";
+import { about, count, number } from "../../format.js";
+import { Field, Table } from "../../parts.js";
+import { html } from "../../vendor/preact.js";
+import { queuePath } from "./actions.js";
+import { channelName, describeState, Items } from "./items.js";
+
+/**
+ * @import { Answer, Column, Item, ItemPage, Params, QueuePage } from "../../common/api.js"
+ * @typedef {{ pairs: string, items: Item[], failed: number }} Channel
+ */
+
+const CHANNELS_SHOWN = 8;
+
+/** @param {{ name: string, params: Params }} props */
+export function Queue({ name, params: { state, selector } }) {
+  /** @type {Answer<QueuePage>} */
+  const { body, elapsedMs } = useAnswer(withParams("/v1/queues", { selector: `_queue = ${quote(name)}` }), { seconds: POLL_SECONDS });
+  const queue = body?.queues[0];
+  return html`
+    <nav class="trail" aria-label="Parent pages"><a href="#/queues">Queues</a></nav>
+    <h1 class="name">${name}</h1>
+    ${queue && html`<${Figures} figures=${[
+      ["Depth", number(queue.depth)],
+      ["Oldest item", queue.oldest_ms === null ? "–" : about(queue.oldest_ms + elapsedMs)],
+      ["Taken", number(queue.taken)],
+      ["Failed", number(queue.failed)],
+      ["Idle workers", number(queue.workers)],
+    ]} />`}
+    <search class="filters">
+      <${Field} label="Channels with these pairs" hint="image=cat.png" wide value=${selector ?? ""}
+        onText=${(/** @type {string} */ text) => (location.hash = queueRoute(name, { state, selector: text }))} />
+    </search>
+    ${!state && html`<${Channels} queue=${name} selector=${selector} />`}
+    <${Items} queue=${name} state=${state} selector=${selector} />`;
+}
+
+/**
+ * The selector for exactly one channel, without those that have further pairs.
+ * @param {string} pairs
+ */
+const channelSelector = (pairs) => [listPairs(pairs), `_pairs = ${pairsOf(pairs).size}`].filter(Boolean).join(", ");
+
+/**
+ * The channels with the most failures and items. The server lists only items, so these are the
+ * channels of its first page.
+ * @param {{ queue: string, selector?: string }} props
+ */
+function Channels({ queue, selector }) {
+  /** @type {Answer<ItemPage>} */
+  const { body, isOld, elapsedMs } = useAnswer(withParams(`${queuePath(queue)}/items`, { selector, limit: PAGE_MAX }), { seconds: POLL_SECONDS });
+  if (isOld || !body?.items.length) return null;
+  /** @type {Channel[]} */
+  const channels = [...Map.groupBy(body.items, ({ channel = "" }) => channel)]
+    .map(([pairs, items]) => ({ pairs, items, failed: items.filter(({ state }) => state === "failed").length }))
+    .sort((a, b) => b.failed - a.failed || b.items.length - a.items.length);
+  /** @param {Channel} channel */
+  const currentItem = ({ items }) => ["taken", "retrying", "waiting", "delayed"].map((wanted) => items.find(({ state }) => state === wanted)).find(Boolean) ?? items[0];
+  /** @type {Column<Channel>[]} */
+  const columns = [
+    ["Channel", ({ pairs }) => html`<a class="name" href=${queueRoute(queue, { selector: channelSelector(pairs) })}>${channelName(pairs)}</a>`, "main"],
+    ["State", (channel) => describeState(currentItem(channel), elapsedMs)],
+    ["Items", ({ items }) => number(items.length), "num"],
+    ["Failed", ({ failed }) => emphasized(failed), "num"],
+    ["Oldest item", ({ items }) => about(items[0].age_ms + elapsedMs), "num"],
+  ];
+  const notes = [
+    channels.length > CHANNELS_SHOWN && `These are ${CHANNELS_SHOWN} of ${count(channels.length, "channel")}. Type pairs above to find the others.`,
+    body.cursor && `Only the oldest ${count(body.items.length, "item")} are counted.`,
+  ].filter(Boolean);
+  return html`<section>
+    <h2>Channels</h2>
+    <${Table} label="Channels" columns=${columns} rows=${channels.slice(0, CHANNELS_SHOWN)} keyOf=${(/** @type {Channel} */ { pairs }) => pairs} />
+    ${notes.length > 0 && html`<p class="footnote">${notes.join(" ")}</p>`}
+  </section>`;
+}
