@@ -158,6 +158,7 @@ onPage("force-unlock with an old fence takes nothing", "lock/moved", async (page
 });
 
 onPage("a filter is as it was typed, and stays in its view", "locks", async (page) => {
+  await page.getByRole("button", { name: "More filters" }).click();
   const pairs = page.getByLabel("Pairs");
   await pairs.pressSequentially('env="prod" ');
   await page.waitForFunction(() => location.hash.includes("selector"));
@@ -228,7 +229,7 @@ onPage("limits and queues are offered only in a zone that has some, and follow t
   for (const n of [1, 2, 3]) await server.ask("POST", `${zone}/queues/deploys/items`, { channel: `n=${n}u8`, attempts: 1 });
   await Promise.all([page.waitForResponse(/v1\/limits/), page.waitForResponse(/v1\/queues/), page.reload()]);
   await page.locator(".pulse.live").waitFor();
-  assert.deepEqual(await links.allTextContents(), ["Cluster", "Locks", "Waits", "Sessions", "Events"]);
+  assert.deepEqual(await links.allTextContents(), ["Overview", "Locks", "Waits", "Sessions", "Events", "Cluster"]);
 
   await page.getByLabel("Zone").selectOption("work");
   await links.getByText("Limits").click();

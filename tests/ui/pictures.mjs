@@ -7,7 +7,7 @@ import { open, trade } from "./shop.mjs";
 
 const [, , folder, only = ""] = process.argv;
 const SIZES = { desktop: { width: 1280, height: 800 }, phone: { width: 390, height: 844 } };
-const VIEWS = { cluster: "cluster", locks: "locks", lock: "lock/deploy%2Fstorefront", force: "lock/deploy%2Fstorefront", waits: "waits", sessions: "sessions", events: "events", gone: "locks" };
+const VIEWS = { overview: "overview", cluster: "cluster", locks: "locks", lock: "lock/deploy%2Fstorefront", force: "lock/deploy%2Fstorefront", waits: "waits", limit: "limit/builds-per-repo", queue: "queue/mails", sessions: "sessions", events: "events", gone: "locks" };
 const TRADE_MS = Number(process.env.TRADE_MS ?? 240_000);
 
 const server = await new Server({ port: Number(process.env.TENURE_UI_PORT ?? 17160), servers: 3 }).start();
@@ -28,6 +28,10 @@ try {
     for (const [, page] of pages) {
       await page.evaluate((to) => (location.hash = `#/${to}`), route);
       await page.locator("main table").first().waitFor();
+      // A view may need several answers.
+      await page.locator("main .soon").first().waitFor({ state: "detached" });
+      if (view === "locks") await page.getByRole("navigation", { name: "Folders", exact: true }).waitFor();
+      if (view === "queue") await page.getByRole("table", { name: "Channels" }).waitFor();
     }
     if (view === "gone") {
       isOver = true;

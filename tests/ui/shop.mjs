@@ -22,6 +22,36 @@ export async function open(server) {
     await server.take(`{env="prod", shard=${shard}u8}`, { holder: `catalog-${(shard % 4) + 1}`, ...long });
   }
   await crowd(server);
+  await builds(server);
+  await mails(server);
+}
+
+/// CI jobs under limits: two repositories have used all their permits.
+async function builds(server) {
+  await server.ask("PUT", "/v1/limits/builds-per-repo", { group: "repo", max: 3 });
+  await server.ask("PUT", "/v1/limits/builds-per-repo/overrides/search", { group: "repo=search", max: 8 });
+  await server.ask("PUT", "/v1/limits/exports-per-customer", { group: "customer,kind=export", max: 2 });
+  let job = 8120;
+  for (const [repo, jobs] of Object.entries({ storefront: 5, payments: 3, search: 5, docs: 1 })) {
+    for (let started = 0; started < jobs; started++) {
+      const holder = `gitlab.example/shop/${repo}/-/jobs/${++job}`;
+      await server.ask("POST", "/v1/locks", { limits: `repo=${repo}`, holder, ttl: "1h", wait: "1h", async: true }, { "idempotency-key": holder });
+    }
+  }
+}
+
+/// Work queues, in one of which some items have failed.
+async function mails(server) {
+  const push = (queue, form) => server.ask("POST", `/v1/queues/${queue}/items`, form);
+  for (const [to, reason] of [["ann", "550 mailbox full"], ["omar", "connection to smtp-2 timed out"]]) {
+    await push("mails", { channel: `to=${to}`, data: '{"template":"receipt","order":70412}', attempts: 1 });
+    const { location, token } = await server.ask("POST", "/v1/queues/mails:take", { holder: "mailer-1" });
+    await server.ask("POST", `${location}:fail`, { reason, exit_status: 3 }, { "lock-token": token });
+  }
+  for (const to of ["ines", "ines", "ann"]) await push("mails", { channel: `to=${to}`, data: '{"template":"shipped","order":70498}' });
+  await push("mails", { channel: "to=li", data: '{"template":"review"}', delay: "3h" });
+  await server.ask("POST", "/v1/queues/mails:take", { holder: "mailer-2", ttl: "1h" });
+  for (const image of ["boots.png", "scarf.png", "tent.png"]) await push("thumbnails", { channel: `image=${image}`, data: "width=640" });
 }
 
 /// Who waits for whom: the migration holds up the orders, and they hold up the shop.

@@ -93,8 +93,8 @@ function Frame() {
 /// Takes a user who has no right in the zone `default` to the first zone with one, unless the address
 /// names a zone.
 function openOwnZone(me) {
-  const zones = me?.rights?.map((right) => right.zone) ?? [];
-  if (new URLSearchParams(location.search).has("zone") || !zones.length || zones.some((name) => ["default", "*", undefined].includes(name))) return;
+  const zones = me?.rights.map((right) => right.zone) ?? [];
+  if (new URLSearchParams(location.search).has("zone") || !zones.length || zones.includes("default") || zones.includes("*")) return;
   location.replace(`?${new URLSearchParams({ zone: zones[0] })}${location.hash}`);
 }
 

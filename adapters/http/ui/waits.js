@@ -113,7 +113,7 @@ function textsOf(parties, grown) {
   if (limit) return { name, how, what: `${limit.used} of ${limit.max} in use: ${listPairs(limit.pairs)}`, href: limitRoute(limit.name) };
   const awaited = wait?.of.limit;
   if (awaited) return { name, how, what: `wants a permit of ${awaited.name}`, href: limitRoute(awaited.name) };
-  const what = wait ? `wants ${wait.lock}` : `has ${[...party.has].map(describe).join(", ")}`;
+  const what = wait ? `wants ${describe(wait.lock)}` : `has ${[...party.has].map(describe).join(", ")}`;
   return { name, how, what, href: lockRoute(wait?.lock ?? [...party.has][0]) };
 }
 

@@ -70,8 +70,7 @@ export function useAnswer(path, { seconds, followsEvents, read } = {}) {
 }
 
 /**
- * Whether the user lacks the right to this answer. A zone that the user may not see appears not to
- * exist.
+ * Whether the user lacks the right to this answer.
  * @param {{ problem?: Problem }} answer
  */
-export const isHidden = ({ problem }) => problem?.code === "forbidden" || problem?.code === "no-such-zone";
+export const isHidden = ({ problem }) => problem?.code === "forbidden";

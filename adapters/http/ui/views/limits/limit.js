@@ -1,20 +1,21 @@
 // One limit with its overrides: its use for each value, and the jobs that wait for it.
 
-import { withParams } from "../../ask.js";
-import { POLL_SECONDS, useAnswer } from "../../common/api.js";
-import { useCursors, useDialog } from "../../common/hooks.js";
+import { useDialog } from "../../common/hooks.js";
 import { limitRoute, listPairs, quote } from "../../common/names.js";
-import { Figures, firstNames, LimitLink } from "../../common/widgets.js";
+import { Figures, LimitLink } from "../../common/widgets.js";
 import { about, count, number } from "../../format.js";
-import { Empty, Pages, Table, Trouble } from "../../parts.js";
+import { Empty, Table, Trouble } from "../../parts.js";
 import { html } from "../../vendor/preact.js";
 import { CancelButton } from "../locks/actions.js";
 import { UsageTable, useUsage } from "./usage.js";
 
-/** @import { Answer, Column, Limit as LimitBody, Ticket, TicketPage } from "../../common/api.js" */
+/**
+ * @import { Column, Limit as LimitBody, Waiter } from "../../common/api.js"
+ * @import { Usage } from "./usage.js"
+ * @typedef {Waiter & { lock: string, position: number }} Job
+ */
 
-const VALUES_SHOWN = 100;
-const JOBS_PAGE = 50;
+const ROWS_SHOWN = 100;
 
 /** @param {number | null} max */
 const maximum = (max) => (max === null ? "none" : number(max));
@@ -43,37 +44,35 @@ export function Limit({ name }) {
       ]} />
       <section>
         <h2>Use for each value</h2>
-        ${values.length ? html`<${UsageTable} label="Use for each value" values=${values.slice(0, VALUES_SHOWN)} limit=${name} />`
+        ${values.length ? html`<${UsageTable} label="Use for each value" values=${values.slice(0, ROWS_SHOWN)} limit=${name} />`
           : html`<${Empty}>No job that you may see has a permit.<//>`}
-        ${(hasMore || values.length > VALUES_SHOWN) && html`
-          <p class="footnote">Only ${count(Math.min(values.length, VALUES_SHOWN), "value is", "values are")} shown, those with waiting jobs first.</p>`}
+        ${(hasMore || values.length > ROWS_SHOWN) && html`
+          <p class="footnote">Only ${count(Math.min(values.length, ROWS_SHOWN), "value is", "values are")} shown, those with waiting jobs first.</p>`}
       </section>
-      <${WaitingJobs} selector=${selector} />
+      <${WaitingJobs} values=${values} elapsedMs=${answer.elapsedMs} />
       ${overrides.length > 0 && html`<${Overrides} overrides=${overrides} />`}`}`;
 }
 
-/** @param {{ selector: string }} props */
-function WaitingJobs({ selector }) {
-  const [cursors, setCursors] = useCursors(selector);
+/** @param {{ values: Usage[], elapsedMs: number }} props */
+function WaitingJobs({ values, elapsedMs }) {
   const [dialog, openDialog] = useDialog();
-  /** @type {Answer<TicketPage>} */
-  const answer = useAnswer(withParams("/v1/tickets", { selector, limit: JOBS_PAGE, cursor: cursors.at(-1) }), { seconds: POLL_SECONDS });
-  const { body } = answer;
-  /** @type {Column<Ticket>[]} */
+  const waiting = values.reduce((sum, value) => sum + value.waiting, 0);
+  const jobs = values.flatMap(({ lock, waiters }) => waiters.map((waiter, ahead) => ({ ...waiter, lock, position: ahead + 1 })));
+  const shown = jobs.sort((a, b) => b.waiting_ms - a.waiting_ms).slice(0, ROWS_SHOWN);
+  /** @type {Column<Job>[]} */
   const columns = [
     ["Job", ({ holder }) => holder, "main"],
-    ["Value", ({ limit }) => limit && html`<code>${listPairs(limit.pairs)}</code>`],
-    ["Blocked by", ({ blocked_by: blockers }) => firstNames(blockers.map(({ holder }) => holder))],
-    ["Waiting for", ({ waiting_ms: ms }) => about(ms + answer.elapsedMs), "num"],
-    ["", (ticket) => !ticket.session && html`<${CancelButton} waiter=${ticket} openDialog=${openDialog} />`, "act"],
+    ["Value", ({ lock }) => html`<code>${listPairs(lock)}</code>`],
+    ["Position", ({ position }) => position, "num"],
+    ["Waiting for", ({ waiting_ms: ms }) => about(ms + elapsedMs), "num"],
+    ["", (job) => html`<${CancelButton} waiter=${job} openDialog=${openDialog} />`, "act"],
   ];
   return html`<section>
     <h2>Waiting jobs</h2>
-    <${Trouble} told=${answer} />
-    ${body && (body.tickets.length
-      ? html`<${Table} label="Waiting jobs" columns=${columns} rows=${body.tickets} keyOf=${(/** @type {Ticket} */ { ticket }) => ticket} />`
-      : html`<${Empty}>No job that you may see waits.<//>`)}
-    ${body && html`<${Pages} cursors=${cursors} next=${answer.isOld ? undefined : body.cursor} go=${setCursors} />`}
+    ${shown.length
+      ? html`<${Table} label="Waiting jobs" columns=${columns} rows=${shown} keyOf=${(/** @type {Job} */ { ticket }) => ticket} />`
+      : html`<${Empty}>No job that you may see waits.<//>`}
+    ${waiting > shown.length && html`<p class="footnote">These are ${shown.length} of ${count(waiting, "job")}. Open a value to see its queue.</p>`}
     ${dialog}
   </section>`;
 }

@@ -10,8 +10,8 @@ import { lockRoute, Table } from "../../parts.js";
 import { html } from "../../vendor/preact.js";
 
 /**
- * @import { Column, LimitPage, LockPage, Request } from "../../common/api.js"
- * @typedef {{ lock: string, limit: string, max: number | null, used: number, waiting: number, holders: string[] }} Usage
+ * @import { Column, LimitPage, LockPage, Request, Waiter } from "../../common/api.js"
+ * @typedef {{ lock: string, limit: string, max: number | null, used: number, waiting: number, holders: string[], waiters: Waiter[] }} Usage
  */
 
 /** The most holders that the server lists for one lock. */
@@ -45,12 +45,12 @@ async function readUsage(selector, limitsPath, request) {
   const limitsByName = new Map(limits.map((limit) => [limit.name, limit]));
   /** @type {Usage[]} */
   const values = [];
-  for (const { lock, holders, waiting } of page.locks) {
+  for (const { lock, holders, waiters, waiting } of page.locks) {
     const limit = limitsByName.get(reservedText(lock, "_limit") ?? "");
     if (!limit) continue;
     const listed = holders.reduce((sum, { permits = 1 }) => sum + permits, 0);
     const used = holders.length < HOLDERS_LISTED_MAX ? listed : await readUsedPermits(limit.name, lock, request) ?? listed;
-    values.push({ lock, limit: limit.name, max: limit.max, used, waiting, holders: holders.map(({ holder }) => holder) });
+    values.push({ lock, limit: limit.name, max: limit.max, used, waiting, waiters, holders: holders.map(({ holder }) => holder) });
   }
   /** @param {Usage} usage */
   const share = ({ used, max }) => (max === null ? 0 : used / Math.max(1, max));
