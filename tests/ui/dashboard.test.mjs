@@ -103,7 +103,7 @@ onPage("ten thousand locks are paged and filtered by the server", "locks?prefix=
   await page.getByRole("button", { name: "Earlier" }).click();
   await page.waitForFunction((old) => document.querySelector("tbody tr .name").textContent === old, top);
   await page.getByLabel("Begins with").fill("many/7/1");
-  await page.getByText("11 locks").waitFor();
+  await page.locator(".pages").getByText("11 locks").waitFor();
   assert.equal(await rows.count(), 1 + 11, "a head, and those that begin so");
 });
 

@@ -34,7 +34,7 @@ async function builds(server) {
   let job = 8120;
   for (const [repo, jobs] of Object.entries({ storefront: 5, payments: 3, search: 5, docs: 1 })) {
     for (let started = 0; started < jobs; started++) {
-      const holder = `gitlab.example/shop/${repo}/-/jobs/${++job}`;
+      const holder = `gitlab/shop/${repo}/jobs/${++job}`;
       await server.ask("POST", "/v1/locks", { limits: `repo=${repo}`, holder, ttl: "1h", wait: "1h", async: true }, { "idempotency-key": holder });
     }
   }

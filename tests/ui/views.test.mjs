@@ -77,13 +77,14 @@ test("locks are listed by contention, and have folders", async () => {
   await show("locks");
   await table("Locks").waitFor();
   assert.equal(await table("Locks").locator("td.main").first().textContent(), "deploy/storefront");
-  await folders().getByRole("link", { name: "deploy/ 1 12 waiting" }).waitFor();
-  await folders().getByRole("link", { name: "db/ 1 2 waiting" }).click();
-  await folders().getByRole("link", { name: "orders/ 1 2 waiting" }).click();
+  await folders().getByRole("link", { name: "deploy/ 1 lock 12 waiting" }).waitFor();
+  await folders().getByRole("link", { name: "db/ 1 lock 2 waiting" }).click();
+  await page.getByRole("heading", { name: "Locks in db/" }).waitFor();
+  await folders().getByRole("link", { name: "orders/ 1 lock 2 waiting" }).click();
   await page.getByRole("heading", { name: "Locks in db/orders/" }).waitFor();
   await expectRows("Locks", ["db/orders/migrate"]);
   await page.getByRole("navigation", { name: "Parent folders" }).getByRole("link", { name: "Locks" }).click();
-  await folders().getByRole("link", { name: "gpu/ 6 1 waiting" }).waitFor();
+  await folders().getByRole("link", { name: "gpu/ 6 locks 1 waiting" }).waitFor();
 });
 
 test("the search finds locks by name, holder or waiter, however it is typed", async () => {
@@ -99,12 +100,12 @@ test("a limit shows its use for each value, and its waiting jobs can be cancelle
   await show("limits");
   await page.getByRole("link", { name: "builds-per-repo", exact: true }).click();
   await expectRows("Use for each value", ['repo="storefront"', 'repo="payments"', 'repo="search" by builds-per-repo/search', 'repo="docs"']);
-  await row("Use for each value", /"storefront" 3 of 3 .*jobs\/8121.* 2$/).waitFor();
+  await row("Use for each value", /"storefront" 3 of 3 2 .*jobs\/8121/).waitFor();
   await row("Use for each value", /"search".* 5 of 8 /).waitFor();
   await claimPermit("repo=payments", "impatient");
   await row("Waiting jobs", 'impatient repo="payments" 1').getByRole("button", { name: "Cancel wait" }).click();
   await confirm("Cancel the wait", "Cancelled. impatient has left the queue.");
-  await expectRows("Waiting jobs", [8124, 8125].map((job) => `gitlab.example/shop/storefront/-/jobs/${job}`));
+  await expectRows("Waiting jobs", [8124, 8125].map((job) => `gitlab/shop/storefront/jobs/${job}`));
   await table("Overrides").getByRole("link").click();
   await expectRows("Use for each value", ['repo="search"']);
 });
@@ -121,8 +122,7 @@ test("the graph shows a full limit as the blocker, with whole names, and fits a 
   await show("waits");
   await page.getByText("1 idle worker waits").waitFor();
   const left = async (name) => (await page.locator(".graph .box", { has: page.getByText(name, { exact: true }) }).boundingBox()).x;
-  const chain = ["gitlab.example/shop/storefront/-/jobs/8121", "limit builds-per-repo", "gitlab.example/shop/storefront/-/jobs/8124"];
-  await page.setViewportSize({ width: 1600, height: 800 });
+  const chain = ["gitlab/shop/storefront/jobs/8121", "limit builds-per-repo", "gitlab/shop/storefront/jobs/8124"];
   const [holder, limit, job] = [await left(chain[0]), await left(chain[1]), await left(chain[2])];
   assert.ok(holder < limit && limit < job, `${[holder, limit, job]} are in the order of who waits for whom`);
   await page.setViewportSize(PHONE);
@@ -239,7 +239,7 @@ test("names are text in each view", async () => {
     assert.equal(await page.locator("main img").count(), 0, route);
   }
   await views.locks().click();
-  await page.getByText("1 lock", { exact: true }).waitFor();
+  await expectRows("Locks", [JSON.stringify(`"${MARKUP}/a`)]);
 });
 
 test("axe finds nothing serious, and nothing is wider than a phone", async () => {
@@ -270,7 +270,7 @@ test("a user lands in its own zone, where a large folder hides no other and the 
   for (let claim = 0; claim < 160; claim++) await take(Array.from({ length: 63 }, (_, n) => `cart/${claim}-${n}`));
   await take(["stock/perth", "stock/oslo"]);
   const own = await openAs("visitor", "locks", "--allow", "read *", "--zone", "large");
-  await folders(own).getByRole("link", { name: /^cart\/ [\d,]+\+$/ }).waitFor();
+  await folders(own).getByRole("link", { name: /^cart\/ [\d,]+\+ locks$/ }).waitFor();
   await folders(own).getByRole("link", { name: "stock/ 2" }).waitFor();
   await own.getByLabel("Name or holder").fill("perth");
   await own.getByText(/^Only the first [\d,]+ locks were searched/).waitFor();

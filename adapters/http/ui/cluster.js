@@ -60,7 +60,7 @@ export function ServerHealth({ told }) {
 }
 
 /// The servers, their leader, the most recent status, and the problems in words.
-function assess(body) {
+export function assess(body) {
   const servers = body.servers.map((server) => ({ ...server, status: server.status ?? {} }));
   const leader = servers.find((server) => server.status.state === "leader");
   const best = leader?.status ?? newest(servers);

@@ -126,3 +126,14 @@ function linesOf(boxes, drawn) {
   }
   return [...lines.values()];
 }
+
+/// The groups of boxes that lines connect.
+export function connectedGroups(boxes, lines) {
+  const groups = new Map(boxes.map((box) => [box, [box]]));
+  for (const { from, to } of lines) {
+    if (groups.get(from) === groups.get(to)) continue;
+    const joined = [...groups.get(from), ...groups.get(to)];
+    for (const box of joined) groups.set(box, joined);
+  }
+  return [...new Set(groups.values())];
+}

@@ -4,7 +4,7 @@ import { useWidth } from "./common/hooks.js";
 import { isIdleWorker, limitRoute, listPairs, reservedText } from "./common/names.js";
 import { LimitLink, WaitTarget } from "./common/widgets.js";
 import { about, count } from "./format.js";
-import { blockedCount, layOut, partiesOf } from "./graph.js";
+import { blockedCount, connectedGroups, layOut, partiesOf } from "./graph.js";
 import { now, useAsk, useLive } from "./live.js";
 import { Empty, LockLink, lockRoute, Table, Trouble } from "./parts.js";
 import { html } from "./vendor/preact.js";
@@ -48,7 +48,7 @@ function Graph({ parties, grown }) {
   const [figure, width] = useWidth();
   const { boxes, lines, hidden } = layOut(parties);
   const texts = new Map(boxes.map((box) => [box, textsOf(box.parties, grown)]));
-  const { frames, isStacked } = arrange(boxes, texts, width);
+  const { frames, isStacked } = arrange(boxes, lines, texts, width);
   const height = Math.max(0, ...[...frames.values()].map(({ y }) => y + ROW_HEIGHT));
   const line = ({ from, to }) => (from.column <= to.column ? circle : isStacked ? elbow : curve)(frames.get(from), frames.get(to));
   return html`<figure class="graph" ref=${figure} role="region" aria-label="Graph of the waiting clients">
@@ -62,16 +62,21 @@ function Graph({ parties, grown }) {
   </figure>`;
 }
 
-/// The position and width of each box. Columns share the width by the length of their texts. If they
-/// do not fit side by side, the boxes stand below each other, indented by column.
-function arrange(boxes, texts, width) {
+/// The position and width of each box. If the columns do not fit side by side, the boxes stand below
+/// each other, indented by column.
+function arrange(boxes, lines, texts, width) {
   const columns = Math.max(0, ...boxes.map(({ column }) => column)) + 1;
-  const spare = width - columns * (BOX.minWidth + COLUMN_GAP) + COLUMN_GAP;
-  if (spare < 0) {
-    const frame = ({ column }, row) => ({ x: column * INDENT, y: row * ROW_HEIGHT, width: width - column * INDENT });
-    return { isStacked: true, frames: new Map(boxes.map((box, row) => [box, frame(box, row)])) };
-  }
-  const wanted = Array(columns).fill(0);
+  const isStacked = spareWidth(columns, width) < 0;
+  const stacked = (box, row) => [box, { x: box.column * INDENT, y: row * ROW_HEIGHT, width: width - box.column * INDENT }];
+  const frames = isStacked ? boxes.map(stacked) : connectedGroups(boxes, lines).flatMap((group) => arrangeInColumns(group, texts, width));
+  return { isStacked, frames: new Map(frames) };
+}
+
+const spareWidth = (columns, width) => width - columns * (BOX.minWidth + COLUMN_GAP) + COLUMN_GAP;
+
+/// The columns of connected boxes share the width by the length of their texts.
+function arrangeInColumns(boxes, texts, width) {
+  const wanted = Array(Math.max(...boxes.map(({ column }) => column)) + 1).fill(0);
   for (const box of boxes) {
     const { name, what, how } = texts.get(box);
     const text = Math.max(widthOf(name, FONTS.who) + GAP + widthOf(how, FONTS.how), widthOf(what, FONTS.what));
@@ -79,9 +84,9 @@ function arrange(boxes, texts, width) {
     wanted[box.column] = Math.max(wanted[box.column], Math.ceil((text + 2 * EDGE + 2 - BOX.minWidth) / 40) * 40);
   }
   const sum = (values) => values.reduce((all, value) => all + value, 0);
-  const widths = wanted.map((extra) => BOX.minWidth + Math.floor(extra * Math.min(1, spare / (sum(wanted) || 1))));
-  const frame = ({ column, row }) => ({ x: sum(widths.slice(0, column)) + column * COLUMN_GAP, y: row * ROW_HEIGHT, width: widths[column] });
-  return { isStacked: false, frames: new Map(boxes.map((box) => [box, frame(box)])) };
+  const share = Math.min(1, spareWidth(wanted.length, width) / (sum(wanted) || 1));
+  const widths = wanted.map((extra) => BOX.minWidth + Math.floor(extra * share));
+  return boxes.map((box) => [box, { x: sum(widths.slice(0, box.column)) + box.column * COLUMN_GAP, y: box.row * ROW_HEIGHT, width: widths[box.column] }]);
 }
 
 /// A line from the left side of a waiting client to the right side of the one that blocks it.

@@ -47,10 +47,16 @@ export function reservedText(lock, name) {
 export const listPairs = (text = "") => [...pairsOf(text)].filter(([name]) => name !== "_limit").map((pair) => pair.join("=")).join(", ");
 
 /**
+ * Whether this is a lock in whose queue idle workers wait for an item.
+ * @param {string} lock
+ */
+export const isWorkersLock = (lock) => pairsOf(lock).has("_take");
+
+/**
  * Whether a claim is that of a worker that waits for an item. No client blocks such a claim.
  * @param {import("./api.js").Ticket} ticket
  */
-export const isIdleWorker = ({ locks }) => pairsOf(locks[0]).has("_take");
+export const isIdleWorker = ({ locks }) => isWorkersLock(locks[0]);
 
 /** @param {string} name */
 export const limitRoute = (name) => `#/limit/${encodeURIComponent(name)}`;

@@ -79,14 +79,14 @@ export function UsageTable({ label, values, limit }) {
   /** @param {Usage} usage */
   const title = ({ lock, limit: name }) => {
     if (!limit) return html`<${LimitLink} name=${name} pairs=${lock} />`;
-    return html`<a class="name" href=${lockRoute(lock)}>${listPairs(lock)}</a>${name !== limit && html` <span class="soft">by ${name}</span>`}`;
+    return html`<a class="name" href=${lockRoute(lock)}>${listPairs(lock)}</a>${name !== limit && html` <span class="note">by ${name}</span>`}`;
   };
   /** @type {Column<Usage>[]} */
   const columns = [
     [limit ? "Value" : "Limit", title, "main"],
     ["In use", (usage) => html`<${UsageBar} usage=${usage} />`, "usage"],
-    ["Holders", ({ holders }) => firstNames(holders)],
     ["Waiting", ({ waiting }) => emphasized(waiting), "num"],
+    ["Holders", ({ holders }) => firstNames(holders)],
   ];
   return html`<${Table} label=${label} columns=${columns} rows=${values} keyOf=${(/** @type {Usage} */ { lock }) => lock} />`;
 }

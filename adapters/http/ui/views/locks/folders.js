@@ -67,9 +67,9 @@ export function Folders({ prefix }) {
   if (!body || (body.isComplete && !body.folders.length)) return null;
   const folders = body.folders.toSorted((a, b) => b.waiting - a.waiting);
   const shown = showsAll ? folders : folders.slice(0, FOLDERS_SHOWN);
-  return html`<nav class="chips" aria-label="Folders">
+  return html`<nav class="chips folders" aria-label="Folders">
     ${shown.map(({ path, locks, waiting, hasMore }) => html`<a key=${path} href=${folderRoute(path)}>
-      <span class="name">${path.slice(prefix.lastIndexOf("/") + 1)}</span> <span class="soft">${number(locks)}${hasMore && "+"}</span>
+      <span class="name">${path.slice(prefix.lastIndexOf("/") + 1)}</span> <span class="soft">${hasMore ? `${number(locks)}+ locks` : count(locks, "lock")}</span>
       ${waiting > 0 && html` <span class="warning">${number(waiting)} waiting</span>`}
     </a>`)}
     ${shown.length < folders.length && html`<button onClick=${() => setShowsAll(true)}>${count(folders.length - shown.length, "more folder")}</button>`}

@@ -3,6 +3,7 @@
 import { withParams } from "../../ask.js";
 import { PAGE_MAX, useAnswer } from "../../common/api.js";
 import { useCursors } from "../../common/hooks.js";
+import { isWorkersLock } from "../../common/names.js";
 import { about, count, number, sharing } from "../../format.js";
 import { Empty, Field, LockLink, Pages, State, Table, Trouble } from "../../parts.js";
 import { html, useState } from "../../vendor/preact.js";
@@ -13,7 +14,7 @@ import { searchLocks } from "./search.js";
 
 const PAGE = 100;
 const BASIC_FILTERS = [
-  ["search", "Name or holder", "storefront, ci-runner-14"],
+  ["search", "Name or holder", "ci-runner-14"],
   ["prefix", "Begins with", "deploy/"],
 ];
 const FURTHER_FILTERS = [
@@ -132,8 +133,9 @@ export const timeLeft = ({ remaining_ms: left }, elapsedMs) => (left === null ? 
  * @param {Lock} lock
  * @param {number} elapsedMs
  */
-function describeQueue({ waiting, waiters: [first] }, elapsedMs) {
+function describeQueue({ lock, waiting, waiters: [first] }, elapsedMs) {
   if (!waiting) return null;
+  if (isWorkersLock(lock)) return html`<span class="soft">${count(waiting, "idle worker")}</span>`;
   return html`<strong class="warning">${number(waiting)} waiting</strong>
-    ${first && html` <span class="soft">first ${first.holder}, for ${about(first.waiting_ms + elapsedMs)}</span>`}`;
+    ${first && html` <span class="soft">${first.holder} for ${about(first.waiting_ms + elapsedMs)}</span>`}`;
 }

@@ -5,7 +5,7 @@ import { queuePath } from "../queues/actions.js";
 
 /**
  * @import { Item, ItemPage, Queue, QueuePage, Request, Ticket } from "../../common/api.js"
- * @typedef {{ id: string, longest: Ticket, waiting: number }} LongWait All claims that wait for the same thing.
+ * @typedef {{ id: string, longest: Ticket, waiting: number, totalMs: number }} LongWait All claims that wait for the same thing.
  * @typedef {Queue & { oldestFailed?: Item }} FailingQueue
  */
 
@@ -15,7 +15,7 @@ export const LONG_WAIT_MS = 10_000;
 export const ROWS_SHOWN = 5;
 
 /**
- * The locks and limits for which a claim has waited long, the longest wait first.
+ * The locks and limits for which a claim has waited long, by the sum of their waiting times.
  * @param {Ticket[]} tickets The oldest first.
  * @param {number} elapsedMs
  * @returns {LongWait[]}
@@ -23,8 +23,9 @@ export const ROWS_SHOWN = 5;
 export function findLongWaits(tickets, elapsedMs) {
   const groups = Map.groupBy(tickets, ({ limit, locks }) => JSON.stringify(limit ? [limit.name, limit.pairs] : { locks }));
   return [...groups]
-    .map(([id, group]) => ({ id, longest: group[0], waiting: group.length }))
-    .filter(({ longest }) => longest.waiting_ms + elapsedMs >= LONG_WAIT_MS);
+    .map(([id, group]) => ({ id, longest: group[0], waiting: group.length, totalMs: group.reduce((sum, { waiting_ms: ms }) => sum + ms, 0) }))
+    .filter(({ longest }) => longest.waiting_ms + elapsedMs >= LONG_WAIT_MS)
+    .sort((a, b) => b.totalMs - a.totalMs);
 }
 
 /**

@@ -1,7 +1,7 @@
 // The first page: what needs attention, then the health of the servers. It leaves out what the user
 // may not read.
 
-import { ServerHealth } from "../../cluster.js";
+import { assess, ServerHealth } from "../../cluster.js";
 import { isHidden, PAGE_MAX, POLL_SECONDS, useAnswer } from "../../common/api.js";
 import { isIdleWorker, queueRoute } from "../../common/names.js";
 import { emphasized, firstNames, WaitTarget } from "../../common/widgets.js";
@@ -30,6 +30,7 @@ export function Overview({ servers }) {
   const full = usage.body?.values.filter(isFull) ?? [];
   const queues = failures.body?.queues ?? [];
   const failed = queues.reduce((sum, queue) => sum + queue.failed, 0);
+  const health = servers.body ? assess(servers.body) : undefined;
   const isPartial = tickets.body?.cursor || usage.body?.hasMore || failures.body?.hasMore;
   return html`
     <h1>Overview</h1>
@@ -39,6 +40,7 @@ export function Overview({ servers }) {
       <${Tile} title="Long waits" value=${waits.length} tone="warning" href="#/waits">${count(claims.length, "claim waits", "claims wait")} in all<//>
       <${Tile} title="Full limits" value=${full.length} tone="warning" href="#/limits">${count(full.reduce((sum, { waiting }) => sum + waiting, 0), "job waits", "jobs wait")}<//>
       <${Tile} title="Failed items" value=${failed} tone="danger" href="#/queues">in ${count(queues.length, "queue")}<//>
+      ${health && html`<${Tile} title="Server problems" value=${health.wrong.length} tone="danger" href="#/cluster">among ${count(health.servers.length, "server")}<//>`}
     </dl>`}
     ${isPartial && html`<p class="notice">There may be more. This page reads at most ${number(PAGE_MAX)} waiting claims, limits, values of limits and queues.</p>`}
     <${Section} title="Long waits" rows=${waits} href="#/waits" note="A claim has waited for ${about(LONG_WAIT_MS)} or more.">

@@ -33,7 +33,7 @@ export function Items({ queue, state, selector }) {
   const columns = [
     ["Item", ({ item }) => html`<code>${item}</code>`, "fit"],
     ["Channel", ({ channel }) => html`<code>${channelName(channel)}</code>`, "main"],
-    ["State", (item) => describeState(item, answer.elapsedMs)],
+    ["State", (item) => describeState(item, answer.elapsedMs), "item-state"],
     ["Attempts", ({ attempts, attempts_max: max }) => (max === null ? attempts : `${attempts} of ${max}`), "num"],
     ["Age", ({ age_ms: ms }) => about(ms + answer.elapsedMs), "num"],
     ["Data", describeData],
@@ -75,7 +75,7 @@ export function describeState({ state, holder, remaining_ms: ms = 0 }, elapsedMs
 export function describeFailure({ last_failure: failure }) {
   if (!failure) return null;
   const source = [failure.worker, failure.exit_status !== undefined && `exit status ${failure.exit_status}`];
-  return html`${failure.reason} <span class="soft">${source.filter(Boolean).join(", ")}</span>`;
+  return html`${failure.reason} <span class="note">${source.filter(Boolean).join(", ")}</span>`;
 }
 
 /** @param {Item} item */
