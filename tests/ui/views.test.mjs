@@ -87,6 +87,15 @@ test("locks are listed by contention, and have folders", async () => {
   await folders().getByRole("link", { name: "gpu/ 6 locks 1 waiting" }).waitFor();
 });
 
+test("locks are listed by name if the sorted list gets no answer", async () => {
+  const isSorted = (url) => url.searchParams.get("prefix") === "gpu/" && url.searchParams.has("sort");
+  await page.route(isSorted, (route) => route.abort("timedout"));
+  await show("locks?prefix=gpu/");
+  await page.getByText("The locks are listed by name").waitFor();
+  await expectRows("Locks", [1, 2, 3, 4, 5, 6].map((gpu) => `gpu/${gpu}`));
+  await page.unroute(isSorted);
+});
+
 test("the search finds locks by name, holder or waiter, however it is typed", async () => {
   await show("locks");
   const searches = { " BILLING-": ["cron/exchange-rates", "cron/invoices"], '"invoices"  billing': ["cron/invoices"], "notebook-ines": ["gpu/3"] };
@@ -267,7 +276,9 @@ test("a user lands in its own zone, where a large folder hides no other and the 
     const body = JSON.stringify({ all: locks.map((lock) => ({ lock })), ttl: "1h" });
     assert.ok((await fetch(`${server.base}/v1/zones/large/locks`, { method: "POST", headers: { "content-type": "application/json" }, body })).ok);
   };
-  for (let claim = 0; claim < 160; claim++) await take(Array.from({ length: 63 }, (_, n) => `cart/${claim}-${n}`));
+  for (let batch = 0; batch < 20; batch++) {
+    await Promise.all(Array.from({ length: 32 }, (_, claim) => take(Array.from({ length: 16 }, (_, n) => `cart/${batch}-${claim}-${n}`))));
+  }
   await take(["stock/perth", "stock/oslo"]);
   const own = await openAs("visitor", "locks", "--allow", "read *", "--zone", "large");
   await folders(own).getByRole("link", { name: /^cart\/ [\d,]+\+ locks$/ }).waitFor();

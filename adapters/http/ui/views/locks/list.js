@@ -1,6 +1,6 @@
 // Locks with a holder, a waiter or data, the contended ones first.
 
-import { withParams } from "../../ask.js";
+import { Silence, withParams } from "../../ask.js";
 import { PAGE_MAX, useAnswer } from "../../common/api.js";
 import { useCursors } from "../../common/hooks.js";
 import { isWorkersLock } from "../../common/names.js";
@@ -10,7 +10,7 @@ import { html, useState } from "../../vendor/preact.js";
 import { Folders, FolderTrail } from "./folders.js";
 import { searchLocks } from "./search.js";
 
-/** @import { Column, Holder, Lock, LockPage, Params } from "../../common/api.js" */
+/** @import { Column, Holder, Lock, LockPage, Params, Request } from "../../common/api.js" */
 
 const PAGE = 100;
 const BASIC_FILTERS = [
@@ -32,7 +32,7 @@ export function Locks({ params }) {
     <h1>Locks${prefix.endsWith("/") && html` in <span class="name">${prefix}</span>`}</h1>
     <${Filters} params=${params} />
     ${!isFiltered && html`<${Folders} key=${`folders ${prefix}`} prefix=${prefix} />`}
-    ${search ? html`<${SearchResults} key=${`search ${search}`} params=${params} />` : html`<${PagedLocks} params=${params} />`}`;
+    ${search ? html`<${SearchResults} key=${`search ${search}`} params=${params} />` : html`<${PagedLocks} key=${`list ${prefix}`} params=${params} />`}`;
 }
 
 /** @param {{ params: Params }} props */
@@ -57,13 +57,31 @@ function Filters({ params }) {
  * @param {{ params: Params }} props
  */
 function PagedLocks({ params: { prefix, selector, labels, sort } }) {
-  const query = { prefix, selector, labels, sort: sort || "waiting()", reserved: true, limit: PAGE };
-  const [cursors, setCursors] = useCursors(JSON.stringify(query));
-  /** @type {import("../../common/api.js").Answer<LockPage>} */
-  const answer = useAnswer(withParams("/v1/locks", { ...query, cursor: cursors.at(-1) }));
+  const [isSortTooSlow, setSortTooSlow] = useState(false);
+  const filter = { prefix, selector, labels, reserved: true, limit: PAGE };
+  const order = sort || (isSortTooSlow ? undefined : "waiting()");
+  const [cursors, setCursors] = useCursors(JSON.stringify([filter, order]));
+  /**
+   * A sorted list visits all locks. If it gets no answer, but the list by name does, there are too many.
+   * @param {string} path
+   * @param {Request} request
+   * @returns {Promise<LockPage>}
+   */
+  const read = async (path, request) => {
+    try {
+      return await request(path);
+    } catch (error) {
+      if (!(error instanceof Silence) || sort || isSortTooSlow) throw error;
+      await request(withParams("/v1/locks", filter));
+      setSortTooSlow(true);
+      throw error;
+    }
+  };
+  const answer = useAnswer(withParams("/v1/locks", { ...filter, sort: order, cursor: cursors.at(-1) }), { read });
   const { body } = answer;
   return html`
     <${Trouble} told=${answer} />
+    ${!order && html`<p class="notice">The locks are listed by name, because sorting them took too long. Open a folder, or see the contended ones in <a href="#/waits">Waits</a>.</p>`}
     ${body && html`
       <${LockTable} locks=${body.locks} elapsedMs=${answer.elapsedMs}>
         ${prefix || selector || labels ? "No lock matches." : "There are no locks with holders or waiting clients."}
