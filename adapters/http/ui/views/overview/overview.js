@@ -28,6 +28,7 @@ export function Overview({ servers }) {
   const claims = tickets.body?.tickets.filter((ticket) => !isIdleWorker(ticket)) ?? [];
   const waits = findLongWaits(claims, tickets.elapsedMs);
   const full = usage.body?.values.filter(isFull) ?? [];
+  const jobs = full.reduce((sum, { waiting }) => sum + waiting, 0);
   const queues = failures.body?.queues ?? [];
   const failed = queues.reduce((sum, queue) => sum + queue.failed, 0);
   const health = servers.body ? assess(servers.body) : undefined;
@@ -37,9 +38,9 @@ export function Overview({ servers }) {
     ${unfinished && html`<${Trouble} told=${unfinished} />`}
     ${!answers.length && html`<${Empty}>You may not read any lock in this zone. An admin can allow it with <code>tenure user allow</code>.<//>`}
     ${answers.length > 0 && !unfinished && html`<dl class="summary">
-      <${Tile} title="Long waits" value=${waits.length} tone="warning" href="#/waits">${count(claims.length, "claim waits", "claims wait")} in all<//>
-      <${Tile} title="Full limits" value=${full.length} tone="warning" href="#/limits">${count(full.reduce((sum, { waiting }) => sum + waiting, 0), "job waits", "jobs wait")}<//>
-      <${Tile} title="Failed items" value=${failed} tone="danger" href="#/queues">in ${count(queues.length, "queue")}<//>
+      <${Tile} title="Long waits" value=${waits.length} tone="warning" href="#/waits">${claims.length ? `${count(claims.length, "claim waits", "claims wait")} in all` : "no claim waits"}<//>
+      <${Tile} title="Full limits" value=${full.length} tone="warning" href="#/limits">${jobs ? count(jobs, "job waits", "jobs wait") : "no job waits"}<//>
+      <${Tile} title="Failed items" value=${failed} tone="danger" href="#/queues">in ${failed ? count(queues.length, "queue") : "any queue"}<//>
       ${health && html`<${Tile} title="Server problems" value=${health.wrong.length} tone="danger" href="#/cluster">among ${count(health.servers.length, "server")}<//>`}
     </dl>`}
     ${isPartial && html`<p class="notice">There may be more. This page reads at most ${number(PAGE_MAX)} waiting claims, limits, values of limits and queues.</p>`}
