@@ -31,6 +31,11 @@ pub(crate) fn parse_time(text: &str) -> Result<TimeArg, String> {
 }
 
 fn parse_time_at(text: &str, now: &ZonedDateTime) -> Result<TimeArg, String> {
+    if let Err(error @ DurationError::MonthUnit) =
+        ParsedDuration::parse(trim_pasted_value(text).trim_start_matches('-'))
+    {
+        return Err(error.to_string());
+    }
     let text = trim_pasted_value(text).to_lowercase();
     let words: Vec<&str> = text
         .split_whitespace()
@@ -56,7 +61,6 @@ fn parse_time_at(text: &str, now: &ZonedDateTime) -> Result<TimeArg, String> {
                 "a number needs a unit, such as {text}h; for seconds since 1970 write @{text}"
             ));
         }
-        Err(error @ DurationError::MonthUnit) => return Err(error.to_string()),
         Err(_) => {}
     }
     match words.split_last() {

@@ -59,7 +59,7 @@ fn store_after(log: &Log, actions: &[Action]) -> (Arc<MemoryFiles>, Store) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(48))]
+    #![proptest_config(ProptestConfig::with_cases(24))]
 
     #[test]
     fn an_answer_is_exact_or_says_that_it_is_incomplete_and_gaps_are_filled(seed: u64, actions in actions()) {

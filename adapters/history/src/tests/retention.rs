@@ -110,11 +110,19 @@ fn the_history_leaves_a_quarter_of_a_small_disk_free() {
         "{}",
         store.bytes()
     );
-    files
-        .write_at("log", 0, &vec![0; 2 * MIB as usize])
-        .unwrap();
-    files.set_failing(true);
-    store.enforce_retention(point(log.len()).time);
+    // Another program takes all room that becomes free.
+    for _ in 0..4 {
+        let (len, free) = (
+            files.read("log").map_or(0, |it| it.len()),
+            files.room().unwrap().free,
+        );
+        files.set_failing(false);
+        files
+            .write_at("log", len as u64, &vec![0; free as usize])
+            .unwrap();
+        files.set_failing(true);
+        store.enforce_retention(point(log.len()).time);
+    }
     assert_eq!(store.bytes(), 0);
     files.set_failing(false);
     store.commit();

@@ -4,8 +4,15 @@ use super::*;
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 
-const MANIFEST_1: &str = "";
-const SEGMENT_1: &str = "";
+const MANIFEST_1: &str = "\
+    544e524849535401570000005711984d0707070707070707070707070707070703b8b7f1c2b1348090fbd3098080\
+    808004010000000001000000000100b6010103e8a7f1c2b134b8b7f1c2b134018080808080808002818080808080\
+    8002e8a7f1c2b134fa0100";
+const SEGMENT_1: &str = "\
+    36000000369ec6bd0103e8a7f1c2b134b8b7f1c2b1340180808080808080028180808080808002e8a7f1c2b134fa\
+    01088770020480001821788985d8b503c201e8a7f1c2b13400020100800100f71d020000040e5f70617468000b6a\
+    6f62732f300013776f726b65722d37406275696c642d686f737402636900003e0015813e0014053e006f73746174\
+    69633e00073103b8b77c0018037c0024d00f3f000f7d000d073f00067d00063f000f7e000760740263690000";
 
 fn from_hex(text: &str) -> Vec<u8> {
     let byte = |index| u8::from_str_radix(&text[index..index + 2], 16).unwrap();
@@ -15,19 +22,6 @@ fn from_hex(text: &str) -> Vec<u8> {
 #[test]
 fn the_files_of_version_1_open() {
     let log = Log::random(1, 3, 1, 1);
-    {
-        let (f, _) = log.stored();
-        for n in f.list().unwrap() {
-            println!(
-                "HEX {n} {}",
-                f.read(&n)
-                    .unwrap()
-                    .iter()
-                    .map(|b| format!("{b:02x}"))
-                    .collect::<String>()
-            );
-        }
-    }
     let files = Arc::new(MemoryFiles::default());
     files.replace("manifest", &from_hex(MANIFEST_1)).unwrap();
     files

@@ -221,6 +221,9 @@ fn a_user_does_not_hear_which_zones_there_are() {
             (Method::GET, "locks/a"),
             (Method::POST, "locks/a"),
             (Method::GET, "events"),
+            (Method::GET, "history"),
+            (Method::GET, "history/grants"),
+            (Method::GET, "history/statistics?limit_name=a"),
             (Method::GET, "tickets/7"),
             (Method::POST, "sessions"),
         ] {
@@ -267,6 +270,7 @@ fn allowed(operation: &str) -> [bool; 4] {
             [false, true, false, true]
         }
         "listLimits" | "showLimit" | "showOverride" | "listQueues" | "listItems" => [true; 4],
+        "listHistory" | "listPastGrants" | "showStatistics" => [true; 4],
         "pushItem" | "takeItem" => [false, true, false, true],
         "putLimit" | "removeLimit" | "putOverride" | "removeOverride" => {
             [false, false, false, true]
@@ -274,7 +278,9 @@ fn allowed(operation: &str) -> [bool; 4] {
         "revokeLock" | "forceUnlock" | "killSession" | "retryItem" | "dropItem" | "retryItems"
         | "dropItems" => [false, false, true, true],
         "showConfig" | "listChanges" | "listMembers" | "listServers" | "showServer"
-        | "showMetrics" | "listUsers" | "saveSnapshot" => [false, false, false, true],
+        | "showMetrics" | "listUsers" | "saveSnapshot" | "copyHistory" => {
+            [false, false, false, true]
+        }
         "transferLeader" | "changePolicy" | "putZone" | "moveMember" | "removeMember"
         | "changeRole" | "drainMember" | "undrainMember" | "uninviteMember" | "addUser"
         | "removeUser" | "giveKey" | "allowUser" | "disallowUser" => [false, false, false, true],
