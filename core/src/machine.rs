@@ -25,8 +25,7 @@
 //! | `access` | the permissions and quotas of users, and the quotas of zones |
 //! | `expiry` | what ends by time, and how much work one entry does |
 //! | `store` | the records, and the parts that own their tables |
-//! | `view` | what queries read, and how their work is counted |
-//! | `history` | the time of day, and the records for the history on disk |
+//! | `view` | what queries read, and how their work is counted; the time of day, and the records for the history on disk |
 //! | `snapshot` | the state as bytes, and the start of a new cluster from a backup |
 //! | `integrity` | the digest that servers compare, and the audit of all invariants |
 //!
@@ -50,8 +49,6 @@ use delivery::applied_commands::AppliedCommands;
 use execute::level_upgrade::UpgradeProgress;
 use expiry::deferred_work::DeferredWork;
 use expiry::entry_work_budget::WorkBudget;
-use history::recorder::HistoryRecorder;
-use history::wall_clock::WallClock;
 use limit::LimitReviews;
 use snapshot::SnapshotSchedule;
 use store::records::{FailoverGrace, Lock, Zone};
@@ -59,6 +56,8 @@ use store::{
     Grants, Items, LimitStore, Locks, Metadata, RequestOutcomes, Sessions, Tickets, Users,
     WaitQueues,
 };
+use view::history::recorder::HistoryRecorder;
+use view::history::wall_clock::WallClock;
 use view::lock_events::ZoneEventLogs;
 use work_queue::{SearchBudget, WaitingWorkers};
 
@@ -66,7 +65,6 @@ mod access;
 mod delivery;
 mod execute;
 mod expiry;
-mod history;
 mod integrity;
 pub mod limit;
 mod lock;
@@ -77,7 +75,6 @@ mod view;
 pub mod work_queue;
 
 pub use execute::dry_run::DryRun;
-pub(crate) use history::live_grants::LiveHold;
 pub use integrity::audit::Violation;
 pub(crate) use lock::locks_by_owner::LockOwnerRef;
 pub use lock::metadata::MetadataView;
@@ -85,6 +82,7 @@ pub use snapshot::from_backup::{RestoreClockError, RestoreTimes};
 pub(crate) use view::StoredLock;
 pub use view::contended::ContendedLock;
 pub use view::grant_validity::Verdict;
+pub(crate) use view::history::live_grants::LiveHold;
 pub use view::hold_times::EndedGrant;
 pub(crate) use view::live_holder_search::HolderSearches;
 pub(crate) use view::lock_events::EventSearch;

@@ -12,7 +12,6 @@
 
 mod admission;
 mod apply;
-mod history_output;
 mod idle_time_entries;
 pub mod input;
 mod level_upgrade;

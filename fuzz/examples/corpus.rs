@@ -17,8 +17,8 @@ use tenure_core::base::rng::Rng;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::config::bootstrap::{BootstrapRecord, Founders};
 use tenure_core::config::{
-    Access, Change, Enforcement, KeyHash, Locks, Member, Policy, Quota, Right, Role, Rule,
-    SharedConfig, UserQuota, Verb,
+    Access, Change, Enforcement, KeyHash, Locks, Member, Policy, Quota, Retention, Right, Role,
+    Rule, SharedConfig, UserQuota, Verb,
 };
 use tenure_core::entry::{Entry, EntryKind};
 use tenure_core::protocol::command::{
@@ -313,6 +313,7 @@ fn sample_changes(new: Member) -> Vec<(&'static str, Change)> {
         ("enforce", Change::Enforce(Enforcement::Warn)),
         ("api_key", Change::ApiKey { user: user.clone(), hash: KeyHash::of("tnr_"), ttl_ms: 60_000, is_only: false, right: None }),
         ("allow", Change::Allow(Rule { user, right })),
+        ("retention", Change::Retention(Retention { age_ms: 60_000, bytes: 1 << 20 })),
     ]
 }
 

@@ -9,6 +9,7 @@ use core::num::NonZeroU32;
 use proptest::prelude::*;
 
 const GOLDEN: &str = "0107070707070707070707070707070707b0caeaccfec1c691130103010000000000000201700163016802617500000300000000000002000764656661756c74000000010470726f6401640000020861752e706572746800030000000305c9a49d82d9ff8b981a0503616e6e010470726f6401640000ac02efca8996a5d1f2d70cac0203616e6e00020170016301680261750000ad02e1cce1b883db9ba1e201ad0203616e6e02020861752e7065727468";
+const GOLDEN_RETENTION: &str = "0507070707070707070707070707070707b0caeaccfec1c69113010301000000000000020000000000000300000000000001000764656661756c74000000000000030000000105f8f680bcfee398ec450503616e6e14e0d403808040000000000000e0d403808040";
 
 fn member(node: u64) -> Member {
     Member {
@@ -279,16 +280,56 @@ fn sample() -> SharedConfig {
     changed(&shared, 301, &policy(2)).unwrap()
 }
 
+fn to_hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|it| std::format!("{it:02x}")).collect()
+}
+
 #[test]
 fn golden_bytes() {
     let bytes = sample().encode();
-    let hex: String = bytes
-        .iter()
-        .map(|byte| std::format!("{byte:02x}"))
-        .collect();
-    assert_eq!(hex, GOLDEN);
+    assert_eq!(to_hex(&bytes), GOLDEN);
     assert_eq!(SharedConfig::parse(&bytes), Ok(sample()));
     assert_eq!(SharedConfig::parse(&genesis().encode()), Ok(genesis()));
+}
+
+fn retention(age_ms: u64, bytes: u64) -> Change {
+    Change::Retention(Retention { age_ms, bytes })
+}
+
+#[test]
+fn a_retention_has_golden_bytes_of_version_5() {
+    let shared = changed(&genesis(), 5, &retention(60_000, 1 << 20)).unwrap();
+    let bytes = shared.encode();
+    assert_eq!(to_hex(&bytes), GOLDEN_RETENTION);
+    assert_eq!(SharedConfig::parse(&bytes), Ok(shared.clone()));
+    for len in 0..bytes.len() {
+        assert!(SharedConfig::parse(&bytes[..len]).is_err(), "{len}");
+    }
+    let other = changed(&genesis(), 5, &retention(60_000, 2 << 20)).unwrap();
+    assert_ne!(other.version(), shared.version());
+}
+
+#[test]
+fn version_5_is_written_while_the_retention_or_a_listed_change_needs_it() {
+    let set = changed(&genesis(), 5, &retention(0, 0)).unwrap();
+    let old = chain(&set, 6, CONFIG_HISTORY_MAX);
+    let reset = changed(&old, 1000, &Change::Retention(Retention::default())).unwrap();
+    let forgotten = chain(&reset, 1001, CONFIG_HISTORY_MAX);
+    for (shared, version) in [(old, 5), (reset, 5), (forgotten, 1)] {
+        assert_eq!(shared.encode()[0], version);
+        assert_eq!(SharedConfig::parse(&shared.encode()), Ok(shared));
+    }
+}
+
+#[test]
+fn a_retention_out_of_bounds_is_refused_and_not_read() {
+    for (age_ms, bytes) in [(u64::MAX, 1 << 20), (1, (1 << 20) - 1), (1, u64::MAX)] {
+        assert!(retention(age_ms, bytes).check().is_err());
+        let mut shared = sample();
+        shared.retention = Retention { age_ms, bytes };
+        let read = SharedConfig::parse(&shared.encode());
+        assert!(matches!(read, Err(FormError::Impossible(_))), "{read:?}");
+    }
 }
 
 fn drain(node: u64, drains: bool) -> Change {
@@ -420,10 +461,10 @@ fn every_cut_and_every_addition_is_refused() {
         SharedConfig::parse(&longer),
         Err(FormError::Trailing { extra: 1 })
     );
-    let later = [&[5], &bytes[1..]].concat();
+    let later = [&[6], &bytes[1..]].concat();
     assert_eq!(
         SharedConfig::parse(&later),
-        Err(FormError::Version { found: 5 })
+        Err(FormError::Version { found: 6 })
     );
 }
 

@@ -19,6 +19,7 @@ use core::ops::Bound;
 
 pub(super) mod contended;
 pub(super) mod grant_validity;
+pub(super) mod history;
 pub(super) mod hold_times;
 pub(super) mod live_holder_search;
 pub(super) mod lock_events;

@@ -4,5 +4,6 @@
 pub(super) mod backups;
 pub(super) mod disk_reads;
 pub(super) mod disk_space;
+mod history;
 pub(super) mod output_barrier;
 pub mod snapshots;

@@ -348,7 +348,7 @@ impl World {
                     | Output::LoadChunk { .. } => {
                         inputs.extend(disk.handle_snapshot_output(output))
                     }
-                    Output::Retire(_) => {}
+                    Output::History(_) | Output::Retire(_) => {}
                     Output::Configured { config } => self.configured.push((node, *config)),
                     Output::Event(note) => self.notes.push((node, note)),
                     Output::Halt {

@@ -100,6 +100,7 @@ pub fn describe_output(output: &Output) -> Option<String> {
         | Output::SnapshotDone { .. }
         | Output::LoadChunk { .. }
         | Output::StoreLevel { .. }
+        | Output::History(_)
         | Output::Retire(_)
         | Output::Event(
             OperatorEvent::Following { .. }

@@ -171,7 +171,10 @@ impl ScriptedCluster {
             Output::StoreLevel { .. } => {
                 unreachable!("a simulated cluster begins at the latest level")
             }
-            Output::Retire(_) | Output::Configured { .. } | Output::Event(_) => {}
+            Output::History(_)
+            | Output::Retire(_)
+            | Output::Configured { .. }
+            | Output::Event(_) => {}
         }
     }
 

@@ -75,6 +75,7 @@ impl Client {
                 self.on_list_page(attempt.op, page, (attempt.min_slot, *slot), scene);
             }
             Reply::Config { .. }
+            | Reply::History(_)
             | Reply::Sessions { .. }
             | Reply::SessionContents { .. }
             | Reply::Waiting { .. }

@@ -201,7 +201,7 @@ impl World {
             Output::StoreLevel { .. } => {
                 unreachable!("a simulated cluster begins at the latest level")
             }
-            Output::Retire(_) => {}
+            Output::History(_) | Output::Retire(_) => {}
             Output::Configured { config } => self.on_config_changed(index, *config),
             Output::Event(note) => self.on_operator_event(index, &note),
             Output::Halt {

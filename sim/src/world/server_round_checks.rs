@@ -194,6 +194,7 @@ impl Checkers {
             | Output::SnapshotDone { .. }
             | Output::LoadChunk { .. }
             | Output::StoreLevel { .. }
+            | Output::History(_)
             | Output::Retire(_)
             | Output::Configured { .. }
             | Output::Event(_)

@@ -66,6 +66,7 @@ impl World {
             | Output::Promise { .. }
             | Output::Load { .. }
             | Output::StoreLevel { .. }
+            | Output::History(_)
             | Output::Retire(_)
             | Output::Configured { .. }
             | Output::Event(_)

@@ -278,6 +278,7 @@ impl World {
                         entries: Vec::new(),
                     }),
                     Output::Retire(_)
+                    | Output::History(_)
                     | Output::StoreLevel { .. }
                     | Output::SnapshotChunk { .. }
                     | Output::SnapshotAbandoned

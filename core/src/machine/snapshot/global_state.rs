@@ -13,8 +13,8 @@ use crate::config::SharedConfig;
 use crate::entry::LeadershipStart;
 use crate::machine::access::waiting_claim_recheck::RecheckPass;
 use crate::machine::delivery::applied_commands::AppliedCommands;
-use crate::machine::history::wall_clock::{ClockStep, WallClock};
 use crate::machine::store::records::{DeferredTask, FailoverGrace, Zone};
+use crate::machine::view::history::wall_clock::{ClockStep, WallClock};
 use crate::machine::{Machine, SLOT_MAX, len_to_u64};
 use alloc::collections::VecDeque;
 

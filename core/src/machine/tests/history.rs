@@ -1,6 +1,8 @@
 //! The history of locks shows which claims hold them and wait for them.
 
 use super::*;
+use crate::protocol::history_record::Claim;
+use crate::protocol::lock_event::{EventId, LockEventKind};
 use alloc::collections::BTreeMap;
 use alloc::vec;
 

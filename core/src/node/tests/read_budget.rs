@@ -3,12 +3,13 @@
 use super::*;
 use crate::base::ids::{RequestSeq, SessionId, TicketId};
 use crate::base::limits::WATCH_PAUSE;
+use crate::base::time::TimeOfDay;
 use crate::node::input::{Verify, Watch, WatchTarget};
 use crate::protocol::command::{Command, Operation, Validity};
 use crate::protocol::key::encode_path_prefix;
 use crate::query::{
-    EventId, EventQuery, Group, ItemQuery, LimitQuery, Listing, Order, Paging, Scope, Selector,
-    SessionQuery, TicketQuery,
+    EventId, EventQuery, Group, HistoryQuery, ItemQuery, LimitQuery, Listing, LiveGrantQuery,
+    Order, Paging, Scope, Selector, SessionQuery, TicketQuery,
 };
 use alloc::{format, vec};
 
@@ -213,7 +214,8 @@ impl LargeServer {
             Query::Position { .. } => (self.explain_claim(), false),
             Query::Explain(_) => (sorted_list(), true),
             Query::List(_) => (Query::Events(EventQuery { of: Scope::Locks { prefix: Bytes::new(), selector }, after: None, limit }), true),
-            Query::Events(_) => (Query::Sessions(SessionQuery { prefix: "host-199".into(), limit, ..SessionQuery::default() }), true),
+            Query::Events(_) => (live_grants(Scope::Locks { prefix: Bytes::new(), selector }, limit), true),
+            Query::History(_) => (Query::Sessions(SessionQuery { prefix: "host-199".into(), limit, ..SessionQuery::default() }), true),
             Query::Sessions(_) => (Query::SessionContents { session, after: Fence::new(1 << 60) }, true),
             Query::SessionContents { .. } => (Query::Waiting(TicketQuery { selector, limit, ..TicketQuery::default() }), true),
             Query::Waiting(_) => (Query::Limits(LimitQuery { name: Some("per-repo".into()), pairs: None, paging: paging("") }), true),
@@ -242,6 +244,16 @@ fn sorted_list() -> Query {
         limit: 3,
         ..Listing::default()
     })
+}
+
+fn live_grants(of: Scope, limit: usize) -> Query {
+    let live = Some(LiveGrantQuery {
+        user: None,
+        began_by: TimeOfDay::MAX,
+        after: Fence::default(),
+        limit,
+    });
+    Query::History(Box::new(HistoryQuery { of, live }))
 }
 
 fn inspect() -> ClientRequest {

@@ -9,7 +9,7 @@ use crate::protocol::answer::Refusal;
 use crate::protocol::command::{Cause, Configure, Force, Kill, Write};
 use crate::protocol::key::parse_pattern;
 use crate::protocol::lock_set::Part;
-use crate::query::{EventQuery, Listing, Scope, SessionQuery, TicketQuery};
+use crate::query::{EventQuery, HistoryQuery, Listing, Scope, SessionQuery, TicketQuery};
 use alloc::boxed::Box;
 
 mod audit_log;
@@ -136,7 +136,7 @@ fn event_query(lock: &str) -> EventQuery {
 }
 
 /// All queries.
-fn queries(lock: &str) -> [Query; 10] {
+fn queries(lock: &str) -> [Query; 11] {
     let key = || path(lock);
     let (fence, session, ticket) = (Fence::new(7), SessionId::new(7), TicketId::new(7));
     [
@@ -146,6 +146,10 @@ fn queries(lock: &str) -> [Query; 10] {
         Query::Verify(Verify::fence(key(), fence)),
         Query::List(Listing::default()),
         Query::Events(event_query(lock)),
+        Query::History(Box::new(HistoryQuery {
+            of: Scope::Lock(key()),
+            live: None,
+        })),
         Query::Position { ticket },
         Query::Sessions(SessionQuery::default()),
         Query::SessionContents {
@@ -296,7 +300,9 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
         ClientRequest::Watch(watch) => (ANY, matches!(watch.what, WatchTarget::Locks(_))),
         ClientRequest::Read(query) | ClientRequest::Stale(query) => match query {
             Query::Config | Query::Snapshot | Query::Explain(_) => (ADMIN, false),
-            Query::Inspect { .. } | Query::Verify(_) | Query::Events(_) => (ANY, true),
+            Query::Inspect { .. } | Query::Verify(_) | Query::Events(_) | Query::History(_) => {
+                (ANY, true)
+            }
             Query::List(_)
             | Query::Limits(_)
             | Query::Items(_)
@@ -328,7 +334,7 @@ fn every_command_is_allowed_exactly_to_users_with_the_right() {
     let mut world = world();
     assert_eq!(
         count_variants(&samples("deploy/prod")),
-        53,
+        55,
         "each command is tried"
     );
     for lock in ["deploy/prod", "billing/7"] {

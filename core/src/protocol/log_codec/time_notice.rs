@@ -21,3 +21,20 @@ pub fn decode_time_notice(command: &[u8]) -> Option<TimeOfDay> {
     let millis = u64::from_le_bytes(millis.try_into().ok()?);
     Some(TimeOfDay::from_millis(millis))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::log_codec::decode_level_notice;
+
+    #[test]
+    fn a_notice_keeps_its_bytes() {
+        let time = TimeOfDay::from_millis(0x0102_0304_0506);
+        let golden = b"\xff\xff\xff\xff\xff\x40\x06\x05\x04\x03\x02\x01\0\0";
+        assert_eq!(encode_time_notice(time), golden[..]);
+        assert_eq!(decode_time_notice(golden), Some(time));
+        assert_eq!(decode_level_notice(golden), None);
+        assert_eq!(decode_time_notice(&golden[..13]), None);
+        assert_eq!(decode_time_notice(&[&golden[..], &[0]].concat()), None);
+    }
+}

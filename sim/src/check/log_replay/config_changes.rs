@@ -113,6 +113,7 @@ const fn coverage_mark_for_change(change: &Change) -> Option<Mark> {
         | Change::ApiKey { .. }
         | Change::Allow(_)
         | Change::Disallow(_)
-        | Change::RemoveUser(_) => None,
+        | Change::RemoveUser(_)
+        | Change::Retention(_) => None,
     }
 }

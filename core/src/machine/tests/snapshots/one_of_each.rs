@@ -1,6 +1,7 @@
 //! A machine with records of every kind, for tests of snapshots.
 
 use super::*;
+use crate::base::time::TimeOfDay;
 use crate::protocol::command::Write;
 use crate::protocol::key::Value;
 
@@ -36,6 +37,15 @@ fn add_absent_waiters(world: &mut World) {
     }
 }
 
+/// Logs the time of day twice. The second clock is behind the first.
+fn add_clock_steps(world: &mut World) {
+    for millis in [1_800_000_000_000, 1_799_999_999_000] {
+        world.ms += 1;
+        let notice = log_codec::encode_time_notice(TimeOfDay::from_millis(millis));
+        world.apply_entry(EntryKind::Batch, &[notice]);
+    }
+}
+
 /// Does the same as [`one_of_each`] for a cluster at this level.
 pub(in crate::machine::tests) fn one_of_each_at(level: Level) -> Machine {
     let limits = Limits {
@@ -46,6 +56,9 @@ pub(in crate::machine::tests) fn one_of_each_at(level: Level) -> Machine {
     let mut world = World::at_level(level, limits);
     if level >= Level::IN_TIME {
         add_absent_waiters(&mut world);
+    }
+    if level >= Level::SENDER_TIME {
+        add_clock_steps(&mut world);
     }
     let session = world.session(60_000, "host-7");
     let mut seq = 0;

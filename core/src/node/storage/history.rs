@@ -3,9 +3,9 @@
 //! Records are gathered, so that the host's thread for them is rarely woken. They leave earlier when
 //! a query needs them, and before a snapshot replaces the entries from which they could be made again.
 
-use super::Node;
-use super::output::{Output, Reply};
 use crate::config::{Identity, PermittedLocks};
+use crate::node::Node;
+use crate::node::output::{Output, Reply};
 use crate::query::{GrantPage, HistoryAccess};
 use alloc::boxed::Box;
 
@@ -18,18 +18,18 @@ impl Node {
         self
     }
 
-    pub(super) fn emit_history(&mut self) {
+    pub(in crate::node) fn emit_history(&mut self) {
         let batch = self.machine.take_history_batch();
         self.out.extend(batch.map(Box::new).map(Output::History));
     }
 
-    pub(super) fn emit_history_if_due(&mut self) {
+    pub(in crate::node) fn emit_history_if_due(&mut self) {
         if self.records_history && self.machine.is_history_batch_due() {
             self.emit_history();
         }
     }
 
-    pub(super) fn history_reply(
+    pub(in crate::node) fn history_reply(
         &self,
         (identity, visible): (&Identity, &PermittedLocks<'_>),
         live: GrantPage,

@@ -3,6 +3,6 @@
 
 mod change_records;
 mod item_records;
-pub(super) mod live_grants;
-pub(super) mod recorder;
-pub(super) mod wall_clock;
+pub(in crate::machine) mod live_grants;
+pub(in crate::machine) mod recorder;
+pub(in crate::machine) mod wall_clock;
