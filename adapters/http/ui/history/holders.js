@@ -1,0 +1,91 @@
+// "At this time": the holders of a lock or a prefix at one moment.
+
+import { count, span } from "../format.js";
+import { LockLink, Table, Trouble } from "../parts.js";
+import { html, useLayoutEffect, useState } from "../vendor/preact.js";
+import { IncompleteNote } from "./coverage.js";
+import { describeEnd, describeMode } from "./grants.js";
+import { MomentField } from "./moment-field.js";
+import { movePeriod, paramsOfPeriod, setParams } from "./range.js";
+import { serverNow, useHistory } from "./requests.js";
+import { describeInvalidMoment, formatDateTime, formatMoment, formatRfc3339, parseMoment } from "./times.js";
+
+/** @import { Grant } from "./grants.js" */
+/** @import { Range } from "./range.js" */
+/** @import { Result, Scope } from "./requests.js" */
+
+const HOLDERS_MAX = 100;
+
+/**
+ * @param {string} text
+ * @param {number} now
+ * @returns {{ moment?: number, problem?: string }}
+ */
+function readMoment(text, now) {
+  if (!text.trim()) return {};
+  const moment = parseMoment(text, now);
+  if (moment === undefined) return { problem: describeInvalidMoment(text) };
+  return moment > now ? { problem: `${formatMoment(moment)} is in the future. Choose an earlier time.` } : { moment };
+}
+
+/** @param {{ scope: Scope, text?: string, range: Range }} props `text` is the moment in the address */
+export function HoldersAtMoment({ scope, text = "", range }) {
+  const [draft, setDraft] = useState("");
+  const [{ moment, problem }, setChoice] = useState(/** @type {ReturnType<typeof readMoment>} */ ({}));
+  useLayoutEffect(() => {
+    const choice = readMoment(text, serverNow());
+    setChoice(choice);
+    setDraft(choice.moment === undefined ? text : formatMoment(choice.moment));
+  }, [text]);
+  const submit = (/** @type {Event} */ event) => {
+    event.preventDefault();
+    const now = serverNow();
+    const choice = readMoment(draft, now);
+    setChoice(choice);
+    if (choice.problem) return;
+    if (choice.moment === undefined) return setParams({ at: undefined });
+    const isShown = choice.moment >= range.from && (choice.moment <= range.to || !range.query.to);
+    const shift = (choice.moment - range.from) / (range.to - range.from) - 0.5;
+    setParams({ at: formatRfc3339(choice.moment), ...(!isShown && paramsOfPeriod(movePeriod(range, { shift }, now), now)) });
+  };
+  return html`<div class="holders-at">
+    <form aria-label="Holders at a time" onSubmit=${submit}>
+      <${MomentField} label="At this time" hint="yesterday 14:03" text=${draft} onText=${setDraft} />
+      <button>Show holders</button>
+      ${text ? html`<button type="button" onClick=${() => setParams({ at: undefined })}>Clear</button>`
+        : html`<span class="soft">Or click on the timeline. Drag it to move; pinch, or scroll with Ctrl, to zoom.</span>`}
+    </form>
+    ${problem && html`<p class="trouble" role="alert">${problem}</p>`}
+    ${moment !== undefined && html`<${Holders} key=${moment} scope=${scope} moment=${moment} />`}
+  </div>`;
+}
+
+/** @param {{ scope: Scope, moment: number }} props */
+function Holders({ scope, moment }) {
+  // The holders do not change, but a grant that still lives may end.
+  const [isLive, setLive] = useState(false);
+  /** @type {Result<{ grants: Grant[] }>} */
+  const result = useHistory("/v1/history/grants", scope, { at: formatRfc3339(moment) }, { isLive, list: { name: "grants", max: HOLDERS_MAX } });
+  const { body } = result;
+  useLayoutEffect(() => setLive(Boolean(body?.grants.some(({ ended }) => !ended))), [body]);
+  if (!body) return html`<${Trouble} told=${result} />`;
+  const { grants } = body;
+  /** @type {(false | [string, (grant: Grant) => unknown, string?])[]} */
+  const columns = [
+    scope.lock === undefined && ["Lock", ({ lock }) => html`<${LockLink} lock=${lock} />`, "main"],
+    ["Holder", ({ holder }) => holder, scope.lock === undefined ? "" : "main"],
+    grants.some(({ user }) => user) && ["User", ({ user }) => user],
+    grants.some(({ mode }) => mode !== "exclusive") && ["Mode", describeMode, "bare"],
+    ["Fence", ({ fence }) => html`<code>${fence}</code>`, "fit"],
+    ["Granted", ({ began }) => formatDateTime(Date.parse(began)), "fit"],
+    ["Held for", ({ began, ended }) => span((ended ? Date.parse(ended) : serverNow()) - Date.parse(began)), "num"],
+    ["End", describeEnd, "bare"],
+  ];
+  const isCertain = body.complete && !body.next;
+  return html`<div aria-live="polite">
+      <${IncompleteNote} answer=${body} from=${moment}>Holders at this time may be missing.<//>
+      ${!grants.length && isCertain && html`<p>No client held ${scope.lock === undefined ? "any of these locks" : "this lock"} at ${formatMoment(moment)}.</p>`}
+      ${body.next && html`<p class="history-note">The search stopped after ${count(grants.length, "holder")}, and there may be more. <code>tenure history --at</code> lists all.</p>`}
+    </div>
+    ${grants.length > 0 && html`<${Table} label="Holders at this time" columns=${columns} rows=${grants} keyOf=${(/** @type {Grant} */ grant) => `${grant.fence} ${grant.lock}`} />`}`;
+}

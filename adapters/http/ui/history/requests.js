@@ -1,0 +1,143 @@
+// Requests to the history. They read files at the server, so they are repeated sparingly, and only
+// while their answer can change.
+
+import { withParams } from "../ask.js";
+import { answerOf, live, now, useLive } from "../live.js";
+import { useEffect, useState } from "../vendor/preact.js";
+
+/** @typedef {{ lock?: string, prefix?: string, limit_name?: string, queue?: string }} Scope */
+/**
+ * What every answer contains.
+ * @typedef {object} Answer
+ * @property {string} now
+ * @property {boolean} complete
+ * @property {{ from?: string, gaps: { from: string, to: string }[] }} coverage
+ * @property {string} [next]
+ */
+/**
+ * @template T
+ * @typedef {{ body?: T & Answer, problem?: Error & { code?: string }, isOld: boolean }} Result
+ */
+/**
+ * @typedef {object} Options
+ * @property {boolean} isLive whether the answer can still change
+ * @property {number} [pauseMs] the shortest pause between two requests
+ * @property {{ name: string, max: number }} [list] the list to collect from several pages, and its greatest length
+ */
+
+const DEFAULT_PAUSE_MS = 2000;
+/** Without an event, an answer is repeated after this time. Some records of the history are not in the stream of events. */
+const IDLE_MS = 30_000;
+/** The pause is at least this many times as long as the last answer took, but at most `IDLE_MS`. */
+const PAUSE_FACTOR = 10;
+/** The server logs each refusal. */
+const FORBIDDEN_MS = 60_000;
+const CHECK_MS = 250;
+const PAGE_MAX = 1000;
+/** Pages may be empty, so a list also ends after this many. */
+const PAGES_MAX = 8;
+/** A smaller difference between the clocks of server and browser may be the delay of the answer. */
+const CLOCK_TOLERANCE_MS = 1000;
+
+let clockOffset = 0;
+
+/** The time of the history, which may differ from that of the browser. */
+export const serverNow = () => now() + clockOffset;
+
+/**
+ * The latest answer to a request. It stays until another request is answered, with `isOld` set.
+ * @template T
+ * @param {string} route
+ * @param {Scope} scope
+ * @param {Record<string, string | number | boolean | undefined>} query
+ * @param {Options} options
+ * @returns {Result<T>}
+ */
+export function useHistory(route, scope, query, options) {
+  useLive();
+  const params = { ...scope, reserved: scope.limit_name || scope.queue ? undefined : true, ...query };
+  const path = withParams(route, params);
+  const [result, setResult] = useState(/** @type {Omit<Result<T>, "isOld"> & { path?: string }} */ ({}));
+  useEffect(() => repeat(() => requestPages(route, params, options.list), scope, options, ({ body, problem }) => {
+    // After a failure, only an earlier answer to the same request stays.
+    setResult((old) => ({ path, problem, body: body ?? (old.path === path ? old.body : undefined) }));
+  }), [path, options.isLive]);
+  return { body: result.body, problem: result.problem, isOld: result.path !== path };
+}
+
+/**
+ * Sends a request now, and again after a failure, or when its answer may have changed.
+ * @param {() => Promise<{ body?: any, problem?: Error & { code?: string } }>} request
+ * @param {Scope} scope
+ * @param {Options} options
+ * @param {(result: { body?: any, problem?: Error }) => void} onResult
+ * @returns {() => void} stops it
+ */
+function repeat(request, scope, { isLive, pauseMs = DEFAULT_PAUSE_MS }, onResult) {
+  let [earliest, latest, isStopped] = [0, 0, false];
+  let knownEvent = newestEvent(scope);
+  async function check() {
+    if (document.hidden || live.goneSince || live.stranger || performance.now() < earliest) return;
+    if (performance.now() < latest && newestEvent(scope) === knownEvent) return;
+    knownEvent = newestEvent(scope);
+    earliest = Infinity;
+    const began = performance.now();
+    const result = await request();
+    if (isStopped) return;
+    onResult(result);
+    const ended = performance.now();
+    const pause = result.problem?.code === "forbidden" ? FORBIDDEN_MS : Math.min(IDLE_MS, PAUSE_FACTOR * (ended - began));
+    earliest = result.body && !isLive ? Infinity : ended + Math.max(pauseMs, pause);
+    latest = result.body ? ended + IDLE_MS : earliest;
+  }
+  const timer = setInterval(check, CHECK_MS);
+  check();
+  return () => {
+    isStopped = true;
+    clearInterval(timer);
+  };
+}
+
+/** @param {Scope} scope */
+function newestEvent({ lock, prefix = "" }) {
+  const events = /** @type {{ lock: string }[]} */ (live.events);
+  return events.find((event) => (lock === undefined ? event.lock.startsWith(prefix) : event.lock === lock));
+}
+
+/**
+ * Requests a document, or joins the pages of a list into one. It has `next` if there is more.
+ * @param {string} route
+ * @param {Record<string, unknown>} params
+ * @param {Options["list"]} list
+ */
+async function requestPages(route, params, list) {
+  if (!list) return requestPage(route, params);
+  /** @type {unknown[]} */
+  const rows = [];
+  let [cursor, complete] = [params.cursor, true];
+  for (let page = 1; ; page++) {
+    const { body, problem } = await requestPage(route, { ...params, cursor, limit: Math.min(PAGE_MAX, list.max - rows.length) });
+    if (!body) return { problem };
+    rows.push(...body[list.name]);
+    complete &&= body.complete;
+    cursor = body.next;
+    if (!cursor || rows.length >= list.max || page === PAGES_MAX) return { body: { ...body, complete, [list.name]: rows } };
+  }
+}
+
+/**
+ * @param {string} route
+ * @param {Record<string, unknown>} params
+ * @returns {Promise<{ body?: any, problem?: Error }>}
+ */
+async function requestPage(route, params) {
+  const sent = Date.now();
+  const result = await answerOf(withParams(route, params), true);
+  if (!result) return { problem: new Error("The server did not answer in time. If this persists, choose a shorter range.") };
+  if (result.body) {
+    const serverTime = Date.parse(result.body.now);
+    const isClose = serverTime > sent + clockOffset - CLOCK_TOLERANCE_MS && serverTime < Date.now() + clockOffset + CLOCK_TOLERANCE_MS;
+    if (!isClose) clockOffset = serverTime - Date.now();
+  }
+  return result;
+}

@@ -1,0 +1,147 @@
+// The timeline of a lock or a prefix: who held it when, and who waited.
+
+import { withParams } from "../ask.js";
+import { count, number } from "../format.js";
+import { useAsk } from "../live.js";
+import { html, useEffect, useMemo, useRef, useState } from "../vendor/preact.js";
+import { IncompleteNote, missingPeriods } from "./coverage.js";
+import { MOVES } from "./gestures.js";
+import { arrange, barOfGrant, barsOfTicket } from "./grants.js";
+import { HoldersAtMoment } from "./holders.js";
+import { movePeriod, paramsOfPeriod, setParams } from "./range.js";
+import { serverNow, useHistory } from "./requests.js";
+import { roundStep } from "./ticks.js";
+import { EndMark, TimelinePlot } from "./timeline-plot.js";
+import { formatDateTime, formatRfc3339, parseMoment, SECOND } from "./times.js";
+
+/** @import { Move } from "./gestures.js" */
+/** @import { Grant, Ticket } from "./grants.js" */
+/** @import { Params, Period, Range } from "./range.js" */
+/** @import { Result, Scope } from "./requests.js" */
+
+const GRANTS_MAX = 2000;
+const TICKETS_MAX = 100;
+/** A gesture changes the address, and so causes requests, only after this time without movement. */
+const SETTLE_MS = 200;
+
+/** @param {{ scope: Scope, range: Range, params: Params }} props */
+export function Timeline({ scope, range, params }) {
+  /** @type {Result<{ grants: Grant[] }>} */
+  const { body, problem, isOld } = useHistory("/v1/history/grants", scope, range.query, { isLive: range.isLive, list: { name: "grants", max: GRANTS_MAX } });
+  const waiting = useWaitingBars(scope);
+  const [period, move] = useMovablePeriod(range);
+  const now = serverNow();
+  const field = scope.lock === undefined ? "lock" : "holder";
+  const granted = useMemo(() => body?.grants.map(barOfGrant) ?? [], [body]);
+  const bars = body ? [...granted, ...waiting.bars].filter((bar) => bar.asked <= range.to && bar.ended >= range.from) : [];
+  const { rows, omitted } = arrange(bars, field, range);
+  const drawnUntil = body?.next ? Math.max(range.from, granted.at(-1)?.began ?? 0) : undefined;
+  const bands = (body ? missingPeriods(body, period) : []).map((gap) => ({ ...gap, label: "No history" }));
+  if (drawnUntil !== undefined && drawnUntil < period.to) bands.push({ from: drawnUntil, to: period.to, label: "Not drawn" });
+  const moment = params.at ? parseMoment(params.at, now) : undefined;
+  const pick = (/** @type {number} */ time) => {
+    // A pixel is not more exact than this.
+    const unit = Math.min(SECOND, roundStep((period.to - period.from) / 2000));
+    setParams({ at: formatRfc3339(Math.floor(Math.min(time, period.to) / unit) * unit) }, { replace: true });
+  };
+  // Zooming keeps the chosen moment in its place, or else the present.
+  const isMomentShown = moment !== undefined && moment >= period.from && moment <= period.to;
+  const anchor = isMomentShown ? (moment - period.from) / (period.to - period.from) : range.query.to ? 0.5 : 1;
+  const onMove = (/** @type {Move} */ change) => move({ anchor, ...change });
+  return html`<section class="timeline" aria-label="Timeline" aria-busy=${isOld}>
+    <div class="history-card">
+      <div class="timeline-head"><h2>Timeline</h2><${Legend} hasBands=${bands.length > 0} /><${MoveButtons} onMove=${onMove} endsNow=${!range.query.to} /></div>
+      <${TimelinePlot} rows=${rows} field=${field} period=${period} now=${now} bands=${bands} moment=${moment} onMove=${onMove} onPick=${pick}>
+        ${body && !isOld ? (body.complete && !body.next ? "No grants in this range." : "No grants are known in this range.") : !problem && "Loading …"}
+      <//>
+      ${problem && html`<p class="trouble" role="alert">${problem.message}</p>`}
+      ${body && html`<${IncompleteNote} answer=${body} from=${range.from}>Bars may be missing.<//>`}
+      ${drawnUntil !== undefined && html`<p class="history-note">
+        <strong>This range has more than the timeline can draw.</strong> It shows the first ${count(granted.length, "grant")}, up to ${formatDateTime(drawnUntil)}. Zoom in to see later ones.
+      </p>`}
+      ${(omitted > 0 || (waiting.hasMore && !range.query.to)) && html`<p class="history-note">
+        <strong>${omitted ? number(omitted) : "Some"} more ${omitted === 1 ? "bar is" : "bars are"} not drawn.</strong>
+        ${" "}The rows with lost locks and the longest waits are shown. Zoom in${field === "lock" && ", or choose a longer prefix"}.
+      </p>`}
+      <${HoldersAtMoment} scope=${scope} text=${params.at} range=${range} />
+    </div>
+  </section>`;
+}
+
+/**
+ * The claims that wait at present. The history has a wait only once it has ended.
+ * @param {Scope} scope
+ */
+function useWaitingBars({ lock, prefix = "" }) {
+  const result = /** @type {{ body?: { tickets: Ticket[], cursor?: string }, isOld: boolean }} */ (
+    useAsk(withParams("/v1/tickets", { lock, prefix, reserved: true, limit: TICKETS_MAX }))
+  );
+  const body = result.isOld ? undefined : result.body;
+  const bars = useMemo(() => body?.tickets.flatMap((ticket) => barsOfTicket(ticket, serverNow())) ?? [], [body]);
+  return { bars: bars.filter((bar) => (lock === undefined ? bar.lock.startsWith(prefix) : bar.lock === lock)), hasMore: Boolean(body?.cursor) };
+}
+
+/**
+ * The period on the screen, which follows a gesture at once, and a function that moves it.
+ * @param {Range} range
+ * @returns {[Period, (move: Move) => void]}
+ */
+function useMovablePeriod(range) {
+  const draft = useRef(/** @type {{ period?: Period, now: number, timer?: number }} */ ({ now: 0 })).current;
+  const [, redraw] = useState({});
+  useEffect(() => {
+    const discard = () => {
+      // A gesture that began after the last change of the address goes on.
+      if (draft.timer !== undefined) return;
+      draft.period = undefined;
+      redraw({});
+    };
+    addEventListener("hashchange", discard);
+    return () => {
+      removeEventListener("hashchange", discard);
+      clearTimeout(draft.timer);
+    };
+  }, []);
+  const move = (/** @type {Move} */ change) => {
+    // The present stands still during a gesture, so that a period which ends there still does after it.
+    if (!draft.period) draft.now = range.query.to ? serverNow() : range.to;
+    const period = (draft.period = movePeriod(draft.period ?? range, change, draft.now));
+    const address = location.href;
+    clearTimeout(draft.timer);
+    draft.timer = setTimeout(() => {
+      draft.timer = undefined;
+      if (location.hash.split("?")[0] === new URL(address).hash.split("?")[0]) setParams(paramsOfPeriod(period, draft.now), { replace: true });
+      if (location.href === address) draft.period = undefined;
+    }, SETTLE_MS);
+    redraw({});
+  };
+  return [draft.period ?? { from: range.from, to: range.to }, move];
+}
+
+/** @param {{ hasBands: boolean }} props */
+function Legend({ hasBands }) {
+  return html`<ul class="timeline-legend" aria-label="Legend">
+    <li><i class="timeline-wait"></i>waiting</li>
+    <li><i class="timeline-hold"></i>held</li>
+    <li><i class="timeline-hold living"></i>still held</li>
+    <li><${EndMark} kind="expired" />expired</li>
+    <li><${EndMark} kind="forced" />forced</li>
+    ${hasBands && html`<li><i class="timeline-band"></i>unknown</li>`}
+  </ul>`;
+}
+
+/** @param {{ onMove: (move: Move) => void, endsNow: boolean }} props */
+function MoveButtons({ onMove, endsNow }) {
+  /** @type {[string, Move, string, boolean?][]} */
+  const buttons = [
+    ["Move to earlier times", MOVES.earlier, "M10 3.5L5.5 8l4.5 4.5"],
+    ["Zoom out", MOVES.zoomOut, "M3.5 8h9"],
+    ["Zoom in", MOVES.zoomIn, "M3.5 8h9M8 3.5v9"],
+    ["Move to later times", MOVES.later, "M6 3.5L10.5 8 6 12.5", endsNow],
+  ];
+  return html`<div class="segments" role="group" aria-label="Zoom and pan">
+    ${buttons.map(([title, move, path, isDisabled]) => html`<button aria-label=${title} title=${title} disabled=${isDisabled} onClick=${() => onMove(move)}>
+      <svg viewBox="0 0 16 16" aria-hidden="true"><path d=${path} /></svg>
+    </button>`)}
+  </div>`;
+}
