@@ -1,5 +1,6 @@
 // One chart over time, drawn by uPlot. Dragging across it chooses a range.
 
+import { useWidth } from "../common/hooks.js";
 import { number, span } from "../format.js";
 import { html, useEffect, useLayoutEffect, useRef, useState } from "../vendor/preact.js";
 import uPlot from "../vendor/uplot.js";
@@ -7,7 +8,6 @@ import { paramsOfPeriod, setParams } from "./range.js";
 import { serverNow } from "./requests.js";
 import { DURATION_STEPS, timeTicks } from "./ticks.js";
 import { formatDateTime } from "./times.js";
-import { useWidth } from "./width.js";
 
 /** @import { Period } from "./range.js" */
 /**
@@ -38,11 +38,10 @@ const DRAG_PX = 6;
 /** @param {ChartProps} props */
 export function Chart(props) {
   const { title, unit, times, step, series, isDuration } = props;
-  const container = useRef(/** @type {HTMLElement | null} */ (null));
+  const [container, width] = useWidth();
   const plot = useRef(/** @type {uPlot | undefined} */ (undefined));
   const latest = useRef(props);
   latest.current = props;
-  const width = useWidth(container);
   const [index, setIndex] = useState(/** @type {number | undefined} */ (undefined));
   useLayoutEffect(() => {
     const element = /** @type {HTMLElement} */ (container.current);

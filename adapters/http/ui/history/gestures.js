@@ -17,14 +17,14 @@ const KEYS = { ArrowLeft: MOVES.earlier, ArrowRight: MOVES.later, "+": MOVES.zoo
 
 /**
  * The event handlers for the element that shows the timeline.
- * @param {{ current: HTMLElement | null }} axis the element whose width is the period
+ * @param {{ current: Element | null }} axis the element whose width is the period
  * @param {(move: Move) => void} onMove
  * @param {(fraction: number) => void} onPick
  */
 export function useGestures(axis, onMove, onPick) {
   const gesture = useRef({ pointers: /** @type {Map<number, number>} */ (new Map()), isDrag: false }).current;
   const { pointers } = gesture;
-  const box = () => /** @type {HTMLElement} */ (axis.current).getBoundingClientRect();
+  const box = () => /** @type {Element} */ (axis.current).getBoundingClientRect();
   const fractionAt = (/** @type {number} */ x) => (x - box().left) / box().width;
   return {
     onPointerDown(/** @type {PointerEvent & { currentTarget: HTMLElement, target: Element }} */ event) {

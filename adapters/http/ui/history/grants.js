@@ -2,6 +2,7 @@
 
 import { sharing, span } from "../format.js";
 
+/** @import { Ticket } from "../common/api.js" */
 /** @import { Period } from "./range.js" */
 
 /**
@@ -21,7 +22,6 @@ import { sharing, span } from "../format.js";
  * @property {string} [by]
  * @property {string} [reason]
  */
-/** @typedef {{ ticket: string, locks?: string[], holder: string, waiting_ms: number }} Ticket */
 /**
  * A wait and the grant after it. `began` and `ended` are infinite while they have not happened.
  * @typedef {{ key: string, lock: string, holder: string, asked: number, began: number, ended: number, grant?: Grant }} Bar
@@ -57,7 +57,7 @@ export function barOfGrant(grant) {
  * @param {number} time of the answer that contained it
  * @returns {Bar[]}
  */
-export function barsOfTicket({ ticket, locks = [], holder, waiting_ms: waiting }, time) {
+export function barsOfTicket({ ticket, locks, holder, waiting_ms: waiting }, time) {
   return locks.map((lock) => ({ key: `${ticket} ${lock}`, lock, holder, asked: time - waiting, began: Infinity, ended: Infinity }));
 }
 

@@ -1,11 +1,12 @@
 // A list of past events from the history, the newest first.
 
 import { withParams } from "../ask.js";
+import { useAnswer } from "../common/api.js";
+import { useCursors } from "../common/hooks.js";
 import { EventList, EventName, eventDetails } from "../events.js";
 import { span } from "../format.js";
-import { useAsk } from "../live.js";
 import { Empty, LockLink, Table, Trouble } from "../parts.js";
-import { html, useState } from "../vendor/preact.js";
+import { html } from "../vendor/preact.js";
 import { useHistory } from "./requests.js";
 import { formatDateTime, formatExactly } from "./times.js";
 
@@ -27,10 +28,7 @@ const PAGE = 25;
 
 /** @param {{ scope: Scope, query?: { from?: string, to?: string }, isLive?: boolean }} props */
 export function PastEvents({ scope, query = {}, isLive = true }) {
-  // A cursor is valid only for its own list.
-  const list = JSON.stringify([scope, query]);
-  const [paging, setPaging] = useState({ list, cursors: /** @type {string[]} */ ([]) });
-  const cursors = paging.list === list ? paging.cursors : [];
+  const [cursors, turnTo] = useCursors(JSON.stringify([scope, query]));
   const options = { isLive: isLive && !cursors.length, list: { name: "events", max: PAGE } };
   /** @type {Result<{ events: PastEvent[] }>} */
   const result = useHistory("/v1/history", scope, { ...query, newest: true, cursor: cursors.at(-1) }, options);
@@ -38,14 +36,13 @@ export function PastEvents({ scope, query = {}, isLive = true }) {
   if (!body) return html`<${Trouble} told=${result} />`;
   const { events, next } = body;
   if (!events.length && !next && !cursors.length && !body.complete && !query.from) return html`<${RememberedEvents} scope=${scope} />`;
-  const turnTo = (/** @type {unknown[]} */ pages) => setPaging({ list, cursors: /** @type {string[]} */ (pages) });
   return html`
     <${Trouble} told=${result} />
     ${events.length > 0 && html`<${EventTable} events=${events} hasLock=${scope.lock === undefined} />`}
     ${!events.length && html`<${Empty}>${next ? "No events in the part that was searched. Older ones may exist." : body.complete ? "No events." : "No events are known."}<//>`}
-    ${(next || cursors.length > 0) && html`<nav class="pages" aria-label="Pages of events">
+    ${(next || cursors.length > 0) && html`<nav class="pages event-pages" aria-label="Pages of events">
       <button disabled=${!cursors.length} onClick=${() => turnTo(cursors.slice(0, -1))}>Newer</button>
-      <button disabled=${!next || result.isOld} onClick=${() => turnTo([...cursors, next])}>Older</button>
+      <button disabled=${!next || result.isOld} onClick=${() => turnTo([...cursors, next ?? ""])}>Older</button>
     </nav>`}`;
 }
 
@@ -75,7 +72,8 @@ function detailsOf(event) {
  * @param {{ scope: Scope }} props
  */
 function RememberedEvents({ scope }) {
-  const result = /** @type {{ body?: { events: object[] }, at?: number }} */ (useAsk(withParams("/v1/events", { ...scope, reserved: true, limit: PAGE })));
+  /** @type {import("../common/api.js").Answer<{ events: object[] }> & { at?: number }} */
+  const result = useAnswer(withParams("/v1/events", { ...scope, reserved: true, limit: PAGE }));
   if (!result.body) return html`<${Trouble} told=${result} />`;
   return html`
     ${result.body.events.length > 0 && html`<p class="soft">The history has no events. These are from the memory of the server.</p>`}

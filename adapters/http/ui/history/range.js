@@ -3,8 +3,8 @@
 import { withParams } from "../ask.js";
 import { DAY, describeInvalidMoment, formatAge, formatRfc3339, HOUR, parseAge, parseMoment, SECOND } from "./times.js";
 
+/** @import { Params } from "../common/api.js" */
 /** @typedef {{ from: number, to: number }} Period */
-/** @typedef {Record<string, string | undefined>} Params */
 /**
  * @typedef {object} Range
  * @property {number} from

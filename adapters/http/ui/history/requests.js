@@ -2,9 +2,11 @@
 // while their answer can change.
 
 import { withParams } from "../ask.js";
+import { PAGE_MAX } from "../common/api.js";
 import { answerOf, live, now, useLive } from "../live.js";
 import { useEffect, useState } from "../vendor/preact.js";
 
+/** @import { Problem, Request } from "../common/api.js" */
 /** @typedef {{ lock?: string, prefix?: string, limit_name?: string, queue?: string }} Scope */
 /**
  * What every answer contains.
@@ -16,7 +18,7 @@ import { useEffect, useState } from "../vendor/preact.js";
  */
 /**
  * @template T
- * @typedef {{ body?: T & Answer, problem?: Error & { code?: string }, isOld: boolean }} Result
+ * @typedef {{ body?: T & Answer, problem?: Problem, isOld: boolean }} Result
  */
 /**
  * @typedef {object} Options
@@ -33,11 +35,8 @@ const PAUSE_FACTOR = 10;
 /** The server logs each refusal. */
 const FORBIDDEN_MS = 60_000;
 const CHECK_MS = 250;
-const PAGE_MAX = 1000;
 /** Pages may be empty, so a list also ends after this many. */
 const PAGES_MAX = 8;
-/** A smaller difference between the clocks of server and browser may be the delay of the answer. */
-const CLOCK_TOLERANCE_MS = 1000;
 
 let clockOffset = 0;
 
@@ -67,10 +66,10 @@ export function useHistory(route, scope, query, options) {
 
 /**
  * Sends a request now, and again after a failure, or when its answer may have changed.
- * @param {() => Promise<{ body?: any, problem?: Error & { code?: string } }>} request
+ * @param {() => Promise<{ body?: any, problem?: Problem }>} request
  * @param {Scope} scope
  * @param {Options} options
- * @param {(result: { body?: any, problem?: Error }) => void} onResult
+ * @param {(result: { body?: any, problem?: Problem }) => void} onResult
  * @returns {() => void} stops it
  */
 function repeat(request, scope, { isLive, pauseMs = DEFAULT_PAUSE_MS }, onResult) {
@@ -109,35 +108,37 @@ function newestEvent({ lock, prefix = "" }) {
  * @param {string} route
  * @param {Record<string, unknown>} params
  * @param {Options["list"]} list
+ * @returns {Promise<{ body?: any, problem?: Problem }>}
  */
 async function requestPages(route, params, list) {
-  if (!list) return requestPage(route, params);
-  /** @type {unknown[]} */
-  const rows = [];
-  let [cursor, complete] = [params.cursor, true];
-  for (let page = 1; ; page++) {
-    const { body, problem } = await requestPage(route, { ...params, cursor, limit: Math.min(PAGE_MAX, list.max - rows.length) });
-    if (!body) return { problem };
-    rows.push(...body[list.name]);
-    complete &&= body.complete;
-    cursor = body.next;
-    if (!cursor || rows.length >= list.max || page === PAGES_MAX) return { body: { ...body, complete, [list.name]: rows } };
-  }
+  /** @type {(path: string, request: Request) => Promise<Answer>} */
+  const read = async (path, request) => {
+    if (!list) return requestPage(path, request);
+    const rows = [];
+    for (let page = 1, cursor = params.cursor, complete = true; ; page++) {
+      const body = await requestPage(withParams(route, { ...params, cursor, limit: Math.min(PAGE_MAX, list.max - rows.length) }), request);
+      rows.push(...body[list.name]);
+      complete &&= body.complete;
+      cursor = body.next;
+      if (!cursor || rows.length >= list.max || page === PAGES_MAX) return { ...body, complete, [list.name]: rows };
+    }
+  };
+  const result = /** @type {{ body?: Answer, problem?: Problem } | undefined} */ (await answerOf(withParams(route, params), true, read));
+  return result ?? { problem: { message: "The server did not answer in time. If this persists, choose a shorter range." } };
 }
 
 /**
- * @param {string} route
- * @param {Record<string, unknown>} params
- * @returns {Promise<{ body?: any, problem?: Error }>}
+ * Requests one page, and compares the clocks by it.
+ * @param {string} path
+ * @param {Request} request
+ * @returns {Promise<Answer & Record<string, any>>}
  */
-async function requestPage(route, params) {
+async function requestPage(path, request) {
   const sent = Date.now();
-  const result = await answerOf(withParams(route, params), true);
-  if (!result) return { problem: new Error("The server did not answer in time. If this persists, choose a shorter range.") };
-  if (result.body) {
-    const serverTime = Date.parse(result.body.now);
-    const isClose = serverTime > sent + clockOffset - CLOCK_TOLERANCE_MS && serverTime < Date.now() + clockOffset + CLOCK_TOLERANCE_MS;
-    if (!isClose) clockOffset = serverTime - Date.now();
-  }
-  return result;
+  /** @type {Answer} */
+  const body = await request(path);
+  const serverTime = Date.parse(body.now);
+  // The server read its clock between `sent` and now. The offset changes as little as that allows.
+  clockOffset = Math.max(serverTime - Date.now(), Math.min(clockOffset, serverTime - sent));
+  return body;
 }

@@ -1,13 +1,13 @@
 // Draws the timeline: its axis, its rows of bars, and what lies over them.
 
+import { useWidth } from "../common/hooks.js";
 import { about, span } from "../format.js";
 import { LockLink } from "../parts.js";
-import { html, useRef, useState } from "../vendor/preact.js";
+import { html, useState } from "../vendor/preact.js";
 import { useGestures } from "./gestures.js";
 import { describeBar, describeEnd, describeMode, markOf } from "./grants.js";
 import { timeTicks } from "./ticks.js";
 import { formatDateTime, formatMoment } from "./times.js";
-import { useWidth } from "./width.js";
 
 /** @import { Move } from "./gestures.js" */
 /** @import { Bar, Row } from "./grants.js" */
@@ -35,8 +35,8 @@ const TICK_TEXT_PX = 26;
  * @param {unknown} props.children shown instead of rows if there are none
  */
 export function TimelinePlot({ rows, field, period, now, bands, moment, onMove, onPick, children }) {
-  const axis = useRef(/** @type {HTMLElement | null} */ (null));
-  const scale = { ...period, now, width: useWidth(axis) };
+  const [axis, width] = useWidth();
+  const scale = { ...period, now, width };
   const [hover, setHover] = useState(/** @type {Hover | undefined} */ (undefined));
   const gestures = useGestures(axis, onMove, (fraction) => onPick(period.from + fraction * (period.to - period.from)));
   const ticks = timeTicks(period, scale.width);

@@ -1,8 +1,9 @@
 // The timeline of a lock or a prefix: who held it when, and who waited.
 
 import { withParams } from "../ask.js";
+import { useAnswer } from "../common/api.js";
+import { isIdleWorker } from "../common/names.js";
 import { count, number } from "../format.js";
-import { useAsk } from "../live.js";
 import { html, useEffect, useMemo, useRef, useState } from "../vendor/preact.js";
 import { IncompleteNote, missingPeriods } from "./coverage.js";
 import { MOVES } from "./gestures.js";
@@ -14,9 +15,10 @@ import { roundStep } from "./ticks.js";
 import { EndMark, TimelinePlot } from "./timeline-plot.js";
 import { formatDateTime, formatRfc3339, parseMoment, SECOND } from "./times.js";
 
+/** @import { Answer, Params, TicketPage } from "../common/api.js" */
 /** @import { Move } from "./gestures.js" */
-/** @import { Grant, Ticket } from "./grants.js" */
-/** @import { Params, Period, Range } from "./range.js" */
+/** @import { Grant } from "./grants.js" */
+/** @import { Period, Range } from "./range.js" */
 /** @import { Result, Scope } from "./requests.js" */
 
 const GRANTS_MAX = 2000;
@@ -73,11 +75,10 @@ export function Timeline({ scope, range, params }) {
  * @param {Scope} scope
  */
 function useWaitingBars({ lock, prefix = "" }) {
-  const result = /** @type {{ body?: { tickets: Ticket[], cursor?: string }, isOld: boolean }} */ (
-    useAsk(withParams("/v1/tickets", { lock, prefix, reserved: true, limit: TICKETS_MAX }))
-  );
+  /** @type {Answer<TicketPage>} */
+  const result = useAnswer(withParams("/v1/tickets", { lock, prefix, reserved: true, limit: TICKETS_MAX }));
   const body = result.isOld ? undefined : result.body;
-  const bars = useMemo(() => body?.tickets.flatMap((ticket) => barsOfTicket(ticket, serverNow())) ?? [], [body]);
+  const bars = useMemo(() => body?.tickets.filter((ticket) => !isIdleWorker(ticket)).flatMap((ticket) => barsOfTicket(ticket, serverNow())) ?? [], [body]);
   return { bars: bars.filter((bar) => (lock === undefined ? bar.lock.startsWith(prefix) : bar.lock === lock)), hasMore: Boolean(body?.cursor) };
 }
 

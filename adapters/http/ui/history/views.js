@@ -10,7 +10,7 @@ import { serverNow } from "./requests.js";
 import { Charts, Figures, MostWaited, StatisticsNote, useStatistics } from "./statistics.js";
 import { Timeline } from "./timeline.js";
 
-/** @import { Params } from "./range.js" */
+/** @import { Params } from "../common/api.js" */
 /** @import { Scope } from "./requests.js" */
 
 /** @param {{ params: Params }} props */
