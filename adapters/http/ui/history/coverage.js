@@ -35,5 +35,5 @@ export function IncompleteNote({ answer: { complete, coverage }, from, children 
     gaps.length > 0 && `It has ${gaps.length === 1 ? "a gap" : `${count(gaps.length, "gap")}, the first`} from ${date(gaps[0].from)} to ${date(gaps[0].to)}.`,
   ].filter(Boolean);
   const reason = reasons.join(" ") || "It may be turned off, or some servers may run a version without it.";
-  return html`<p class="history-note"><strong>The history is incomplete.</strong> ${reason} ${children}</p>`;
+  return html`<p class="notice"><strong>The history is incomplete.</strong> ${reason} ${children}</p>`;
 }

@@ -2,7 +2,7 @@
 
 import { sharing, span } from "../format.js";
 
-/** @import { Ticket } from "../common/api.js" */
+/** @import { Waiter } from "../common/api.js" */
 /** @import { Period } from "./range.js" */
 
 /**
@@ -52,13 +52,13 @@ export function barOfGrant(grant) {
 }
 
 /**
- * A bar for each lock that a claim waits for.
- * @param {Ticket} ticket
+ * @param {Waiter} waiter
+ * @param {string} lock
  * @param {number} time of the answer that contained it
- * @returns {Bar[]}
+ * @returns {Bar}
  */
-export function barsOfTicket({ ticket, locks, holder, waiting_ms: waiting }, time) {
-  return locks.map((lock) => ({ key: `${ticket} ${lock}`, lock, holder, asked: time - waiting, began: Infinity, ended: Infinity }));
+export function barOfWaiter({ ticket, holder, waiting_ms: waiting }, lock, time) {
+  return { key: `${ticket} ${lock}`, lock, holder, asked: time - waiting, began: Infinity, ended: Infinity };
 }
 
 /** @param {Bar} bar */

@@ -13,35 +13,32 @@ import { describeInvalidMoment, formatDateTime, formatMoment, formatRfc3339, par
 /** @import { Grant } from "./grants.js" */
 /** @import { Range } from "./range.js" */
 /** @import { Result, Scope } from "./requests.js" */
+/** @typedef {{ text: string, moment?: number, problem?: string }} Choice */
 
 const HOLDERS_MAX = 100;
 
 /**
  * @param {string} text
  * @param {number} now
- * @returns {{ moment?: number, problem?: string }}
+ * @returns {Choice}
  */
-function readMoment(text, now) {
-  if (!text.trim()) return {};
+export function readMoment(text, now) {
+  if (!text.trim()) return { text: "" };
   const moment = parseMoment(text, now);
-  if (moment === undefined) return { problem: describeInvalidMoment(text) };
-  return moment > now ? { problem: `${formatMoment(moment)} is in the future. Choose an earlier time.` } : { moment };
+  if (moment === undefined) return { text, problem: describeInvalidMoment(text) };
+  if (moment > now) return { text, problem: `${formatMoment(moment)} is in the future. Choose an earlier time.` };
+  return { text: formatMoment(moment), moment };
 }
 
-/** @param {{ scope: Scope, text?: string, range: Range }} props `text` is the moment in the address */
-export function HoldersAtMoment({ scope, text = "", range }) {
-  const [draft, setDraft] = useState("");
-  const [{ moment, problem }, setChoice] = useState(/** @type {ReturnType<typeof readMoment>} */ ({}));
-  useLayoutEffect(() => {
-    const choice = readMoment(text, serverNow());
-    setChoice(choice);
-    setDraft(choice.moment === undefined ? text : formatMoment(choice.moment));
-  }, [text]);
+/** @param {{ scope: Scope, choice: Choice, range: Range }} props `choice` is the one in the address */
+export function HoldersAtMoment({ scope, choice: current, range }) {
+  const [{ text, problem }, setDraft] = useState(current);
+  useLayoutEffect(() => setDraft(current), [current.text, current.problem]);
   const submit = (/** @type {Event} */ event) => {
     event.preventDefault();
     const now = serverNow();
-    const choice = readMoment(draft, now);
-    setChoice(choice);
+    const choice = readMoment(text, now);
+    setDraft(choice);
     if (choice.problem) return;
     if (choice.moment === undefined) return setParams({ at: undefined });
     const isShown = choice.moment >= range.from && (choice.moment <= range.to || !range.query.to);
@@ -50,13 +47,13 @@ export function HoldersAtMoment({ scope, text = "", range }) {
   };
   return html`<div class="holders-at">
     <form aria-label="Holders at a time" onSubmit=${submit}>
-      <${MomentField} label="At this time" hint="yesterday 14:03" text=${draft} onText=${setDraft} />
+      <${MomentField} label="At this time" hint="yesterday 14:03" text=${text} onText=${(/** @type {string} */ typed) => setDraft({ text: typed })} />
       <button>Show holders</button>
-      ${text ? html`<button type="button" onClick=${() => setParams({ at: undefined })}>Clear</button>`
+      ${current.text ? html`<button type="button" onClick=${() => setParams({ at: undefined })}>Clear</button>`
         : html`<span class="soft">Or click on the timeline. Drag it to move; pinch, or scroll with Ctrl, to zoom.</span>`}
     </form>
     ${problem && html`<p class="trouble" role="alert">${problem}</p>`}
-    ${moment !== undefined && html`<${Holders} key=${moment} scope=${scope} moment=${moment} />`}
+    ${current.moment !== undefined && !problem && html`<${Holders} key=${JSON.stringify([scope, current.moment])} scope=${scope} moment=${current.moment} />`}
   </div>`;
 }
 
@@ -75,17 +72,17 @@ function Holders({ scope, moment }) {
     scope.lock === undefined && ["Lock", ({ lock }) => html`<${LockLink} lock=${lock} />`, "main"],
     ["Holder", ({ holder }) => holder, scope.lock === undefined ? "" : "main"],
     grants.some(({ user }) => user) && ["User", ({ user }) => user],
-    grants.some(({ mode }) => mode !== "exclusive") && ["Mode", describeMode, "bare"],
+    grants.some(({ mode }) => mode !== "exclusive") && ["Mode", describeMode],
     ["Fence", ({ fence }) => html`<code>${fence}</code>`, "fit"],
     ["Granted", ({ began }) => formatDateTime(Date.parse(began)), "fit"],
-    ["Held for", ({ began, ended }) => span((ended ? Date.parse(ended) : serverNow()) - Date.parse(began)), "num"],
-    ["End", describeEnd, "bare"],
+    ["Held for", ({ began, ended }) => span((ended ? Date.parse(ended) : serverNow()) - Date.parse(began)), "fit"],
+    ["End", describeEnd],
   ];
   const isCertain = body.complete && !body.next;
   return html`<div aria-live="polite">
       <${IncompleteNote} answer=${body} from=${moment}>Holders at this time may be missing.<//>
       ${!grants.length && isCertain && html`<p>No client held ${scope.lock === undefined ? "any of these locks" : "this lock"} at ${formatMoment(moment)}.</p>`}
-      ${body.next && html`<p class="history-note">The search stopped after ${count(grants.length, "holder")}, and there may be more. <code>tenure history --at</code> lists all.</p>`}
+      ${body.next && html`<p class="notice">The search stopped after ${count(grants.length, "holder")}, and there may be more. <code>tenure history --at</code> lists all.</p>`}
     </div>
     ${grants.length > 0 && html`<${Table} label="Holders at this time" columns=${columns} rows=${grants} keyOf=${(/** @type {Grant} */ grant) => `${grant.fence} ${grant.lock}`} />`}`;
 }

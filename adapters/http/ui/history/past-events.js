@@ -1,81 +1,70 @@
 // A list of past events from the history, the newest first.
 
 import { withParams } from "../ask.js";
-import { useAnswer } from "../common/api.js";
+import { PAGE_MAX, useAnswer } from "../common/api.js";
 import { useCursors } from "../common/hooks.js";
-import { EventList, EventName, eventDetails } from "../events.js";
-import { span } from "../format.js";
-import { Empty, LockLink, Table, Trouble } from "../parts.js";
-import { html } from "../vendor/preact.js";
+import { Empty, Trouble } from "../parts.js";
+import { html, useMemo } from "../vendor/preact.js";
+import { EventTable } from "./event-table.js";
 import { useHistory } from "./requests.js";
-import { formatDateTime, formatExactly } from "./times.js";
 
+/** @import { Answer } from "../common/api.js" */
+/** @import { LockEvent } from "./event-table.js" */
 /** @import { Result, Scope } from "./requests.js" */
-/**
- * @typedef {object} PastEvent
- * @property {string} event
- * @property {string} time
- * @property {string} [lock]
- * @property {string} [holder]
- * @property {string} [user]
- * @property {number} [waited_ms]
- * @property {number} [held_ms]
- * @property {number | string} [item]
- * @property {string} [detail]
- */
+/** @typedef {(event: LockEvent) => boolean} Filter */
 
 const PAGE = 25;
 
-/** @param {{ scope: Scope, query?: { from?: string, to?: string }, isLive?: boolean }} props */
-export function PastEvents({ scope, query = {}, isLive = true }) {
-  const [cursors, turnTo] = useCursors(JSON.stringify([scope, query]));
-  const options = { isLive: isLive && !cursors.length, list: { name: "events", max: PAGE } };
-  /** @type {Result<{ events: PastEvent[] }>} */
-  const result = useHistory("/v1/history", scope, { ...query, newest: true, cursor: cursors.at(-1) }, options);
+/**
+ * @param {object} props
+ * @param {Scope} props.scope
+ * @param {{ from?: string, to?: string }} props.query
+ * @param {boolean} props.isLive
+ * @param {Filter} [props.filter] the server cannot apply it, so a page with one reads more events
+ * @param {unknown} [props.children] shown instead if the history has nothing, as when it is turned off
+ */
+export function PastEvents({ scope, query, isLive, filter, children }) {
+  const limit = filter ? PAGE_MAX : PAGE;
+  const [cursors, setCursors] = useCursors(JSON.stringify([scope, query, limit]));
+  const options = { isLive: isLive && !cursors.length, list: { name: "events", max: limit } };
+  /** @type {Result<{ events: LockEvent[] }>} */
+  const result = useHistory("/v1/history", scope, { ...query, newest: true, limit, cursor: cursors.at(-1) }, options);
   const { body } = result;
   if (!body) return html`<${Trouble} told=${result} />`;
-  const { events, next } = body;
-  if (!events.length && !next && !cursors.length && !body.complete && !query.from) return html`<${RememberedEvents} scope=${scope} />`;
+  const { next, complete } = body;
+  if (children && !body.events.length && !next && !cursors.length && !complete) return children;
+  const events = filter ? body.events.filter(filter) : body.events;
   return html`
     <${Trouble} told=${result} />
-    ${events.length > 0 && html`<${EventTable} events=${events} hasLock=${scope.lock === undefined} />`}
-    ${!events.length && html`<${Empty}>${next ? "No events in the part that was searched. Older ones may exist." : body.complete ? "No events." : "No events are known."}<//>`}
-    ${(next || cursors.length > 0) && html`<nav class="pages event-pages" aria-label="Pages of events">
-      <button disabled=${!cursors.length} onClick=${() => turnTo(cursors.slice(0, -1))}>Newer</button>
-      <button disabled=${!next || result.isOld} onClick=${() => turnTo([...cursors, next ?? ""])}>Older</button>
+    ${events.length > 0 && html`<${EventTable} label="Past events" events=${events} hasLock=${scope.lock === undefined} />`}
+    ${!events.length && html`<${Empty}>${next ? "No events in the part that was searched. Older ones may exist." : complete ? "No events." : "No events are known."}<//>`}
+    ${(next || cursors.length > 0) && html`<nav class="pages" aria-label="Pages of events">
+      <button disabled=${!cursors.length} onClick=${() => setCursors(cursors.slice(0, -1))}>Newer</button>
+      <button disabled=${!next || result.isOld} onClick=${() => next && setCursors([...cursors, next])}>Older</button>
     </nav>`}`;
 }
 
-/** @param {{ events: PastEvent[], hasLock: boolean }} props */
-function EventTable({ events, hasLock }) {
-  /** @type {(false | [string, (event: PastEvent) => unknown, string?])[]} */
-  const columns = [
-    ["Time", ({ time }) => html`<time datetime=${time} title=${formatExactly(Date.parse(time))}>${formatDateTime(Date.parse(time))}</time>`, "fit soft bare"],
-    hasLock && ["Lock", ({ lock }) => lock && html`<${LockLink} lock=${lock} />`, "main"],
-    ["Client", ({ holder }) => holder, hasLock ? "bare" : "main"],
-    events.some(({ user }) => user) && ["User", ({ user }) => user],
-    ["Event", ({ event }) => html`<${EventName} event=${event} />`, "bare"],
-    ["Details", (event) => html`<span class="soft">${detailsOf(event)}</span>`, "bare"],
-  ];
-  return html`<${Table} label="Past events" columns=${columns} rows=${events} keyOf=${(/** @type {PastEvent} */ event) => events.indexOf(event)} />`;
-}
-
-/** @param {PastEvent} event */
-function detailsOf(event) {
-  const { item, detail, waited_ms: waited, held_ms: held } = event;
-  const durations = [waited && `waited ${span(waited)}`, held !== undefined && `held ${span(held)}`];
-  return [item !== undefined && `item ${item}`, detail, ...durations, eventDetails(/** @type {any} */ (event))].filter(Boolean).join(", ");
+/**
+ * The events before a time of the browser's clock.
+ * @param {{ time: number, filter?: Filter }} props
+ */
+export function EventsBefore({ time, filter }) {
+  // An age does not depend on the difference between the clocks.
+  const to = useMemo(() => `${Math.max(1, Date.now() - time)}ms`, [time, Boolean(filter)]);
+  const isEarlier = (/** @type {LockEvent} */ event) => Number(event.time) <= time && (filter?.(event) ?? true);
+  return html`<${PastEvents} scope=${{}} query=${{ to }} isLive=${false} filter=${filter}><${RememberedEvents} scope=${{}} filter=${isEarlier} /><//>`;
 }
 
 /**
- * The events in the memory of a server whose history has none.
- * @param {{ scope: Scope }} props
+ * The latest events in the memory of the server.
+ * @param {{ scope: Scope, filter?: Filter }} props
  */
-function RememberedEvents({ scope }) {
-  /** @type {import("../common/api.js").Answer<{ events: object[] }> & { at?: number }} */
-  const result = useAnswer(withParams("/v1/events", { ...scope, reserved: true, limit: PAGE }));
-  if (!result.body) return html`<${Trouble} told=${result} />`;
-  return html`
-    ${result.body.events.length > 0 && html`<p class="soft">The history has no events. These are from the memory of the server.</p>`}
-    <${EventList} events=${result.body.events.toReversed()} at=${result.at} />`;
+export function RememberedEvents({ scope, filter = () => true }) {
+  /** @type {Answer<{ events: (LockEvent & { age_ms: number })[] }> & { at?: number }} */
+  const answer = useAnswer(withParams("/v1/events", { ...scope, reserved: true, limit: 4 * PAGE }));
+  if (!answer.body) return html`<${Trouble} told=${answer} />`;
+  const events = answer.body.events.map((event) => ({ ...event, time: Number(answer.at) - event.age_ms })).filter(filter).reverse();
+  if (!events.length) return html`<${Empty}>No events are known.<//>`;
+  return html`<p class="soft">The history has no events. These are the latest in the memory of the server.</p>
+    <${EventTable} label="Past events" events=${events} hasLock=${scope.lock === undefined} />`;
 }

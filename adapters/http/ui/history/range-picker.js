@@ -36,7 +36,7 @@ export function RangeTitle({ range: { from, to, age, query, problem } }) {
   const [start, end] = [from, to].map(formatDateTime);
   const shortEnd = end.slice(0, 10) === start.slice(0, 10) ? end.slice(11) : end;
   const zone = new Intl.DateTimeFormat("en", { timeZoneName: "short" }).formatToParts(to).find(({ type }) => type === "timeZoneName");
-  const text = age ? `The last ${age === DAY ? "24 h" : span(age)}` : `${start} to ${query.to ? shortEnd : "now"}`;
+  const text = age ? `Last ${age === DAY ? "24 h" : span(age)}` : `${start} to ${query.to ? shortEnd : "now"}`;
   return html`<p class="range-title">${text} <span class="soft">· times in ${zone?.value}</span></p>
     ${problem && html`<p class="trouble" role="alert">${problem}</p>`}`;
 }

@@ -58,7 +58,7 @@ export function StatisticsNote({ result, range, hasTimeline }) {
   const requestedFrom = range.isLive && !range.age ? range.from : to - (range.to - range.from);
   const isShortened = from > requestedFrom + body.step_ms && from > Date.parse(body.coverage.from ?? "1970-01-01");
   if (isShortened) {
-    return html`<p class="history-note"><strong>The range has too many events.</strong> The figures and charts begin at ${formatDateTime(from)}.</p>`;
+    return html`<p class="notice"><strong>The range has too many events.</strong> The figures and charts begin at ${formatDateTime(from)}.</p>`;
   }
   return !hasTimeline && html`<${IncompleteNote} answer=${body} from=${range.from}>The figures may be too low.<//>`;
 }

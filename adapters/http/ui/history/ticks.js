@@ -10,8 +10,10 @@ export const DURATION_STEPS = [
   ...[1, 2, 3, 6, 12].map((hours) => hours * HOUR),
   ...[1, 2, 7, 14, 28, 91, 182].map((days) => days * DAY),
 ];
-/** The least distance between two labels. */
-const LABEL_PX = 84;
+/** The least distance between two labels, with seconds and without. */
+const LONG_LABEL_PX = 72;
+const SHORT_LABEL_PX = 56;
+const TICKS_MAX = 13;
 const dayAndMonth = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "short" });
 
 /**
@@ -27,7 +29,8 @@ export const roundStep = (ms) => DURATION_STEPS.find((step) => step >= ms) ?? Ma
  * @returns {{ time: number, label: string }[]}
  */
 export function timeTicks({ from, to }, width) {
-  const step = roundStep(((to - from) * LABEL_PX) / Math.max(width, LABEL_PX));
+  const stepFor = (/** @type {number} */ distance) => roundStep((to - from) / Math.min(TICKS_MAX, Math.max(1, width / distance)));
+  const step = stepFor(SHORT_LABEL_PX) >= MINUTE ? stepFor(SHORT_LABEL_PX) : stepFor(LONG_LABEL_PX);
   const ticks = [];
   // Steps of less than an hour follow real time, so that an hour which the clock repeats has ticks twice.
   const toMoment = step < HOUR ? (/** @type {number} */ wallClock) => wallClock - (toWallClock(from) - from) : fromWallClock;

@@ -16,11 +16,16 @@ import { formatDateTime, formatMoment } from "./times.js";
 /** @typedef {Period & { now: number, width: number }} Scale */
 /** @typedef {{ bar: Bar, x: number, y: number }} Hover */
 
-/** A narrower bar has no room for a text. */
-const TEXT_PX = 34;
+/** The usual width of a letter in a bar, and the room around its text. */
+const LETTER_PX = 7;
+const PADDING_PX = 18;
+/** A name is not cut to fewer letters than this. */
+const LETTERS_MIN = 8;
 /** The room for the label of a band, and for half of that of a tick. */
 const BAND_TEXT_PX = 84;
 const TICK_TEXT_PX = 26;
+/** The label of the chosen moment would cover that of a closer tick. */
+const MOMENT_TEXT_PX = 84;
 
 /**
  * @param {object} props
@@ -40,8 +45,10 @@ export function TimelinePlot({ rows, field, period, now, bands, moment, onMove, 
   const [hover, setHover] = useState(/** @type {Hover | undefined} */ (undefined));
   const gestures = useGestures(axis, onMove, (fraction) => onPick(period.from + fraction * (period.to - period.from)));
   const ticks = timeTicks(period, scale.width);
-  const hasRoom = (/** @type {number} */ time) => Math.min(pixels(scale, period.from, time), pixels(scale, time, period.to)) > TICK_TEXT_PX;
-  return html`<div class="timeline-plot" role="group" tabindex="0" ...${gestures}
+  const longestName = Math.max(0, ...rows.map(({ name }) => name.length));
+  const isUnderMoment = (/** @type {number} */ time) => moment !== undefined && (Math.abs(time - moment) / (period.to - period.from)) * width < MOMENT_TEXT_PX;
+  const hasRoom = (/** @type {number} */ time) => Math.min(pixels(scale, period.from, time), pixels(scale, time, period.to)) > TICK_TEXT_PX && !isUnderMoment(time);
+  return html`<div class="timeline-plot" role="group" tabindex="0" ...${gestures} style=${{ "--longest-name": `${longestName * (LETTER_PX + 1) + PADDING_PX}px` }}
     aria-label="Timeline. The arrow keys move it, plus and minus zoom, and Enter shows the holders at its middle.">
     <div class="timeline-axis" ref=${axis} aria-hidden="true">
       ${ticks.filter(({ time }) => hasRoom(time)).map(({ time, label }) => html`<span key=${time} style=${{ left: position(scale, time) }}>${label}</span>`)}
@@ -58,7 +65,7 @@ export function TimelinePlot({ rows, field, period, now, bands, moment, onMove, 
       <div class="timeline-track">
         ${lanes.map((lane) => html`<div class="timeline-lane">
           ${lane.filter((bar) => bar.asked <= period.to && bar.ended >= period.from).map((bar) => html`
-            <${BarView} key=${bar.key} bar=${bar} field=${field} scale=${scale} moment=${moment} onHover=${setHover} />`)}
+            <${BarView} key=${bar.key} bar=${bar} field=${field} scale=${scale} onHover=${setHover} />`)}
         </div>`)}
       </div>
     </div>`)}
@@ -86,8 +93,21 @@ const pixels = (scale, from, to) => (fractionOf(scale, to) - fractionOf(scale, f
 /** @type {(scale: Scale, from: number, to: number) => { left: string, width: string }} */
 const extent = (scale, from, to) => ({ left: position(scale, from), width: `${(fractionOf(scale, to) - fractionOf(scale, from)) * 100}%` });
 
-/** @param {{ bar: Bar, field: "lock" | "holder", scale: Scale, moment?: number, onHover: (hover?: Hover) => void }} props */
-function BarView({ bar, field, scale, moment, onHover }) {
+/**
+ * A text if it fits. Of a name, its end may do, because the names of clients often differ only there.
+ * @param {string} text
+ * @param {number} width in pixels
+ * @param {boolean} isName
+ */
+function shorten(text, width, isName) {
+  const letters = [...text];
+  const room = Math.floor((width - PADDING_PX) / LETTER_PX);
+  if (letters.length <= room) return text;
+  return isName && room >= LETTERS_MIN ? `…${letters.slice(2 - room).join("")}` : "";
+}
+
+/** @param {{ bar: Bar, field: "lock" | "holder", scale: Scale, onHover: (hover?: Hover) => void }} props */
+function BarView({ bar, field, scale, onHover }) {
   const { asked, began, ended, grant, holder } = bar;
   const mark = markOf(bar);
   const classes = [
@@ -95,19 +115,20 @@ function BarView({ bar, field, scale, moment, onHover }) {
     mark && "lost",
     began < scale.from && "began-earlier",
     ended > scale.to && (ended === Infinity ? "living" : "ends-later"),
-    moment !== undefined && began <= moment && moment < ended && "chosen",
   ];
   const duration = about(Math.min(ended, scale.now) - began);
   const mode = grant && grant.mode !== "exclusive" ? describeMode(grant) : "";
   const [title, detail] = field === "lock" ? [holder, mode || duration] : [duration, mode];
+  const label = shorten(title, pixels(scale, began, ended), field === "lock");
+  const waitLabel = !grant && field === "lock" && shorten(holder, pixels(scale, asked, began) - PADDING_PX, true);
   const onPointerMove = (/** @type {PointerEvent} */ event) => event.pointerType === "mouse" && onHover({ bar, x: event.clientX, y: event.clientY });
   return html`<div class="timeline-bar" role="img" aria-label=${describeBar(bar, scale.now)} onPointerMove=${onPointerMove} onPointerLeave=${() => onHover()}>
     ${began > asked && began > scale.from && html`
       <span class="timeline-wait ${asked < scale.from ? "began-earlier" : ""}" style=${extent(scale, asked, began)}>
-        ${!grant && field === "lock" && pixels(scale, asked, began) > 3 * TEXT_PX && html`<span>${holder}</span>`}
+        ${waitLabel && html`<span>${waitLabel}</span>`}
       </span>`}
     ${began <= scale.to && html`<span class=${classes.filter(Boolean).join(" ")} style=${extent(scale, began, ended)}>
-      ${pixels(scale, began, ended) > TEXT_PX && html`<span><b>${title}</b>${detail && html`<small>${detail}</small>`}</span>`}
+      ${label && html`<span><b>${label}</b>${detail && html`<small>${detail}</small>`}</span>`}
     </span>`}
     ${mark && ended <= scale.to && html`<${EndMark} kind=${mark} left=${position(scale, ended)} />`}
   </div>`;

@@ -1,21 +1,21 @@
 // The timeline of a lock or a prefix: who held it when, and who waited.
 
-import { withParams } from "../ask.js";
+import { addressOf, withParams } from "../ask.js";
 import { useAnswer } from "../common/api.js";
-import { isIdleWorker } from "../common/names.js";
+import { isIdleWorker, pathOf } from "../common/names.js";
 import { count, number } from "../format.js";
 import { html, useEffect, useMemo, useRef, useState } from "../vendor/preact.js";
 import { IncompleteNote, missingPeriods } from "./coverage.js";
 import { MOVES } from "./gestures.js";
-import { arrange, barOfGrant, barsOfTicket } from "./grants.js";
-import { HoldersAtMoment } from "./holders.js";
+import { arrange, barOfGrant, barOfWaiter } from "./grants.js";
+import { HoldersAtMoment, readMoment } from "./holders.js";
 import { movePeriod, paramsOfPeriod, setParams } from "./range.js";
 import { serverNow, useHistory } from "./requests.js";
 import { roundStep } from "./ticks.js";
 import { EndMark, TimelinePlot } from "./timeline-plot.js";
-import { formatDateTime, formatRfc3339, parseMoment, SECOND } from "./times.js";
+import { formatDateTime, formatRfc3339, SECOND } from "./times.js";
 
-/** @import { Answer, Params, TicketPage } from "../common/api.js" */
+/** @import { Answer, Lock, Params, Ticket, TicketPage } from "../common/api.js" */
 /** @import { Move } from "./gestures.js" */
 /** @import { Grant } from "./grants.js" */
 /** @import { Period, Range } from "./range.js" */
@@ -40,7 +40,9 @@ export function Timeline({ scope, range, params }) {
   const drawnUntil = body?.next ? Math.max(range.from, granted.at(-1)?.began ?? 0) : undefined;
   const bands = (body ? missingPeriods(body, period) : []).map((gap) => ({ ...gap, label: "No history" }));
   if (drawnUntil !== undefined && drawnUntil < period.to) bands.push({ from: drawnUntil, to: period.to, label: "Not drawn" });
-  const moment = params.at ? parseMoment(params.at, now) : undefined;
+  // An age is resolved when it is chosen, and again when the server's clock is known.
+  const choice = useMemo(() => readMoment(params.at ?? "", now), [params.at, Boolean(body)]);
+  const { moment } = choice;
   const pick = (/** @type {number} */ time) => {
     // A pixel is not more exact than this.
     const unit = Math.min(SECOND, roundStep((period.to - period.from) / 2000));
@@ -58,14 +60,14 @@ export function Timeline({ scope, range, params }) {
       <//>
       ${problem && html`<p class="trouble" role="alert">${problem.message}</p>`}
       ${body && html`<${IncompleteNote} answer=${body} from=${range.from}>Bars may be missing.<//>`}
-      ${drawnUntil !== undefined && html`<p class="history-note">
+      ${drawnUntil !== undefined && html`<p class="notice">
         <strong>This range has more than the timeline can draw.</strong> It shows the first ${count(granted.length, "grant")}, up to ${formatDateTime(drawnUntil)}. Zoom in to see later ones.
       </p>`}
-      ${(omitted > 0 || (waiting.hasMore && !range.query.to)) && html`<p class="history-note">
+      ${(omitted > 0 || (waiting.hasMore && !range.query.to)) && html`<p class="notice">
         <strong>${omitted ? number(omitted) : "Some"} more ${omitted === 1 ? "bar is" : "bars are"} not drawn.</strong>
         ${" "}The rows with lost locks and the longest waits are shown. Zoom in${field === "lock" && ", or choose a longer prefix"}.
       </p>`}
-      <${HoldersAtMoment} scope=${scope} text=${params.at} range=${range} />
+      <${HoldersAtMoment} scope=${scope} choice=${choice} range=${range} />
     </div>
   </section>`;
 }
@@ -74,12 +76,20 @@ export function Timeline({ scope, range, params }) {
  * The claims that wait at present. The history has a wait only once it has ended.
  * @param {Scope} scope
  */
-function useWaitingBars({ lock, prefix = "" }) {
-  /** @type {Answer<TicketPage>} */
-  const result = useAnswer(withParams("/v1/tickets", { lock, prefix, reserved: true, limit: TICKETS_MAX }));
-  const body = result.isOld ? undefined : result.body;
-  const bars = useMemo(() => body?.tickets.filter((ticket) => !isIdleWorker(ticket)).flatMap((ticket) => barsOfTicket(ticket, serverNow())) ?? [], [body]);
-  return { bars: bars.filter((bar) => (lock === undefined ? bar.lock.startsWith(prefix) : bar.lock === lock)), hasMore: Boolean(body?.cursor) };
+function useWaitingBars({ lock, prefix }) {
+  /** @type {Answer<Partial<Lock & TicketPage>>} */
+  const answer = useAnswer(lock === undefined ? withParams("/v1/tickets", { prefix, limit: TICKETS_MAX }) : addressOf(lock));
+  const body = answer.isOld ? undefined : answer.body;
+  return useMemo(() => {
+    const now = serverNow();
+    if (lock !== undefined) {
+      const waiters = body?.waiters ?? [];
+      return { bars: waiters.map((waiter) => barOfWaiter(waiter, lock, now)), hasMore: (body?.waiting ?? 0) > waiters.length };
+    }
+    // A claim for several locks may also wait for some with another prefix.
+    const barsOf = (/** @type {Ticket} */ ticket) => ticket.locks.filter((name) => (pathOf(name) ?? "").startsWith(prefix ?? "")).map((name) => barOfWaiter(ticket, name, now));
+    return { bars: (body?.tickets ?? []).filter((ticket) => !isIdleWorker(ticket)).flatMap(barsOf), hasMore: Boolean(body?.cursor) };
+  }, [body]);
 }
 
 /**

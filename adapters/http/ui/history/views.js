@@ -3,7 +3,7 @@
 import { useLive } from "../live.js";
 import { Field } from "../parts.js";
 import { html } from "../vendor/preact.js";
-import { PastEvents } from "./past-events.js";
+import { PastEvents, RememberedEvents } from "./past-events.js";
 import { RangePicker, RangeTitle } from "./range-picker.js";
 import { readRange, setParams } from "./range.js";
 import { serverNow } from "./requests.js";
@@ -27,18 +27,19 @@ export function History({ params }) {
  * The statistics and charts of a range that the user chooses.
  * @param {object} props
  * @param {Scope} props.scope
+ * @param {string} [props.title]
  * @param {Params} props.params those of the address
  * @param {boolean} [props.hasTimeline] adds the timeline and the events, for a lock or a prefix
- * @param {unknown} [props.children] stand beside the choice of the range, instead of the heading
+ * @param {unknown} [props.children] stand beside the choice of the range, instead of the title
  */
-export function HistorySection({ scope, params, hasTimeline = false, children }) {
+export function HistorySection({ scope, title = "History", params, hasTimeline = false, children }) {
   useLive();
   const range = readRange(params, serverNow());
   const result = useStatistics(scope, range);
   const statistics = result.body;
   return html`<div class="history">
     <div class="history-head">
-      ${children ?? html`<h2>History</h2>`}
+      ${children ?? html`<h2>${title}</h2>`}
       <${RangeTitle} range=${range} />
       <${RangePicker} range=${range} />
     </div>
@@ -50,8 +51,10 @@ export function HistorySection({ scope, params, hasTimeline = false, children })
       ${scope.prefix !== undefined && html`<${MostWaited} statistics=${statistics} />`}
     </div>`}
     ${hasTimeline && html`<section>
-      <h2>Events</h2>
-      <${PastEvents} scope=${scope} query=${params.from || scope.lock === undefined ? range.query : {}} isLive=${range.isLive} />
+      <h2>${params.from ? "Events in this range" : "Latest events"}</h2>
+      <${PastEvents} scope=${scope} query=${params.from ? range.query : { to: range.query.to }} isLive=${range.isLive}>
+        ${!params.from && html`<${RememberedEvents} scope=${scope} />`}
+      <//>
     </section>`}
   </div>`;
 }

@@ -1,0 +1,83 @@
+// A table of events, from the history or from the stream.
+
+import { sharing, span } from "../format.js";
+import { LockLink, State, Table } from "../parts.js";
+import { html } from "../vendor/preact.js";
+import { formatDateTime, formatExactly } from "./times.js";
+
+/** @import { Column } from "../common/api.js" */
+/**
+ * @typedef {object} LockEvent
+ * @property {string} event
+ * @property {string | number} time in RFC 3339, or in milliseconds since 1970
+ * @property {string} [at]
+ * @property {string} [lock]
+ * @property {string} [holder]
+ * @property {string} [user]
+ * @property {string} [mode]
+ * @property {number} [permits]
+ * @property {number} [capacity]
+ * @property {number} [fence]
+ * @property {string} [by]
+ * @property {string} [reason]
+ * @property {number} [waited_ms]
+ * @property {number} [held_ms]
+ * @property {number | string} [item]
+ * @property {string} [detail]
+ */
+
+/**
+ * The text and the sign for each event.
+ * @type {Record<string, [string, string] | undefined>}
+ */
+const WORDS = {
+  waits: ["waits", "kept"],
+  left: ["left the queue", "free"],
+  granted: ["got the lock", "held"],
+  released: ["released it", "free"],
+  converted: ["changed its mode", "held"],
+  replaced: ["got a new grant", "held"],
+  revoked: ["revoked by an operator", "kept"],
+  expired: ["expired", "lost"],
+  forced: ["taken by an operator", "lost"],
+  killed: ["session ended by an operator", "lost"],
+  freed: ["lock delay ended", "free"],
+  written: ["wrote data", "free"],
+  pushed: ["item pushed", "free"],
+  done: ["item done", "held"],
+  failed: ["item failed", "lost"],
+  retried: ["item retried", "kept"],
+  dropped: ["item dropped", "free"],
+  limit_changed: ["limit changed", "free"],
+  configured: ["configuration changed", "free"],
+};
+
+/** @param {{ label: string, events: LockEvent[], hasLock?: boolean }} props */
+export function EventTable({ label, events, hasLock = true }) {
+  /** @type {Column<LockEvent>[]} */
+  const columns = [
+    ["Time", ({ time }) => html`<${Time} date=${new Date(time)} />`, "fit soft bare"],
+    hasLock && ["Lock", ({ lock }) => lock && html`<${LockLink} lock=${lock} />`, "main"],
+    ["Client", ({ holder }) => holder, hasLock ? "bare" : "main"],
+    events.some(({ user }) => user) && ["User", ({ user }) => user],
+    ["Event", ({ event }) => html`<${State} kind=${WORDS[event]?.[1]}>${WORDS[event]?.[0] ?? event}<//>`, "bare"],
+    ["Details", (event) => html`<span class="soft">${detailsOf(event)}</span>`, "bare"],
+  ];
+  return html`<${Table} label=${label} columns=${columns} rows=${events} keyOf=${(/** @type {LockEvent} */ { at }) => at} />`;
+}
+
+/** @param {{ date: Date }} props */
+const Time = ({ date }) => html`<time datetime=${date.toISOString()} title=${formatExactly(date.getTime())}>${formatDateTime(date.getTime())}</time>`;
+
+/** @param {LockEvent} event */
+function detailsOf({ mode, permits, capacity, fence, by, reason, item, detail, waited_ms: waited, held_ms: held }) {
+  return [
+    item !== undefined && `item ${item}`,
+    detail,
+    reason && (by ? `${by}: ${reason}` : reason),
+    mode !== "exclusive" && sharing({ mode, permits, capacity }),
+    waited && `waited ${span(waited)}`,
+    held !== undefined && `held ${span(held)}`,
+    fence && `fence ${fence}`,
+  ].filter(Boolean).join(", ");
+}
