@@ -10,8 +10,8 @@ import { lockRoute, Table } from "../../parts.js";
 import { html } from "../../vendor/preact.js";
 
 /**
- * @import { Column, LimitPage, LockPage, Request } from "../../common/api.js"
- * @typedef {{ lock: string, limit: string, max: number | null, used: number, waiting: number, holders: string[] }} Usage
+ * @import { Column, LimitPage, LockPage, Request, Waiter } from "../../common/api.js"
+ * @typedef {{ lock: string, limit: string, max: number | null, used: number, waiting: number, holders: string[], waiters: Waiter[] }} Usage
  */
 
 /** The most holders that the server lists for one lock. */
@@ -45,12 +45,12 @@ async function readUsage(selector, limitsPath, request) {
   const limitsByName = new Map(limits.map((limit) => [limit.name, limit]));
   /** @type {Usage[]} */
   const values = [];
-  for (const { lock, holders, waiting } of page.locks) {
+  for (const { lock, holders, waiters, waiting } of page.locks) {
     const limit = limitsByName.get(reservedText(lock, "_limit") ?? "");
     if (!limit) continue;
     const listed = holders.reduce((sum, { permits = 1 }) => sum + permits, 0);
     const used = holders.length < HOLDERS_LISTED_MAX ? listed : await readUsedPermits(limit.name, lock, request) ?? listed;
-    values.push({ lock, limit: limit.name, max: limit.max, used, waiting, holders: holders.map(({ holder }) => holder) });
+    values.push({ lock, limit: limit.name, max: limit.max, used, waiting, waiters, holders: holders.map(({ holder }) => holder) });
   }
   /** @param {Usage} usage */
   const share = ({ used, max }) => (max === null ? 0 : used / Math.max(1, max));
@@ -79,14 +79,14 @@ export function UsageTable({ label, values, limit }) {
   /** @param {Usage} usage */
   const title = ({ lock, limit: name }) => {
     if (!limit) return html`<${LimitLink} name=${name} pairs=${lock} />`;
-    return html`<a class="name" href=${lockRoute(lock)}>${listPairs(lock)}</a>${name !== limit && html` <span class="soft">by ${name}</span>`}`;
+    return html`<a class="name" href=${lockRoute(lock)}>${listPairs(lock)}</a>${name !== limit && html` <span class="note">by ${name}</span>`}`;
   };
   /** @type {Column<Usage>[]} */
   const columns = [
     [limit ? "Value" : "Limit", title, "main"],
     ["In use", (usage) => html`<${UsageBar} usage=${usage} />`, "usage"],
-    ["Holders", ({ holders }) => firstNames(holders)],
     ["Waiting", ({ waiting }) => emphasized(waiting), "num"],
+    ["Holders", ({ holders }) => firstNames(holders)],
   ];
   return html`<${Table} label=${label} columns=${columns} rows=${values} keyOf=${(/** @type {Usage} */ { lock }) => lock} />`;
 }
