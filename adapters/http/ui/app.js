@@ -5,6 +5,7 @@ import { Cluster } from "./cluster.js";
 import { isHidden } from "./common/api.js";
 import { Events } from "./events.js";
 import { time } from "./format.js";
+import { History } from "./history/views.js";
 import { useAsk, useLive } from "./live.js";
 import { Lock } from "./lock.js";
 import { Login, useMe, User } from "./login.js";
@@ -18,8 +19,8 @@ import { Queue } from "./views/queues/queue.js";
 import { Waits } from "./waits.js";
 import { Limits, Queues, useHasAny } from "./work.js";
 
-const VIEWS = { overview: Overview, locks: Locks, waits: Waits, limits: Limits, queues: Queues, sessions: Sessions, events: Events, cluster: Cluster };
-const TITLES = { overview: "Overview", locks: "Locks", waits: "Waits", limits: "Limits", queues: "Queues", sessions: "Sessions", events: "Events", cluster: "Cluster" };
+const VIEWS = { overview: Overview, locks: Locks, history: History, waits: Waits, limits: Limits, queues: Queues, sessions: Sessions, events: Events, cluster: Cluster };
+const TITLES = { overview: "Overview", locks: "Locks", history: "History", waits: "Waits", limits: "Limits", queues: "Queues", sessions: "Sessions", events: "Events", cluster: "Cluster" };
 /// The pages of one lock, limit or queue, by the view that lists them.
 const DETAILS = { locks: Lock, limits: Limit, queues: Queue };
 

@@ -9,10 +9,10 @@ const PATIENCE_MS = 5000;
 export const zone = new URLSearchParams(location.search).get("zone") ?? "default";
 
 /// The address of a request. Each zone has its own addresses for locks, tickets, events,
-/// sessions, limits and queues.
+/// history, sessions, limits and queues.
 export function addressIn(path) {
   if (zone === "default") return path;
-  return path.replace(/^\/v1\/(?=locks|tickets|events|sessions|limits|queues)/, `/v1/zones/${encodeURIComponent(zone)}/`);
+  return path.replace(/^\/v1\/(?=locks|tickets|events|history|sessions|limits|queues)/, `/v1/zones/${encodeURIComponent(zone)}/`);
 }
 
 /// The server answered with an error document (RFC 9457).

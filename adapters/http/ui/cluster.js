@@ -1,6 +1,5 @@
 // The status of the servers. Problems come first, in words.
 
-import { Chart } from "./chart.js";
 import { Figures } from "./common/widgets.js";
 import { about, bytes, count, number } from "./format.js";
 import { useLive } from "./live.js";
@@ -41,10 +40,6 @@ export function Cluster({ servers: told }) {
     <section>
       <h2>Servers</h2>
       <${Table} label="Servers" columns=${columns} rows=${servers} keyOf=${(server) => server.id} />
-    </section>
-    <section>
-      <h2>Contention</h2>
-      <${Chart} />
     </section>`;
 }
 

@@ -23,15 +23,11 @@ const RETRY_MS = 2000;
 const FORBIDDEN_MS = 60_000;
 /// How many events the page stores.
 const EVENTS_MAX = 2000;
-/// How many past events the page requests before it listens to the stream.
+/// How many missed events the page requests before it listens to the stream.
 const PAST_MAX = 1000;
 /// The server sends at least a heartbeat every 15 s. After this time without one the connection is
 /// dead, even if the browser has not noticed.
 const SILENT_MS = 30_000;
-/// The duration of one bar of the chart.
-export const BAR_MS = 5000;
-/// How many bars the page stores.
-export const BARS_MAX = 60;
 
 /// The state of the page, without the answers to its requests.
 export const live = {
@@ -46,10 +42,8 @@ export const live = {
   hears: false,
   /// The latest events, the newest first.
   events: [],
-  /// The number of events of each kind, by the number of the bar.
-  bars: new Map(),
-  /// From when on the page has all events.
-  knownSince: 0,
+  /// When the page began to collect events. Earlier ones are in the history.
+  listeningSince: null,
 };
 
 /// Functions that repeat a request, and whether events are a reason to do so.
@@ -116,7 +110,7 @@ function keepAsking(path, seconds, byEvents, read, tell) {
   };
 }
 
-async function answerOf(path, isOfLocks, read) {
+export async function answerOf(path, isOfLocks, read) {
   try {
     const body = await read(path, (next) => (isOfLocks ? askOfLocks(next, live.hears) : ask(next)));
     return { body, at: Date.now(), of: path, problem: undefined };
@@ -165,6 +159,7 @@ async function listen() {
   const own = (stream = new AbortController());
   await recall(own);
   if (stream !== own) return;
+  live.listeningSince ??= Date.now();
   goOn({});
   const headers = { accept: "text/event-stream" };
   let problem;
@@ -185,15 +180,14 @@ function heard({ id, event, data }) {
   else if (data && event !== "heartbeat") note(JSON.parse(data));
 }
 
-/// Requests the events before the stream. The list contains their ages, which the stream does not
-/// have for old events.
+/// Requests the events that the page missed, or at first only the current position. The list contains
+/// their ages, which the stream does not have for old events.
 async function recall(own) {
-  const path = withParams("/v1/events", { since, reserved: true, limit: PAST_MAX });
+  const path = withParams("/v1/events", { since, reserved: true, limit: since === undefined ? 1 : PAST_MAX });
   const past = await askOfLocks(path, true).catch(() => undefined);
   if (!past || stream !== own) return;
-  if (since === undefined && past.events.length === PAST_MAX) live.knownSince = Date.now() - past.events[0].age_ms;
+  if (since !== undefined) past.events.forEach(note);
   since = past.since;
-  past.events.forEach(note);
 }
 
 /// The stream is alive, and its position advances.
@@ -225,10 +219,6 @@ function note(event) {
   const at = Date.now() - event.age_ms;
   live.events.unshift({ ...event, time: at });
   live.events.length = Math.min(live.events.length, EVENTS_MAX);
-  const number = Math.floor(at / BAR_MS);
-  const bar = live.bars.get(number) ?? {};
-  live.bars.set(number, { ...bar, [event.event]: (bar[event.event] ?? 0) + 1 });
-  for (const old of live.bars.keys()) if (old <= number - BARS_MAX) live.bars.delete(old);
   soon();
 }
 
@@ -263,8 +253,7 @@ export function logOut() {
 /// Starts again as another user.
 function enter() {
   hush();
-  Object.assign(live, { stranger: null, visit: live.visit + 1, events: [], knownSince: 0 });
-  live.bars.clear();
+  Object.assign(live, { stranger: null, visit: live.visit + 1, events: [], listeningSince: null });
   since = undefined;
   draw();
   listen();

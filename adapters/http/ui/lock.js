@@ -1,10 +1,10 @@
 // One lock: its holders, its queue, its data and its history.
 
-import { addressOf, withParams } from "./ask.js";
+import { addressOf } from "./ask.js";
 import { useDialog } from "./common/hooks.js";
 import { limitRoute, pathOf, queueRoute, reservedText } from "./common/names.js";
-import { EventList } from "./events.js";
 import { about, count, sharing } from "./format.js";
+import { HistorySection } from "./history/views.js";
 import { now, useAsk, useLive } from "./live.js";
 import { Empty, State, Table, Trouble } from "./parts.js";
 import { html } from "./vendor/preact.js";
@@ -12,10 +12,9 @@ import { CancelButton, HolderActions } from "./views/locks/actions.js";
 import { FolderTrail } from "./views/locks/folders.js";
 import { timeLeft } from "./views/locks/list.js";
 
-export function Lock({ name: lock }) {
+export function Lock({ name: lock, params }) {
   useLive();
   const told = useAsk(addressOf(lock));
-  const past = useAsk(withParams("/v1/events", { lock, limit: 50 }));
   const [dialog, openDialog] = useDialog();
   const { body } = told;
   const grown = now() - told.at;
@@ -28,10 +27,7 @@ export function Lock({ name: lock }) {
       <${Holders} lock=${lock} holders=${body.holders} lost=${body.lost ?? []} grown=${grown} openDialog=${openDialog} />
       <${Line} body=${body} grown=${grown} openDialog=${openDialog} />
       <${Written} body=${body} />`}
-    <section>
-      <h2>History</h2>
-      ${past.body && html`<${EventList} events=${past.body.events.toReversed()} at=${past.at} />`}
-    </section>
+    <${HistorySection} scope=${{ lock }} params=${params} hasTimeline />
     ${dialog}`;
 }
 

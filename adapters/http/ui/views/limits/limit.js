@@ -4,13 +4,14 @@ import { useDialog } from "../../common/hooks.js";
 import { limitRoute, listPairs, quote } from "../../common/names.js";
 import { Figures, LimitLink } from "../../common/widgets.js";
 import { about, count, number } from "../../format.js";
+import { HistorySection } from "../../history/views.js";
 import { Empty, Table, Trouble } from "../../parts.js";
 import { html } from "../../vendor/preact.js";
 import { CancelButton } from "../locks/actions.js";
 import { UsageTable, useUsage } from "./usage.js";
 
 /**
- * @import { Column, Limit as LimitBody, Waiter } from "../../common/api.js"
+ * @import { Column, Limit as LimitBody, Params, Waiter } from "../../common/api.js"
  * @import { Usage } from "./usage.js"
  * @typedef {Waiter & { lock: string, position: number }} Job
  */
@@ -20,8 +21,8 @@ const ROWS_SHOWN = 100;
 /** @param {number | null} max */
 const maximum = (max) => (max === null ? "none" : number(max));
 
-/** @param {{ name: string }} props The name of a limit, or `LIMIT/OVERRIDE`. */
-export function Limit({ name }) {
+/** @param {{ name: string, params: Params }} props `name` is that of a limit, or `LIMIT/OVERRIDE`. */
+export function Limit({ name, params }) {
   // "0" is the character after "/", so the range is that of the overrides.
   const selector = `_limit = ${quote(name)} or (_limit > ${quote(`${name}/`)} and _limit < ${quote(`${name}0`)})`;
   const answer = useUsage(selector);
@@ -50,7 +51,8 @@ export function Limit({ name }) {
           <p class="footnote">Only ${count(Math.min(values.length, ROWS_SHOWN), "value is", "values are")} shown, those with waiting jobs first.</p>`}
       </section>
       <${WaitingJobs} values=${values} elapsedMs=${answer.elapsedMs} />
-      ${overrides.length > 0 && html`<${Overrides} overrides=${overrides} />`}`}`;
+      ${overrides.length > 0 && html`<${Overrides} overrides=${overrides} />`}
+      <${HistorySection} scope=${{ limit_name: name }} params=${params} />`}`;
 }
 
 /** @param {{ values: Usage[], elapsedMs: number }} props */

@@ -1,11 +1,12 @@
-// The first page: what needs attention, then the health of the servers. It leaves out what the user
-// may not read.
+// The first page: what needs attention, then the health of the servers and the recent activity. It
+// leaves out what the user may not read.
 
 import { assess, ServerHealth } from "../../cluster.js";
 import { isHidden, PAGE_MAX, POLL_SECONDS, useAnswer } from "../../common/api.js";
 import { isIdleWorker, queueRoute } from "../../common/names.js";
 import { emphasized, firstNames, WaitTarget } from "../../common/widgets.js";
 import { about, count, number } from "../../format.js";
+import { HistorySection } from "../../history/views.js";
 import { Empty, Table, Trouble } from "../../parts.js";
 import { html } from "../../vendor/preact.js";
 import { isFull, UsageTable, useUsage } from "../limits/usage.js";
@@ -13,12 +14,12 @@ import { describeFailure } from "../queues/items.js";
 import { findLongWaits, LONG_WAIT_MS, readFailingQueues, ROWS_SHOWN } from "./findings.js";
 
 /**
- * @import { Answer, Column, Ticket, TicketPage } from "../../common/api.js"
+ * @import { Answer, Column, Params, Ticket, TicketPage } from "../../common/api.js"
  * @import { FailingQueue, LongWait } from "./findings.js"
  */
 
-/** @param {{ servers: Answer<unknown> }} props */
-export function Overview({ servers }) {
+/** @param {{ servers: Answer<unknown>, params: Params }} props */
+export function Overview({ servers, params }) {
   /** @type {Answer<TicketPage>} */
   const tickets = useAnswer(`/v1/tickets?limit=${PAGE_MAX}`);
   const usage = useUsage("_limit = any");
@@ -55,7 +56,8 @@ export function Overview({ servers }) {
     ${!isHidden(servers) && html`<section>
       <h2>Servers</h2>
       <${ServerHealth} told=${servers} />
-    </section>`}`;
+    </section>`}
+    ${!isHidden(tickets) && html`<${HistorySection} title="Activity" scope=${{ prefix: "" }} params=${params} />`}`;
 }
 
 /** @param {{ title: string, value: number, tone: string, href: string, children: unknown }} props */

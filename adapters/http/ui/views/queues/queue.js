@@ -5,6 +5,7 @@ import { PAGE_MAX, POLL_SECONDS, useAnswer } from "../../common/api.js";
 import { listPairs, pairsOf, queueRoute, quote } from "../../common/names.js";
 import { emphasized, Figures } from "../../common/widgets.js";
 import { about, count, number } from "../../format.js";
+import { HistorySection } from "../../history/views.js";
 import { Field, Table } from "../../parts.js";
 import { html } from "../../vendor/preact.js";
 import { queuePath } from "./actions.js";
@@ -18,7 +19,8 @@ import { channelName, describeState, Items } from "./items.js";
 const CHANNELS_SHOWN = 8;
 
 /** @param {{ name: string, params: Params }} props */
-export function Queue({ name, params: { state, selector } }) {
+export function Queue({ name, params }) {
+  const { state, selector } = params;
   /** @type {Answer<QueuePage>} */
   const { body, elapsedMs } = useAnswer(withParams("/v1/queues", { selector: `_queue = ${quote(name)}` }), { seconds: POLL_SECONDS });
   const queue = body?.queues[0];
@@ -34,10 +36,11 @@ export function Queue({ name, params: { state, selector } }) {
     ]} />`}
     <search class="filters">
       <${Field} label="Channels with these pairs" hint="image=cat.png" wide value=${selector ?? ""}
-        onText=${(/** @type {string} */ text) => (location.hash = queueRoute(name, { state, selector: text }))} />
+        onText=${(/** @type {string} */ text) => (location.hash = queueRoute(name, { ...params, selector: text }))} />
     </search>
     ${!state && html`<${Channels} queue=${name} selector=${selector} />`}
-    <${Items} queue=${name} state=${state} selector=${selector} />`;
+    <${Items} queue=${name} state=${state} selector=${selector} />
+    <${HistorySection} scope=${{ queue: name }} params=${params} />`;
 }
 
 /**
