@@ -94,6 +94,8 @@ test("a bar lies where its times are, and tells its details", async () => {
   const length = Date.parse(grants.second.ended) - Date.parse(grants.second.began);
   await show(`${TILL}?${aroundSecond(length)}`);
   const hold = bar(/^second held/).locator(".timeline-hold");
+  // The tables above the timeline move it when they appear.
+  await row("Queue", "fifth").waitFor();
   await hold.hover();
   await page.getByRole("tooltip").filter({ hasText: new RegExp(`second.*expired.*${grants.second.fence}`) }).waitFor();
   const [axis, held, waited] = await Promise.all([page.locator(".timeline-axis"), hold, bar(/^second held/).locator(".timeline-wait")].map((part) => part.boundingBox()));
@@ -167,6 +169,7 @@ test("a typed moment lists its holders, however it is written", async () => {
 
 test("statistics and charts count the grants, waits and losses of a prefix", async () => {
   await show("history?prefix=shop/");
+  await Promise.all([bar(/^first held/).waitFor(), bar(/^fifth has/).waitFor()]);
   await figures(/Grants 4 .*Median wait \d.*p99.*Median hold \d.*p99.*Expired 1 .*Forced 1/).waitFor();
   await row("Locks that cost the most waiting", /^shop\/till/).waitFor();
   await chart("Grants", /per min.*grants [1-4]$/).waitFor();
@@ -207,11 +210,11 @@ test("names are text, and long ones fit on a phone", async () => {
   await server.take(lock, { holder: MARKUP, ttl: "1h" });
   await page.setViewportSize({ width: 390, height: 844 });
   await show("history?prefix=<b>&at=now");
-  await bar(`${MARKUP} held ${lock}`).locator(".timeline-hold").hover();
-  await page.getByRole("tooltip").getByText(MARKUP, { exact: true }).waitFor();
   await row("Holders at this time", lock).getByText(MARKUP, { exact: true }).waitFor();
   await row("Past events", lock).getByText(MARKUP, { exact: true }).waitFor();
   await chart("Grants").waitFor();
+  await bar(`${MARKUP} held ${lock}`).locator(".timeline-hold").hover();
+  await page.getByRole("tooltip").getByText(MARKUP, { exact: true }).waitFor();
   assert.equal(await page.locator("main img").count(), 0);
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390);
   await page.setViewportSize(DESKTOP);
@@ -267,7 +270,8 @@ test("without history no page claims that a lock was free", async () => {
   await server.tenure("config", "set", "history_age=0");
   await until(async () => !(await server.ask("GET", "/v1/history/grants?lock=unrecorded&from=1h")).complete);
   await server.take("unrecorded", { holder: "carol", ttl: "1h" });
-  await show("lock/unrecorded?at=1m");
+  await show("lock/unrecorded?at=30m");
+  await bar(/^No history from/).waitFor();
   await page.getByText(/The history is incomplete.*Bars may be missing/).waitFor();
   await page.getByText(/The history is incomplete.*Holders at this time may be missing/).waitFor();
   assert.equal(await page.getByText("No client held").count(), 0);

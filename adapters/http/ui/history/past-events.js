@@ -31,7 +31,7 @@ export function PastEvents({ scope, query, isLive, filter, children }) {
   const result = useHistory("/v1/history", scope, { ...query, newest: true, limit, cursor: cursors.at(-1) }, options);
   const { body } = result;
   if (!body) return html`<${Trouble} told=${result} />`;
-  const { next, complete } = body;
+  const { cursor: next, complete } = body;
   if (children && !body.events.length && !next && !cursors.length && !complete) return children;
   const events = filter ? body.events.filter(filter) : body.events;
   return html`

@@ -14,7 +14,7 @@ import { useEffect, useState } from "../vendor/preact.js";
  * @property {string} now
  * @property {boolean} complete
  * @property {{ from?: string, gaps: { from: string, to: string }[] }} coverage
- * @property {string} [next]
+ * @property {string} [cursor]
  */
 /**
  * @template T
@@ -104,7 +104,7 @@ function newestEvent({ lock, prefix = "" }) {
 }
 
 /**
- * Requests a document, or joins the pages of a list into one. It has `next` if there is more.
+ * Requests a document, or joins the pages of a list into one. It has `cursor` if there is more.
  * @param {string} route
  * @param {Record<string, unknown>} params
  * @param {Options["list"]} list
@@ -119,7 +119,7 @@ async function requestPages(route, params, list) {
       const body = await requestPage(withParams(route, { ...params, cursor, limit: Math.min(PAGE_MAX, list.max - rows.length) }), request);
       rows.push(...body[list.name]);
       complete &&= body.complete;
-      cursor = body.next;
+      cursor = body.cursor;
       if (!cursor || rows.length >= list.max || page === PAGES_MAX) return { ...body, complete, [list.name]: rows };
     }
   };

@@ -18,6 +18,7 @@ import { formatDateTime } from "./times.js";
  * @typedef {object} Statistics
  * @property {string} from
  * @property {string} to
+ * @property {boolean} [shortened] whether `from` is later than requested
  * @property {number} step_ms
  * @property {number} grants
  * @property {number} waited
@@ -54,11 +55,8 @@ export function StatisticsNote({ result, range, hasTimeline }) {
   const { body } = result;
   if (!body || result.problem) return html`<${Trouble} told=${result} />`;
   if (body.complete || result.isOld) return null;
-  const [from, to] = [Date.parse(body.from), Date.parse(body.to)];
-  const requestedFrom = range.isLive && !range.age ? range.from : to - (range.to - range.from);
-  const isShortened = from > requestedFrom + body.step_ms && from > Date.parse(body.coverage.from ?? "1970-01-01");
-  if (isShortened) {
-    return html`<p class="notice"><strong>The range has too many events.</strong> The figures and charts begin at ${formatDateTime(from)}.</p>`;
+  if (body.shortened) {
+    return html`<p class="notice"><strong>The range has too many events.</strong> The figures and charts begin at ${formatDateTime(Date.parse(body.from))}.</p>`;
   }
   return !hasTimeline && html`<${IncompleteNote} answer=${body} from=${range.from}>The figures may be too low.<//>`;
 }
