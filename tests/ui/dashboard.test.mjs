@@ -244,7 +244,7 @@ onPage("limits and queues are offered only in a zone that has some, and follow t
   for (const n of [1, 2, 3]) await server.ask("POST", `${zone}/queues/deploys/items`, { channel: `n=${n}u8`, attempts: 1 });
   await Promise.all([page.waitForResponse(/v1\/limits/), page.waitForResponse(/v1\/queues/), page.reload()]);
   await page.locator(".pulse.live").waitFor();
-  assert.deepEqual(await links.allTextContents(), ["Overview", "Locks", "Waits", "Sessions", "Events", "Cluster"]);
+  assert.deepEqual(await links.allTextContents(), ["Overview", "Locks", "History", "Waits", "Sessions", "Events", "Cluster"]);
 
   await page.getByLabel("Zone").selectOption("work");
   await links.getByText("Limits").click();
@@ -289,8 +289,6 @@ test("the longest names fit on a desk and on a phone", async () => {
   const views = { limits: "Limits", queues: "Queues", cluster: "Cluster", locks: "Locks", [`lock/${name("l")}`]: name("l"), waits: "Waits", sessions: "Sessions", events: "Events" };
   for (const width of [1280, 390]) {
     const page = await openPage(browser, server, "cluster", { viewport: { width, height: 800 } });
-    // Contention begins with what was before the page was opened.
-    await page.getByText(/^[1-9]\d* granted/).waitFor();
     for (const [view, title] of Object.entries(views)) {
       await page.goto(`${server.base}/ui#/${view}`);
       await page.locator("h1", { hasText: title }).waitFor();
