@@ -240,19 +240,12 @@ impl Node {
         let mut machine = Machine::with_seed(seed).with_genesis(origin.genesis);
         machine = machine.with_scope(form);
         if let Some(restored) = snapshot {
-            let (id, found) = (restored.id, restored.machine);
-            assert!(
-                found.applied() == id.slot && id.slot <= replica.decided(),
-                "what a snapshot holds is decided"
-            );
+            snapshots = Snapshots::new(Some(restored.id));
+            let found = restored.announce_to(&mut replica);
             assert!(
                 found.scope() == form,
                 "a server restores what its role in the epoch of its superblock keeps"
             );
-            for (id, chunks) in restored.older.into_iter().chain([(id, restored.chunks)]) {
-                replica.on_snapshot_durable(id, chunks);
-            }
-            snapshots = Snapshots::new(Some(id));
             machine = found;
             replica.on_applied(machine.stamp(), machine.last_leader_start());
             replica.end_epoch(machine.shared_config().membership());

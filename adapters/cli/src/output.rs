@@ -15,3 +15,4 @@ pub(crate) mod server_log;
 pub(crate) mod suggested_commands;
 pub(crate) mod table;
 pub(crate) mod text;
+pub(crate) mod time_zone;

@@ -120,6 +120,13 @@ fn main() {
     let mut store = Store::open(files, ClusterId([1; 16])).expect("it is empty");
     let grants = fill(&mut store);
     println!("{grants} grants, {} bytes each", store.bytes() / grants);
+    measure_questions(&store, grants);
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let peak_memory = status.lines().find(|line| line.starts_with("VmHWM"));
+    println!("{}", peak_memory.unwrap_or_default());
+}
+
+fn measure_questions(store: &Store, grants: u64) {
     let time = point(grants / 2).time;
     let holders = |view: &mut ZoneView, filter: &Filter| {
         let page = GrantPage::new(Fence::default(), 1000);
@@ -155,41 +162,33 @@ fn main() {
         selector: None,
     };
     measure(
-        &store,
+        store,
         "holders of a rare lock at one time",
         Scope::Lock(key(7)),
         holders,
     );
     measure(
-        &store,
+        store,
         "holders of a busy lock at one time",
         Scope::Lock(key(0)),
         holders,
     );
     measure(
-        &store,
+        store,
         "first 1,000 holders of all locks at one time",
         prefix(),
         holders,
     );
     measure(
-        &store,
+        store,
         "last events of a lock that has none",
         Scope::Lock(key(LOCKS)),
         last_events,
     );
     measure(
-        &store,
+        store,
         "statistics of all locks, shortened",
         prefix(),
         statistics,
-    );
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    println!(
-        "{}",
-        status
-            .lines()
-            .find(|line| line.starts_with("VmHWM"))
-            .unwrap_or_default()
     );
 }

@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 use tenure_core::base::ids::{ClusterId, ZoneId};
+use tenure_core::base::time::TimeOfDay;
 use tenure_core::protocol::history_record::{HistoryBatch, LogSpan, RecordReader};
 
 mod manifest;
@@ -136,7 +137,7 @@ impl Store {
             }
         }
         let saved = self.manifest.save(&*self.files);
-        self.is_dirty = !self.log_write_result(saved);
+        self.is_dirty = !self.log_write_result(&saved);
     }
 
     /// The history of a zone, for searches.
@@ -162,6 +163,10 @@ impl Store {
     pub(crate) fn missing_fingerprint(&self) -> u64 {
         let spans = self.manifest.logs().flat_map(ZoneLog::missing_spans);
         spans.fold(0, |sum, span| sum.wrapping_add(span.through.slot.get()))
+    }
+
+    pub(crate) const fn last_entry_time(&self) -> TimeOfDay {
+        self.manifest.through.time
     }
 
     /// The size of all segments.
@@ -203,7 +208,7 @@ impl Store {
             return self.delete_through(zone, summary.span().through);
         }
         let written = self.append_to_segment(zone, summary, &bytes);
-        if !self.log_write_result(written) {
+        if !self.log_write_result(&written) {
             self.manifest.log_mut(zone).add_gap(summary.span());
         }
     }
@@ -241,14 +246,14 @@ impl Store {
     fn remove_segment_files(&mut self, zone: ZoneId, segments: &[Segment]) {
         for segment in segments {
             if let Err(error) = self.files.remove(&segment.file_name(zone)) {
-                self.log_write_result(Err(error)); // the next start tries again
+                self.log_write_result(&Err(error)); // the next start tries again
             }
         }
     }
 
     /// Returns whether the write has succeeded.
-    fn log_write_result(&mut self, result: io::Result<()>) -> bool {
-        if let (Err(error), false) = (&result, self.is_failing) {
+    fn log_write_result(&mut self, result: &io::Result<()>) -> bool {
+        if let (Err(error), false) = (result, self.is_failing) {
             tracing::warn!(%error, "the history can't be written, and gets a gap; locks are not affected");
         }
         self.is_failing = result.is_err();

@@ -117,12 +117,9 @@ impl Server {
         );
         let finder = mesh.discovery_handle();
         serve_native_clients(listening.clients, &published, &sender, for_natives);
-        let keeping =
-            members_file::persist_config_changes(settings.data.clone(), published.clone());
-        drop(spawn(keeping));
+        spawn_members_file_writer(settings, &published);
 
-        let history_thread = history::open_history(&settings.data, config.cluster())?;
-        let history = history_thread.as_ref().map(|it| it.history().clone());
+        let (history_thread, history) = history::open_history(&settings.data, config)?.unzip();
         let (registry, metrics) = build_metrics(&sender, &listening.operator_certs);
         disk_usage::register_metrics(&registry, settings.data.clone(), history.clone());
         let mesh = TimedMesh::new(mesh, published.clone(), &registry);
@@ -148,11 +145,9 @@ impl Server {
         let is_new = recovered.promised == Ballot::ZERO && recovered.decided == Slot::default();
         let (origin, now) = (initial_state(genesis), clock::now());
         let node = Node::boot(config, origin, recovered, restored, &secrets, seed, now);
-        let node = node.with_stored_level(level);
-        let node = node
-            .with_accepted_ca_ids(security.authority_ids())
-            .with_history();
-        let (counting, log) = (disk.counter_reader(), FileLog::new(disk, keeper));
+        let node = node.with_stored_level(level).with_history();
+        let node = node.with_accepted_ca_ids(security.authority_ids());
+        let (disk_counters, log) = (disk.counter_reader(), FileLog::new(disk, keeper));
         let host = Host::new(node, log, mesh, inbox, host_options(config, metrics));
         let host = host.with_publisher(publisher).with_history(history_thread);
         spawn_member_discovery(settings, (security.dialer(), finder), host.status(), is_new);
@@ -160,7 +155,7 @@ impl Server {
         Ok(Self {
             host,
             sender,
-            disk_counters: counting,
+            disk_counters,
             http: web,
             has_tls: listening.has_tls,
             data: settings.data.clone(),
@@ -213,6 +208,11 @@ impl Server {
             ended
         })
     }
+}
+
+fn spawn_members_file_writer(settings: &Settings, config: &PublishedConfig) {
+    let writer = members_file::persist_config_changes(settings.data.clone(), config.clone());
+    drop(spawn(writer));
 }
 
 fn host_options(config: &Config, metrics: Metrics) -> HostOptions {

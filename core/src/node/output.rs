@@ -396,8 +396,8 @@ pub enum Reply {
     Resumed,
     /// The configuration that all servers share.
     Config {
-        /// The configuration.
-        shared: SharedConfig,
+        /// The configuration. Without the box it would be the largest part of every reply.
+        shared: Box<SharedConfig>,
         /// The slot at which this is true.
         slot: Slot,
         /// The leader's agreed time when it was asked.

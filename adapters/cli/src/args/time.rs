@@ -1,5 +1,6 @@
 //! Times on the command line. Without an offset they are in the time zone of this machine.
 
+use crate::output::time_zone::local_time_zone;
 use jiff::civil::{DateTime, Time};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ZonedDateTime};
@@ -27,7 +28,7 @@ impl Display for TimeArg {
 }
 
 pub(crate) fn parse_time(text: &str) -> Result<TimeArg, String> {
-    parse_time_at(text, &ZonedDateTime::now())
+    parse_time_at(text, &Timestamp::now().to_zoned_datetime(local_time_zone()))
 }
 
 fn parse_time_at(text: &str, now: &ZonedDateTime) -> Result<TimeArg, String> {

@@ -128,3 +128,15 @@ fn without_a_history_on_disk_the_recent_events_are_shown_and_answers_say_so() {
             .contains("history_age 0 ms\nhistory_size 1024 MiB")
     );
 }
+
+#[test]
+fn an_unknown_time_zone_is_not_silently_taken_for_utc() {
+    let service = Service::start();
+    let mut command = service.command(&["history", "--at", "yesterday 14:03"]);
+    let output = command.env("TZ", "Mars/Olympus").output().expect("it runs");
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(
+        errors,
+        "tenure: the time zone TZ=Mars/Olympus is not installed, so times are in UTC\n"
+    );
+}

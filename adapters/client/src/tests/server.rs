@@ -211,6 +211,7 @@ impl World {
                     Output::Reply { tag, reply } => self.reply(tag, &reply),
                     Output::Send { .. } | Output::Configured { .. } | Output::Event(_) => {}
                     Output::Retire(_)
+                    | Output::History(_)
                     | Output::StoreLevel { .. }
                     | Output::SnapshotChunk { .. }
                     | Output::SnapshotAbandoned

@@ -243,3 +243,28 @@ fn an_unclear_question_is_refused_with_its_field() {
         }
     });
 }
+
+#[test]
+fn the_length_of_a_queue_is_hidden_from_a_user_of_one_channel() {
+    test(async {
+        let world = World::real().await;
+        let right = crate::client::percent_encode(r#"read {_queue="mail", to="ann"}"#);
+        let ann = add(&world, "ann", &right).await;
+        for to in ["bob", "ann"] {
+            let pushed = world
+                .post(&format!("/v1/queues/mail/items?channel=to={to}"))
+                .await;
+            assert_eq!(pushed.status, 200, "{}", pushed.text);
+        }
+        let address = "/v1/history/statistics?queue=mail&steps=1";
+        assert_eq!(world.get(address).await.json()["series"][0]["items"], 2);
+        let seen = world
+            .request(Method::GET, address, &[&ann], "")
+            .await
+            .json();
+        assert_eq!(
+            (&seen["grants"], seen["series"][0].get("items")),
+            (&0.into(), None)
+        );
+    });
+}

@@ -75,14 +75,9 @@ impl Node {
             }
             Query::Position { ticket } => {
                 budget.charge(PACE_EVENTS_MAX / 4);
-                let position = self.machine.position_view(zone, *ticket, stamp);
-                let position =
-                    position.filter(|_| !self.is_ticket_hidden((identity, zone), *ticket));
-                Reply::Position {
-                    place: position,
-                    slot,
-                    stamp,
-                }
+                let place = self.machine.position_view(zone, *ticket, stamp);
+                let place = place.filter(|_| !self.is_ticket_hidden((identity, zone), *ticket));
+                Reply::Position { place, slot, stamp }
             }
             Query::Explain(command) => {
                 ready!(self.dry_run_reply(command, reader, progress, budget))
@@ -134,7 +129,7 @@ impl Node {
     fn config_reply(&self, stamp: ClusterTime, budget: &mut ReadBudget) -> Reply {
         budget.charge(CONFIG_WORK);
         Reply::Config {
-            shared: self.machine.shared_config().clone(),
+            shared: Box::new(self.machine.shared_config().clone()),
             slot: self.machine.applied(),
             stamp,
             used: self.machine.zone_usage(),

@@ -10,7 +10,8 @@ use crate::query::{GrantPage, HistoryAccess};
 use alloc::boxed::Box;
 
 impl Node {
-    /// Makes this server give [`Output::History`]. Call it last before the first step.
+    /// Makes this server give [`Output::History`]. Call it before the first step, and after
+    /// [`Self::with_limits`].
     #[must_use]
     pub fn with_history(mut self) -> Self {
         self.records_history = true;

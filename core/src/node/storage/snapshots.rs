@@ -23,7 +23,7 @@ use crate::machine::{Machine, StateScope};
 use crate::node::Node;
 use crate::node::input::DiskSpace;
 use crate::node::output::{Failure, OperatorEvent, Output, RetiredMachine, SnapshotRestorePlan};
-use crate::replica::FetchedChunk;
+use crate::replica::{FetchedChunk, Replica};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -40,6 +40,20 @@ pub struct RestoredSnapshot {
     /// The snapshot before it and the number of its chunks, if the disk still has it. Peers may be
     /// fetching it.
     pub older: Option<(SnapshotId, u32)>,
+}
+
+impl RestoredSnapshot {
+    /// Tells the replica which snapshots the disk has, and returns the state.
+    pub(in crate::node) fn announce_to(self, replica: &mut Replica) -> Machine {
+        assert!(
+            self.machine.applied() == self.id.slot && self.id.slot <= replica.decided(),
+            "what a snapshot holds is decided"
+        );
+        for (id, chunks) in self.older.into_iter().chain([(self.id, self.chunks)]) {
+            replica.on_snapshot_durable(id, chunks);
+        }
+        self.machine
+    }
 }
 
 /// The purpose of the file under construction.

@@ -56,7 +56,7 @@ impl Context {
                 slot,
                 stamp,
                 ..
-            } => Ok((shared, slot, stamp)),
+            } => Ok((*shared, slot, stamp)),
             reply => Err(reply_to_problem(reply)),
         }
     }

@@ -100,7 +100,7 @@ pub(crate) async fn list_events(context: Context, fields: Box<PastEventParams>) 
     let position = found
         .next_cursor()
         .map(|it| format!("{}.{}", it.slot, it.index));
-    let next = cursor.encode_next(&context, position);
+    let next = cursor.encode_next(&context, position.as_ref());
     let coverage = reader.describe_coverage(&coverage, period);
     Ok(reader.respond(&PastEventsBody::of(&found, next, coverage, reader.now())))
 }

@@ -87,7 +87,7 @@ impl LastEvents<'_> {
 }
 
 fn event_printer(args: &HistoryArgs) -> RowPrinter<8> {
-    RowPrinter::new(args.output, (HEAD, event_cells), FIELDS)
+    RowPrinter::new(args.output, HEAD, event_cells, FIELDS)
 }
 
 fn prepare_events(events: &[Value], format: HistoryFormat) -> Vec<Value> {

@@ -33,7 +33,7 @@ pub(super) async fn print_grants(args: &HistoryArgs) -> Result<(), Exit> {
     let at = [("at", args.at.map(|it| it.to_string()))];
     let mut pages = Pages::open(args, "history/grants", &at).await?;
     let (mut printer, mut left) = (
-        RowPrinter::new(args.output, (HEAD, grant_cells), FIELDS),
+        RowPrinter::new(args.output, HEAD, grant_cells, FIELDS),
         args.limit,
     );
     while left != Some(0)

@@ -7,8 +7,8 @@ use crate::output::print::print_lines;
 use crate::output::response_reader::{safe_json_text, str_or_empty};
 use crate::output::table::TablePrinter;
 use crate::output::text::join_with;
+use crate::output::time_zone::local_time_zone;
 use jiff::Timestamp;
-use jiff::tz::TimeZone;
 use serde_json::Value;
 
 /// The fields that are times. They have the server's form, and need no protection in CSV.
@@ -27,7 +27,8 @@ pub(super) struct RowPrinter<const N: usize> {
 impl<const N: usize> RowPrinter<N> {
     pub(super) fn new(
         format: HistoryFormat,
-        (head, cells): ([&'static str; N], fn(&Value) -> [String; N]),
+        head: [&'static str; N],
+        cells: fn(&Value) -> [String; N],
         fields: &'static [&'static str],
     ) -> Self {
         Self {
@@ -72,7 +73,7 @@ pub(super) fn format_local_time(time: &Value) -> String {
     let Ok(time) = str_or_empty(time).parse::<Timestamp>() else {
         return "-".to_owned();
     };
-    let local = time.to_zoned_datetime(TimeZone::system());
+    let local = time.to_zoned_datetime(local_time_zone());
     local.strftime("%Y-%m-%d %H:%M:%S%.3f").to_string()
 }
 

@@ -28,7 +28,7 @@ pub(super) async fn print_statistics(args: &HistoryArgs) -> Result<(), Exit> {
     ];
     let mut pages = Pages::open(args, "history/statistics", &subject).await?;
     let found = pages.fetch("").await?;
-    let mut printer = RowPrinter::new(args.output, (HEAD, lock_cells), FIELDS);
+    let mut printer = RowPrinter::new(args.output, HEAD, lock_cells, FIELDS);
     match args.output {
         HistoryFormat::Json => print_line(&found)?,
         HistoryFormat::Csv => printer.print(array_or_empty(&found["series"]))?,

@@ -54,7 +54,7 @@ impl<T: Copy> HistoryCursor<T> {
     pub(super) fn encode_next(
         &self,
         context: &Context,
-        position: Option<impl Display>,
+        position: Option<&impl Display>,
     ) -> Option<String> {
         let name = |position: &_| format!("{}-{position}", self.now.as_millis());
         context

@@ -82,7 +82,7 @@ pub(crate) async fn list_grants(context: Context, fields: Box<PastGrantParams>) 
         from: period.from.min(reader.now()),
         to: TimeOfDay::MAX,
     };
-    let next = cursor.encode_next(&context, page.next_cursor());
+    let next = cursor.encode_next(&context, page.next_cursor().as_ref());
     let coverage = reader.describe_coverage(&coverage, needed);
     Ok(reader.respond(&PastGrantsBody::of(&page, next, coverage)))
 }

@@ -13,6 +13,7 @@ use tenure_core::base::time::TimeOfDay;
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::history_record::LogPoint;
+use tenure_core::protocol::key::Key;
 use tenure_core::query::{GrantPage, HistoryAccess, HistoryQuery, LiveGrantQuery, Scope};
 use tenure_core::wire::codes;
 use tenure_history::{Coverage, Filter, History, Period, ZoneView};
@@ -97,6 +98,10 @@ impl HistoryReader {
     /// Selects the requested locks that the client may see.
     pub(super) fn filter(&self) -> Filter {
         Filter::new(self.scope.clone(), &self.access)
+    }
+
+    pub(super) fn may_read(&self, lock: &Key) -> bool {
+        self.access.visible.contains(lock.as_bytes())
     }
 
     pub(super) fn take_live_grants(&mut self) -> GrantPage {

@@ -24,7 +24,7 @@ requests! {
 
 documents! {
     /// The statistics of a period.
-    struct StatisticsBody of(found: &Statistics, shortened: bool, is_of_queue: bool, coverage: CoverageBody) {
+    struct StatisticsBody of(found: &Statistics, shortened: bool, shows_items: bool, coverage: CoverageBody) {
         from: String = format_time(found.period.from),
         to: String = format_time(found.period.to),
         /// The requested period has too many events, so this one begins later.
@@ -44,7 +44,7 @@ documents! {
         /// The ten locks with the most waiting, with or without success.
         most_waited: Vec<LockWaitsBody> =
             found.most_waited.iter().map(|(lock, waits)| LockWaitsBody::of(lock, *waits)).collect(),
-        series: Vec<StepBody> = found.steps.iter().map(|step| StepBody::of(step, is_of_queue)).collect(),
+        series: Vec<StepBody> = found.steps.iter().map(|step| StepBody::of(step, shows_items)).collect(),
         #[serde(flatten)]
         coverage: CoverageBody,
     }
@@ -65,7 +65,7 @@ documents! {
     }
 
     /// One step of the period.
-    struct StepBody of(step: &Step, is_of_queue: bool) {
+    struct StepBody of(step: &Step, shows_items: bool) {
         /// Its start.
         time: String = format_time(step.time),
         grants: u64 = step.grants,
@@ -74,7 +74,7 @@ documents! {
         /// The most claims that waited at once, without those that waited through the whole period.
         waiting: u64 = step.waiting,
         /// With `queue`: its most items, without failed ones. Absent before its first event in the period.
-        items?: Option<u64> = step.items.filter(|_| is_of_queue),
+        items?: Option<u64> = step.items.filter(|_| shows_items),
     }
 }
 
@@ -99,12 +99,15 @@ pub(crate) async fn show_statistics(
         .search(move |view| view.statistics(&filter, period, steps))
         .await?;
     let coverage = reader.describe_coverage(&coverage, period);
+    // The length of a queue also counts the items of channels that the client may not see.
+    let queue = fields.queue.and_then(|name| Key::channel(&name, None).ok());
+    let shows_items = queue.is_some_and(|queue| reader.may_read(&queue));
     let is_shortened = found.period != period;
     let coverage = coverage.complete_only_if(!is_shortened);
     Ok(reader.respond(&StatisticsBody::of(
         &found,
         is_shortened,
-        fields.queue.is_some(),
+        shows_items,
         coverage,
     )))
 }
