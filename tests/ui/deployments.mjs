@@ -40,8 +40,10 @@ export async function deploy(server, totalMs) {
     const headers = as(holder.endsWith("ines") ? ines : ci);
     await setTimeout(ms(asksAt));
     const claim = { holder, wait: "1h", ttl: end === "expired" ? `${ms(holdsFor)}ms` : "1h" };
-    if (asksAt + holdsFor > 100) return server.ask("POST", path, { ...claim, async: true }, { ...headers, "idempotency-key": crypto.randomUUID() });
-    const { token, fence } = await server.ask("POST", path, claim, headers);
+    const granted = server.ask("POST", path, claim, headers);
+    // Such a run may still wait when the server stops.
+    if (asksAt + holdsFor > 100) return void granted.catch(() => {});
+    const { token, fence } = await granted;
     await setTimeout(ms(holdsFor));
     if (end === "forced") await server.ask("POST", `${path}:force-unlock`, { fence, hard: true, reason: "the runner hangs" }, as(ines));
     else if (!end) await server.ask("DELETE", path, {}, { ...headers, "lock-token": token });

@@ -255,8 +255,9 @@ test("the timeline says what it does not draw, and events have pages", async () 
   }
   await show("history?prefix=many/");
   await page.getByText("It shows the first 2,000 grants").waitFor();
-  await page.getByText("1,976 more bars are not drawn").waitFor();
-  assert.equal(await bar(/^bulk held/).count(), 24);
+  await page.getByText("1,984 more bars have no room").waitFor();
+  assert.equal(await bar(/^bulk held/).count(), 16);
+  await page.locator(".timeline-hold.others").waitFor();
   await figures(/Grants 2,050 /).waitFor();
   await row("Past events", "many/40/").first().waitFor();
   const newest = await row("Past events", "many/").first().getByRole("link").textContent();

@@ -9,8 +9,8 @@ import { open, trade } from "./shop.mjs";
 const [, , folder, only = ""] = process.argv;
 const SIZES = { desktop: { width: 1280, height: 800 }, phone: { width: 390, height: 844 } };
 const TRADE_MS = Number(process.env.TRADE_MS ?? 240_000);
-const RANGE = `from=${Math.round(TRADE_MS / 1000)}s`;
-const VIEWS = { history: `history?${RANGE}&prefix=cart/`, overview: `overview?${RANGE}`, cluster: "cluster", locks: "locks", lock: "lock/deploy%2Fstorefront", force: "lock/deploy%2Fstorefront", waits: "waits", limit: "limit/builds-per-repo", queue: "queue/mails", sessions: "sessions", events: "events", gone: "locks" };
+const RANGE = `from=${Math.round(TRADE_MS / 1000) + 15}s`;
+const VIEWS = { overview: `overview?${RANGE}`, cluster: "cluster", locks: "locks", lock: "lock/deploy%2Fstorefront", force: "lock/deploy%2Fstorefront", waits: "waits", limit: "limit/builds-per-repo", queue: "queue/mails", sessions: "sessions", events: "events", gone: "locks" };
 
 const server = await new Server({ port: Number(process.env.TENURE_UI_PORT ?? 17160), servers: 3 }).start();
 const browser = await launch();
@@ -26,7 +26,9 @@ try {
   const trades = trade(server, () => isOver);
   const began = Date.now();
   await Promise.all([deploy(server, TRADE_MS), setTimeout(TRADE_MS)]);
-  if ("timeline".startsWith(only)) await takeTimeline(pages, began + 0.42 * TRADE_MS);
+  const moment = new Date(Math.round((began + 0.42 * TRADE_MS) / 1000) * 1000).toISOString();
+  await takeHistory(pages, "timeline", `prefix=${PREFIX}&at=${moment}`, ".history-figures");
+  await takeHistory(pages, "history", "prefix=", ".history-charts");
   for (const [view, route] of Object.entries(VIEWS)) {
     if (!view.startsWith(only)) continue;
     for (const [, page] of pages) {
@@ -35,7 +37,6 @@ try {
       // A view may need several answers.
       await page.locator("main .soon").first().waitFor({ state: "detached" });
       if (view === "locks") await page.getByRole("navigation", { name: "Folders", exact: true }).waitFor();
-      if (view === "history") await Promise.all([".timeline-bar", ".history-chart"].map((part) => page.locator(part).first().waitFor()));
       if (view === "queue") await page.getByRole("table", { name: "Channels" }).waitFor();
     }
     if (view === "gone") {
@@ -61,14 +62,16 @@ try {
   await server.remove();
 }
 
-/// The picture for the README. On a desk it ends below the charts.
-async function takeTimeline(pages, moment) {
-  const at = new Date(Math.round(moment / 1000) * 1000).toISOString();
+/// Takes a picture of the page History. On a desk it ends below the part `last`.
+async function takeHistory(pages, view, query, last) {
+  if (!view.startsWith(only)) return;
   await Promise.all(pages.map(async ([name, page]) => {
-    await page.evaluate((hash) => (location.hash = hash), `#/history?prefix=${PREFIX}&${RANGE}&at=${at}`);
-    await Promise.all([".timeline-bar", ".holders-at table", ".history-charts"].map((part) => page.locator(part).first().waitFor()));
-    const charts = await page.locator(".history-charts").boundingBox();
-    const whole = { fullPage: true, clip: { x: 0, y: 0, width: SIZES.desktop.width, height: charts.y + charts.height + 18 } };
-    await page.screenshot({ path: `${folder}/timeline-${name}.png`, ...(name.startsWith("desktop") && whole) });
+    await page.evaluate((hash) => (location.hash = hash), `#/history?${RANGE}&${query}`);
+    await page.locator(query.includes("at=") ? ".holders-at table" : ".timeline-hold.others").first().waitFor();
+    await page.locator('.history[aria-busy="false"] .history-charts').waitFor();
+    await page.locator('.timeline[aria-busy="false"] .timeline-bar').first().waitFor();
+    const { y, height } = await page.locator(last).boundingBox();
+    const whole = { fullPage: true, clip: { x: 0, y: 0, width: SIZES.desktop.width, height: y + height + 13 } };
+    await page.screenshot({ path: `${folder}/${view}-${name}.png`, ...(name.startsWith("desktop") && whole) });
   }));
 }

@@ -13,8 +13,8 @@ import { formatDateTime } from "./times.js";
 /**
  * @typedef {object} Series
  * @property {string} label
- * @property {"held" | "kept" | "soft"} colour a colour of the page
- * @property {"bars" | "steps" | "line" | "dashes"} shape
+ * @property {"hold" | "wait"} colour a colour of the page
+ * @property {"bars" | "pale" | "steps"} shape `pale` bars may stand over others
  * @property {(number | null)[]} values one for each step; null if there is none
  */
 /**
@@ -104,7 +104,7 @@ function optionsOf(props, element, onHover) {
   return {
     width: HEIGHT,
     height: HEIGHT,
-    padding: [10, 22, 0, 0],
+    padding: [10, 26, 0, 0],
     legend: { show: false },
     cursor: { y: false, points: { show: false }, drag: { x: true, setScale: false }, bind: { dblclick: () => null } },
     scales: {
@@ -136,10 +136,8 @@ function optionsOf(props, element, onHover) {
  * @returns {uPlot.Series}
  */
 function seriesOptions({ shape, colour: name }, colour) {
-  const stroke = colour(name);
-  if (shape === "bars") return { fill: colour(name, 85), width: 0, points: { show: false }, paths: uPlot.paths.bars?.({ size: [0.75, 24] }) };
-  if (shape === "steps") return { stroke, fill: colour(name, 14), width: 1.5, points: { show: false }, paths: stepPaths };
-  return { stroke, width: 1.5, dash: shape === "dashes" ? [4, 3] : undefined, points: { show: true, size: 4, width: 0, fill: stroke } };
+  if (shape === "steps") return { stroke: colour(name), fill: colour(name, 16), width: 1.5, points: { show: false }, paths: stepPaths };
+  return { fill: colour(name, shape === "pale" ? 35 : 100), width: 0, points: { show: false }, paths: uPlot.paths.bars?.({ size: [0.75, 24] }) };
 }
 
 /**

@@ -37,8 +37,10 @@ export const ENDS = {
   killed: { text: "session ended", mark: "forced" },
 };
 
-const ROWS_MAX = 24;
+const ROWS_MAX = 16;
 const ROW_LANES_MAX = 16;
+/** The row for the remaining bars ignores pauses that are shorter than this part of the period. */
+const PAUSE_FRACTION = 1 / 400;
 
 /**
  * @param {Grant} grant
@@ -93,7 +95,7 @@ export function describeBar({ lock, holder, asked, began, ended, grant }, now) {
  * @param {Bar[]} bars
  * @param {"lock" | "holder"} field
  * @param {Period} period
- * @returns {{ rows: Row[], omitted: number }} `omitted` counts the bars that found no room
+ * @returns {{ rows: Row[], others: Bar[] }} `others` are the bars that found no room
  */
 export function arrange(bars, field, period) {
   const sorted = bars.toSorted((one, other) => one.asked - other.asked);
@@ -109,7 +111,26 @@ export function arrange(bars, field, period) {
     .slice(0, ROWS_MAX)
     .sort((one, other) => (field === "lock" ? one.name.localeCompare(other.name, "en", { numeric: true }) : one.order - other.order))
     .map(({ name, members }) => ({ name, lanes: packLanes(members) }));
-  return { rows, omitted: bars.length - rows.flatMap(({ lanes }) => lanes.flat()).length };
+  const placed = new Set(rows.flatMap(({ lanes }) => lanes.flat()));
+  return { rows, others: bars.filter((bar) => !placed.has(bar)) };
+}
+
+/**
+ * The times at which any of these bars held its lock.
+ * @param {Bar[]} bars
+ * @param {Period} period
+ * @returns {Period[]}
+ */
+export function heldPeriods(bars, period) {
+  /** @type {Period[]} */
+  const periods = [];
+  const held = bars.filter(({ began, ended }) => began <= period.to && ended >= period.from);
+  for (const { began, ended } of held.sort((one, other) => one.began - other.began)) {
+    const last = periods.at(-1);
+    if (last && began - last.to < (period.to - period.from) * PAUSE_FRACTION) last.to = Math.max(last.to, ended);
+    else periods.push({ from: began, to: ended });
+  }
+  return periods;
 }
 
 /**

@@ -92,12 +92,12 @@ export function Charts({ statistics, hasItems }) {
   const depth = hasItems ? { label: "items", values: items } : { label: "waiting claims", values: waiting };
   const perStep = `per ${span(common.step).replace(/^1 (\w+)$/, "$1")}`;
   return html`<div class="history-charts">
-    <${Chart} ...${common} title="Grants" unit=${perStep} series=${[{ label: "grants", colour: "held", shape: "bars", values: grants }]} />
+    <${Chart} ...${common} title="Grants" unit=${perStep} series=${[{ label: "grants", colour: "hold", shape: "bars", values: grants }]} />
     <${Chart} ...${common} title="Wait time" unit="until the grant" isDuration series=${[
-      { label: "median", colour: "kept", shape: "line", values: median },
-      { label: "p99", colour: "soft", shape: "dashes", values: p99 },
+      { label: "median", colour: "wait", shape: "bars", values: median },
+      { label: "p99", colour: "wait", shape: "pale", values: p99 },
     ]} />
-    <${Chart} ...${common} title="Queue depth" unit=${depth.label} series=${[{ ...depth, colour: "kept", shape: "steps" }]} />
+    <${Chart} ...${common} title="Queue depth" unit=${depth.label} series=${[{ ...depth, colour: "wait", shape: "steps" }]} />
   </div>`;
 }
 

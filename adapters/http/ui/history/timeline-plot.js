@@ -5,7 +5,7 @@ import { about, span } from "../format.js";
 import { LockLink } from "../parts.js";
 import { html, useState } from "../vendor/preact.js";
 import { useGestures } from "./gestures.js";
-import { describeBar, describeEnd, describeMode, markOf } from "./grants.js";
+import { describeBar, describeEnd, describeMode, heldPeriods, markOf } from "./grants.js";
 import { timeTicks } from "./ticks.js";
 import { formatDateTime, formatMoment } from "./times.js";
 
@@ -23,13 +23,12 @@ const PADDING_PX = 18;
 const LETTERS_MIN = 8;
 /** The room for the label of a band, and for half of that of a tick. */
 const BAND_TEXT_PX = 84;
-const TICK_TEXT_PX = 26;
-/** The label of the chosen moment would cover that of a closer tick. */
-const MOMENT_TEXT_PX = 84;
+const TICK_TEXT_PX = 28;
 
 /**
  * @param {object} props
  * @param {Row[]} props.rows
+ * @param {Bar[]} props.others the bars that are in no row
  * @param {"lock" | "holder"} props.field what a row stands for
  * @param {Period} props.period
  * @param {number} props.now
@@ -39,19 +38,17 @@ const MOMENT_TEXT_PX = 84;
  * @param {(moment: number) => void} props.onPick
  * @param {unknown} props.children shown instead of rows if there are none
  */
-export function TimelinePlot({ rows, field, period, now, bands, moment, onMove, onPick, children }) {
+export function TimelinePlot({ rows, others, field, period, now, bands, moment, onMove, onPick, children }) {
   const [axis, width] = useWidth();
   const scale = { ...period, now, width };
   const [hover, setHover] = useState(/** @type {Hover | undefined} */ (undefined));
   const gestures = useGestures(axis, onMove, (fraction) => onPick(period.from + fraction * (period.to - period.from)));
   const ticks = timeTicks(period, scale.width);
   const longestName = Math.max(0, ...rows.map(({ name }) => name.length));
-  const isUnderMoment = (/** @type {number} */ time) => moment !== undefined && (Math.abs(time - moment) / (period.to - period.from)) * width < MOMENT_TEXT_PX;
-  const hasRoom = (/** @type {number} */ time) => Math.min(pixels(scale, period.from, time), pixels(scale, time, period.to)) > TICK_TEXT_PX && !isUnderMoment(time);
   return html`<div class="timeline-plot" role="group" tabindex="0" ...${gestures} style=${{ "--longest-name": `${longestName * (LETTER_PX + 1) + PADDING_PX}px` }}
     aria-label="Timeline. The arrow keys move it, plus and minus zoom, and Enter shows the holders at its middle.">
     <div class="timeline-axis" ref=${axis} aria-hidden="true">
-      ${ticks.filter(({ time }) => hasRoom(time)).map(({ time, label }) => html`<span key=${time} style=${{ left: position(scale, time) }}>${label}</span>`)}
+      ${ticks.filter(({ time }) => hasRoomForLabel(scale, time, moment)).map(({ time, label }) => html`<span key=${time} style=${{ left: position(scale, time) }}>${label}</span>`)}
     </div>
     <div class="timeline-layer">
       ${ticks.map(({ time }) => html`<i class="timeline-tick" style=${{ left: position(scale, time) }}></i>`)}
@@ -59,6 +56,8 @@ export function TimelinePlot({ rows, field, period, now, bands, moment, onMove, 
         aria-label="${band.label} from ${formatDateTime(band.from)} to ${formatDateTime(band.to)}">
         ${pixels(scale, band.from, band.to) > BAND_TEXT_PX && html`<span>${band.label}</span>`}
       </div>`)}
+      ${moment !== undefined && moment >= period.from && moment <= period.to && html`
+        <div class="timeline-moment" aria-hidden="true" style=${{ "--position": position(scale, moment) }}><span>${momentLabel(moment)}</span></div>`}
     </div>
     ${rows.map(({ name, lanes }) => html`<div class="timeline-row" key=${name}>
       <div class="timeline-name">${field === "lock" ? html`<${LockLink} lock=${name} />` : html`<span title=${name}>${name}</span>`}</div>
@@ -69,11 +68,13 @@ export function TimelinePlot({ rows, field, period, now, bands, moment, onMove, 
         </div>`)}
       </div>
     </div>`)}
+    ${others.length > 0 && html`<div class="timeline-row">
+      <div class="timeline-name soft"><span>all others</span></div>
+      <div class="timeline-track"><div class="timeline-lane">
+        ${heldPeriods(others, period).map(({ from, to }) => html`<span class="timeline-hold others" style=${extent(scale, from, to)}></span>`)}
+      </div></div>
+    </div>`}
     ${!rows.length && html`<div class="timeline-row"><div class="timeline-track timeline-empty"><span>${children}</span></div></div>`}
-    <div class="timeline-layer over" aria-hidden="true">
-      ${moment !== undefined && moment >= period.from && moment <= period.to && html`
-        <div class="timeline-moment" style=${{ left: position(scale, moment), "--position": position(scale, moment) }}><span>${formatMoment(moment).slice(11)}</span></div>`}
-    </div>
     ${hover && rows.some(({ lanes }) => lanes.flat().some(({ key }) => key === hover.bar.key)) && html`<${Tooltip} ...${hover} now=${now} />`}
   </div>`;
 }
@@ -92,6 +93,24 @@ const pixels = (scale, from, to) => (fractionOf(scale, to) - fractionOf(scale, f
 
 /** @type {(scale: Scale, from: number, to: number) => { left: string, width: string }} */
 const extent = (scale, from, to) => ({ left: position(scale, from), width: `${(fractionOf(scale, to) - fractionOf(scale, from)) * 100}%` });
+
+/** @param {number} moment */
+const momentLabel = (moment) => formatMoment(moment).slice(11);
+
+/**
+ * Whether the label of a tick is clear of the edges, and of the label of the chosen moment.
+ * @param {Scale} scale
+ * @param {number} time
+ * @param {number} [moment]
+ */
+function hasRoomForLabel(scale, time, moment) {
+  const x = pixels(scale, scale.from, time);
+  if (x < TICK_TEXT_PX || x > scale.width - TICK_TEXT_PX) return false;
+  if (moment === undefined || moment < scale.from || moment > scale.to) return true;
+  const labelWidth = momentLabel(moment).length * LETTER_PX + PADDING_PX;
+  const left = fractionOf(scale, moment) * (scale.width - labelWidth);
+  return x < left - TICK_TEXT_PX || x > left + labelWidth + TICK_TEXT_PX;
+}
 
 /**
  * A text if it fits. Of a name, its end may do, because the names of clients often differ only there.

@@ -3,7 +3,7 @@
 import { addressOf, withParams } from "../ask.js";
 import { useAnswer } from "../common/api.js";
 import { isIdleWorker, pathOf } from "../common/names.js";
-import { count, number } from "../format.js";
+import { count } from "../format.js";
 import { html, useEffect, useMemo, useRef, useState } from "../vendor/preact.js";
 import { IncompleteNote, missingPeriods } from "./coverage.js";
 import { MOVES } from "./gestures.js";
@@ -36,7 +36,7 @@ export function Timeline({ scope, range, params }) {
   const field = scope.lock === undefined ? "lock" : "holder";
   const granted = useMemo(() => body?.grants.map(barOfGrant) ?? [], [body]);
   const bars = body ? [...granted, ...waiting.bars].filter((bar) => bar.asked <= range.to && bar.ended >= range.from) : [];
-  const { rows, omitted } = arrange(bars, field, range);
+  const { rows, others } = arrange(bars, field, range);
   const drawnUntil = body?.cursor ? Math.max(range.from, granted.at(-1)?.began ?? 0) : undefined;
   const bands = (body ? missingPeriods(body, period) : []).map((gap) => ({ ...gap, label: "No history" }));
   if (drawnUntil !== undefined && drawnUntil < period.to) bands.push({ from: drawnUntil, to: period.to, label: "Not drawn" });
@@ -55,7 +55,7 @@ export function Timeline({ scope, range, params }) {
   return html`<section class="timeline" aria-label="Timeline" aria-busy=${isOld}>
     <div class="history-card">
       <div class="timeline-head"><h2>Timeline</h2><${Legend} hasBands=${bands.length > 0} /><${MoveButtons} onMove=${onMove} endsNow=${!range.query.to} /></div>
-      <${TimelinePlot} rows=${rows} field=${field} period=${period} now=${now} bands=${bands} moment=${moment} onMove=${onMove} onPick=${pick}>
+      <${TimelinePlot} rows=${rows} others=${others} field=${field} period=${period} now=${now} bands=${bands} moment=${moment} onMove=${onMove} onPick=${pick}>
         ${body && !isOld ? (body.complete && !body.cursor ? "No grants in this range." : "No grants are known in this range.") : !problem && "Loading …"}
       <//>
       ${problem && html`<p class="trouble" role="alert">${problem.message}</p>`}
@@ -63,10 +63,11 @@ export function Timeline({ scope, range, params }) {
       ${drawnUntil !== undefined && html`<p class="notice">
         <strong>This range has more than the timeline can draw.</strong> It shows the first ${count(granted.length, "grant")}, up to ${formatDateTime(drawnUntil)}. Zoom in to see later ones.
       </p>`}
-      ${(omitted > 0 || (waiting.hasMore && !range.query.to)) && html`<p class="notice">
-        <strong>${omitted ? number(omitted) : "Some"} more ${omitted === 1 ? "bar is" : "bars are"} not drawn.</strong>
-        ${" "}The rows with lost locks and the longest waits are shown. Zoom in${field === "lock" && ", or choose a longer prefix"}.
+      ${others.length > 0 && html`<p class="notice">
+        <strong>${count(others.length, "more bar has", "more bars have")} no room.</strong> The last row shows when any of them was held.
+        ${" "}To see each, zoom in${field === "lock" && " or choose a longer prefix"}.
       </p>`}
+      ${waiting.hasMore && !range.query.to && html`<p class="notice">More clients wait at present than are drawn.</p>`}
       <${HoldersAtMoment} scope=${scope} choice=${choice} range=${range} />
     </div>
   </section>`;
