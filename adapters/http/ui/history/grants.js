@@ -38,7 +38,9 @@ export const ENDS = {
 };
 
 const ROWS_MAX = 16;
-const ROW_LANES_MAX = 16;
+/** The rows share this many lanes, but each may have at least `ROW_LANES_MIN`. */
+const LANES_SHARED = 32;
+const ROW_LANES_MIN = 4;
 /** The row for the remaining bars ignores pauses that are shorter than this part of the period. */
 const PAUSE_FRACTION = 1 / 400;
 
@@ -110,7 +112,7 @@ export function arrange(bars, field, period) {
     .sort((one, other) => other.losses - one.losses || other.waited - one.waited || other.members.length - one.members.length)
     .slice(0, ROWS_MAX)
     .sort((one, other) => (field === "lock" ? one.name.localeCompare(other.name, "en", { numeric: true }) : one.order - other.order))
-    .map(({ name, members }) => ({ name, lanes: packLanes(members) }));
+    .map(({ name, members }) => ({ name, lanes: packLanes(members, Math.max(ROW_LANES_MIN, Math.floor(LANES_SHARED / groups.length))) }));
   const placed = new Set(rows.flatMap(({ lanes }) => lanes.flat()));
   return { rows, others: bars.filter((bar) => !placed.has(bar)) };
 }
@@ -135,15 +137,16 @@ export function heldPeriods(bars, period) {
 
 /**
  * @param {Bar[]} bars in the order in which they were requested
+ * @param {number} lanesMax
  * @returns {Bar[][]}
  */
-function packLanes(bars) {
+function packLanes(bars, lanesMax) {
   /** @type {Bar[][]} */
   const lanes = [];
   for (const bar of bars) {
     const free = lanes.find((lane) => lane[lane.length - 1].ended <= bar.asked);
     if (free) free.push(bar);
-    else if (lanes.length < ROW_LANES_MAX) lanes.push([bar]);
+    else if (lanes.length < lanesMax) lanes.push([bar]);
   }
   return lanes;
 }
