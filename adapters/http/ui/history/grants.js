@@ -37,8 +37,12 @@ export const ENDS = {
   killed: { text: "session ended", mark: "forced" },
 };
 
-const ROWS_MAX = 24;
-const ROW_LANES_MAX = 16;
+const ROWS_MAX = 16;
+/** The rows share this many lanes, but each may have at least `ROW_LANES_MIN`. */
+const LANES_SHARED = 32;
+const ROW_LANES_MIN = 4;
+/** The row for the remaining bars ignores pauses that are shorter than this part of the period. */
+const PAUSE_FRACTION = 1 / 400;
 
 /**
  * @param {Grant} grant
@@ -93,7 +97,7 @@ export function describeBar({ lock, holder, asked, began, ended, grant }, now) {
  * @param {Bar[]} bars
  * @param {"lock" | "holder"} field
  * @param {Period} period
- * @returns {{ rows: Row[], omitted: number }} `omitted` counts the bars that found no room
+ * @returns {{ rows: Row[], others: Bar[] }} `others` are the bars that found no room
  */
 export function arrange(bars, field, period) {
   const sorted = bars.toSorted((one, other) => one.asked - other.asked);
@@ -108,21 +112,41 @@ export function arrange(bars, field, period) {
     .sort((one, other) => other.losses - one.losses || other.waited - one.waited || other.members.length - one.members.length)
     .slice(0, ROWS_MAX)
     .sort((one, other) => (field === "lock" ? one.name.localeCompare(other.name, "en", { numeric: true }) : one.order - other.order))
-    .map(({ name, members }) => ({ name, lanes: packLanes(members) }));
-  return { rows, omitted: bars.length - rows.flatMap(({ lanes }) => lanes.flat()).length };
+    .map(({ name, members }) => ({ name, lanes: packLanes(members, Math.max(ROW_LANES_MIN, Math.floor(LANES_SHARED / groups.length))) }));
+  const placed = new Set(rows.flatMap(({ lanes }) => lanes.flat()));
+  return { rows, others: bars.filter((bar) => !placed.has(bar)) };
+}
+
+/**
+ * The times at which any of these bars held its lock.
+ * @param {Bar[]} bars
+ * @param {Period} period
+ * @returns {Period[]}
+ */
+export function heldPeriods(bars, period) {
+  /** @type {Period[]} */
+  const periods = [];
+  const held = bars.filter(({ began, ended }) => began <= period.to && ended >= period.from);
+  for (const { began, ended } of held.sort((one, other) => one.began - other.began)) {
+    const last = periods.at(-1);
+    if (last && began - last.to < (period.to - period.from) * PAUSE_FRACTION) last.to = Math.max(last.to, ended);
+    else periods.push({ from: began, to: ended });
+  }
+  return periods;
 }
 
 /**
  * @param {Bar[]} bars in the order in which they were requested
+ * @param {number} lanesMax
  * @returns {Bar[][]}
  */
-function packLanes(bars) {
+function packLanes(bars, lanesMax) {
   /** @type {Bar[][]} */
   const lanes = [];
   for (const bar of bars) {
     const free = lanes.find((lane) => lane[lane.length - 1].ended <= bar.asked);
     if (free) free.push(bar);
-    else if (lanes.length < ROW_LANES_MAX) lanes.push([bar]);
+    else if (lanes.length < lanesMax) lanes.push([bar]);
   }
   return lanes;
 }
