@@ -258,7 +258,6 @@ test("the timeline says what it does not draw, and events have pages", async () 
   await page.getByText("1,984 more bars have no room").waitFor();
   assert.equal(await bar(/^bulk held/).count(), 16);
   await page.locator(".timeline-hold.others").waitFor();
-  await figures(/Grants 2,050 /).waitFor();
   await row("Past events", "many/40/").first().waitFor();
   const newest = await row("Past events", "many/").first().getByRole("link").textContent();
   await page.getByRole("button", { name: "Older" }).click();

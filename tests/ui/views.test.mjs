@@ -210,7 +210,7 @@ test("the overview names long waits with their blockers, full limits and failed 
   await row("Long waits", /^db\/orders\/migrate schema-bot@ops-2 .* order-api-1 2$/).waitFor();
   await expectRows("Full limits", ['builds-per-repo repo="storefront"', 'builds-per-repo repo="payments"']);
   await page.getByText("No problems. Server 1 leads.").waitFor();
-  assert.deepEqual(await page.getByRole("heading", { level: 2 }).allTextContents(), ["Long waits", "Full limits", "Failed items", "Servers"]);
+  assert.deepEqual(await page.locator("main > section h2").allTextContents(), ["Long waits", "Full limits", "Failed items", "Servers"]);
   await row("Failed items", "mails 550 mailbox full mailer-1, exit status 3 2").getByRole("link").click();
   await expectRows("Items", ['to="ann"', 'to="omar"']);
 });
@@ -220,7 +220,8 @@ test("a user with narrow rights lands on what it may see, without an error", asy
   await expectRows("Long waits", ["deploy/storefront"], own);
   await own.getByRole("link", { name: "Cluster" }).waitFor({ state: "detached" });
   await own.locator(".summary").waitFor();
-  assert.deepEqual(await own.getByRole("heading", { level: 2 }).allTextContents(), ["Long waits"]);
+  await own.getByRole("region", { name: "Statistics" }).waitFor();
+  assert.deepEqual(await own.locator("main > section h2").allTextContents(), ["Long waits"]);
   assert.equal(await own.getByRole("alert").count(), 0);
   await table("Long waits", own).getByRole("link").click();
   await own.getByRole("button", { name: "Cancel wait" }).first().click();

@@ -59,7 +59,7 @@ export function Chart(props) {
     <div ref=${container} aria-hidden="true"></div>
     <p class="chart-legend">
       <span class="soft">${hovered === undefined ? "Highest" : formatDateTime(times[hovered]).slice(5)}</span>
-      ${series.map((one) => html` <span><i class="${one.shape} ${one.colour}"></i>${one.label} <b>${format(hovered === undefined ? greatest(one) : one.values[hovered])}</b></span>`)}
+      ${series.map((one) => html` <span><i class="${one.shape} ${one.colour}"></i>${one.label} <strong>${format(hovered === undefined ? greatest(one) : one.values[hovered])}</strong></span>`)}
     </p>
   </figure>`;
 }

@@ -78,11 +78,11 @@ function Holders({ scope, moment }) {
     ["Held for", ({ began, ended }) => span((ended ? Date.parse(ended) : serverNow()) - Date.parse(began)), "fit"],
     ["End", describeEnd],
   ];
-  const isCertain = body.complete && !body.cursor;
+  const isCertain = body.complete && !body.hasMore;
   return html`<div aria-live="polite">
       <${IncompleteNote} answer=${body} from=${moment}>Holders at this time may be missing.<//>
       ${!grants.length && isCertain && html`<p>No client held ${scope.lock === undefined ? "any of these locks" : "this lock"} at ${formatMoment(moment)}.</p>`}
-      ${body.cursor && html`<p class="notice">The search stopped after ${count(grants.length, "holder")}, and there may be more. <code>tenure history --at</code> lists all.</p>`}
+      ${body.hasMore && html`<p class="notice">The search stopped after ${count(grants.length, "holder")}, and there may be more. <code>tenure history --at</code> lists all.</p>`}
     </div>
     ${grants.length > 0 && html`<${Table} label="Holders at this time" columns=${columns} rows=${grants} keyOf=${(/** @type {Grant} */ grant) => `${grant.fence} ${grant.lock}`} />`}`;
 }

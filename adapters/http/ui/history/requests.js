@@ -15,6 +15,7 @@ import { useEffect, useState } from "../vendor/preact.js";
  * @property {boolean} complete
  * @property {{ from?: string, gaps: { from: string, to: string }[] }} coverage
  * @property {string} [cursor]
+ * @property {boolean} [hasMore] whether a list goes on; the page adds this
  */
 /**
  * @template T
@@ -104,7 +105,7 @@ function newestEvent({ lock, prefix = "" }) {
 }
 
 /**
- * Requests a document, or joins the pages of a list into one. It has `cursor` if there is more.
+ * Requests a document, or joins the pages of a list into one.
  * @param {string} route
  * @param {Record<string, unknown>} params
  * @param {Options["list"]} list
@@ -120,7 +121,9 @@ async function requestPages(route, params, list) {
       rows.push(...body[list.name]);
       complete &&= body.complete;
       cursor = body.cursor;
-      if (!cursor || rows.length >= list.max || page === PAGES_MAX) return { ...body, complete, [list.name]: rows };
+      if (cursor && rows.length < list.max && page < PAGES_MAX) continue;
+      // The limit counts a grant of several locks once, although it has a row for each.
+      return { ...body, complete, hasMore: Boolean(cursor) || rows.length > list.max, [list.name]: rows.slice(0, list.max) };
     }
   };
   const result = /** @type {{ body?: Answer, problem?: Problem } | undefined} */ (await answerOf(withParams(route, params), true, read));

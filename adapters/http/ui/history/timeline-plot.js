@@ -147,7 +147,7 @@ function BarView({ bar, field, scale, onHover }) {
         ${waitLabel && html`<span>${waitLabel}</span>`}
       </span>`}
     ${began <= scale.to && html`<span class=${classes.filter(Boolean).join(" ")} style=${extent(scale, began, ended)}>
-      ${label && html`<span><b>${label}</b>${detail && html`<small>${detail}</small>`}</span>`}
+      ${label && html`<span><strong>${label}</strong>${detail && html`<small>${detail}</small>`}</span>`}
     </span>`}
     ${mark && ended <= scale.to && html`<${EndMark} kind=${mark} left=${position(scale, ended)} />`}
   </div>`;

@@ -37,7 +37,7 @@ export function Timeline({ scope, range, params }) {
   const granted = useMemo(() => body?.grants.map(barOfGrant) ?? [], [body]);
   const bars = body ? [...granted, ...waiting.bars].filter((bar) => bar.asked <= range.to && bar.ended >= range.from) : [];
   const { rows, others } = arrange(bars, field, range);
-  const drawnUntil = body?.cursor ? Math.max(range.from, granted.at(-1)?.began ?? 0) : undefined;
+  const drawnUntil = body?.hasMore ? Math.max(range.from, granted.at(-1)?.began ?? 0) : undefined;
   const bands = (body ? missingPeriods(body, period) : []).map((gap) => ({ ...gap, label: "No history" }));
   if (drawnUntil !== undefined && drawnUntil < period.to) bands.push({ from: drawnUntil, to: period.to, label: "Not drawn" });
   // An age is resolved when it is chosen, and again when the server's clock is known.
@@ -56,7 +56,7 @@ export function Timeline({ scope, range, params }) {
     <div class="history-card">
       <div class="timeline-head"><h2>Timeline</h2><${Legend} hasBands=${bands.length > 0} /><${MoveButtons} onMove=${onMove} endsNow=${!range.query.to} /></div>
       <${TimelinePlot} rows=${rows} others=${others} field=${field} period=${period} now=${now} bands=${bands} moment=${moment} onMove=${onMove} onPick=${pick}>
-        ${body && !isOld ? (body.complete && !body.cursor ? "No grants in this range." : "No grants are known in this range.") : !problem && "Loading …"}
+        ${body && !isOld ? (body.complete && !body.hasMore ? "No grants in this range." : "No grants are known in this range.") : !problem && "Loading …"}
       <//>
       ${problem && html`<p class="trouble" role="alert">${problem.message}</p>`}
       ${body && html`<${IncompleteNote} answer=${body} from=${range.from}>Bars may be missing.<//>`}
