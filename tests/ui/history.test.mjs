@@ -260,7 +260,7 @@ test("the timeline says what it does not draw, and events have pages", async () 
   await page.locator(".timeline-hold.others").waitFor();
   await row("Past events", "many/40/").first().waitFor();
   const newest = await row("Past events", "many/").first().getByRole("link").textContent();
-  await page.getByRole("button", { name: "Older" }).click();
+  await page.getByRole("button", { name: "Older", exact: true }).click();
   await page.getByRole("table", { name: "Past events" }).getByRole("link", { name: newest, exact: true }).waitFor({ state: "detached" });
   assert.equal(await row("Past events", "many/40/").count(), 25);
 });

@@ -31,8 +31,9 @@ import { useEffect, useState } from "../vendor/preact.js";
 const DEFAULT_PAUSE_MS = 2000;
 /** Without an event, an answer is repeated after this time. Some records of the history are not in the stream of events. */
 const IDLE_MS = 30_000;
-/** The pause is at least this many times as long as the last answer took, but at most `IDLE_MS`. */
-const PAUSE_FACTOR = 10;
+/** After a slow answer the pause is this many times as long as the answer took, up to a bound. */
+const PAUSE_FACTOR = 5;
+const PAUSE_MAX_MS = 15_000;
 /** The server logs each refusal. */
 const FORBIDDEN_MS = 60_000;
 const CHECK_MS = 250;
@@ -86,7 +87,7 @@ function repeat(request, scope, { isLive, pauseMs = DEFAULT_PAUSE_MS }, onResult
     if (isStopped) return;
     onResult(result);
     const ended = performance.now();
-    const pause = result.problem?.code === "forbidden" ? FORBIDDEN_MS : Math.min(IDLE_MS, PAUSE_FACTOR * (ended - began));
+    const pause = result.problem?.code === "forbidden" ? FORBIDDEN_MS : Math.min(PAUSE_MAX_MS, PAUSE_FACTOR * (ended - began));
     earliest = result.body && !isLive ? Infinity : ended + Math.max(pauseMs, pause);
     latest = result.body ? ended + IDLE_MS : earliest;
   }
