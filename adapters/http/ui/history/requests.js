@@ -15,6 +15,7 @@ import { useEffect, useState } from "../vendor/preact.js";
  * @property {boolean} complete
  * @property {{ from?: string, gaps: { from: string, to: string }[] }} coverage
  * @property {string} [cursor]
+ * @property {boolean} [hasMore] whether a list goes on; the page adds this
  */
 /**
  * @template T
@@ -30,8 +31,9 @@ import { useEffect, useState } from "../vendor/preact.js";
 const DEFAULT_PAUSE_MS = 2000;
 /** Without an event, an answer is repeated after this time. Some records of the history are not in the stream of events. */
 const IDLE_MS = 30_000;
-/** The pause is at least this many times as long as the last answer took, but at most `IDLE_MS`. */
-const PAUSE_FACTOR = 10;
+/** After a slow answer the pause is this many times as long as the answer took, up to a bound. */
+const PAUSE_FACTOR = 5;
+const PAUSE_MAX_MS = 15_000;
 /** The server logs each refusal. */
 const FORBIDDEN_MS = 60_000;
 const CHECK_MS = 250;
@@ -85,7 +87,7 @@ function repeat(request, scope, { isLive, pauseMs = DEFAULT_PAUSE_MS }, onResult
     if (isStopped) return;
     onResult(result);
     const ended = performance.now();
-    const pause = result.problem?.code === "forbidden" ? FORBIDDEN_MS : Math.min(IDLE_MS, PAUSE_FACTOR * (ended - began));
+    const pause = result.problem?.code === "forbidden" ? FORBIDDEN_MS : Math.min(PAUSE_MAX_MS, PAUSE_FACTOR * (ended - began));
     earliest = result.body && !isLive ? Infinity : ended + Math.max(pauseMs, pause);
     latest = result.body ? ended + IDLE_MS : earliest;
   }
@@ -104,7 +106,7 @@ function newestEvent({ lock, prefix = "" }) {
 }
 
 /**
- * Requests a document, or joins the pages of a list into one. It has `cursor` if there is more.
+ * Requests a document, or joins the pages of a list into one.
  * @param {string} route
  * @param {Record<string, unknown>} params
  * @param {Options["list"]} list
@@ -120,7 +122,9 @@ async function requestPages(route, params, list) {
       rows.push(...body[list.name]);
       complete &&= body.complete;
       cursor = body.cursor;
-      if (!cursor || rows.length >= list.max || page === PAGES_MAX) return { ...body, complete, [list.name]: rows };
+      if (cursor && rows.length < list.max && page < PAGES_MAX) continue;
+      // The limit counts a grant of several locks once, although it has a row for each.
+      return { ...body, complete, hasMore: Boolean(cursor) || rows.length > list.max, [list.name]: rows.slice(0, list.max) };
     }
   };
   const result = /** @type {{ body?: Answer, problem?: Problem } | undefined} */ (await answerOf(withParams(route, params), true, read));
