@@ -27,6 +27,7 @@ mod digests;
 mod disk_space;
 mod durability;
 mod elections;
+mod history;
 mod key_rotation;
 mod leader_transfer;
 mod levels;
@@ -197,6 +198,7 @@ struct World {
     /// Which messages of a server are lost.
     is_lost: fn(u64, &Message) -> bool,
     slowness: slowness::Latencies,
+    histories: history::Histories,
     /// The identity of clients from now on.
     principal: Principal,
     /// The user for whom the clients act.
@@ -248,6 +250,7 @@ impl World {
             learns_nothing: None,
             is_lost: |_, _| false,
             slowness: slowness::Latencies::default(),
+            histories: history::Histories::default(),
             principal: Principal::Local,
             on_behalf_of: None,
             preferred,
@@ -279,6 +282,7 @@ impl World {
         let node_new = node_new.with_stored_level(self.disks[&node].level);
         self.slowness.drop_pending_writes(node);
         self.nodes.insert(node, node_new);
+        self.start_history(node);
     }
 
     fn config(&self, node: u64) -> Config {
@@ -314,6 +318,7 @@ impl World {
             let disk = self.disks.get_mut(&node).unwrap();
             let mut through = RecordNo::new(0);
             for output in out {
+                self.histories.observe(node, &output);
                 match output {
                     Output::Send { to, message } => {
                         self.net.push_back((node, to.get(), boot, message));

@@ -34,9 +34,11 @@ pub(crate) use canonical::{PATH_START, type_tag};
 pub use name_warnings::NameLint;
 pub(crate) use reserved_pairs::{
     COUNT_NAME, ITEM_NAME, SELECTOR_NAME, TAKE_NAME, TOLERATES_NAME, has_reserved_pairs,
-    is_limit_counter, is_standalone_name, private_reserved_names, reserved_pair_text,
+    is_standalone_name, private_reserved_names, reserved_pair_text,
 };
-pub use reserved_pairs::{KeyKind, LIMIT_NAME, LIMITS_NAME, check_limit_or_queue_name};
+pub use reserved_pairs::{
+    KeyKind, LIMIT_NAME, LIMITS_NAME, check_limit_or_queue_name, is_limit_counter,
+};
 pub(crate) use text::{
     KeyTextReader, Quoted, is_exact_pair_syntax, parse_pair_list, write_pairs, write_value,
 };

@@ -368,6 +368,7 @@ impl Replica {
 
     /// Replaces the command that the next entry of commands gets at its end, and returns the one
     /// that no entry has taken. Unlike a proposal it waits in no queue, and no other leader gets it.
+    /// Its entry has a later stamp than all before, even if agreed time stands still.
     pub(crate) fn replace_entry_note(&mut self, note: Option<Bytes>) -> Option<Bytes> {
         match &mut self.role {
             Role::Leading(leading) => core::mem::replace(&mut leading.entry_note, note),
@@ -476,7 +477,13 @@ impl Replica {
             }
             leading.needs_entry = false;
             leading.batching.on_proposed(builder.len());
-            leading.entry_note.take_if(|note| builder.push(note));
+            if leading
+                .entry_note
+                .take_if(|note| builder.push(note))
+                .is_some()
+            {
+                leading.clock.leave_last_stamp();
+            }
             let stamp = leading.clock.read(self.now);
             self.propose_entry(builder.finish(EntryKind::Batch, stamp), out);
             if let Role::Leading(leading) = &mut self.role

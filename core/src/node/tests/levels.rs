@@ -64,7 +64,7 @@ fn upgraded(note: &Bytes) -> World {
     world
 }
 
-fn upgraded_from(level: Level) -> World {
+pub(super) fn upgraded_from(level: Level) -> World {
     upgraded(&log_codec::encode_leader_start(Fence::new(1 << 20), level))
 }
 

@@ -1,15 +1,15 @@
 //! Queries share the budget of a round, and an exhausted budget delays an answer without changing it.
 
+use super::history::live_grants;
 use super::*;
 use crate::base::ids::{RequestSeq, SessionId, TicketId};
 use crate::base::limits::WATCH_PAUSE;
-use crate::base::time::TimeOfDay;
 use crate::node::input::{Verify, Watch, WatchTarget};
 use crate::protocol::command::{Command, Operation, Validity};
 use crate::protocol::key::encode_path_prefix;
 use crate::query::{
-    EventId, EventQuery, Group, HistoryQuery, ItemQuery, LimitQuery, Listing, LiveGrantQuery,
-    Order, Paging, Scope, Selector, SessionQuery, TicketQuery,
+    EventId, EventQuery, Group, ItemQuery, LimitQuery, Listing, Order, Paging, Scope, Selector,
+    SessionQuery, TicketQuery,
 };
 use alloc::{format, vec};
 
@@ -67,8 +67,7 @@ fn set_limit(name: String, group: &str) -> ClientRequest {
 
 impl LargeServer {
     fn new(rows: usize) -> Self {
-        let mut world = World::new(1);
-        world.run(MS * 500);
+        let mut world = World::new(1).with_history();
         let tag = world.submit(1, RetryIdentity::None, open_session("owner".into()));
         let Answer::SessionOpened { session, .. } = *world.answer(tag) else {
             panic!("no session");
@@ -246,16 +245,6 @@ fn sorted_list() -> Query {
     })
 }
 
-fn live_grants(of: Scope, limit: usize) -> Query {
-    let live = Some(LiveGrantQuery {
-        user: None,
-        began_by: TimeOfDay::MAX,
-        after: Fence::default(),
-        limit,
-    });
-    Query::History(Box::new(HistoryQuery { of, live }))
-}
-
 fn inspect() -> ClientRequest {
     ClientRequest::Stale(Query::Inspect { key: key("busy") })
 }
@@ -264,7 +253,7 @@ fn inspect() -> ClientRequest {
 fn text_without_times(reply: &Reply) -> String {
     let text = format!("{reply:?}");
     let is_timeless = |field: &&str| {
-        !["_ms:", "stamp:", "slot:"]
+        !["_ms:", "stamp:", "slot:", "time:"]
             .iter()
             .any(|it| field.contains(it))
     };

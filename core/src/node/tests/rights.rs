@@ -16,6 +16,7 @@ mod audit_log;
 mod cut_off;
 mod grant_hint;
 mod guessed_ids;
+mod history;
 mod proposed_requests;
 mod quota;
 mod recheck;

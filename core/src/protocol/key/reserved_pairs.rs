@@ -129,7 +129,8 @@ pub(crate) fn has_reserved_pairs(key: &[u8]) -> bool {
     suffixes_at_reserved_pairs(key).next().is_some()
 }
 
-pub(crate) fn is_limit_counter(key: &[u8]) -> bool {
+/// Whether these canonical bytes are the key of the lock that counts the claims of a limit.
+pub fn is_limit_counter(key: &[u8]) -> bool {
     let first = suffixes_at_reserved_pairs(key).find(|tail| *tail >= LIMIT_NAME.as_bytes());
     first.is_some_and(|tail| is_first_pair_named(tail, LIMIT_NAME))
 }

@@ -91,6 +91,12 @@ impl AgreedClock {
         self.value
     }
 
+    /// Advances by one nanosecond, so that the next reading differs from all earlier ones. This is
+    /// rare, and far less than the drift that leases allow for.
+    pub(in crate::replica) fn leave_last_stamp(&mut self) {
+        self.value = self.value.plus(Duration::from_nanos(1));
+    }
+
     /// The last agreed time read, and when it was read.
     pub(in crate::replica) const fn last_read(&self) -> (ClusterTime, HostTime) {
         (self.value, self.at)

@@ -1,5 +1,6 @@
 //! Gathers the records for the history on disk, until the node takes them as a batch.
 
+use crate::base::feature_level::Level;
 use crate::base::ids::{Slot, ZoneId};
 use crate::base::limits::HISTORY_BATCH_BYTES;
 use crate::base::time::{ClusterTime, TimeOfDay};
@@ -95,11 +96,12 @@ impl Machine {
             || recorder.retention != Some(self.shared.retention())
     }
 
-    /// Takes the records since the last batch. `None` if there is nothing new to tell.
+    /// Takes the records since the last batch. `None` if there is nothing new to tell, or if the
+    /// cluster's level has no history.
     pub(crate) fn take_history_batch(&mut self) -> Option<HistoryBatch> {
         let (retention, (slot, stamp)) = (self.shared.retention(), self.history.after);
         let is_new = slot < self.applied || self.history.retention != Some(retention);
-        if !self.history.is_enabled || !is_new {
+        if !self.history.is_enabled || !is_new || self.level < Level::SENDER_TIME {
             return None;
         }
         let time = match slot == Slot::default() {
