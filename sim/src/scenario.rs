@@ -5,6 +5,7 @@ mod disk_rollbacks;
 mod elections;
 pub mod failure_pattern;
 mod fault_schedules;
+mod history;
 mod late_requests;
 mod limits_and_queues;
 mod long_isolation;
@@ -22,6 +23,7 @@ use crate::workload::LoadKnobs;
 use serde::{Deserialize, Serialize};
 
 pub use fault_schedules::{DecisionSchedule, PlannedFault};
+pub use history::HistoryKnobs;
 pub use snapshots::SnapshotKnobs;
 pub use tiny_capacities::TinyLimits;
 
@@ -97,6 +99,8 @@ pub enum Scenario {
     LateRequests,
     /// Clients also use limits and work queues, under the faults of the swarm or of another scenario.
     Work,
+    /// Servers keep a history on disk and are asked who held locks, under the faults of another scenario.
+    History,
 }
 
 impl Scenario {
@@ -130,6 +134,7 @@ impl Scenario {
         ("rights", Self::Rights),
         ("late-requests", Self::LateRequests),
         ("work", Self::Work),
+        ("history", Self::History),
     ];
 
     /// The scenario with this name.
@@ -195,6 +200,9 @@ pub struct HostKnobs {
     /// The limits of the core, some of which may be tiny.
     #[serde(default)]
     pub limits: TinyLimits,
+    /// The faults of the history on disk. Without them, servers have no history and no wall clock.
+    #[serde(default)]
+    pub history: Option<HistoryKnobs>,
 }
 
 /// A fault that the nemesis can cause.
@@ -358,6 +366,7 @@ impl Plan {
         match scenario {
             Scenario::Calm => {}
             Scenario::Work => return Self::with_limits_and_queues(seed),
+            Scenario::History => return Self::with_history(seed),
             Scenario::Lite => plan.set_up_crashes_only(&mut rand),
             Scenario::Swarm => {
                 plan.set_up_swarm(&mut rand);
@@ -484,6 +493,7 @@ impl Plan {
                 located: false,
                 snapshots: SnapshotKnobs::draw(rand),
                 limits: TinyLimits::default(),
+                history: None,
             },
             nemesis: NemesisKnobs {
                 down_mean: 500 * MS,

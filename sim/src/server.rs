@@ -394,7 +394,10 @@ impl Server {
             seed,
             local,
         );
-        let node = node.with_limits(self.knobs.node_limits());
+        let mut node = node.with_limits(self.knobs.node_limits());
+        if self.knobs.history.is_some() {
+            node = node.with_history();
+        }
         self.state = ServerState::Up(Box::new(Process {
             boot,
             wakes_at: node.wake_at(),

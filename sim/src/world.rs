@@ -10,6 +10,7 @@ mod event_queue;
 mod failure_patterns;
 mod frame_corruption;
 mod handshake;
+mod history;
 mod membership_changes;
 mod nemesis;
 mod quorum;
@@ -36,6 +37,7 @@ use crate::workload::{Client, WakeReason};
 use delayed_requests::RequestDelays;
 use event_queue::{Event, EventQueue};
 use failure_patterns::PatternState;
+use history::Histories;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 use tenure_core::base::ids::{Fence, Slot, Tag};
@@ -88,6 +90,7 @@ pub struct World {
     /// The server of each request, and from when it can learn that the client has disconnected.
     requests: BTreeMap<Tag, (usize, Nanos)>,
     delays: RequestDelays,
+    histories: Histories,
     /// The storages behind the locks. Each refuses a lower fence than it has seen.
     stores: BTreeMap<Key, Fence>,
     phase: Phase,
@@ -160,6 +163,7 @@ impl World {
             crashes: Rand::stream(seed, "crashes"),
             requests: BTreeMap::new(),
             delays: RequestDelays::default(),
+            histories: Histories::new(seed, plan.servers),
             stores: BTreeMap::new(),
             phase: Phase::Safety,
             patterns: PatternState::new(seed),
@@ -203,6 +207,10 @@ impl World {
         }
         if self.plan.users > 0 {
             self.queue.push(0, Event::Rights);
+        }
+        if self.plan.host.history.is_some() {
+            self.checkers.replay.entry_times.is_enabled = true;
+            self.queue.push(0, Event::HistoryTick);
         }
         if let Some(bad) = self.plan.bad_clock {
             self.skew_follower_clock(bad, false);
@@ -345,6 +353,13 @@ impl World {
             Event::Pattern { number, step } => self.on_pattern_step(number, step),
             Event::Reopen => self.reopen_zone(),
             Event::Rights => self.reconcile_rights(),
+            Event::HistoryTick => self.on_history_tick(),
+            Event::HistorySearch {
+                server,
+                start,
+                tag,
+                access,
+            } => self.search_history((server, start), tag, *access),
             Event::Heal => self.begin_liveness_phase(),
             Event::Drain => self.drain_clients(),
             Event::Settle => self.record_convergence_target(),
@@ -439,6 +454,7 @@ impl World {
         server.state = ServerState::Down;
         server.start += 1;
         server.crash_in = None;
+        self.crash_history(index, fate);
         if self.phase == Phase::Safety || self.healthy.contains(&index) {
             let down = MS + self.crashes.exponential(self.plan.nemesis.down_mean);
             self.queue

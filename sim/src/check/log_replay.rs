@@ -13,11 +13,14 @@ mod grants_match_claims;
 mod limits_and_queues;
 mod lock_updates;
 mod metadata;
+mod past_holders;
 mod reentry;
 mod refusals;
 mod replies;
 mod taints;
 mod undelivered_grants;
+
+pub use past_holders::{Holders, WALL_CLOCK_ERROR_MAX, true_time_of_day};
 
 use super::Violations;
 use super::chosen_values::VoteChecker;
@@ -96,6 +99,8 @@ pub struct LogReplay {
     pub deadlines: DeadlineChecker,
     /// The holders over time, to check reads.
     pub reads: ReadChecker,
+    /// The time of day of each entry, to check the history on disk.
+    pub entry_times: past_holders::EntryTimes,
     metadata: metadata::MetadataLedger,
     closed: closed_zones::ClosedZones,
     rights: RightsChecker,
@@ -141,6 +146,7 @@ impl LogReplay {
             not_applied: NotAppliedChecker::default(),
             deadlines: DeadlineChecker::default(),
             reads: ReadChecker::default(),
+            entry_times: past_holders::EntryTimes::default(),
             metadata: metadata::MetadataLedger::default(),
             closed: closed_zones::ClosedZones::default(),
             rights: RightsChecker::default(),
@@ -193,6 +199,7 @@ impl LogReplay {
                 return;
             };
             let entry = chosen.entry.clone();
+            self.entry_times.on_chosen(slot, &entry, errors);
             self.apply(slot, &entry, beliefs, errors, marks);
         }
     }

@@ -43,7 +43,8 @@ impl ReadChecker {
         }
     }
 
-    fn holders_at(&self, slot: Slot, zone: ZoneId, key: &Key) -> &[Fence] {
+    /// The holders of a lock after an entry.
+    pub fn holders_at(&self, slot: Slot, zone: ZoneId, key: &Key) -> &[Fence] {
         let Some(then) = self.holders.get(&(zone, key.clone())) else {
             return &[];
         };

@@ -16,21 +16,25 @@ pub fn config_change_request(shared: &SharedConfig, change: Change, request: u64
         by: "operator".to_owned(),
         change,
     };
-    Input::request(
-        Tag {
-            conn: OPERATOR,
-            request,
-        },
-        Request {
-            zone: ZoneId::new(0),
-            principal: Principal::Local,
-            on_behalf_of: None,
-            client: RetryIdentity::None,
-            trace: TraceId::default(),
-            from: None,
-            claimant: None,
-            timing: RequestTiming::default(),
-            ask: ClientRequest::Admin(Admin::Configure(configure)),
-        },
-    )
+    operator_request(ClientRequest::Admin(Admin::Configure(configure)), request).1
+}
+
+/// A request of the operator, with its tag. Each request needs its own number.
+pub fn operator_request(ask: ClientRequest, number: u64) -> (Tag, Input) {
+    let tag = Tag {
+        conn: OPERATOR,
+        request: number,
+    };
+    let request = Request {
+        zone: ZoneId::new(0),
+        principal: Principal::Local,
+        on_behalf_of: None,
+        client: RetryIdentity::None,
+        trace: TraceId::default(),
+        from: None,
+        claimant: None,
+        timing: RequestTiming::default(),
+        ask,
+    };
+    (tag, Input::request(tag, request))
 }

@@ -49,6 +49,7 @@ impl World {
         self.crash_server(index, Mark::Crash);
         self.marks.hit(Mark::Wiped);
         self.servers[index].wipe_data(how);
+        self.remove_history(index);
         self.checkers.promises[index].on_disk_lost();
     }
 

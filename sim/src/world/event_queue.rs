@@ -11,6 +11,7 @@ use tenure_core::base::ids::{Fence, Tag};
 use tenure_core::node::input::Request;
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::key::Key;
+use tenure_core::query::HistoryAccess;
 
 /// An event of a run.
 #[derive(Debug)]
@@ -70,6 +71,15 @@ pub(super) enum Event {
     Reopen,
     /// The operator checks whether users have their intended rights.
     Rights,
+    /// The servers are asked about their history, and one does its background work.
+    HistoryTick,
+    /// A server searches its history, after its node has answered.
+    HistorySearch {
+        server: usize,
+        start: u64,
+        tag: Tag,
+        access: Box<HistoryAccess>,
+    },
     /// The safety phase ends.
     Heal,
     /// Clients stop beginning new requests.

@@ -100,6 +100,7 @@ impl World {
                 self.marks.hit(Mark::CrashBetweenOutputs);
                 return;
             }
+            self.pass_output_to_history(index, &output);
             self.handle_output(index, output);
             if self.servers[index].start != start {
                 return;
@@ -392,6 +393,7 @@ impl World {
         self.checkers.replay_chosen_entries(&mut self.marks);
         if was_opening && self.servers[index].process_ref().is_some() {
             self.trace_event(index, "serves");
+            self.open_history(index);
             self.checkers
                 .open_requests
                 .on_server_started(node_id(index));

@@ -212,6 +212,8 @@ impl Checkers {
         self.votes.on_leading(index, boot, ballot, &mut self.errors);
         self.promises[index].on_leading(ballot);
         self.votes.on_propose(ballot, slot, entry, &mut self.errors);
+        let times = &mut self.replay.entry_times;
+        times.on_proposed(slot, entry, self.errors.now);
         self.replay
             .check_stamp_not_ahead(entry.stamp(), &mut self.errors);
     }

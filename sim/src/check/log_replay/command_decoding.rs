@@ -24,7 +24,8 @@ pub(super) fn decode_commands(
     if entry.kind() != EntryKind::Batch {
         return commands;
     }
-    for bytes in entry.commands() {
+    let is_command = |bytes: &&[u8]| log_codec::decode_time_notice(bytes).is_none();
+    for bytes in entry.commands().filter(is_command) {
         match log_codec::decode(&Bytes::copy_from_slice(bytes)) {
             Ok(command) => {
                 commands.insert(command.command_id, command);

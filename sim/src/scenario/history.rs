@@ -1,0 +1,51 @@
+//! The history on disk, under the faults of another scenario.
+
+use super::{Plan, Scenario};
+use crate::rand::Rand;
+use serde::{Deserialize, Serialize};
+
+/// The scenarios whose faults are used.
+const FAULTS: [Scenario; 7] = [
+    Scenario::ColdFollower,
+    Scenario::Members,
+    Scenario::Roles,
+    Scenario::PowerCuts,
+    Scenario::LaggingCandidate,
+    Scenario::Outage,
+    Scenario::Pauses,
+];
+
+/// The faults of the history on disk.
+#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
+pub struct HistoryKnobs {
+    /// How often a batch is dropped, or a snapshot does not wait for the commit, in parts of a million.
+    pub drop_ppm: u64,
+    /// How often a start finds the folder empty, or a file in it changed, in parts of a million.
+    pub damage_ppm: u64,
+    /// Whether an operator shortens the history, and turns it off and on.
+    pub changes_retention: bool,
+}
+
+impl Plan {
+    /// The plan of another scenario, in which the servers keep a history and are asked about it.
+    pub(super) fn with_history(seed: u64) -> Self {
+        let mut rand = Rand::stream(seed, "history knobs");
+        let mut plan = Self::draw(FAULTS[rand.index(FAULTS.len())], seed);
+        if rand.chance(700_000) {
+            plan.use_frequent_snapshots();
+        }
+        if rand.chance(250_000) {
+            plan.load.work_ppm = 300_000;
+            plan.host.limits.queue_items = Some(8);
+        }
+        // No event tells the checkers when a later entry frees the locks of a closed session.
+        plan.host.limits.expiry_batch = None;
+        let is_faulty = u64::from(rand.chance(500_000));
+        plan.host.history = Some(HistoryKnobs {
+            drop_ppm: is_faulty * rand.log_uniform(2_000, 100_000),
+            damage_ppm: is_faulty * 300_000,
+            changes_retention: rand.chance(200_000),
+        });
+        plan
+    }
+}

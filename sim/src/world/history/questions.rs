@@ -1,0 +1,154 @@
+//! Asks the servers who held locks at random moments, in the steps of the HTTP route: the node gives
+//! the live grants, and a little later the store adds the ended ones and says what it covers.
+
+use crate::check::log_replay::{Holders, true_time_of_day};
+use crate::run::coverage::Mark;
+use crate::scenario::MS;
+use crate::workload::ZONE;
+use crate::workload::membership_operator::operator_request;
+use crate::world::event_queue::Event;
+use crate::world::{World, lock_key};
+use bytes::Bytes;
+use std::time::Duration;
+use tenure_core::base::ids::{Fence, Slot, Tag};
+use tenure_core::base::time::TimeOfDay;
+use tenure_core::node::input::Query;
+use tenure_core::node::output::Reply;
+use tenure_core::protocol::history_record::LogPoint;
+use tenure_core::query::{HistoryAccess, HistoryQuery, LiveGrantQuery, Scope};
+use tenure_history::{Filter, Period};
+
+/// A question to one server, with what its pages have said so far.
+#[derive(Clone, Debug)]
+pub(super) struct Question {
+    scope: Scope,
+    time: TimeOfDay,
+    page_len: usize,
+    holders: Holders,
+    is_complete: bool,
+}
+
+impl World {
+    /// Asks about the time of an entry, or the millisecond before or after it. A later entry was
+    /// answered already, so the holders of that time can't change any more.
+    pub(super) fn ask_all_servers(&mut self) {
+        let (replay, rand) = (&self.checkers.replay, &mut self.histories.rand);
+        let last = replay.reads.answered;
+        let slot = Slot::new(last.get() - rand.log_uniform(1, last.get() + 1).min(last.get()));
+        let time = replay.entry_times.time_of(slot);
+        let time = time.plus(Duration::from_millis(rand.below(3)));
+        let time = time.minus(Duration::from_millis(1));
+        if time >= replay.entry_times.time_of(last) {
+            return;
+        }
+        let (prefix, selector) = (Bytes::new(), None);
+        let question = Question {
+            scope: match rand.chance(300_000) {
+                true => Scope::Lock(lock_key(rand.index(self.plan.load.keys))),
+                false => Scope::Locks { prefix, selector },
+            },
+            time,
+            page_len: rand.log_uniform(1, 30) as usize,
+            holders: Holders::new(),
+            is_complete: true,
+        };
+        for index in 0..self.servers.len() {
+            self.ask_for_page(index, question.clone(), Fence::default());
+        }
+    }
+
+    fn ask_for_page(&mut self, index: usize, question: Question, after: Fence) {
+        let Some(process) = self.servers[index].process_ref() else {
+            return;
+        };
+        let times = &self.checkers.replay.entry_times;
+        let has_passed = times.time_of(process.node.view().applied) > question.time;
+        let is_stale = has_passed && self.histories.rand.chance(500_000);
+        let query = Query::History(Box::new(HistoryQuery {
+            of: question.scope.clone(),
+            live: Some(LiveGrantQuery {
+                user: None,
+                began_by: question.time,
+                after,
+                limit: question.page_len,
+            }),
+        }));
+        self.admin_requests += 1;
+        let (tag, input) = operator_request(query.into_request(is_stale), self.admin_requests);
+        self.histories.questions.insert(tag, question);
+        self.push_input(index, input);
+    }
+
+    /// A node has answered a request. If it has refused a question, that ends.
+    pub(super) fn on_history_reply(&mut self, server: usize, tag: Tag, reply: &Reply) {
+        let Reply::History(access) = reply else {
+            self.histories.questions.remove(&tag);
+            return;
+        };
+        let search = Event::HistorySearch {
+            server,
+            start: self.servers[server].start,
+            tag,
+            access: access.clone(),
+        };
+        let delay = self.histories.rand.log_uniform(10_000, 100 * MS);
+        self.queue.push(self.now + delay, search);
+    }
+
+    /// Searches the store for a page, unless the server has crashed since the node's answer.
+    pub(in crate::world) fn search_history(
+        &mut self,
+        (index, start): (usize, u64),
+        tag: Tag,
+        access: HistoryAccess,
+    ) {
+        let question = self.histories.questions.remove(&tag);
+        let question = question.filter(|_| self.servers[index].start == start);
+        let store = self.histories.servers[index].store.as_mut();
+        let Some((mut question, store)) = question.zip(store) else {
+            return;
+        };
+        let (from, to) = (question.time, question.time);
+        let (filter, mut view) = (
+            Filter::new(question.scope.clone(), &access),
+            store.view(ZONE),
+        );
+        let end = LogPoint {
+            slot: access.slot,
+            time: true_time_of_day(self.now).max(access.time.unwrap_or_default()),
+        };
+        let page = view.find_grants(&filter, Period { from, to }, access.live);
+        question.is_complete &= view.coverage(end).is_complete(from, TimeOfDay::MAX);
+        store.record_damage(&view);
+        for (fence, grant) in page.grants() {
+            let holders = grant.locks.keys().map(|key| (key.clone(), *fence));
+            question.holders.extend(holders);
+        }
+        match page.next_cursor() {
+            Some(after) => self.ask_for_page(index, question, after),
+            None => self.check_history_answer(index, &question),
+        }
+    }
+
+    fn check_history_answer(&mut self, index: usize, question: &Question) {
+        let (history, errors) = (&self.histories.servers[index], &mut self.checkers.errors);
+        let (time, is_complete) = (question.time, question.is_complete);
+        let (asked, answer) = ((&question.scope, time), (&question.holders, is_complete));
+        let replay = &self.checkers.replay;
+        replay.check_past_holders(index, asked, answer, errors);
+        errors.check(
+            is_complete || history.may_have_gaps,
+            "a crash costs no history",
+            || format!("server {}, {time:?}", index + 1),
+        );
+        self.marks.hit_if(!is_complete, Mark::HistoryIncomplete);
+        if is_complete && !question.holders.is_empty() {
+            self.marks.hit(Mark::HistoryComplete);
+            let is_before_crash = time < history.crashed_at && !history.may_have_gaps;
+            self.marks.hit_if(is_before_crash, Mark::HistorySurvived);
+            let is_in_gap =
+                (history.filled.after.time..history.filled.through.time).contains(&time);
+            self.marks.hit_if(is_in_gap, Mark::HistoryFromPeer);
+        }
+    }
+}
