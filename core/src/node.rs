@@ -461,6 +461,7 @@ impl Node {
             } => self.on_token_keys_rotated(&secrets, authorities),
             Input::Stop => {
                 self.readiness.draining = true;
+                self.emit_history_if_due();
                 self.replica.prepare_for_shutdown(now, &mut self.effects);
             }
             Input::Request { tag, request } => self.on_request(tag, request),

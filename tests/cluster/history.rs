@@ -1,6 +1,7 @@
 //! The history on disk, while servers are killed and replaced, and while a disk is full or damaged.
 
 use crate::membership::wait_until_voter;
+use rustix::process::Signal;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -9,6 +10,7 @@ use std::time::{Duration, Instant, SystemTime};
 use std::{fs, thread};
 use tenure_core::base::ids::Seed;
 use tenure_core::base::rng::Rng;
+use tenure_tests::binary::tenure;
 use tenure_tests::http::{Http, Response};
 use tenure_tests::members::{Members, PATIENCE, wait_until};
 use tenure_tests::small_disk::{SmallDisk, with_small_disks};
@@ -217,6 +219,9 @@ fn every_server_knows_who_held_the_locks_at_any_moment() {
             "{lock} {times:?} {seen:?}"
         );
     }
+    // A server that answers alone vouches only for times before its last entry.
+    assert_eq!(take(&members, "last"), 200);
+    assert!([1, 3, 4].into_iter().all(is_whole));
     assert_holders_at_random_moments(&members, &listed);
 }
 
@@ -334,7 +339,44 @@ fn a_server_whose_history_can_not_be_opened_serves_locks() {
         (refused.status, &refused.json()["code"]),
         (503, &"not-ready".into())
     );
+    let doctor = std::process::Command::new(tenure())
+        .args(["doctor", "--endpoints", &members.client(1).to_string()])
+        .output();
+    let report = String::from_utf8(doctor.expect("it runs").stdout).expect("it is text");
+    assert!(report.contains("server 1 keeps no history"), "{report}");
     wait_until("it says why", || {
         members.output().contains("its manifest is damaged")
     });
+}
+
+#[test]
+fn the_time_between_a_backup_and_its_restore_is_a_gap_also_with_the_old_history() {
+    let mut old = Members::bootstrap(1);
+    assert_eq!(take(&old, "early"), 200);
+    let (backup, endpoint) = (old.path().join("backup"), old.client(1).to_string());
+    let saved = std::process::Command::new(tenure())
+        .args(["snapshot", "save", "--endpoints", &endpoint])
+        .arg(&backup)
+        .output();
+    assert!(saved.expect("it runs").status.success());
+    assert_eq!(take(&old, "late"), 200);
+    let late = get(&old, 1, "/v1/history?lock=late")["events"][0]["time"].clone();
+    assert_eq!(take(&old, "last"), 200);
+    old.signal(1, Signal::TERM);
+    old.wait_for_exit(1);
+
+    let mut new = Members::restored(1, &backup, &old.path().join("token.key"));
+    let question = format!("/v1/history/grants?at={}", late.as_str().expect("a time"));
+    assert_eq!(get(&new, 1, &question)["complete"], false);
+    new.kill(1);
+    let folder = new.data(1).join("history");
+    drop(fs::remove_dir_all(&folder)); // it may not exist yet
+    fs::rename(old.data(1).join("history"), folder).expect("it can be moved");
+    new.start(1);
+    assert_eq!(get(&new, 1, &question)["complete"], false);
+    let events = get(&new, 1, "/v1/history")["events"].clone();
+    assert_eq!(
+        events[2]["lock"], "last",
+        "a server that stops writes its last events"
+    );
 }

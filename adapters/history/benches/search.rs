@@ -155,7 +155,7 @@ fn measure_questions(store: &Store, grants: u64) {
             from: point(0).time,
             to: point(grants).time,
         };
-        view.statistics(filter, period, 60).grants as usize
+        view.statistics(filter, period, 60, (&[], period.to)).grants as usize
     };
     let prefix = || Scope::Locks {
         prefix: encode_path_prefix("builds/"),

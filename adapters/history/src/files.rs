@@ -29,7 +29,8 @@ pub trait Files: Debug + Send + Sync {
     /// Exactly `len` bytes of a file.
     fn read_at(&self, name: &str, offset: u64, len: usize) -> io::Result<Vec<u8>>;
 
-    /// Writes into a file, and creates it if necessary.
+    /// Writes into a file, and creates it if necessary. If the file ends before `offset`, the error is
+    /// `UnexpectedEof`.
     fn write_at(&self, name: &str, offset: u64, bytes: &[u8]) -> io::Result<()>;
 
     /// Makes the content of a file durable. Its name is durable after the next [`Self::replace`].

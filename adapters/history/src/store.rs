@@ -14,7 +14,7 @@ use crate::view::ZoneView;
 use crate::zone_log::{Segment, ZoneLog};
 use manifest::Manifest;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
+use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use tenure_core::base::ids::{ClusterId, ZoneId};
 use tenure_core::base::time::TimeOfDay;
@@ -24,12 +24,16 @@ mod manifest;
 mod retention;
 
 pub use manifest::OpenError;
+pub(crate) use retention::CLOCK_ERROR_MAX;
 
 /// The history of a server.
 #[derive(Debug)]
 pub struct Store {
     files: Arc<dyn Files>,
     manifest: Manifest,
+    /// Whether the folder has a manifest. It gets one before its first segment, so that segments
+    /// without one are never taken for uncommitted ones.
+    has_manifest: bool,
     /// The newest records of each zone.
     open: BTreeMap<ZoneId, OpenBlock>,
     /// The segments that were written since the last commit.
@@ -49,11 +53,17 @@ impl Store {
     ///
     /// The manifest can't be used. Nothing was changed.
     pub fn open(files: Arc<dyn Files>, cluster: ClusterId) -> Result<Self, OpenError> {
-        let manifest = Manifest::load(&*files, cluster)?;
         let mut unlisted = BTreeSet::from_iter(files.list()?);
+        let stored = Manifest::load(&*files, cluster)?;
+        if stored.is_none() && unlisted.iter().any(|name| Segment::is_file_name(name)) {
+            return Err(OpenError::Missing);
+        }
+        let has_manifest = stored.is_some();
+        let manifest = stored.unwrap_or_else(|| Manifest::empty(cluster));
         let mut store = Self {
             files,
             manifest,
+            has_manifest,
             open: BTreeMap::new(),
             unsynced: BTreeSet::new(),
             is_dirty: false,
@@ -137,6 +147,7 @@ impl Store {
             }
         }
         let saved = self.manifest.save(&*self.files);
+        self.has_manifest |= saved.is_ok();
         self.is_dirty = !self.log_write_result(&saved);
     }
 
@@ -171,7 +182,11 @@ impl Store {
 
     /// The size of all segments.
     pub fn bytes(&self) -> u64 {
-        self.manifest.zones.values().map(ZoneLog::bytes).sum()
+        self.manifest
+            .zones
+            .values()
+            .map(ZoneLog::bytes)
+            .fold(0, u64::saturating_add)
     }
 
     fn mark_damaged(&mut self, zone: ZoneId, number: u64) {
@@ -219,17 +234,32 @@ impl Store {
         summary: Summary,
         block: &[u8],
     ) -> io::Result<()> {
-        let (retention, number) = (self.manifest.retention, self.manifest.next_segment);
-        let log = self.manifest.log_mut(zone);
-        let before = log.segment_before(&summary);
-        if let Some(segment) = before.filter(|it| retention::has_room(it, &summary, retention)) {
-            self.files
-                .write_at(&segment.file_name(zone), segment.bytes, block)?;
-            segment.bytes += block.len() as u64;
-            segment.summary = segment.summary.union(summary);
-            self.unsynced.insert((zone, segment.number));
-            return Ok(());
+        if !self.has_manifest {
+            Manifest::empty(self.manifest.cluster()).save(&*self.files)?;
+            self.has_manifest = true;
         }
+        let retention = self.manifest.retention;
+        let before = self.manifest.log_mut(zone).segment_before(&summary);
+        if let Some(segment) = before.filter(|it| retention::has_room(it, &summary, retention)) {
+            let number = segment.number;
+            match self
+                .files
+                .write_at(&segment.file_name(zone), segment.bytes, block)
+            {
+                // Readers would not find a block behind the missing bytes.
+                Err(error) if error.kind() == ErrorKind::UnexpectedEof => {
+                    self.mark_damaged(zone, number)
+                }
+                written => {
+                    written?;
+                    segment.bytes += block.len() as u64;
+                    segment.summary = segment.summary.union(summary);
+                    self.unsynced.insert((zone, number));
+                    return Ok(());
+                }
+            }
+        }
+        let number = self.manifest.next_segment;
         let segment = Segment {
             number,
             bytes: block.len() as u64,
@@ -237,7 +267,7 @@ impl Store {
             is_damaged: false,
         };
         self.files.write_at(&segment.file_name(zone), 0, block)?;
-        log.insert_segment(segment);
+        self.manifest.log_mut(zone).insert_segment(segment);
         self.manifest.next_segment += 1;
         self.unsynced.insert((zone, number));
         Ok(())

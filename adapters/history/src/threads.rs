@@ -3,16 +3,18 @@
 use crate::search::extract::Extract;
 use crate::store::Store;
 use crate::view::ZoneView;
+use age_clock::AgeClock;
 use std::io;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 use tenure_core::base::ids::ZoneId;
-use tenure_core::base::time::{HostTime, TimeOfDay};
 use tenure_core::protocol::history_record::{HistoryBatch, LogSpan};
 use tenure_rt::clock;
 use tenure_rt::sync::{oneshot, watch};
+
+mod age_clock;
 
 /// The jobs that may wait for the store: some 16 MiB of batches.
 const JOBS_MAX: usize = 256;
@@ -30,19 +32,6 @@ enum StoreJob {
 }
 
 type SearchJob = Box<dyn FnOnce() + Send>;
-
-/// The time by which events become too old. One wrong clock must not delete the history, so it is the
-/// earlier of two: this server's time of day, and the leader's as it has run on since the last entry.
-#[derive(Debug, Default)]
-struct AgeClock(Option<(TimeOfDay, HostTime)>);
-
-impl AgeClock {
-    fn now(&mut self, last_entry: TimeOfDay, host: HostTime, own: TimeOfDay) -> TimeOfDay {
-        self.0.take_if(|(time, _)| *time != last_entry);
-        let (time, seen_at) = *self.0.get_or_insert((last_entry, host));
-        own.min(time.plus(host.since(seen_at)))
-    }
-}
 
 /// The history can't take a request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
@@ -259,32 +248,5 @@ impl History {
         self.store
             .try_send(StoreJob::Run(Box::new(job)))
             .map_err(|_| Unavailable)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn events_age_in_an_idle_cluster_but_not_by_one_wrong_clock() {
-        let mut clock = AgeClock::default();
-        let mut now = |entry, host, own| {
-            let [entry, own] = [entry, own].map(TimeOfDay::from_millis);
-            let host = HostTime::ZERO.plus(Duration::from_millis(host));
-            clock.now(entry, host, own).as_millis()
-        };
-        assert_eq!(now(5000, 0, 5000), 5000);
-        assert_eq!(now(5000, 700, 5700), 5700);
-        assert_eq!(
-            now(5000, 800, 999_999),
-            5800,
-            "this server's clock has jumped"
-        );
-        assert_eq!(
-            now(999_999, 900, 5900),
-            5900,
-            "the leader's clock has jumped"
-        );
     }
 }

@@ -60,7 +60,10 @@ impl ZoneLog {
     }
 
     pub(crate) fn bytes(&self) -> u64 {
-        self.segments.iter().map(|segment| segment.bytes).sum()
+        self.segments
+            .iter()
+            .map(|segment| segment.bytes)
+            .fold(0, u64::saturating_add)
     }
 
     /// The gaps and the damaged segments, in order.

@@ -60,7 +60,11 @@ impl Files for DiskFiles {
     }
 
     fn write_at(&self, name: &str, offset: u64, bytes: &[u8]) -> io::Result<()> {
-        self.open_for_writing(name)?.write_all_at(bytes, offset)
+        let file = self.open_for_writing(name)?;
+        if file.metadata()?.len() < offset {
+            return Err(ErrorKind::UnexpectedEof.into());
+        }
+        file.write_all_at(bytes, offset)
     }
 
     fn sync(&self, name: &str) -> io::Result<()> {

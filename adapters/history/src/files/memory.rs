@@ -68,6 +68,9 @@ impl Files for MemoryFiles {
     fn write_at(&self, name: &str, offset: u64, bytes: &[u8]) -> io::Result<()> {
         let mut disk = self.lock_for_writing()?;
         let file = disk.files.entry(name.to_owned()).or_default();
+        if (file.len() as u64) < offset {
+            return Err(ErrorKind::UnexpectedEof.into());
+        }
         let range = offset as usize..offset as usize + bytes.len();
         file.resize(file.len().max(range.end), 0);
         file[range].copy_from_slice(bytes);

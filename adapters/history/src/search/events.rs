@@ -120,9 +120,11 @@ impl BlockVisitor for EventCollector<'_> {
     }
 
     fn visit(&mut self, summary: &Summary, records: Option<RecordReader<'_>>) -> ControlFlow<()> {
-        self.work += records
-            .as_ref()
-            .map_or(HEAD_WORK_BYTES, |_| summary.record_bytes);
+        self.work = self.work.saturating_add(
+            records
+                .as_ref()
+                .map_or(HEAD_WORK_BYTES, |_| summary.record_bytes),
+        );
         let mut position = EventCursor {
             slot: Slot::default(),
             index: 0,

@@ -5,6 +5,7 @@ use crate::view::ScanPlan;
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::config::OwnedPermittedLocks;
 use tenure_core::protocol::history_record::{HistoryEvent, HistoryRecord};
+use tenure_core::protocol::key::Key;
 use tenure_core::query::{Group, HistoryAccess, Scope};
 
 /// The times from `from` to `to`, with both.
@@ -23,6 +24,7 @@ pub struct Filter {
     user: Option<String>,
     limit: Option<Group>,
     includes_changes: bool,
+    is_of_queue: bool,
     visible: OwnedPermittedLocks,
     may_read_config: bool,
 }
@@ -48,6 +50,7 @@ impl Filter {
     pub fn new(scope: Scope, access: &HistoryAccess) -> Self {
         Self {
             includes_changes: false,
+            is_of_queue: false,
             scope,
             user: None,
             limit: None,
@@ -68,6 +71,21 @@ impl Filter {
         Self { limit, ..self }
     }
 
+    /// States that the selected locks are the channels of one work queue, if one is given. Its length
+    /// counts all its items, so that is told only to a reader who may see the queue itself.
+    #[must_use]
+    pub fn of_queue(self, queue: Option<&Key>) -> Self {
+        let is_of_queue = queue.is_some_and(|queue| self.visible.contains(queue.as_bytes()));
+        Self {
+            is_of_queue,
+            ..self
+        }
+    }
+
+    pub(crate) const fn is_of_queue(&self) -> bool {
+        self.is_of_queue
+    }
+
     /// Chooses whether changes of limits and of the configuration are selected too. They have no lock.
     #[must_use]
     pub fn with_changes(self, includes_changes: bool) -> Self {
@@ -78,23 +96,24 @@ impl Filter {
     }
 
     pub(crate) fn matches(&self, record: &HistoryRecord<'_>) -> bool {
-        let lock = record.lock;
         // What an operator did to a holder belongs to both.
         let is_user = |user: &String| [record.user, record.by].contains(&user.as_bytes());
         let is_selected = || match record.event {
-            HistoryEvent::Lock(_) | HistoryEvent::Item { .. } => {
-                self.scope.contains(lock)
-                    && self.visible.contains(lock)
-                    && self
-                        .limit
-                        .as_ref()
-                        .is_none_or(|it| it.counts_claims_for(lock))
-            }
+            HistoryEvent::Lock(_) | HistoryEvent::Item { .. } => self.matches_lock(record.lock),
             // Every reader may list the limits.
             HistoryEvent::LimitChanged => self.includes_changes,
             HistoryEvent::Configured => self.includes_changes && self.may_read_config,
         };
         self.user.as_ref().is_none_or(is_user) && is_selected()
+    }
+
+    pub(crate) fn matches_lock(&self, lock: &[u8]) -> bool {
+        self.scope.contains(lock)
+            && self.visible.contains(lock)
+            && self
+                .limit
+                .as_ref()
+                .is_none_or(|it| it.counts_claims_for(lock))
     }
 
     /// Like [`Self::matches`], but the user must be that of the claim.

@@ -1,5 +1,6 @@
 //! Counts grants, and measures wait and hold times, for a period and for each of its steps.
 
+use super::events::EventSearch;
 use super::filter::{Filter, Period};
 use crate::format::summary::Summary;
 use crate::view::{BlockVisitor, ScanPlan, ZoneView};
@@ -8,12 +9,16 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::time::Duration;
+use tenure_core::base::limits::HISTORY_PAGE_MAX;
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::protocol::history_record::{
     Claim, HistoryEvent, HistoryRecord, RecordReader, RecordedLockEvent,
 };
 use tenure_core::protocol::key::{Key, KeyKind};
-use tenure_core::query::LockEventKind;
+use tenure_core::query::{LockEventKind, WaitingView};
+use waiting_claims::WaitingClaims;
+
+mod waiting_claims;
 
 /// The most bytes of records that are read. A period with more loses its beginning.
 const WORK_BYTES: u64 = if cfg!(test) { 1 << 20 } else { 256 << 20 };
@@ -78,10 +83,10 @@ pub struct Step {
     pub grants: u64,
     /// Their waits.
     pub wait: Option<Percentiles>,
-    /// The most claims that waited at once. One that waited through the whole period has no event in
-    /// it, and is not counted. Neither are idle workers.
+    /// The most claims that waited at once. Idle workers are not counted. Neither is a claim that
+    /// waited through the whole period and has left since.
     pub waiting: u64,
-    /// The most items in the queue, if one queue is selected. `None` before its first event.
+    /// The most items in the queue, if [`Filter::of_queue`] selects one. `None` if that is unknown.
     pub items: Option<u64>,
 }
 
@@ -113,8 +118,7 @@ struct Counter<'a> {
     waits: Durations,
     holds: Durations,
     steps: Vec<StepCounts>,
-    waiting: i64,
-    waiting_at_start: i64,
+    waiting: WaitingClaims,
     by_lock: BTreeMap<Box<[u8]>, LockWaits>,
     by_lock_bytes: usize,
     /// The last event that was counted. The next record may be the same event for another lock.
@@ -128,8 +132,15 @@ struct PeriodShortener {
 }
 
 impl ZoneView {
-    /// The statistics of a period that is divided into at most `steps` steps.
-    pub fn statistics(&mut self, filter: &Filter, period: Period, steps: u32) -> Statistics {
+    /// The statistics of a period that is divided into at most `steps` steps. `live` are the claims
+    /// that wait at the time `now`.
+    pub fn statistics(
+        &mut self,
+        filter: &Filter,
+        period: Period,
+        steps: u32,
+        (live, now): (&[WaitingView], TimeOfDay),
+    ) -> Statistics {
         let mut shortener = PeriodShortener { period, bytes: 0 };
         let heads = ScanPlan {
             is_newest_first: true,
@@ -139,7 +150,39 @@ impl ZoneView {
         self.scan(heads, &mut shortener);
         let mut counter = Counter::new(filter, shortener.period, steps);
         self.scan(filter.scan_plan(), &mut counter);
-        counter.finish()
+        let from = shortener.period.from;
+        let is_from_before = |claim: &&WaitingView| {
+            let is_selected =
+                |key: &Key| key.kind() != KeyKind::Workers && filter.matches_lock(key.as_bytes());
+            now.minus(Duration::from_millis(claim.waiter.waiting_ms)) < from
+                && claim.parts.iter().any(|part| is_selected(&part.key))
+        };
+        let still_waiting = live
+            .iter()
+            .filter(is_from_before)
+            .map(|it| it.waiter.ticket);
+        let waiting_at_start = counter.waiting.count_at_start(still_waiting);
+        counter.finish(waiting_at_start, self.queue_len_before(filter, from))
+    }
+
+    /// The length of the queue after the last event of an item, if a short search finds one.
+    fn queue_len_before(&mut self, filter: &Filter, time: TimeOfDay) -> Option<i64> {
+        let search = EventSearch {
+            period: Period {
+                from: TimeOfDay::ZERO,
+                to: time.minus(Duration::from_millis(1)),
+            },
+            is_newest_first: true,
+            after: None,
+            limit: HISTORY_PAGE_MAX,
+        };
+        let earlier = filter
+            .is_of_queue()
+            .then(|| self.find_events(filter, search))?;
+        earlier.records().find_map(|record| match record.event {
+            HistoryEvent::Item { queue_len, .. } => Some(queue_len.cast_signed()),
+            _ => None,
+        })
     }
 }
 
@@ -149,7 +192,9 @@ impl BlockVisitor for PeriodShortener {
     }
 
     fn visit(&mut self, summary: &Summary, records: Option<RecordReader<'_>>) -> ControlFlow<()> {
-        self.bytes += records.map_or(0, |_| summary.record_bytes);
+        self.bytes = self
+            .bytes
+            .saturating_add(records.map_or(0, |_| summary.record_bytes));
         if self.bytes <= WORK_BYTES {
             return ControlFlow::Continue(());
         }
@@ -220,8 +265,7 @@ impl<'a> Counter<'a> {
             waits: Durations::default(),
             holds: Durations::default(),
             steps: vec![StepCounts::default(); ms.div_ceil(step_ms) as usize],
-            waiting: 0,
-            waiting_at_start: 0,
+            waiting: WaitingClaims::default(),
             by_lock: BTreeMap::new(),
             by_lock_bytes: 0,
             last: None,
@@ -239,19 +283,22 @@ impl<'a> Counter<'a> {
         if KeyKind::of(record.lock) == KeyKind::Workers {
             return;
         }
-        if event.kind == LockEventKind::Left {
-            self.add_lock_wait(record.lock, event.elapsed_ms);
+        if let Claim::Ticket(ticket) = event.claim {
+            if event.kind == LockEventKind::Left {
+                let since = record.time.minus(Duration::from_millis(event.elapsed_ms));
+                self.waiting
+                    .on_left(ticket, since < self.totals.period.from);
+                self.add_lock_wait(record.lock, event.elapsed_ms);
+            } else {
+                self.waiting.on_waits(ticket);
+            }
+            let increase = self.waiting.increase();
+            return set_gauge(&mut self.step_at(record.time).waiting, increase);
         }
         if self.last.replace((event.kind, event.claim)) == Some((event.kind, event.claim)) {
             return;
         }
         match event.kind {
-            LockEventKind::Waits => self.change_waiting(record.time, 1),
-            LockEventKind::Left => {
-                let since = record.time.minus(Duration::from_millis(event.elapsed_ms));
-                self.waiting_at_start += i64::from(since < self.totals.period.from);
-                self.change_waiting(record.time, -1);
-            }
             LockEventKind::Granted => {
                 let is_worker = KeyKind::of(record.lock) == KeyKind::Channel;
                 let waited_ms = if is_worker { 0 } else { event.elapsed_ms };
@@ -267,12 +314,6 @@ impl<'a> Counter<'a> {
         if event.kind.is_grant_end() {
             self.holds.add(event.elapsed_ms);
         }
-    }
-
-    fn change_waiting(&mut self, time: TimeOfDay, change: i64) {
-        self.waiting += change;
-        let waiting = self.waiting;
-        set_gauge(&mut self.step_at(time).waiting, waiting);
     }
 
     fn add_lock_wait(&mut self, lock: &[u8], ms: u64) {
@@ -298,18 +339,16 @@ impl<'a> Counter<'a> {
         all.into_iter().take(count)
     }
 
-    fn finish(mut self) -> Statistics {
+    fn finish(mut self, waiting_at_start: i64, mut items: Option<i64>) -> Statistics {
         let most_waited = self.take_most_waited(MOST_WAITED);
-        let (mut waiting, mut items) = (Some(0), None);
+        let mut waiting = Some(0);
         let steps = (0..).zip(&self.steps).map(|(index, step)| {
             let most_waiting = step_maximum(step.waiting, &mut waiting).unwrap_or(0);
             Step {
                 time: self.totals.period.from.plus(self.totals.step * index),
                 grants: step.waits.histogram.len(),
                 wait: step.waits.percentiles(),
-                waiting: (most_waiting + self.waiting_at_start)
-                    .try_into()
-                    .unwrap_or(0),
+                waiting: (most_waiting + waiting_at_start).try_into().unwrap_or(0),
                 items: step_maximum(step.items, &mut items).map(i64::cast_unsigned),
             }
         });
@@ -337,13 +376,15 @@ impl BlockVisitor for Counter<'_> {
             }
             match record.event {
                 HistoryEvent::Lock(event) => self.count_lock_event(&record, event),
-                HistoryEvent::Item { queue_len, .. } => {
+                HistoryEvent::Item { queue_len, .. } if self.filter.is_of_queue() => {
                     set_gauge(
                         &mut self.step_at(record.time).items,
                         queue_len.cast_signed(),
                     );
                 }
-                HistoryEvent::LimitChanged | HistoryEvent::Configured => {}
+                HistoryEvent::Item { .. }
+                | HistoryEvent::LimitChanged
+                | HistoryEvent::Configured => {}
             }
         }
         ControlFlow::Continue(())

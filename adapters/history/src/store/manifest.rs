@@ -21,6 +21,9 @@ pub enum OpenError {
     /// The folder or the manifest can't be read.
     #[error(transparent)]
     Io(#[from] io::Error),
+    /// There are segments without a manifest.
+    #[error("its manifest is missing")]
+    Missing,
     /// The manifest has a wrong checksum.
     #[error("its manifest is damaged")]
     Damaged,
@@ -45,20 +48,28 @@ pub(super) struct Manifest {
 }
 
 impl Manifest {
-    /// Reads the manifest, or begins one. A restored cluster continues that of its backup's cluster,
+    pub(super) fn empty(cluster: ClusterId) -> Self {
+        Self {
+            cluster,
+            ..Self::default()
+        }
+    }
+
+    pub(super) const fn cluster(&self) -> ClusterId {
+        self.cluster
+    }
+
+    /// Reads the manifest, if there is one. A restored cluster continues that of its backup's cluster,
     /// since its slots are above all of that one.
-    pub(super) fn load(files: &dyn Files, cluster: ClusterId) -> Result<Self, OpenError> {
+    pub(super) fn load(files: &dyn Files, cluster: ClusterId) -> Result<Option<Self>, OpenError> {
         let stored = match files.read(NAME) {
-            Err(error) if error.kind() == ErrorKind::NotFound => Self {
-                cluster,
-                ..Self::default()
-            },
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             read => Self::decode(&read?)?,
         };
         if stored.cluster != cluster && !cluster.succeeds(stored.cluster) {
             return Err(OpenError::OtherCluster(stored.cluster));
         }
-        Ok(Self { cluster, ..stored })
+        Ok(Some(Self { cluster, ..stored }))
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, OpenError> {

@@ -16,6 +16,9 @@ const SEGMENTS_MIN: u64 = 16;
 /// The room that the history leaves to the log and the snapshots: this, or a quarter of a small disk.
 const RESERVE_BYTES: u64 = 1 << 30;
 
+/// How far two working clocks may differ.
+pub(crate) const CLOCK_ERROR_MAX: Duration = Duration::from_secs(60);
+
 /// Whether a block may be added to a segment.
 pub(super) fn has_room(segment: &Segment, block: &Summary, retention: Retention) -> bool {
     let covered = block.times.max.distance_to(segment.summary.times.min);
@@ -72,7 +75,7 @@ impl Store {
         let mut deleted = Vec::new();
         for (zone, log) in self.manifest.logs_mut() {
             let end = match retention.keeps_history() {
-                true => last_expired_entry(log, oldest_kept).or(log.excess_gap_end()),
+                true => last_expired_entry(log, oldest_kept, now).or(log.excess_gap_end()),
                 false => Some(through).filter(|through| *through != log.start()),
             };
             deleted.extend(end.map(|end| (zone, log.delete_through(end))));
@@ -97,10 +100,12 @@ impl Store {
     }
 }
 
-/// The end of the first segments and gaps that are all older than `oldest_kept`.
-fn last_expired_entry(log: &ZoneLog, oldest_kept: TimeOfDay) -> Option<LogPoint> {
+/// The end of the first segments and gaps that are all older than `oldest_kept`. A segment from far in
+/// the future has the time of a wrong clock, and expires with those after it.
+fn last_expired_entry(log: &ZoneLog, oldest_kept: TimeOfDay, now: TimeOfDay) -> Option<LogPoint> {
     let ends = log.segments().iter().map(|it| it.summary.span().through);
-    let first_kept = ends.clone().find(|end| end.time >= oldest_kept);
+    let kept_times = oldest_kept..=now.plus(CLOCK_ERROR_MAX);
+    let first_kept = ends.clone().find(|end| kept_times.contains(&end.time));
     let all = ends.chain(log.gaps().iter().map(|gap| gap.through));
     let is_before_kept = |end: &LogPoint| first_kept.is_none_or(|kept| end.slot < kept.slot);
     let expired = all

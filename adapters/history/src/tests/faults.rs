@@ -186,3 +186,14 @@ fn a_segment_of_another_history_is_not_read() {
     files.replace(name, &other.read(name).unwrap()).unwrap();
     assert_eq!(all_records(&open(&files)), []);
 }
+
+#[test]
+fn events_after_the_removal_of_the_newest_segment_are_kept() {
+    let (log, (files, mut store)) = (Log::random(6, 100, 3, 5), empty_store());
+    store.append(&log.batch(0, 50));
+    store.commit();
+    files.remove("zone-0-0000000000").unwrap();
+    store.append(&log.batch(50, 100));
+    store.commit();
+    assert_eq!(all_records(&store), log.entries[50..].concat());
+}

@@ -149,3 +149,21 @@ fn a_grant_takes_at_most_80_bytes() {
     let per_grant = 2 * bytes_on_disk(&files) / records;
     assert!(per_grant <= 80, "{per_grant}");
 }
+
+#[test]
+fn a_segment_from_the_future_does_not_keep_later_ones() {
+    let (log, (_, mut store)) = (Log::random(7, 300, 3, 5), empty_store());
+    let mut wrong = log.batch(0, 100);
+    let mut records = Vec::new();
+    for record in RecordReader::new(&wrong.records[&ZONE]) {
+        let time = point(1 << 30).time;
+        HistoryRecord { time, ..record }.append_to(&mut records);
+    }
+    wrong.records.insert(ZONE, records);
+    for batch in [wrong, log.batch(100, 300)] {
+        store.append(&batch);
+        store.commit();
+    }
+    store.enforce_retention(point(31 * 24 * 3600).time);
+    assert_eq!(store.bytes(), 0);
+}

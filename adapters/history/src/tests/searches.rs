@@ -82,7 +82,7 @@ fn a_search_for_one_lock_reads_few_blocks_without_it() {
 
 fn statistics_of(
     records: &[HistoryRecord<'_>],
-    scope: Scope,
+    filter: &Filter,
     [from, to]: [u64; 2],
     steps: u32,
 ) -> Statistics {
@@ -98,7 +98,7 @@ fn statistics_of(
     let [from, to] = [from, to].map(|slot| point(slot).time);
     store
         .view(ZONE)
-        .statistics(&filter(scope), Period { from, to }, steps)
+        .statistics(filter, Period { from, to }, steps, (&[], to))
 }
 
 #[test]
@@ -125,7 +125,7 @@ fn statistics_count_grants_waits_and_ends() {
         lock_record(45, Granted, grant(3), &b, 23_000),
         lock_record(46, Granted, grant(4), &c, 0),
     ];
-    let found = statistics_of(&records, all_locks(), [10, 60], 5);
+    let found = statistics_of(&records, &filter(all_locks()), [10, 60], 5);
     assert_eq!(
         [found.grants, found.waited, found.expired, found.forced],
         [3, 2, 1, 1]
@@ -160,7 +160,10 @@ fn the_length_of_a_queue_stays_until_its_next_event() {
         )
     };
     let records = [of_item(11, 9), of_item(12, 4), of_item(31, 2)];
-    let found = statistics_of(&records, Scope::Lock(channel.clone()), [0, 50], 5);
+    let of_queue = filter(Scope::Lock(channel.clone())).of_queue(Some(&channel));
+    let later = statistics_of(&records, &of_queue, [20, 30], 1);
+    assert_eq!(later.steps[0].items, Some(4));
+    let found = statistics_of(&records, &of_queue, [0, 50], 5);
     let items = Vec::from_iter(found.steps.iter().map(|step| step.items));
     assert_eq!(items, [None, Some(9), Some(4), Some(4), Some(2)]);
 }
@@ -172,15 +175,30 @@ fn a_period_with_too_many_events_loses_its_beginning() {
         from: point(0).time,
         to: point(3000).time,
     };
-    let found = log
-        .stored()
-        .1
-        .view(ZONE)
-        .statistics(&filter(all_locks()), period, 10);
+    let found =
+        log.stored()
+            .1
+            .view(ZONE)
+            .statistics(&filter(all_locks()), period, 10, (&[], period.to));
     assert!(found.period.from > period.from && found.period.to == period.to);
     let within = log
         .grants
         .values()
         .filter(|it| point(it.began).time >= found.period.from);
     assert_eq!(found.grants, within.count() as u64);
+}
+
+#[test]
+fn a_claim_for_any_of_several_locks_leaves_once() {
+    use LockEventKind::{Left, Waits};
+    let (a, b, ticket) = (key("a"), key("b"), |n| Claim::Ticket(TicketId::new(n)));
+    let records = [
+        lock_record(1, Waits, ticket(1), &a, 0),
+        lock_record(1, Waits, ticket(1), &b, 0),
+        lock_record(2, Left, ticket(1), &b, 1000),
+        lock_record(3, Waits, ticket(2), &b, 0),
+        lock_record(4, Left, ticket(1), &a, 3000),
+    ];
+    let found = statistics_of(&records, &filter(all_locks()), [0, 20], 2);
+    assert_eq!(found.steps[1].waiting, 1);
 }

@@ -51,6 +51,9 @@ fn a_history_that_can_not_be_used_is_left_as_it_is() {
         assert!(error(CLUSTER).contains(cause), "{index}");
     }
     assert_eq!(files.list().unwrap(), names);
+    files.remove("manifest").unwrap();
+    assert_eq!(error(CLUSTER), "its manifest is missing");
+    assert_eq!(files.list().unwrap(), names[1..]);
 }
 
 #[test]

@@ -77,6 +77,8 @@ documents! {
         /// The longest time for which it answered nothing, in the last one to two minutes.
         longest_round_ms?: Option<f64> = Some(numbers.first_value("tenure_round_longest_seconds") * 1000.0),
         disk: DiskBody = DiskBody::of(numbers),
+        /// It can't open its history, and keeps none.
+        history_failed?: bool = state.history.is_none(),
         /// The gaps in its history that it may still copy from other servers.
         history_gaps?: u64 = numbers.labeled_value("tenure_history_gaps", "copying"),
         /// The ID of its token key. Servers with the same key have the same ID.

@@ -197,6 +197,7 @@ fn a_history_that_is_turned_off_is_empty_and_says_so() {
         assert_eq!(set.status, 200, "{}", set.text);
         take_and_release(&world, &[], "b").await;
         let past = world.get("/v1/history").await.json();
+        assert_eq!(past["coverage"]["off"], true);
         assert_eq!(
             (&past["events"], &past["complete"]),
             (&json!([]), &false.into())
@@ -266,5 +267,55 @@ fn the_length_of_a_queue_is_hidden_from_a_user_of_one_channel() {
             (&seen["grants"], seen["series"][0].get("items")),
             (&0.into(), None)
         );
+    });
+}
+
+#[test]
+fn a_server_that_answers_alone_vouches_only_for_the_time_before_its_last_entry() {
+    test(async {
+        let world = World::real().await;
+        take_and_release(&world, &[], "a").await;
+        for (query, is_complete) in [("at=1m", true), ("at=now", false), ("from=1h", false)] {
+            let answer = world
+                .get(&format!("/v1/history/grants?stale=true&{query}"))
+                .await;
+            assert_eq!(answer.json()["complete"], is_complete, "{query}");
+        }
+    });
+}
+
+#[test]
+fn a_claim_that_has_waited_since_before_the_period_counts() {
+    test(async {
+        let world = World::real().await;
+        assert_eq!(world.post("/v1/locks/stuck").await.status, 200);
+        let queued = world
+            .request(
+                Method::POST,
+                "/v1/locks/stuck?wait=1h&async=true",
+                &["Idempotency-Key: k"],
+                "",
+            )
+            .await;
+        assert_eq!(queued.status, 202, "{}", queued.text);
+        // This wait lets time pass.
+        assert_eq!(
+            world.post("/v1/locks/stuck?wait=300ms").await.json()["code"],
+            "wait-timeout"
+        );
+        for (scope, waiting) in [("lock=stuck", 1), ("prefix=st", 1), ("lock=stu", 0)] {
+            let found = world
+                .get(&format!("/v1/history/statistics?{scope}&from=now&steps=1"))
+                .await
+                .json();
+            assert!(
+                found["series"][0]["waiting"].as_u64() >= Some(waiting),
+                "{scope}: {found}"
+            );
+            assert!(
+                waiting > 0 || found["series"][0]["waiting"] == 0,
+                "{scope}: {found}"
+            );
+        }
     });
 }

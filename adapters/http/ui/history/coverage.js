@@ -34,6 +34,6 @@ export function IncompleteNote({ answer: { complete, coverage }, from, children 
     coverage.from && Date.parse(coverage.from) > from && `At this server it begins at ${date(coverage.from)}.`,
     gaps.length > 0 && `It has ${gaps.length === 1 ? "a gap" : `${count(gaps.length, "gap")}, the first`} from ${date(gaps[0].from)} to ${date(gaps[0].to)}.`,
   ].filter(Boolean);
-  const reason = reasons.join(" ") || "It may be turned off, or some servers may run a version without it.";
+  const reason = coverage.off ? "It is turned off, or some servers run a version without it." : reasons.join(" ");
   return html`<p class="notice"><strong>The history is incomplete.</strong> ${reason} ${children}</p>`;
 }

@@ -13,6 +13,7 @@
 use crate::base::feature_level::Level;
 use crate::base::hash::{hash64, hash64_seeded};
 use crate::base::ids::{ClusterId, Fence, SessionId, Slot};
+use crate::base::time::TimeOfDay;
 use crate::config::SharedConfig;
 use crate::entry::LeadershipStart;
 use crate::machine::execute::level_upgrade::UpgradeProgress;
@@ -141,6 +142,7 @@ impl Machine {
         self.applied_commands.clear();
         self.upgrade = UpgradeProgress::default();
         self.mark_static_grants_delivered();
+        self.resume_wall_clock_at(TimeOfDay::ZERO.plus(times.now));
         Ok(self)
     }
 

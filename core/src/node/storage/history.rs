@@ -25,7 +25,9 @@ impl Node {
     }
 
     pub(in crate::node) fn emit_history_if_due(&mut self) {
-        if self.records_history && self.machine.is_history_batch_due() {
+        // The files of a server that has stopped are complete, so an operator can copy them.
+        if self.records_history && (self.readiness.draining || self.machine.is_history_batch_due())
+        {
             self.emit_history();
         }
     }

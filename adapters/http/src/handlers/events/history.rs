@@ -50,7 +50,7 @@ documents! {
         #[serde(flatten)]
         mode: Option<ModeBody> = of_lock.map(|it| ModeBody::from_mode(it.mode)),
         /// The name that the client gave itself.
-        holder: Cow<'a, str> = utf8_lossy(record.holder),
+        holder?: Option<Cow<'a, str>> = (of_lock.is_some() || !record.holder.is_empty()).then(|| utf8_lossy(record.holder)),
         /// The authenticated user of the claim, the push or the change.
         user?: Option<Cow<'a, str>> = non_empty_text(record.user),
         fence?: Option<u64> = of_lock.and_then(|it| fence_if_granted(it.claim)),
@@ -101,7 +101,7 @@ pub(crate) async fn list_events(context: Context, fields: Box<PastEventParams>) 
         .next_cursor()
         .map(|it| format!("{}.{}", it.slot, it.index));
     let next = cursor.encode_next(&context, position.as_ref());
-    let coverage = reader.describe_coverage(&coverage, period);
+    let coverage = reader.describe_coverage(&coverage, period, period.to);
     Ok(reader.respond(&PastEventsBody::of(&found, next, coverage, reader.now())))
 }
 

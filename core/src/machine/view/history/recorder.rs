@@ -106,7 +106,8 @@ impl Machine {
         }
         let time = match slot == Slot::default() {
             true => TimeOfDay::ZERO,
-            false => self.time_of_day(stamp)?,
+            // If a gap ends here, it lasts through an outage or a restore that follows the entry.
+            false => self.time_of_day(stamp.plus(Duration::from_nanos(1)))?,
         };
         let through = LogPoint {
             slot: self.applied,
@@ -155,13 +156,17 @@ impl Machine {
             self.time_of_day(self.stamp)?,
             self.time_of_day(event.since)?,
         );
+        let elapsed = match now < since {
+            true => self.stamp.since(event.since), // the clock was set back meanwhile
+            false => now.since(since),
+        };
         let numbers = RecordedLockEvent {
             kind: event.kind,
             number: id.number,
             claim: event.claim,
             mode,
             delay_ms: event.delay_ms,
-            elapsed_ms: now.as_millis().saturating_sub(since.as_millis()),
+            elapsed_ms: elapsed.as_millis().try_into().unwrap_or(u64::MAX),
         };
         Some(HistoryRecord {
             lock,

@@ -89,6 +89,13 @@ impl Machine {
         self.wall_clock.time_at(stamp)
     }
 
+    /// Records that agreed time goes on at this time of day, in a cluster that is restored.
+    pub(in crate::machine) fn resume_wall_clock_at(&mut self, time: TimeOfDay) {
+        if self.level >= Level::SENDER_TIME {
+            self.wall_clock.add_step(self.stamp, self.stamp, time);
+        }
+    }
+
     /// Applies a command of the entry with this `stamp`, if it is a notice of the time of day.
     /// Programs of the first two levels cannot read one.
     pub(in crate::machine) fn apply_if_time_notice(

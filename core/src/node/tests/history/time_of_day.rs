@@ -151,3 +151,21 @@ fn a_notice_before_the_upgrade_changes_nothing() {
     machine.apply(machine.applied().next(), &entry, &mut Vec::new());
     assert_eq!(machine.time_of_day(machine.stamp()), None);
 }
+
+#[test]
+fn a_grant_keeps_its_duration_when_the_clock_is_set_back_far() {
+    let mut world = World::new(1).with_history();
+    let taken = world.decide(1, static_claim("a", Mode::Exclusive));
+    world.run(MS * 2000);
+    world.set_wall_clock(1, world.time_of_day().minus(Duration::from_secs(600)));
+    let release = release_of(&world, taken);
+    world.decide(1, release);
+    let records = world.records(1);
+    let held_ms = decode(&records)
+        .last()
+        .unwrap()
+        .lock_event()
+        .unwrap()
+        .elapsed_ms;
+    assert!((2000..3000).contains(&held_ms), "{held_ms}");
+}

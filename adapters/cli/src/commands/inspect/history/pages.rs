@@ -108,6 +108,11 @@ impl<'a> Pages<'a> {
         let Some(coverage) = &self.incomplete else {
             return;
         };
+        if coverage["off"] == true {
+            return eprintln!(
+                "tenure: the answer may be incomplete, because the history is turned off (`tenure config show`), or some servers run a version without it"
+            );
+        }
         let start = Some(&coverage["from"]).filter(|from| reaches_start && from.is_string());
         let start = start.map(|from| format!("it begins at {}", format_local_time(from)));
         let gaps = array_or_empty(&coverage["gaps"]).iter().map(|gap| {

@@ -77,13 +77,9 @@ pub(crate) async fn list_grants(context: Context, fields: Box<PastGrantParams>) 
     let (page, coverage) = reader
         .search(move |view| view.find_grants(&filter, period, live))
         .await?;
-    // A grant of the period may have ended in any later gap.
-    let needed = Period {
-        from: period.from.min(reader.now()),
-        to: TimeOfDay::MAX,
-    };
     let next = cursor.encode_next(&context, page.next_cursor().as_ref());
-    let coverage = reader.describe_coverage(&coverage, needed);
+    // A grant of the period may have ended in any later gap.
+    let coverage = reader.describe_coverage(&coverage, period, TimeOfDay::MAX);
     Ok(reader.respond(&PastGrantsBody::of(&page, next, coverage)))
 }
 

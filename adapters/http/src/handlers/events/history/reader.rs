@@ -8,12 +8,12 @@ use crate::transport::body::Response;
 use jiff::Timestamp;
 use serde::Serialize;
 use std::borrow::Cow;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::history_record::LogPoint;
-use tenure_core::protocol::key::Key;
 use tenure_core::query::{GrantPage, HistoryAccess, HistoryQuery, LiveGrantQuery, Scope};
 use tenure_core::wire::codes;
 use tenure_history::{Coverage, Filter, History, Period, ZoneView};
@@ -31,7 +31,9 @@ documents! {
     }
 
     /// The times for which the answering server has the history.
-    struct KeptPeriodBody of(coverage: &Coverage) {
+    struct KeptPeriodBody of(coverage: &Coverage, off: bool) {
+        /// The history is turned off, or some servers run a version without it.
+        off?: bool,
         /// Its history begins after this time. Absent if it begins with the cluster.
         from?: Option<String> = coverage.from.map(format_time),
         gaps: Vec<GapBody> = coverage.gaps.iter().map(|(from, to)| GapBody::of(*from, *to)).collect(),
@@ -52,6 +54,7 @@ pub(super) struct HistoryReader {
     access: Box<HistoryAccess>,
     now: TimeOfDay,
     is_stale: bool,
+    is_off: bool,
 }
 
 /// Formats a time as RFC 3339 in UTC, with milliseconds.
@@ -87,6 +90,8 @@ impl HistoryReader {
             now: clock::time_of_day().max(access.time.unwrap_or_default()),
             access,
             is_stale,
+            is_off: !context.config().shared().retention().keeps_history()
+                || context.state().config.stored_level() < Level::SENDER_TIME,
         })
     }
 
@@ -98,10 +103,6 @@ impl HistoryReader {
     /// Selects the requested locks that the client may see.
     pub(super) fn filter(&self) -> Filter {
         Filter::new(self.scope.clone(), &self.access)
-    }
-
-    pub(super) fn may_read(&self, lock: &Key) -> bool {
-        self.access.visible.contains(lock.as_bytes())
     }
 
     pub(super) fn take_live_grants(&mut self) -> GrantPage {
@@ -126,12 +127,19 @@ impl HistoryReader {
         })
     }
 
-    /// Describes `coverage` for an answer that depends on all events of the period `needed`.
-    pub(super) fn describe_coverage(&self, coverage: &Coverage, needed: Period) -> CoverageBody {
+    /// Describes `coverage` for an answer about `period` that depends on all events until `needed_to`.
+    pub(super) fn describe_coverage(
+        &self,
+        coverage: &Coverage,
+        period: Period,
+        needed_to: TimeOfDay,
+    ) -> CoverageBody {
+        // A server that answers alone does not know what has happened since its last entry.
+        let is_known = !self.is_stale || self.access.time.is_some_and(|last| period.to < last);
         CoverageBody {
             now: format_time(self.now),
-            complete: coverage.is_complete(needed.from, needed.to),
-            coverage: KeptPeriodBody::of(coverage),
+            complete: is_known && coverage.is_complete(period.from.min(self.now), needed_to),
+            coverage: KeptPeriodBody::of(coverage, self.is_off),
         }
     }
 

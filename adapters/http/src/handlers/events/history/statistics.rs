@@ -2,16 +2,22 @@
 
 use super::cursor::HistoryCursor;
 use super::reader::{CoverageBody, HistoryReader, format_time};
-use crate::context::Context;
+use crate::context::{Context, reply_to_problem};
 use crate::handlers::events::parse_lock_scope;
 use crate::handlers::limits::query_limits;
 use crate::request::params::requests;
 use crate::response::json_document::documents;
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use std::time::Duration;
+use tenure_core::base::limits::PAGE_MAX;
+use tenure_core::node::input::Query;
+use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Refusal;
 use tenure_core::protocol::key::{Key, check_limit_or_queue_name};
-use tenure_core::query::{Group, LimitQuery, Paging, Scope, Selector};
+use tenure_core::query::{
+    Group, LimitQuery, Paging, Scope, Selector, TicketQuery, WaitingView,
+    selector_including_reserved,
+};
 use tenure_history::{LockWaits, Percentiles, Statistics, Step};
 use tenure_rt::clock::millis;
 
@@ -24,7 +30,7 @@ requests! {
 
 documents! {
     /// The statistics of a period.
-    struct StatisticsBody of(found: &Statistics, shortened: bool, shows_items: bool, coverage: CoverageBody) {
+    struct StatisticsBody of(found: &Statistics, shortened: bool, coverage: CoverageBody) {
         from: String = format_time(found.period.from),
         to: String = format_time(found.period.to),
         /// The requested period has too many events, so this one begins later.
@@ -44,7 +50,7 @@ documents! {
         /// The ten locks with the most waiting, with or without success.
         most_waited: Vec<LockWaitsBody> =
             found.most_waited.iter().map(|(lock, waits)| LockWaitsBody::of(lock, *waits)).collect(),
-        series: Vec<StepBody> = found.steps.iter().map(|step| StepBody::of(step, shows_items)).collect(),
+        series: Vec<StepBody> = found.steps.iter().map(StepBody::of).collect(),
         #[serde(flatten)]
         coverage: CoverageBody,
     }
@@ -65,16 +71,16 @@ documents! {
     }
 
     /// One step of the period.
-    struct StepBody of(step: &Step, shows_items: bool) {
+    struct StepBody of(step: &Step) {
         /// Its start.
         time: String = format_time(step.time),
         grants: u64 = step.grants,
         wait_median_ms?: Option<u64> = step.wait.map(|it| it.median),
         wait_p99_ms?: Option<u64> = step.wait.map(|it| it.p99),
-        /// The most claims that waited at once, without those that waited through the whole period.
+        /// The most claims that waited at once, without those that waited through the whole period and have left since.
         waiting: u64 = step.waiting,
-        /// With `queue`: its most items, without failed ones. Absent before its first event in the period.
-        items?: Option<u64> = step.items.filter(|_| shows_items),
+        /// With `queue`: its most items, without failed ones. Absent if that is unknown.
+        items?: Option<u64> = step.items,
     }
 }
 
@@ -88,28 +94,27 @@ pub(crate) async fn show_statistics(
         Some(name) => Some(limit_group(&context, name, fields.stale.unwrap_or_default()).await?),
         None => None,
     };
+    // The list of waiting claims does not name their users.
+    let waiting = match fields.history_user {
+        None => oldest_waiting_claims(&context, &scope, fields.stale.unwrap_or_default()).await?,
+        Some(_) => Vec::new(),
+    };
     let reader = HistoryReader::begin(&context, scope, None, fields.stale).await?;
     period.to = period.to.min(reader.now()).max(period.from);
     if fields.from.is_none() {
         period.from = period.to.minus(PERIOD_DEFAULT);
     }
     let filter = reader.filter().of_user(fields.history_user).of_limit(limit);
+    let queue = fields.queue.and_then(|name| Key::channel(&name, None).ok());
+    let (filter, now) = (filter.of_queue(queue.as_ref()), reader.now());
     let steps = fields.steps.unwrap_or(STEPS_DEFAULT);
     let (found, coverage) = reader
-        .search(move |view| view.statistics(&filter, period, steps))
+        .search(move |view| view.statistics(&filter, period, steps, (&waiting, now)))
         .await?;
-    let coverage = reader.describe_coverage(&coverage, period);
-    // The length of a queue also counts the items of channels that the client may not see.
-    let queue = fields.queue.and_then(|name| Key::channel(&name, None).ok());
-    let shows_items = queue.is_some_and(|queue| reader.may_read(&queue));
+    let coverage = reader.describe_coverage(&coverage, period, period.to);
     let is_shortened = found.period != period;
     let coverage = coverage.complete_only_if(!is_shortened);
-    Ok(reader.respond(&StatisticsBody::of(
-        &found,
-        is_shortened,
-        shows_items,
-        coverage,
-    )))
+    Ok(reader.respond(&StatisticsBody::of(&found, is_shortened, coverage)))
 }
 
 fn requested_scope(fields: &StatisticsParams) -> Result<Scope, Problem> {
@@ -143,4 +148,27 @@ async fn limit_group(context: &Context, name: String, is_stale: bool) -> Result<
     let (page, slot) = query_limits(context, query, is_stale).await?;
     let group = page.rows.into_iter().next().map(|limit| limit.group);
     group.ok_or_else(|| Problem::from_refusal(Refusal::NoSuchLimit, None, slot))
+}
+
+/// One page of the claims that may be in `scope`. A claim that has waited since before a period has no
+/// event in it.
+async fn oldest_waiting_claims(
+    context: &Context,
+    scope: &Scope,
+    is_stale: bool,
+) -> Result<Vec<WaitingView>, Problem> {
+    let (prefix, selector) = match scope {
+        Scope::Lock(key) => (key.bytes().clone(), selector_including_reserved(None)),
+        Scope::Locks { prefix, selector } => (prefix.clone(), selector.clone()),
+    };
+    let query = Query::Waiting(TicketQuery {
+        prefix,
+        selector,
+        limit: PAGE_MAX,
+        ..TicketQuery::default()
+    });
+    match context.query_node(query.into_request(is_stale)).await? {
+        Reply::Waiting { page, .. } => Ok(page.claims.into_iter().map(|it| it.claim).collect()),
+        reply => Err(reply_to_problem(reply)),
+    }
 }
