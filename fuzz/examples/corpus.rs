@@ -42,6 +42,7 @@ fn main() -> io::Result<()> {
     add_random_inputs("snapshot", 1, 12, 400)?;
     add_snapshot_inputs()?;
     add_random_inputs("superblock", 2, 16, 40)?;
+    add_random_inputs("history", 4, 8, 24)?;
     add_random_inputs("wal", 6, 9, 220)?;
     add_snapshot_file_inputs()
 }

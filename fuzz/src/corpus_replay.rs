@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 /// A target, with the name of its program and of its folder in the corpus.
 type Target = (&'static str, fn(&[u8]));
 
-const TARGETS: [Target; 10] = [
+const TARGETS: [Target; 11] = [
     ("answers", crate::answers),
     ("command", crate::command),
     ("config", crate::config),
+    ("history", crate::history),
     ("peer", crate::peer),
     ("requests", crate::requests),
     ("snapshot", crate::snapshot),

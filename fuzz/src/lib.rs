@@ -15,6 +15,7 @@
 //! | [`snapshot_file`] | a snapshot's file | read as it would be written, or refused          |
 //! | [`wal`]      | segments of the log   | recovery returns a prefix of what was written, or refuses |
 //! | [`superblock`] | its four copies     | a promise that was durable is never forgotten          |
+//! | [`history`]  | the history's records, extracts and files | after damage an answer is the same, or says that it is incomplete |
 //! | [`text`]     | a user's text         | what is read is printed as a text with the same meaning |
 //!
 //! Every target also limits the memory to a multiple of the input.
@@ -26,6 +27,7 @@ mod command;
 mod config;
 #[cfg(test)]
 mod corpus_replay;
+mod history;
 mod input_choices;
 mod memory_limit;
 mod peer;
@@ -38,6 +40,7 @@ mod wal;
 pub use client_protocol::{answers, requests};
 pub use command::command;
 pub use config::config;
+pub use history::history;
 pub use peer::peer;
 pub use snapshot::snapshot;
 pub use snapshot_file::snapshot_file;
