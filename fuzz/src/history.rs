@@ -130,7 +130,7 @@ fn search(store: &Store) -> (GrantPage, bool) {
     };
     view.find_events(&one, events);
     let to = END.time;
-    view.statistics(&all, Period { to, ..period }, 4);
+    view.statistics(&all, Period { to, ..period }, 4, (&[], to));
     (grants, is_complete)
 }
 

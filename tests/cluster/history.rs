@@ -141,6 +141,24 @@ fn inject_faults(members: &mut Members, load: &Load) {
     members.start(3);
     progress();
     members.run_member_command(&["remove", "2"], &[]);
+    // The others copy from a drained server, too.
+    members.run_member_command(&["drain", "3"], &[]);
+    wait_until("it is drained", || {
+        get(members, 3, "/v1/config")["members"]
+            .to_string()
+            .contains("drains")
+    });
+    let copied = send(
+        &[members.http(3)],
+        "GET",
+        "/v1/history/extract?entries=0.0.9.0",
+        &[],
+    );
+    assert!(
+        copied.status == 200 && !copied.body.is_empty(),
+        "{copied:?}"
+    );
+    members.run_member_command(&["undrain", "3"], &[]);
     members.invite(4, &[]);
     members.start(4);
     wait_until_voter(members, 4);

@@ -44,6 +44,7 @@ pub struct Store {
     is_failing: bool,
     /// Whether the disk has too little room for any history.
     is_disk_low: bool,
+    has_room_to_fill: bool,
 }
 
 impl Store {
@@ -69,6 +70,7 @@ impl Store {
             is_dirty: false,
             is_failing: false,
             is_disk_low: false,
+            has_room_to_fill: true,
         };
         for (zone, log) in store.manifest.zones.clone() {
             for segment in log.segments() {
@@ -117,8 +119,11 @@ impl Store {
     }
 
     /// Adds the records of another server to a gap of `zone`, or in place of a damaged segment.
-    /// Returns false if they are not missing.
+    /// Returns false if they are not missing, or were not stored.
     pub fn fill(&mut self, zone: ZoneId, extract: &Extract) -> bool {
+        if !self.has_room_to_fill {
+            return false;
+        }
         let log = self.manifest.log_mut(zone);
         let replaced = log.take_damaged_segment(extract.span());
         if !log.remove_from_gap(extract.span()) {
@@ -165,15 +170,21 @@ impl Store {
         }
     }
 
-    /// The entries for which another server may have records of `zone` that this one lacks.
+    /// The entries for which another server may have records of `zone` that this one lacks, and has
+    /// room for.
     pub fn missing_spans(&self, zone: ZoneId) -> Vec<LogSpan> {
-        self.manifest.log(zone).missing_spans()
+        match self.has_room_to_fill {
+            true => self.manifest.log(zone).missing_spans(),
+            false => Vec::new(),
+        }
     }
 
     /// A number that changes when entries go missing, or are no longer missing.
     pub(crate) fn missing_fingerprint(&self) -> u64 {
         let spans = self.manifest.logs().flat_map(ZoneLog::missing_spans);
-        spans.fold(0, |sum, span| sum.wrapping_add(span.through.slot.get()))
+        spans.fold(self.has_room_to_fill.into(), |sum: u64, span| {
+            sum.wrapping_add(span.through.slot.get())
+        })
     }
 
     pub(crate) const fn last_entry_time(&self) -> TimeOfDay {
@@ -220,7 +231,7 @@ impl Store {
             return;
         };
         if self.is_disk_low {
-            return self.delete_through(zone, summary.span().through);
+            return self.evict_through(zone, summary.span().through);
         }
         let written = self.append_to_segment(zone, summary, &bytes);
         if !self.log_write_result(&written) {

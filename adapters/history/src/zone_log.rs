@@ -154,6 +154,27 @@ impl ZoneLog {
         Some(self.gaps[excess].through)
     }
 
+    /// Turns everything up to the end of a segment or of a later block into one gap. Returns the
+    /// segments to delete.
+    pub(crate) fn evict_through(&mut self, end: LogPoint) -> Vec<Segment> {
+        let after = self.start;
+        let deleted = self.delete_through(end);
+        self.start = after;
+        let mut gap = LogSpan {
+            after,
+            through: end,
+        };
+        if self
+            .gaps
+            .first()
+            .is_some_and(|next| next.after.slot == end.slot)
+        {
+            gap.through = self.gaps.remove(0).through;
+        }
+        self.gaps.insert(0, gap);
+        deleted
+    }
+
     /// Lets the history begin after the end of a segment or a gap. Returns the segments to delete.
     pub(crate) fn delete_through(&mut self, end: LogPoint) -> Vec<Segment> {
         self.start = LogPoint {

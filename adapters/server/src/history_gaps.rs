@@ -32,7 +32,7 @@ pub(crate) struct GapFiller {
 /// The result of asking for a gap. Of several, the highest counts.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 enum CopyOutcome {
-    /// No server has any of it.
+    /// No server has anything that this one can use.
     Lost,
     Unanswered,
     /// At least a part was copied.
@@ -123,11 +123,11 @@ impl GapFiller {
                     break;
                 };
                 let Some(extract) = extract else { break };
-                gap.after = extract.span().through;
+                let end = extract.span().through;
                 if !self.history.fill(zone, extract).await? {
-                    return Ok(outcome.max(CopyOutcome::Unanswered));
+                    break;
                 }
-                outcome = CopyOutcome::Copied;
+                (gap.after, outcome) = (end, CopyOutcome::Copied);
             }
         }
         Ok(outcome)

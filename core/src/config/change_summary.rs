@@ -4,6 +4,25 @@ use super::Change;
 use alloc::format;
 use alloc::string::String;
 
+const AGE_UNITS: [(u64, &str); 5] = [
+    (86_400_000, "d"),
+    (3_600_000, "h"),
+    (60_000, "min"),
+    (1000, "s"),
+    (1, "ms"),
+];
+const SIZE_UNITS: [(u64, &str); 3] = [(1 << 30, "GiB"), (1 << 20, "MiB"), (1, "B")];
+
+/// A number in the first of `units` that states it exactly.
+fn in_largest_unit(number: u64, units: &[(u64, &str)]) -> String {
+    let exact = units
+        .iter()
+        .find(|(scale, _)| number.is_multiple_of(*scale));
+    exact.map_or_else(String::new, |(scale, unit)| {
+        format!("{}{unit}", number / scale)
+    })
+}
+
 impl Change {
     /// The kind of the change, and its subject. It has no secret, and no hash of one.
     pub(crate) fn summary(&self) -> String {
@@ -33,8 +52,9 @@ impl Change {
             Self::Disallow(rule) => format!("remove a permission of user {}", rule.user),
             Self::RemoveUser(user) => format!("remove user {user}"),
             Self::Retention(retention) => format!(
-                "set history_age={}ms history_size={}B",
-                retention.age_ms, retention.bytes
+                "set history_age={} history_size={}",
+                in_largest_unit(retention.age_ms, &AGE_UNITS),
+                in_largest_unit(retention.bytes, &SIZE_UNITS)
             ),
         }
     }

@@ -474,6 +474,8 @@ impl ClientRequest {
                 | Self::Servers
                 | Self::Me
                 | Self::Read(Query::Config | Query::Sessions(_) | Query::Waiting(_))
+                // Other servers copy the history of one that is drained before it is removed.
+                | Self::Stale(Query::History(_))
         )
     }
 

@@ -94,6 +94,17 @@ impl GrantPage {
         }
     }
 
+    /// Sets the mode of a lock of a grant, if that is on the page. Returns whether it was another one.
+    pub fn set_mode(&mut self, fence: Fence, lock: &[u8], mode: Mode) -> bool {
+        let mut locks = self
+            .grants
+            .get_mut(&fence)
+            .into_iter()
+            .flat_map(|it| &mut it.locks);
+        let found = locks.find(|(key, _)| key.as_bytes() == lock);
+        found.is_some_and(|(_, known)| core::mem::replace(known, mode) != mode)
+    }
+
     /// The grants by fence.
     pub const fn grants(&self) -> &BTreeMap<Fence, GrantPeriod> {
         &self.grants

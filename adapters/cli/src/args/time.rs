@@ -2,7 +2,7 @@
 
 use crate::output::time_zone::local_time_zone;
 use jiff::civil::{DateTime, Time};
-use jiff::tz::TimeZone;
+use jiff::tz::{Offset, TimeZone};
 use jiff::{Timestamp, ZonedDateTime};
 use std::fmt::{self, Display, Formatter};
 use tenure_core::base::value_parsers::{DurationError, ParsedDuration, trim_pasted_value};
@@ -57,24 +57,36 @@ fn parse_time_at(text: &str, now: &ZonedDateTime) -> Result<TimeArg, String> {
     }
     match ParsedDuration::parse(text.trim_start_matches('-').trim_end_matches(" ago")) {
         Ok(age) if age.has_unit() => return Ok(TimeArg::Ago(age.as_ms())),
-        Ok(_) => {
-            return Err(format!(
-                "a number needs a unit, such as {text}h; for seconds since 1970 write @{text}"
-            ));
+        Ok(_) if text.len() == "1798285864".len() => {
+            return Err(format!("for seconds since 1970 write @{text}"));
         }
+        Ok(_) => return Err(EXPECTED.to_owned()),
         Err(_) => {}
     }
-    match words.split_last() {
-        Some((&("utc" | "gmt" | "z"), rest)) => {
-            parse_civil_time(rest, &now.with_time_zone(TimeZone::UTC))
-        }
-        Some((offset, rest)) if offset.starts_with(['+', '-']) => {
-            let time = format!("{}{offset}", rest.join(" ")).parse();
-            time.map_err(|_| EXPECTED.to_owned())
-        }
-        _ => text.parse().or_else(|_| parse_civil_time(&words, now)),
-    }
-    .map(TimeArg::At)
+    let parse = |(civil, offset): (&str, TimeZone)| {
+        let words: Vec<&str> = civil.split_whitespace().collect();
+        parse_civil_time(&words, &now.with_time_zone(offset))
+    };
+    // Python's logs have a comma before the milliseconds.
+    let text = text.replace(',', ".");
+    let in_zone = split_offset(&text).unwrap_or((&text, now.time_zone().clone()));
+    parse(in_zone).map(TimeArg::At)
+}
+
+/// Splits off the end that states an offset: `z`, `utc`, `+01:00` or `-0500`. Go writes a name after it.
+fn split_offset(text: &str) -> Option<(&str, TimeZone)> {
+    let clock = text.find(':')?;
+    let Some(sign) = text[clock..].find(['+', '-']) else {
+        let civil = ["z", "utc", "gmt"]
+            .iter()
+            .find_map(|name| text.strip_suffix(name))?;
+        return Some((civil, TimeZone::UTC));
+    };
+    let (civil, offset) = text.split_at(clock + sign);
+    let offset = offset.split(' ').next()?;
+    let start: Timestamp = format!("1970-01-01T00:00{offset}").parse().ok()?;
+    let offset = Offset::from_seconds((-start.as_second()).try_into().ok()?).ok()?;
+    Some((civil, TimeZone::fixed(offset)))
 }
 
 /// Reads a date, a time of today, or both, in the time zone of `now`.
@@ -151,6 +163,10 @@ mod tests {
             "2026-12-25 08:03-05:00",
             "2026-12-25 14:03:00 +0100",
             "@1798203780",
+            "yesterday 15:03 +02:00",
+            "yesterday 13:03Z",
+            "2026-12-25 14:03:00,000",
+            "2026-12-25 13:03:00 +0000 UTC",
         ] {
             assert_eq!(parse(text).as_deref(), Ok("2026-12-25T13:03:00Z"), "{text}");
         }
@@ -168,7 +184,8 @@ mod tests {
             ("2026-10-25 02:30", "twice or never"),
             ("2026-03-29 02:30", "twice or never"),
             ("1M", "minutes or months"),
-            ("14:03+05:00", "expected a time"),
+            ("14:03+5x", "expected a time"),
+            ("14.03", "expected a time"),
             ("12/25/2026", "expected a time"),
             ("2026-12-25 14:03 PST", "expected a time"),
             ("25:00", "expected a time"),

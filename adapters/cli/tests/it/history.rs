@@ -26,7 +26,7 @@ fn a_time_from_the_table_finds_its_holder_after_a_restart_in_any_time_zone() {
         assert_eq!(String::from_utf8_lossy(&output.stderr), "", "{words:?}");
         String::from_utf8(output.stdout).expect("it is text")
     };
-    let table = in_perth(&["history", "deploy/prod"]);
+    let table = in_perth(&["history", "deploy/prod", "--patience=30s"]);
     let rows: Vec<&str> = table.lines().skip(1).collect();
     assert_eq!(rows.len(), 4, "{table}");
     let time_of = |row: usize| &rows[row][.."2026-12-25 14:03:00.000".len()];
@@ -57,8 +57,16 @@ fn a_time_from_the_table_finds_its_holder_after_a_restart_in_any_time_zone() {
 fn json_keeps_the_fields_of_events_in_memory() {
     let service = Service::start();
     take_and_release(&service, "a", "alice");
+    service.run_line("push mail");
+    assert_eq!(
+        service
+            .json_values("history --reserved --patience=30s")
+            .len(),
+        2
+    );
+    assert_eq!(service.json_values("history --reserved --from=1h").len(), 3);
     let (lasting, recent) = (
-        service.json_values("history"),
+        service.json_values("history --patience=30s"),
         service.json_values("history --since 0"),
     );
     assert_eq!((lasting.len(), recent.len()), (2, 2));
@@ -106,6 +114,11 @@ fn a_position_or_time_in_the_future_is_named_as_such() {
     let service = Service::start();
     service.assert_fails("history --since 1798285864", 2, "a position in the future");
     service.assert_fails("history --since 14.00", 2, "write 14:00");
+    service.assert_fails(
+        "history --from 2020-01-01 --to 2020-01-01",
+        2,
+        "the period is empty",
+    );
     service.assert_fails("history --at 2999-01-01", 2, "is in the future");
     service.assert_fails("history --from 1798285864", 2, "write @1798285864");
 }
@@ -119,7 +132,7 @@ fn without_a_history_on_disk_the_recent_events_are_shown_and_answers_say_so() {
     let holders = service.run(&["history", "a", "--at", "1m"]);
     let warning = String::from_utf8_lossy(&holders.stderr);
     assert!(
-        holders.status.success() && warning.contains("may be incomplete"),
+        holders.status.success() && warning.contains("the history is turned off"),
         "{warning}"
     );
     assert!(

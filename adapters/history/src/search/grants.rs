@@ -12,7 +12,7 @@ use std::ops::ControlFlow;
 use tenure_core::base::ids::Fence;
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::protocol::command::Cause;
-use tenure_core::protocol::history_record::{HistoryRecord, RecordReader};
+use tenure_core::protocol::history_record::{HistoryRecord, RecordReader, RecordedLockEvent};
 use tenure_core::protocol::key::Key;
 use tenure_core::query::{GrantPage, GrantPeriod, LockEventKind};
 
@@ -22,15 +22,27 @@ struct EndCollector<'a> {
     page: &'a mut GrantPage,
 }
 
-/// Looks for the events that began the grants of a page, which have the waits.
-struct WaitCollector<'a> {
+/// Looks for the events that began the grants of a page, which have the waits and the first modes.
+struct StartCollector<'a> {
     starts: BTreeSet<TimeOfDay>,
+    page: &'a mut GrantPage,
+    restores_modes: bool,
+    /// The start of the first grant whose last mode is not its first one.
+    first_converted: Option<TimeOfDay>,
+}
+
+/// Applies the changes of mode during a period to the grants of a page.
+struct ConversionCollector<'a> {
+    period: Period,
     page: &'a mut GrantPage,
 }
 
 impl ZoneView {
     /// Adds the grants that have ended to a `page` that has the live ones. It reads only blocks that
     /// end a grant which is old enough; in the worst case these are all blocks after the period.
+    ///
+    /// Each grant gets its mode at the start of the period, which is its strongest one from then on.
+    /// If its first event is gone, it keeps its last mode.
     pub fn find_grants(
         &mut self,
         filter: &Filter,
@@ -43,11 +55,24 @@ impl ZoneView {
             page: &mut page,
         };
         self.scan(filter.scan_plan(), &mut ends);
-        let mut waits = WaitCollector {
+        let mut starts = StartCollector {
             starts: page.grants().values().map(|grant| grant.began).collect(),
             page: &mut page,
+            restores_modes: period.from < TimeOfDay::MAX, // at present, the last mode is the right one
+            first_converted: None,
         };
-        self.scan(filter.scan_plan(), &mut waits);
+        self.scan(filter.scan_plan(), &mut starts);
+        if let Some(from) = starts.first_converted {
+            let period = Period {
+                from,
+                to: period.from,
+            };
+            let page = &mut page;
+            self.scan(
+                filter.scan_plan(),
+                &mut ConversionCollector { period, page },
+            );
+        }
         page
     }
 }
@@ -95,22 +120,48 @@ impl BlockVisitor for EndCollector<'_> {
     }
 }
 
-impl BlockVisitor for WaitCollector<'_> {
+impl BlockVisitor for StartCollector<'_> {
     fn wants(&self, summary: &Summary) -> bool {
         let first = self.starts.range(summary.times.min..).next();
         first.is_some_and(|start| *start <= summary.times.max)
     }
 
     fn visit(&mut self, _: &Summary, records: Option<RecordReader<'_>>) -> ControlFlow<()> {
-        let events = records
-            .into_iter()
-            .flatten()
-            .filter_map(|it| it.lock_event());
-        for event in events.filter(|event| event.kind == LockEventKind::Granted) {
-            if let Some(fence) = event.claim.fence() {
-                self.page.set_wait(fence, event.elapsed_ms);
+        for record in records.into_iter().flatten() {
+            let Some((fence, event)) = grant_event(&record, LockEventKind::Granted) else {
+                continue;
+            };
+            self.page.set_wait(fence, event.elapsed_ms);
+            if self.restores_modes && self.page.set_mode(fence, record.lock, event.mode) {
+                self.first_converted.get_or_insert(record.time);
             }
         }
         ControlFlow::Continue(())
     }
+}
+
+impl BlockVisitor for ConversionCollector<'_> {
+    fn wants(&self, summary: &Summary) -> bool {
+        self.period.overlaps(summary)
+    }
+
+    fn visit(&mut self, _: &Summary, records: Option<RecordReader<'_>>) -> ControlFlow<()> {
+        for record in records.into_iter().flatten() {
+            if let Some((fence, event)) = grant_event(&record, LockEventKind::Converted)
+                && record.time <= self.period.to
+            {
+                self.page.set_mode(fence, record.lock, event.mode);
+            }
+        }
+        ControlFlow::Continue(())
+    }
+}
+
+/// The fence and the numbers of a record, if it is an event of this kind.
+fn grant_event(
+    record: &HistoryRecord<'_>,
+    kind: LockEventKind,
+) -> Option<(Fence, RecordedLockEvent)> {
+    let event = record.lock_event().filter(|event| event.kind == kind)?;
+    Some((event.claim.fence()?, event))
 }

@@ -16,6 +16,8 @@ const SEGMENTS_MIN: u64 = 16;
 /// The room that the history leaves to the log and the snapshots: this, or a quarter of a small disk.
 const RESERVE_BYTES: u64 = 1 << 30;
 
+/// Gaps are filled only with this much room, or each copy would evict what was copied before.
+const FILL_ROOM_BYTES: u64 = 4 * SEGMENT_BYTES_MAX;
 /// How far two working clocks may differ.
 pub(crate) const CLOCK_ERROR_MAX: Duration = Duration::from_secs(60);
 
@@ -45,15 +47,24 @@ impl Store {
                 .max_by_key(|(_, log)| log.bytes());
             let oldest = largest.and_then(|(zone, log)| Some((*zone, *log.segments().first()?)));
             let Some((zone, segment)) = oldest else { break };
-            self.delete_through(zone, segment.summary.span().through);
+            let end = segment.summary.span().through;
+            match self.bytes() > self.manifest.retention.bytes {
+                true => self.delete_segments(zone, |log| log.delete_through(end)),
+                false => self.evict_through(zone, end),
+            }
         }
         if self.bytes() < before {
             self.commit();
         }
     }
 
-    pub(super) fn delete_through(&mut self, zone: ZoneId, end: LogPoint) {
-        let deleted = self.manifest.log_mut(zone).delete_through(end);
+    /// Deletes for lack of room. That leaves a gap, which is filled when there is room again.
+    pub(super) fn evict_through(&mut self, zone: ZoneId, end: LogPoint) {
+        self.delete_segments(zone, |log| log.evict_through(end));
+    }
+
+    fn delete_segments(&mut self, zone: ZoneId, remove: impl FnOnce(&mut ZoneLog) -> Vec<Segment>) {
+        let deleted = remove(self.manifest.log_mut(zone));
         self.remove_segment_files(zone, &deleted);
         self.is_dirty = true;
     }
@@ -92,6 +103,7 @@ impl Store {
         };
         let available = room.free.saturating_add(self.bytes());
         let available = available.saturating_sub(RESERVE_BYTES.min(room.total / 4));
+        self.has_room_to_fill = available >= self.bytes().saturating_add(FILL_ROOM_BYTES);
         let was_low = std::mem::replace(&mut self.is_disk_low, available == 0);
         if self.is_disk_low && !was_low && self.manifest.retention.keeps_history() {
             tracing::warn!("the disk is nearly full, so this server keeps no history: free space");

@@ -128,6 +128,11 @@ fn the_history_leaves_a_quarter_of_a_small_disk_free() {
     store.commit();
     assert_eq!(files.list().unwrap(), ["log", "manifest"]);
     assert_eq!(log.ask_holders_at(&store, 5990, 1000), None);
+    assert_eq!(store.missing_spans(ZONE), [], "it has no room for them");
+    files.set_size(100 * MIB);
+    store.enforce_retention(point(log.len()).time);
+    fill_from(&mut store, &log.stored().1);
+    assert!(all_records(&store) == log.entries.concat());
 }
 
 #[test]

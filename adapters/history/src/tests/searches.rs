@@ -202,3 +202,36 @@ fn a_claim_for_any_of_several_locks_leaves_once() {
     let found = statistics_of(&records, &filter(all_locks()), [0, 20], 2);
     assert_eq!(found.steps[1].waiting, 1);
 }
+
+#[test]
+fn a_holder_has_the_mode_of_the_requested_time() {
+    let (lock, grant) = (key("a"), Claim::Grant(Fence::new(1)));
+    let mut records = Vec::new();
+    for (slot, kind, mode) in [
+        (10, LockEventKind::Granted, Mode::Exclusive),
+        (20, LockEventKind::Converted, Mode::Shared),
+        (30, LockEventKind::Converted, Mode::Null),
+        (40, LockEventKind::Released, Mode::Null),
+    ] {
+        let record = lock_record(slot, kind, grant, &lock, (slot - 10) * 1000);
+        let event = HistoryEvent::Lock(RecordedLockEvent {
+            mode,
+            ..record.lock_event().unwrap()
+        });
+        HistoryRecord { event, ..record }.append_to(&mut records);
+    }
+    let (_, mut store) = empty_store();
+    store.append(&HistoryBatch {
+        span: span(0, 40),
+        records: [(ZONE, records)].into(),
+        ..HistoryBatch::default()
+    });
+    for (slot, mode) in [(19, Mode::Exclusive), (20, Mode::Shared), (35, Mode::Null)] {
+        let (from, to) = (point(slot).time, point(slot).time);
+        let page = GrantPage::new(Fence::default(), 10);
+        let page = store
+            .view(ZONE)
+            .find_grants(&filter(all_locks()), Period { from, to }, page);
+        assert_eq!(page.grants()[&Fence::new(1)].locks[&lock], mode, "{slot}");
+    }
+}

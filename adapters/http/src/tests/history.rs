@@ -218,6 +218,7 @@ fn an_unclear_question_is_refused_with_its_field() {
             ("history?lock=a&prefix=b", "lock"),
             ("history/grants?at=2999-01-01T00:00:00Z", "at"),
             ("history/grants?at=1h&from=2h", "at"),
+            ("history/grants?lock=%7B_limit=%22jobs%22%7D", "lock"),
             ("history/statistics?queue=a&lock=b", "queue"),
             ("history/statistics?queue=a%22b", "queue"),
             ("history/statistics?limit_name=a&prefix=b", "limit_name"),

@@ -82,6 +82,11 @@ pub(crate) async fn print_history(args: &HistoryArgs) -> Result<(), Exit> {
     if let Some(Since::Position(position)) = args.since {
         return recent_events::print_events_after(args, position).await;
     }
+    if args.start().is_some() && args.start() == args.to {
+        return Err(Exit::usage(
+            "the period is empty: a date alone is its midnight, so end with the next day; for one moment use --at",
+        ));
+    }
     if args.stats {
         statistics::print_statistics(args).await
     } else if args.holders || args.at.is_some() {

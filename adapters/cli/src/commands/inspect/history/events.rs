@@ -59,11 +59,18 @@ pub(super) async fn print_first_events(args: &HistoryArgs) -> Result<(), Exit> {
 
 pub(super) async fn read_last_events(args: &HistoryArgs) -> Result<LastEvents<'_>, Exit> {
     let mut pages = Pages::open(args, "history", &[("newest", Some("true".to_owned()))]).await?;
+    // Released scripts read this form, and expect only the events of locks.
+    let has_only_locks = args.output == HistoryFormat::Json && !args.needs_disk();
     let (limit, mut events) = (args.limit.unwrap_or(EVENTS_DEFAULT), Vec::new());
     while events.len() < limit
         && let Some(page) = pages.next_page(Some(limit - events.len())).await?
     {
-        events.extend_from_slice(array_or_empty(&page["events"]));
+        let found = array_or_empty(&page["events"]).iter();
+        events.extend(
+            found
+                .filter(|it| !has_only_locks || it["at"].is_string())
+                .cloned(),
+        );
     }
     events.reverse();
     Ok(LastEvents { events, pages })
@@ -102,6 +109,9 @@ fn prepare_events(events: &[Value], format: HistoryFormat) -> Vec<Value> {
 
 fn with_all_fields(mut event: Value) -> Value {
     if let Some(fields) = event.as_object_mut() {
+        if fields.contains_key("reason") {
+            fields.entry("by").or_insert("".into());
+        }
         for name in NULL_IF_ABSENT {
             fields.entry(name).or_insert(Value::Null);
         }

@@ -8,6 +8,7 @@ use crate::output::print::print_stale_warning;
 use crate::output::response_reader::array_or_empty;
 use crate::output::text::join_with;
 use serde_json::Value;
+use tenure_client::codes;
 use tenure_core::base::limits::HISTORY_PAGE_MAX;
 
 /// The pages of one request.
@@ -80,9 +81,14 @@ impl<'a> Pages<'a> {
     pub(super) async fn fetch(&mut self, suffix: &str) -> Result<Value, Exit> {
         let path = format!("{}{suffix}", self.path).replacen("?&", "?", 1);
         let page = http::get_from_any(&self.addresses, self.args.service.timeout(), &path).await;
-        let page = page.map_err(|exit| match exit.message.ends_with("(not_found)") {
-            true => Exit::refused("this server is too old for the request: upgrade it"),
-            false => exit,
+        let page = page.map_err(|exit| {
+            match exit
+                .message
+                .ends_with(&format!("({})", codes::NOT_FOUND.name))
+            {
+                true => Exit::refused("this server is too old for the request: upgrade it"),
+                false => exit,
+            }
         })?;
         if page["complete"] != true {
             self.incomplete = Some(page["coverage"].clone());

@@ -1,29 +1,45 @@
 //! Prints the events that a server has in memory. They need only its native port, and every version
 //! has them.
 
-use super::events::read_last_events;
+use super::events::{LastEvents, read_last_events};
 use super::{EVENTS_DEFAULT, HistoryArgs, HistoryFormat};
 use crate::commands::inspect::lock_events::{event_table, print_events};
 use crate::commands::inspect::ls::read_with_reserved_locks;
+use crate::connect::http;
 use crate::connect::native_client::connect_client;
 use crate::output::exit::Exit;
 use crate::output::print::{OutputFormat, warn_if_stale};
+use std::time::Duration;
 use tenure_client::{EventId, EventPage, EventQuery, Seen};
+use tenure_rt::clock;
+
+/// How long the HTTP port may be silent, without `--patience`. A firewall may open only the native one.
+const HTTP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Prints the last events: those on disk, or those in memory if the disk has fewer or can't be asked.
 pub(super) async fn print_last_events(args: &HistoryArgs) -> Result<(), Exit> {
     let seen = read_events(args, None).await?;
     let count = seen.value.transitions.len();
-    match read_last_events(args).await {
+    let reason = match read_last_events_if_reachable(args).await {
         Ok(lasting) if !lasting.may_lack_events(count) => return lasting.print(args),
-        Ok(_) => {}
-        Err(exit) => eprintln!("tenure: only recent events are shown: {}", exit.message),
-    }
+        Ok(_) => "the history on disk lacks some of them".to_owned(),
+        Err(exit) => exit.message,
+    };
+    eprintln!(
+        "tenure: these events are from a server's memory, without time of day and user: {reason}"
+    );
     print_page(args, &seen)?;
     if count >= args.limit.unwrap_or(EVENTS_DEFAULT) {
         eprintln!("tenure: these are the last {count} events; --limit shows more");
     }
     Ok(())
+}
+
+async fn read_last_events_if_reachable(args: &HistoryArgs) -> Result<LastEvents<'_>, Exit> {
+    let timeout = args.service.patience.unwrap_or(HTTP_TIMEOUT);
+    let health = clock::timeout(timeout, http::get(&args.service, "/healthz")).await;
+    health.ok_or_else(|| Exit::refused("no HTTP port answers"))??;
+    read_last_events(args).await
 }
 
 /// Prints the first events after a position.

@@ -36,7 +36,7 @@ documents! {
     /// One lock of a grant.
     struct PastGrantBody<'a> of(fence: Fence, grant: &'a GrantPeriod, held: (&Key, &Mode)) {
         lock: String = held.0.to_string(),
-        /// The last mode of the grant.
+        /// The mode at the start of the period, or of the grant.
         #[serde(flatten)]
         mode: ModeBody = ModeBody::from_mode(*held.1),
         /// The name that the client gave itself.

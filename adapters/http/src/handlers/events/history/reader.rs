@@ -3,7 +3,7 @@
 
 use crate::context::{Context, reply_to_problem};
 use crate::response::json_document::{add_header_if_stale, documents, json_ok_at_slot, utf8_lossy};
-use crate::response::problem::Problem;
+use crate::response::problem::{Problem, reject_field_if};
 use crate::transport::body::Response;
 use jiff::Timestamp;
 use serde::Serialize;
@@ -14,6 +14,7 @@ use tenure_core::base::time::TimeOfDay;
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::history_record::LogPoint;
+use tenure_core::protocol::key::KeyKind;
 use tenure_core::query::{GrantPage, HistoryAccess, HistoryQuery, LiveGrantQuery, Scope};
 use tenure_core::wire::codes;
 use tenure_history::{Coverage, Filter, History, Period, ZoneView};
@@ -75,6 +76,9 @@ impl HistoryReader {
         live: Option<LiveGrantQuery>,
         stale: Option<bool>,
     ) -> Result<Self, Problem> {
+        let is_counter = matches!(&scope, Scope::Lock(key) if key.kind() == KeyKind::Counter);
+        let detail = "the counter of a limit has no history: select the claims by their pairs, such as repo=\"web\"";
+        reject_field_if(is_counter, "lock", detail)?;
         let (of, is_stale) = (scope.clone(), stale.unwrap_or_default());
         let query = Query::History(Box::new(HistoryQuery { of, live }));
         let access = match context.query_node(query.into_request(is_stale)).await? {
@@ -103,6 +107,10 @@ impl HistoryReader {
     /// Selects the requested locks that the client may see.
     pub(super) fn filter(&self) -> Filter {
         Filter::new(self.scope.clone(), &self.access)
+    }
+
+    pub(super) const fn may_read_all_zones(&self) -> bool {
+        self.access.may_read_config
     }
 
     pub(super) fn take_live_grants(&mut self) -> GrantPage {
