@@ -205,6 +205,33 @@ pub struct HostKnobs {
     pub history: Option<HistoryKnobs>,
 }
 
+impl HostKnobs {
+    fn without_faults(rand: &mut Rand) -> Self {
+        Self {
+            sync_min: 20_000,
+            sync_mean: rand.log_uniform(20_000, 2 * MS),
+            slow_disks: Vec::new(),
+            slow_sync_ppm: 0,
+            sync_error_ppm: 0,
+            name_crash_ppm: 0,
+            round_mean: 10_000,
+            work_price: 0,
+            disk_blocks: false,
+            chunk_drop_ppm: 0,
+            inputs_max: 64,
+            shuffle: false,
+            segment_bytes: 4096 * rand.range(16, 64),
+            arbiter: None,
+            founders: None,
+            dated: false,
+            located: false,
+            snapshots: SnapshotKnobs::draw(rand),
+            limits: TinyLimits::default(),
+            history: None,
+        }
+    }
+}
+
 /// A fault that the nemesis can cause.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -473,28 +500,7 @@ impl Plan {
                 read_ppm: 150_000,
                 work_ppm: 0,
             },
-            host: HostKnobs {
-                sync_min: 20_000,
-                sync_mean: rand.log_uniform(20_000, 2 * MS),
-                slow_disks: Vec::new(),
-                slow_sync_ppm: 0,
-                sync_error_ppm: 0,
-                name_crash_ppm: 0,
-                round_mean: 10_000,
-                work_price: 0,
-                disk_blocks: false,
-                chunk_drop_ppm: 0,
-                inputs_max: 64,
-                shuffle: false,
-                segment_bytes: 4096 * rand.range(16, 64),
-                arbiter: None,
-                founders: None,
-                dated: false,
-                located: false,
-                snapshots: SnapshotKnobs::draw(rand),
-                limits: TinyLimits::default(),
-                history: None,
-            },
+            host: HostKnobs::without_faults(rand),
             nemesis: NemesisKnobs {
                 down_mean: 500 * MS,
                 stall_mean: 800 * MS,

@@ -354,12 +354,7 @@ impl World {
             Event::Reopen => self.reopen_zone(),
             Event::Rights => self.reconcile_rights(),
             Event::HistoryTick => self.on_history_tick(),
-            Event::HistorySearch {
-                server,
-                start,
-                tag,
-                access,
-            } => self.search_history((server, start), tag, *access),
+            Event::HistorySearch(search) => self.search_history(*search),
             Event::Heal => self.begin_liveness_phase(),
             Event::Drain => self.drain_clients(),
             Event::Settle => self.record_convergence_target(),

@@ -369,10 +369,7 @@ impl World {
             if is_stored && !self.slowness.delay_records(node, self.now, through) {
                 inputs.push_back(Input::Durable { through });
             }
-            if inputs.is_empty() {
-                break;
-            }
-            if !matches!(inputs.back(), Some(Input::Flush)) {
+            if !matches!(inputs.back(), None | Some(Input::Flush)) {
                 inputs.push_back(Input::Flush);
             }
         }

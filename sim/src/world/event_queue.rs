@@ -1,6 +1,7 @@
 //! The events of a run, by time.
 
 use super::failure_patterns::PatternStep;
+use super::history::PendingSearch;
 use crate::Nanos;
 use crate::hardware::net::Frame;
 use crate::server::DiskDone;
@@ -11,7 +12,6 @@ use tenure_core::base::ids::{Fence, Tag};
 use tenure_core::node::input::Request;
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::key::Key;
-use tenure_core::query::HistoryAccess;
 
 /// An event of a run.
 #[derive(Debug)]
@@ -74,12 +74,7 @@ pub(super) enum Event {
     /// The servers are asked about their history, and one does its background work.
     HistoryTick,
     /// A server searches its history, after its node has answered.
-    HistorySearch {
-        server: usize,
-        start: u64,
-        tag: Tag,
-        access: Box<HistoryAccess>,
-    },
+    HistorySearch(Box<PendingSearch>),
     /// The safety phase ends.
     Heal,
     /// Clients stop beginning new requests.

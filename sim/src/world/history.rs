@@ -2,6 +2,8 @@
 
 mod questions;
 
+pub(super) use questions::PendingSearch;
+
 use super::event_queue::Event;
 use super::{Phase, World};
 use crate::Nanos;

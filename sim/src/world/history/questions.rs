@@ -28,6 +28,15 @@ pub(super) struct Question {
     is_complete: bool,
 }
 
+/// The answer of a node, with which its store is searched.
+#[derive(Debug)]
+pub(in crate::world) struct PendingSearch {
+    server: usize,
+    start: u64,
+    tag: Tag,
+    access: HistoryAccess,
+}
+
 impl World {
     /// Asks about the time of an entry, or the millisecond before or after it. A later entry was
     /// answered already, so the holders of that time can't change any more.
@@ -85,24 +94,21 @@ impl World {
             self.histories.questions.remove(&tag);
             return;
         };
-        let search = Event::HistorySearch {
+        let search = Box::new(PendingSearch {
             server,
             start: self.servers[server].start,
             tag,
-            access: access.clone(),
-        };
+            access: (**access).clone(),
+        });
         let delay = self.histories.rand.log_uniform(10_000, 100 * MS);
-        self.queue.push(self.now + delay, search);
+        self.queue
+            .push(self.now + delay, Event::HistorySearch(search));
     }
 
     /// Searches the store for a page, unless the server has crashed since the node's answer.
-    pub(in crate::world) fn search_history(
-        &mut self,
-        (index, start): (usize, u64),
-        tag: Tag,
-        access: HistoryAccess,
-    ) {
-        let question = self.histories.questions.remove(&tag);
+    pub(in crate::world) fn search_history(&mut self, search: PendingSearch) {
+        let (index, start, access) = (search.server, search.start, search.access);
+        let question = self.histories.questions.remove(&search.tag);
         let question = question.filter(|_| self.servers[index].start == start);
         let store = self.histories.servers[index].store.as_mut();
         let Some((mut question, store)) = question.zip(store) else {
