@@ -84,6 +84,10 @@ test("the timeline of a lock has each holder, its wait and its end, and follows 
   await bar(/^fifth has been waiting/).waitFor();
   await row("Past events", new RegExp(`^${localTime(Date.parse(grants.first.began)).slice(0, 19)} first ann got the lock`)).waitFor();
 
+  const granted = Date.parse(grants.second.began);
+  await show(`${TILL}?from=${iso(granted - 1000)}&to=${iso(granted - 1)}`);
+  await bar(/^second held/).locator(".timeline-wait").waitFor({ state: "attached" });
+
   await show("lock/later");
   await page.getByText("No grants in this range.").waitFor();
   await server.take("later", { holder: "carol", ttl: "1h" });
@@ -150,7 +154,7 @@ test("buttons, keys, the mouse and fingers move the range in the address", async
 test("a typed moment lists its holders, however it is written", async () => {
   const moment = Date.parse(grants.second.began) + 100;
   await show("history?prefix=shop/");
-  for (const text of [localTime(moment), ` "${iso(moment).toLowerCase()}" `, `${iso(moment - 3_600_000).slice(0, -1)}-01:00`]) {
+  for (const text of [localTime(moment), ` "${iso(moment).toLowerCase()}" `, `${iso(moment - 3_600_000).slice(0, -1)}-01:00`, `@${moment / 1000}`]) {
     assert.equal(Date.parse((await paramsAfter(() => typeMoment(text))).at), moment, text);
     await row("Holders at this time", /^shop\/till second/).waitFor();
     assert.equal(await row("Holders at this time", "shop/").count(), 1);
@@ -165,6 +169,30 @@ test("a typed moment lists its holders, however it is written", async () => {
   assert.match(at, /T08:33:00Z$/);
   assert.ok(from < at && at < to, "the range moves to the moment");
   await page.getByText(/^No client held any of these locks at .* 14:03:00\.$/).waitFor();
+});
+
+test("times are read as people write them, also where the clocks change", async () => {
+  const context = await browser.newContext({ timezoneId: "Europe/Berlin" });
+  const berlin = await context.newPage();
+  // Any file of the dashboard may import its modules.
+  await berlin.goto(`${server.base}/ui/vendor/LICENSES.txt`);
+  const now = Date.parse("2026-12-01T12:00:00Z");
+  const moments = {
+    "-5m": "2026-12-01 12:55:00",
+    "yesterday at 14:03 GMT": "2026-11-30 15:03:00",
+    "2026-11-01T03:16:00 01:00": "2026-11-01 03:16:00",
+    "2026-10-25T01:30Z": "2026-10-25 02:30:00 +01:00",
+    "2026-10-25 02:30:00 +02:00": "2026-10-25 02:30:00 +02:00",
+    "2026-10-25 02:30": "“2026-10-25 02:30” occurs twice, because the clocks go back. Write 2026-10-25 02:30:00 +02:00 or 2026-10-25 02:30:00 +01:00.",
+    "2026-03-29 02:30": "“2026-03-29 02:30” does not occur, because the clocks skip it. Choose an earlier or later time.",
+  };
+  const [read, queries] = await berlin.evaluate(async ([texts, time]) => {
+    const [{ readMoment }, { readRange }] = await Promise.all([import("/ui/history/holders.js"), import("/ui/history/range.js")]);
+    return [texts.map((text) => readMoment(text, time)), ["2h", "2026-11-01T10:00Z"].map((to) => readRange({ to }, time).query)];
+  }, [Object.keys(moments), now]);
+  assert.deepEqual(read.map(({ text, problem }) => problem ?? text), Object.values(moments));
+  assert.deepEqual(queries, [{ from: "3h", to: "2h" }, { from: "2026-11-01T09:00:00Z", to: "2026-11-01T10:00:00Z" }]);
+  await context.close();
 });
 
 test("statistics and charts count the grants, waits and losses of a prefix", async () => {
@@ -267,6 +295,14 @@ test("the timeline says what it does not draw, and events have pages", async () 
 
 // This test is the last, because it ends the history of the server.
 test("without history no page claims that a lock was free", async () => {
+  const staleNote = await page.evaluate(async () => {
+    const [{ IncompleteNote }, { render }] = await Promise.all([import("/ui/history/coverage.js"), import("/ui/vendor/preact.js")]);
+    const box = document.createElement("div");
+    render(IncompleteNote({ answer: { complete: false, coverage: { gaps: [] } }, from: 0 }), box);
+    return box.textContent;
+  });
+  assert.match(staleNote, /incomplete\. This server may lack the latest events/);
+
   await server.tenure("config", "set", "history_age=0");
   await until(async () => !(await server.ask("GET", "/v1/history/grants?lock=unrecorded&from=1h")).complete);
   await server.take("unrecorded", { holder: "carol", ttl: "1h" });

@@ -117,6 +117,9 @@ test("a limit shows its use for each value, and its waiting jobs can be cancelle
   await expectRows("Waiting jobs", [8124, 8125].map((job) => `gitlab/shop/storefront/jobs/${job}`));
   await table("Overrides").getByRole("link").click();
   await expectRows("Use for each value", ['repo="search"']);
+  await table("Use for each value").getByRole("link").click();
+  await page.getByRole("link", { name: "statistics of the limit builds-per-repo/search" }).waitFor();
+  assert.equal(await page.getByRole("region", { name: "Timeline" }).count(), 0);
 });
 
 test("a limit counts more holders than the server lists", async () => {
@@ -152,8 +155,10 @@ test("a lock can be revoked, and a wait cancelled unless it belongs to a session
   await row("Queue", "in-session").getByRole("button").click();
   await closeAfter("only its own client can cancel it");
   await row("Queue", "plain").getByRole("button").click();
-  await confirm("Cancel the wait", "Cancelled.");
+  await page.getByRole("dialog").getByRole("button", { name: "Cancel the wait" }).click();
   await expectRows("Queue", ["in-session"]);
+  await closeAfter("Cancelled.");
+  assert.equal(await page.evaluate(() => document.activeElement.id), "main", "the button that opened the dialog is gone");
   await show("lock/db%2Forders%2Fmigrate");
   await row("Holders", "schema-bot").getByRole("button", { name: "Force-unlock" }).waitFor();
   assert.equal(await page.getByRole("button", { name: "Revoke" }).count(), 0, "this lock never expires");
@@ -165,10 +170,13 @@ test("a queue shows its channels and failures, and filters its items", async () 
   await page.getByRole("link", { name: "mails" }).click();
   await row("Channels", /^to="ines" taken by mailer-2 2 0/).waitFor();
   await row("Items", /to="omar" failed 1 of 1 .* timed out mailer-1, exit status 3/).waitFor();
+  await page.getByRole("button", { name: "24 h" }).click();
+  await page.getByText("Last 24 h").waitFor();
   await table("Channels").getByRole("link", { name: 'to="ann"', exact: true }).click();
   await expectRows("Items", ['to="ann"', 'to="ann"']);
   await page.getByRole("link", { name: "failed", exact: true }).click();
   await expectRows("Items", ['to="ann"']);
+  assert.match(page.url(), /from=24h/, "the filters keep the range");
 });
 
 test("failed items are retried and dropped, alone or all that match", async () => {
@@ -250,6 +258,17 @@ test("names are text in each view", async () => {
   }
   await views.locks().click();
   await expectRows("Locks", [JSON.stringify(`"${MARKUP}/a`)]);
+
+  // A joiner is invisible after a letter of ASCII, but shapes a Persian word.
+  await server.take("rtl/\u202eevil", { holder: "a\u200d \u0647\u200c\u0627", ttl: "1h" });
+  await show("locks?prefix=rtl/");
+  await table("Locks").getByRole("link", { name: "rtl/\\u202eevil" }).click();
+  await page.getByRole("button", { name: "Force-unlock" }).click();
+  assert.equal(await page.locator("dialog h2").textContent(), "Take rtl/\\u202eevil from a\\u200d \u0647\u200c\u0627?");
+  await page.getByLabel("Reason").fill("mis\u200bleading");
+  await confirm("Take the lock", "Taken.");
+  await row("Past events", "mis\\u200bleading").waitFor();
+  assert.doesNotMatch(await page.title() + await page.locator("main").textContent(), /[\u202e\u200b]/);
 });
 
 test("axe finds nothing serious, and nothing is wider than a phone", async () => {

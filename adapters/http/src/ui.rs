@@ -42,6 +42,7 @@ const FILES: &[Asset] = files![
     "common/api.js"
     "common/dialog.js"
     "common/hooks.js"
+    "common/html.js"
     "common/names.js"
     "common/widgets.js"
     "events.js"

@@ -3,6 +3,7 @@
 import { zone } from "./ask.js";
 import { Cluster } from "./cluster.js";
 import { isHidden } from "./common/api.js";
+import { escapeInvisible, html } from "./common/html.js";
 import { Events } from "./events.js";
 import { time } from "./format.js";
 import { History } from "./history/views.js";
@@ -11,7 +12,7 @@ import { Lock } from "./lock.js";
 import { Login, useMe, User } from "./login.js";
 import { remember } from "./memory.js";
 import { Sessions } from "./sessions.js";
-import { html, render, useEffect, useState } from "./vendor/preact.js";
+import { render, useEffect, useState } from "./vendor/preact.js";
 import { Limit } from "./views/limits/limit.js";
 import { Locks } from "./views/locks/list.js";
 import { Overview } from "./views/overview/overview.js";
@@ -69,7 +70,7 @@ function Frame() {
   const hasAny = { limits: useHasAny("limits"), queues: useHasAny("queues"), cluster: !isHidden(servers) };
   const offered = Object.entries(TITLES).filter(([other]) => other === view || (hasAny[other] ?? true));
   useEffect(() => {
-    document.title = `${name || TITLES[view]} · Tenure`;
+    document.title = `${escapeInvisible(name) || TITLES[view]} · Tenure`;
   }, [view, name]);
   useEffect(() => openOwnZone(me), [me]);
   return html`

@@ -1,10 +1,10 @@
 // The status of the servers. Problems come first, in words.
 
+import { html } from "./common/html.js";
 import { Figures } from "./common/widgets.js";
 import { about, bytes, count, number } from "./format.js";
 import { useLive } from "./live.js";
 import { State, Table, Trouble } from "./parts.js";
-import { html } from "./vendor/preact.js";
 
 /// How many entries of the log a server may lag without a warning. Some are always on their way.
 const BEHIND = 1000;

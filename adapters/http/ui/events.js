@@ -1,10 +1,11 @@
 // The events of locks as they happen, and those before the page was opened.
 
+import { html } from "./common/html.js";
 import { EventTable } from "./history/event-table.js";
 import { EventsBefore } from "./history/past-events.js";
 import { useLive } from "./live.js";
 import { Empty, Field } from "./parts.js";
-import { html, useState } from "./vendor/preact.js";
+import { useState } from "./vendor/preact.js";
 
 /// How many rows are drawn. The page History shows earlier events.
 const SHOWN = 200;

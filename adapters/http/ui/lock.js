@@ -2,12 +2,12 @@
 
 import { addressOf } from "./ask.js";
 import { useDialog } from "./common/hooks.js";
+import { html } from "./common/html.js";
 import { limitRoute, pathOf, queueRoute, reservedText } from "./common/names.js";
 import { about, count, sharing } from "./format.js";
 import { HistorySection } from "./history/views.js";
 import { now, useAsk, useLive } from "./live.js";
 import { Empty, State, Table, Trouble } from "./parts.js";
-import { html } from "./vendor/preact.js";
 import { CancelButton, HolderActions } from "./views/locks/actions.js";
 import { FolderTrail } from "./views/locks/folders.js";
 import { timeLeft } from "./views/locks/list.js";
@@ -18,6 +18,7 @@ export function Lock({ name: lock, params }) {
   const [dialog, openDialog] = useDialog();
   const { body } = told;
   const grown = now() - told.at;
+  const limit = reservedText(body?.lock ?? lock, "_limit");
   return html`
     <${Trail} lock=${lock} />
     <h1 class="name">${lock}</h1>
@@ -27,9 +28,18 @@ export function Lock({ name: lock, params }) {
       <${Holders} lock=${lock} holders=${body.holders} lost=${body.lost ?? []} grown=${grown} openDialog=${openDialog} />
       <${Line} body=${body} grown=${grown} openDialog=${openDialog} />
       <${Written} body=${body} />`}
-    <${HistorySection} scope=${{ lock }} params=${params} hasTimeline />
+    ${limit ? html`<${CounterHistory} limit=${limit} />` : html`<${HistorySection} scope=${{ lock }} params=${params} hasTimeline />`}
     ${dialog}`;
 }
+
+/**
+ * The history records the claims that a limit counts, but not the locks in which it counts them.
+ * @param {{ limit: string }} props
+ */
+const CounterHistory = ({ limit }) => html`<section>
+  <h2>History</h2>
+  <p>This lock only counts permits, and has no history of its own. See the <a href=${limitRoute(limit)}>statistics of the limit ${limit}</a>.</p>
+</section>`;
 
 /// Links to what the lock belongs to: a limit, a work queue, or folders.
 function Trail({ lock }) {

@@ -1,8 +1,9 @@
 // The login with an API key, at servers that require one.
 
 import { hasKey } from "./ask.js";
+import { html } from "./common/html.js";
 import { logIn, logOut, useAsk } from "./live.js";
-import { html, useState } from "./vendor/preact.js";
+import { useState } from "./vendor/preact.js";
 
 /// Asks for an API key. `why` is the problem with the last one.
 export function Login({ why }) {

@@ -1,6 +1,7 @@
 // Components that several views use. All text goes through `html`, which never reads it as markup.
 
-import { html, useEffect, useRef, useState } from "./vendor/preact.js";
+import { html } from "./common/html.js";
+import { useEffect, useRef, useState } from "./vendor/preact.js";
 
 /// How long after the last key a search starts.
 const TYPING_MS = 250;

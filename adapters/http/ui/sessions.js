@@ -1,10 +1,11 @@
 // Clients that keep many locks alive with one session.
 
 import { withParams } from "./ask.js";
+import { html } from "./common/html.js";
 import { about, count } from "./format.js";
 import { now, useAsk, useLive } from "./live.js";
 import { Empty, Field, LockLink, Pages, Table, Trouble } from "./parts.js";
-import { html, useState } from "./vendor/preact.js";
+import { useState } from "./vendor/preact.js";
 
 const PAGE = 100;
 

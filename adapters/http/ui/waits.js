@@ -1,13 +1,13 @@
 // Which clients wait for others.
 
 import { useWidth } from "./common/hooks.js";
+import { escapeInvisible, html } from "./common/html.js";
 import { isIdleWorker, limitRoute, listPairs, reservedText } from "./common/names.js";
 import { LimitLink, WaitTarget } from "./common/widgets.js";
 import { about, count } from "./format.js";
 import { blockedCount, connectedGroups, layOut, partiesOf } from "./graph.js";
 import { now, useAsk, useLive } from "./live.js";
 import { Empty, LockLink, lockRoute, Table, Trouble } from "./parts.js";
-import { html } from "./vendor/preact.js";
 
 const BOX = { minWidth: 204, height: 42 };
 const ROW_HEIGHT = 50;
@@ -143,7 +143,7 @@ const pen = document.createElement("canvas").getContext("2d");
 
 function widthOf(text, font) {
   pen.font = font;
-  return pen.measureText(text).width;
+  return pen.measureText(escapeInvisible(text)).width;
 }
 
 /// As much of a text as fits. The end of a name says more than its middle.

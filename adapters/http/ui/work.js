@@ -2,12 +2,13 @@
 
 import { withParams } from "./ask.js";
 import { POLL_SECONDS } from "./common/api.js";
+import { html } from "./common/html.js";
 import { queueRoute } from "./common/names.js";
 import { emphasized, LimitLink } from "./common/widgets.js";
 import { about, count, number } from "./format.js";
 import { now, useAsk, useLive } from "./live.js";
 import { Empty, Pages, Table, Trouble } from "./parts.js";
-import { html, useState } from "./vendor/preact.js";
+import { useState } from "./vendor/preact.js";
 
 const PAGE = 100;
 

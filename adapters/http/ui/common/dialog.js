@@ -2,7 +2,8 @@
 // sends it once, and shows the result.
 
 import { ask, Silence } from "../ask.js";
-import { html, useEffect, useRef, useState } from "../vendor/preact.js";
+import { useEffect, useRef, useState } from "../vendor/preact.js";
+import { html } from "./html.js";
 
 /**
  * @typedef {import("./api.js").Problem} Problem
@@ -88,7 +89,13 @@ export function ActionDialog({ title, effect, children, confirmLabel, dismissLab
     setStage("ready");
   };
   const close = () => dialog.current?.close();
-  return html`<dialog ref=${dialog} aria-labelledby="dialog-title" onClose=${onClose}>
+  const onClosed = () => {
+    // The browser returns the focus to the button that opened the dialog, unless the action removed it.
+    const focused = document.activeElement;
+    if (focused === document.body || dialog.current?.contains(focused)) document.getElementById("main")?.focus({ preventScroll: true });
+    onClose();
+  };
+  return html`<dialog ref=${dialog} aria-labelledby="dialog-title" onClose=${onClosed}>
     <h2 id="dialog-title">${title}</h2>
     ${result ? html`<p role="status">${result}</p><p class="acts"><button ref=${focus} onClick=${close}>Close</button></p>` : html`
       <form onSubmit=${submit}>

@@ -2,7 +2,7 @@
 
 import { number } from "../format.js";
 import { LockLink } from "../parts.js";
-import { html } from "../vendor/preact.js";
+import { html } from "./html.js";
 import { limitRoute, listPairs } from "./names.js";
 
 /** How many names a cell lists. */

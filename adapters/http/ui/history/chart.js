@@ -1,8 +1,9 @@
 // One chart over time, drawn by uPlot. Dragging across it chooses a range.
 
 import { useWidth } from "../common/hooks.js";
+import { html } from "../common/html.js";
 import { number, span } from "../format.js";
-import { html, useEffect, useLayoutEffect, useRef, useState } from "../vendor/preact.js";
+import { useEffect, useLayoutEffect, useRef, useState } from "../vendor/preact.js";
 import uPlot from "../vendor/uplot.js";
 import { paramsOfPeriod, setParams } from "./range.js";
 import { serverNow } from "./requests.js";

@@ -1,7 +1,7 @@
 // What the history lacks: the time before its beginning, and its gaps.
 
+import { html } from "../common/html.js";
 import { count } from "../format.js";
-import { html } from "../vendor/preact.js";
 import { formatDateTime } from "./times.js";
 
 /** @import { Period } from "./range.js" */
@@ -34,6 +34,8 @@ export function IncompleteNote({ answer: { complete, coverage }, from, children 
     coverage.from && Date.parse(coverage.from) > from && `At this server it begins at ${date(coverage.from)}.`,
     gaps.length > 0 && `It has ${gaps.length === 1 ? "a gap" : `${count(gaps.length, "gap")}, the first`} from ${date(gaps[0].from)} to ${date(gaps[0].to)}.`,
   ].filter(Boolean);
+  // Without a majority the server answers from its own log, which may end before the period does.
+  if (!reasons.length) reasons.push("This server may lack the latest events, because it cannot confirm them with a majority.");
   const reason = coverage.off ? "It is turned off, or some servers run a version without it." : reasons.join(" ");
   return html`<p class="notice"><strong>The history is incomplete.</strong> ${reason} ${children}</p>`;
 }

@@ -1,8 +1,8 @@
 // A table of events, from the history or from the stream.
 
+import { html } from "../common/html.js";
 import { sharing, span } from "../format.js";
 import { LockLink, State, Table } from "../parts.js";
-import { html } from "../vendor/preact.js";
 import { formatDateTime, formatExactly } from "./times.js";
 
 /** @import { Column } from "../common/api.js" */

@@ -1,8 +1,9 @@
 // "At this time": the holders of a lock or a prefix at one moment.
 
+import { html } from "../common/html.js";
 import { count, span } from "../format.js";
 import { LockLink, Table, Trouble } from "../parts.js";
-import { html, useLayoutEffect, useState } from "../vendor/preact.js";
+import { useLayoutEffect, useState } from "../vendor/preact.js";
 import { IncompleteNote } from "./coverage.js";
 import { describeEnd, describeMode } from "./grants.js";
 import { MomentField } from "./moment-field.js";
@@ -25,7 +26,7 @@ const HOLDERS_MAX = 100;
 export function readMoment(text, now) {
   if (!text.trim()) return { text: "" };
   const moment = parseMoment(text, now);
-  if (moment === undefined) return { text, problem: describeInvalidMoment(text) };
+  if (moment === undefined) return { text, problem: describeInvalidMoment(text, now) };
   if (moment > now) return { text, problem: `${formatMoment(moment)} is in the future. Choose an earlier time.` };
   return { text: formatMoment(moment), moment };
 }

@@ -1,6 +1,6 @@
 // A text field for a moment.
 
-import { html } from "../vendor/preact.js";
+import { html } from "../common/html.js";
 
 /** @param {{ label: string, hint: string, text: string, onText: (text: string) => void }} props */
 export function MomentField({ label, hint, text, onText }) {

@@ -3,8 +3,9 @@
 import { withParams } from "../ask.js";
 import { PAGE_MAX, useAnswer } from "../common/api.js";
 import { useCursors } from "../common/hooks.js";
+import { html } from "../common/html.js";
 import { Empty, Trouble } from "../parts.js";
-import { html, useMemo } from "../vendor/preact.js";
+import { useMemo } from "../vendor/preact.js";
 import { EventTable } from "./event-table.js";
 import { useHistory } from "./requests.js";
 

@@ -1,7 +1,8 @@
 // The choice of a range: the usual ones by a button, and any other by its two ends.
 
+import { html } from "../common/html.js";
 import { span } from "../format.js";
-import { html, useState } from "../vendor/preact.js";
+import { useState } from "../vendor/preact.js";
 import { MomentField } from "./moment-field.js";
 import { readRange, setParams } from "./range.js";
 import { serverNow } from "./requests.js";

@@ -25,11 +25,11 @@ const LONGEST = 3650 * DAY;
  * @returns {Range}
  */
 export function readRange(params, now) {
-  const fromText = params.from || formatAge(DEFAULT_AGE);
   const toText = params.to || "now";
+  const fromText = params.from || defaultStart(toText, now);
   const [from, end] = [parseMoment(fromText, now), parseMoment(toText, now)];
-  if (from === undefined) return { ...rangeOfAge(DEFAULT_AGE, now), problem: describeInvalidMoment(fromText) };
-  if (end === undefined) return { ...rangeOfAge(DEFAULT_AGE, now), problem: describeInvalidMoment(toText) };
+  if (from === undefined) return { ...rangeOfAge(DEFAULT_AGE, now), problem: describeInvalidMoment(fromText, now) };
+  if (end === undefined) return { ...rangeOfAge(DEFAULT_AGE, now), problem: describeInvalidMoment(toText, now) };
   const to = Math.min(end, now);
   const age = parseAge(fromText);
   if (from >= to) {
@@ -41,6 +41,17 @@ export function readRange(params, now) {
   const toQuery = (/** @type {string} */ text, /** @type {number} */ moment) => (parseAge(text) ? formatAge(now - moment) : formatRfc3339(moment));
   const isLive = to === now || age !== undefined || parseAge(toText) !== undefined;
   return { from, to, isLive, query: { from: toQuery(fromText, from), to: to < now ? toQuery(toText, to) : undefined } };
+}
+
+/**
+ * The start of a range of the default length. It follows the clock if the end does.
+ * @param {string} toText
+ * @param {number} now
+ */
+function defaultStart(toText, now) {
+  const to = Math.min(parseMoment(toText, now) ?? now, now);
+  const isFixed = to < now && parseAge(toText) === undefined;
+  return isFixed ? formatRfc3339(Math.max(0, to - DEFAULT_AGE)) : formatAge(now - to + DEFAULT_AGE);
 }
 
 /**

@@ -13,7 +13,7 @@ import { useEffect, useState } from "../vendor/preact.js";
  * @typedef {object} Answer
  * @property {string} now
  * @property {boolean} complete
- * @property {{ from?: string, gaps: { from: string, to: string }[] }} coverage
+ * @property {{ from?: string, off?: boolean, gaps: { from: string, to: string }[] }} coverage
  * @property {string} [cursor]
  * @property {boolean} [hasMore] whether a list goes on; the page adds this
  */
@@ -50,16 +50,16 @@ export const serverNow = () => now() + clockOffset;
  * @template T
  * @param {string} route
  * @param {Scope} scope
- * @param {Record<string, string | number | boolean | undefined>} query
+ * @param {Record<string, string | number | boolean | undefined> | undefined} query without one, nothing is requested
  * @param {Options} options
  * @returns {Result<T>}
  */
 export function useHistory(route, scope, query, options) {
   useLive();
   const params = { ...scope, reserved: scope.limit_name || scope.queue ? undefined : true, ...query };
-  const path = withParams(route, params);
+  const path = query && withParams(route, params);
   const [result, setResult] = useState(/** @type {Omit<Result<T>, "isOld"> & { path?: string }} */ ({}));
-  useEffect(() => repeat(() => requestPages(route, params, options.list), scope, options, ({ body, problem }) => {
+  useEffect(() => query && repeat(() => requestPages(route, params, options.list), scope, options, ({ body, problem }) => {
     // After a failure, only an earlier answer to the same request stays.
     setResult((old) => ({ path, problem, body: body ?? (old.path === path ? old.body : undefined) }));
   }), [path, options.isLive]);

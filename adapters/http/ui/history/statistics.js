@@ -1,8 +1,9 @@
 // The statistics of a range: figures, charts, and the locks that cost the most waiting.
 
+import { html } from "../common/html.js";
 import { number, span } from "../format.js";
 import { LockLink, Table, Trouble } from "../parts.js";
-import { html, useMemo } from "../vendor/preact.js";
+import { useMemo } from "../vendor/preact.js";
 import { Chart } from "./chart.js";
 import { IncompleteNote, missingPeriods } from "./coverage.js";
 import { useHistory } from "./requests.js";

@@ -1,9 +1,10 @@
 // Draws the timeline: its axis, its rows of bars, and what lies over them.
 
 import { useWidth } from "../common/hooks.js";
+import { html } from "../common/html.js";
 import { about, span } from "../format.js";
 import { LockLink } from "../parts.js";
-import { html, useState } from "../vendor/preact.js";
+import { useState } from "../vendor/preact.js";
 import { useGestures } from "./gestures.js";
 import { describeBar, describeEnd, describeMode, heldPeriods, markOf } from "./grants.js";
 import { timeTicks } from "./ticks.js";

@@ -2,9 +2,10 @@
 
 import { addressOf, withParams } from "../ask.js";
 import { useAnswer } from "../common/api.js";
+import { html } from "../common/html.js";
 import { isIdleWorker, pathOf } from "../common/names.js";
 import { count } from "../format.js";
-import { html, useEffect, useMemo, useRef, useState } from "../vendor/preact.js";
+import { useEffect, useMemo, useRef, useState } from "../vendor/preact.js";
 import { IncompleteNote, missingPeriods } from "./coverage.js";
 import { MOVES } from "./gestures.js";
 import { arrange, barOfGrant, barOfWaiter } from "./grants.js";
@@ -17,11 +18,12 @@ import { formatDateTime, formatRfc3339, SECOND } from "./times.js";
 
 /** @import { Answer, Lock, Params, Ticket, TicketPage } from "../common/api.js" */
 /** @import { Move } from "./gestures.js" */
-/** @import { Grant } from "./grants.js" */
+/** @import { Bar, Grant } from "./grants.js" */
 /** @import { Period, Range } from "./range.js" */
 /** @import { Result, Scope } from "./requests.js" */
 
 const GRANTS_MAX = 2000;
+const LATER_GRANTS_MAX = 200;
 const TICKETS_MAX = 100;
 /** A gesture changes the address, and so causes requests, only after this time without movement. */
 const SETTLE_MS = 200;
@@ -35,7 +37,8 @@ export function Timeline({ scope, range, params }) {
   const now = serverNow();
   const field = scope.lock === undefined ? "lock" : "holder";
   const granted = useMemo(() => body?.grants.map(barOfGrant) ?? [], [body]);
-  const bars = body ? [...granted, ...waiting.bars].filter((bar) => bar.asked <= range.to && bar.ended >= range.from) : [];
+  const later = useLaterBars(scope, range, granted);
+  const bars = body ? [...granted, ...later, ...waiting.bars].filter((bar) => bar.asked <= range.to && bar.ended >= range.from) : [];
   const { rows, others } = arrange(bars, field, range);
   const drawnUntil = body?.hasMore ? Math.max(range.from, granted.at(-1)?.began ?? 0) : undefined;
   const bands = (body ? missingPeriods(body, period) : []).map((gap) => ({ ...gap, label: "No history" }));
@@ -71,6 +74,20 @@ export function Timeline({ scope, range, params }) {
       <${HoldersAtMoment} scope=${scope} choice=${choice} range=${range} />
     </div>
   </section>`;
+}
+
+/**
+ * The first grants after a range that ends in the past, since their waits may reach into it.
+ * @param {Scope} scope
+ * @param {Range} range
+ * @param {Bar[]} known these are left out
+ */
+function useLaterBars(scope, { query, to, isLive }, known) {
+  /** @type {Result<{ grants: Grant[] }>} */
+  const { body } = useHistory("/v1/history/grants", scope, query.to ? { from: query.to } : undefined, { isLive, list: { name: "grants", max: LATER_GRANTS_MAX } });
+  if (!query.to || !body) return [];
+  const keys = new Set(known.map(({ key }) => key));
+  return body.grants.map(barOfGrant).filter(({ key, began }) => began >= to && !keys.has(key));
 }
 
 /**

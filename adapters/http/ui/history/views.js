@@ -1,8 +1,8 @@
 // The page "History", and the parts of it that other pages show.
 
+import { html } from "../common/html.js";
 import { useLive } from "../live.js";
 import { Field } from "../parts.js";
-import { html } from "../vendor/preact.js";
 import { PastEvents, RememberedEvents } from "./past-events.js";
 import { RangePicker, RangeTitle } from "./range-picker.js";
 import { readRange, setParams } from "./range.js";

@@ -1,12 +1,12 @@
 // One limit with its overrides: its use for each value, and the jobs that wait for it.
 
 import { useDialog } from "../../common/hooks.js";
+import { html } from "../../common/html.js";
 import { limitRoute, listPairs, quote } from "../../common/names.js";
 import { Figures, LimitLink } from "../../common/widgets.js";
 import { about, count, number } from "../../format.js";
 import { HistorySection } from "../../history/views.js";
 import { Empty, Table, Trouble } from "../../parts.js";
-import { html } from "../../vendor/preact.js";
 import { CancelButton } from "../locks/actions.js";
 import { UsageTable, useUsage } from "./usage.js";
 

@@ -3,11 +3,11 @@
 
 import { withParams } from "../../ask.js";
 import { PAGE_MAX, POLL_SECONDS, useAnswer } from "../../common/api.js";
+import { html } from "../../common/html.js";
 import { listPairs, reservedText } from "../../common/names.js";
 import { emphasized, firstNames, LimitLink } from "../../common/widgets.js";
 import { number } from "../../format.js";
 import { lockRoute, Table } from "../../parts.js";
-import { html } from "../../vendor/preact.js";
 
 /**
  * @import { Column, LimitPage, LockPage, Request, Waiter } from "../../common/api.js"

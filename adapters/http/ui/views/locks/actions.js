@@ -2,9 +2,9 @@
 
 import { addressOf } from "../../ask.js";
 import { ActionDialog, sendChange } from "../../common/dialog.js";
+import { html } from "../../common/html.js";
 import { about, span } from "../../format.js";
 import { recall, remember } from "../../memory.js";
-import { html } from "../../vendor/preact.js";
 
 /**
  * @import { Holder, Problem, Waiter } from "../../common/api.js"

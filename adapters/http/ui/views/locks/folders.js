@@ -3,9 +3,10 @@
 
 import { withParams } from "../../ask.js";
 import { PAGE_MAX, useAnswer } from "../../common/api.js";
+import { html } from "../../common/html.js";
 import { pathOf, quote } from "../../common/names.js";
 import { count, number } from "../../format.js";
-import { html, useState } from "../../vendor/preact.js";
+import { useState } from "../../vendor/preact.js";
 
 /**
  * @import { LockPage, Request } from "../../common/api.js"

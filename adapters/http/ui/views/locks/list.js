@@ -3,10 +3,11 @@
 import { Silence, withParams } from "../../ask.js";
 import { PAGE_MAX, useAnswer } from "../../common/api.js";
 import { useCursors } from "../../common/hooks.js";
+import { html } from "../../common/html.js";
 import { isWorkersLock } from "../../common/names.js";
 import { about, count, number, sharing } from "../../format.js";
 import { Empty, Field, LockLink, Pages, State, Table, Trouble } from "../../parts.js";
-import { html, useState } from "../../vendor/preact.js";
+import { useState } from "../../vendor/preact.js";
 import { Folders, FolderTrail } from "./folders.js";
 import { searchLocks } from "./search.js";
 

@@ -3,12 +3,12 @@
 
 import { assess, ServerHealth } from "../../cluster.js";
 import { isHidden, PAGE_MAX, POLL_SECONDS, useAnswer } from "../../common/api.js";
+import { html } from "../../common/html.js";
 import { isIdleWorker, queueRoute } from "../../common/names.js";
 import { emphasized, firstNames, WaitTarget } from "../../common/widgets.js";
 import { about, count, number } from "../../format.js";
 import { HistorySection } from "../../history/views.js";
 import { Empty, Table, Trouble } from "../../parts.js";
-import { html } from "../../vendor/preact.js";
 import { isFull, UsageTable, useUsage } from "../limits/usage.js";
 import { describeFailure } from "../queues/items.js";
 import { findLongWaits, LONG_WAIT_MS, readFailingQueues, ROWS_SHOWN } from "./findings.js";

@@ -1,8 +1,8 @@
 // What an operator can do with the items of a work queue: retry or drop one, or all failed ones.
 
 import { ActionDialog, sendChange } from "../../common/dialog.js";
+import { html } from "../../common/html.js";
 import { count } from "../../format.js";
-import { html } from "../../vendor/preact.js";
 
 /**
  * @import { Item } from "../../common/api.js"

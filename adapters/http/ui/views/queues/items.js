@@ -3,13 +3,13 @@
 import { withParams } from "../../ask.js";
 import { POLL_SECONDS, useAnswer } from "../../common/api.js";
 import { useCursors, useDialog } from "../../common/hooks.js";
+import { html } from "../../common/html.js";
 import { listPairs, queueRoute } from "../../common/names.js";
 import { about, count } from "../../format.js";
 import { Empty, Pages, State, Table, Trouble } from "../../parts.js";
-import { html } from "../../vendor/preact.js";
 import { FailedItemsActions, ItemActions, queuePath } from "./actions.js";
 
-/** @import { Answer, Column, Item, ItemPage } from "../../common/api.js" */
+/** @import { Answer, Column, Item, ItemPage, Params } from "../../common/api.js" */
 
 const PAGE = 50;
 /** Longer data is folded. */
@@ -20,8 +20,9 @@ const DATA_SHOWN = 60;
  */
 const STATES = { waiting: "free", delayed: "delayed", retrying: "kept", taken: "held", failed: "lost" };
 
-/** @param {{ queue: string, state?: string, selector?: string }} props */
-export function Items({ queue, state, selector }) {
+/** @param {{ queue: string, params: Params }} props */
+export function Items({ queue, params }) {
+  const { state, selector } = params;
   const [cursors, setCursors] = useCursors(JSON.stringify([state, selector]));
   const [dialog, openDialog] = useDialog();
   /** @type {Answer<ItemPage>} */
@@ -45,7 +46,7 @@ export function Items({ queue, state, selector }) {
     <div class="toolbar">
       <nav class="chips" aria-label="States">
         ${["", ...Object.keys(STATES)].map((name) => html`
-          <a href=${queueRoute(queue, { selector, state: name })} aria-current=${name === (state ?? "") ? "true" : undefined}>${name || "all"}</a>`)}
+          <a href=${queueRoute(queue, { ...params, state: name })} aria-current=${name === (state ?? "") ? "true" : undefined}>${name || "all"}</a>`)}
       </nav>
       ${items.some((item) => item.state === "failed") && html`
         <p class="acts"><${FailedItemsActions} queue=${queue} selector=${selector} openDialog=${openDialog} /></p>`}

@@ -2,12 +2,12 @@
 
 import { withParams } from "../../ask.js";
 import { PAGE_MAX, POLL_SECONDS, useAnswer } from "../../common/api.js";
+import { html } from "../../common/html.js";
 import { listPairs, pairsOf, queueRoute, quote } from "../../common/names.js";
 import { emphasized, Figures } from "../../common/widgets.js";
 import { about, count, number } from "../../format.js";
 import { HistorySection } from "../../history/views.js";
 import { Field, Table } from "../../parts.js";
-import { html } from "../../vendor/preact.js";
 import { queuePath } from "./actions.js";
 import { channelName, describeState, Items } from "./items.js";
 
@@ -38,8 +38,8 @@ export function Queue({ name, params }) {
       <${Field} label="Channels with these pairs" hint="image=cat.png" wide value=${selector ?? ""}
         onText=${(/** @type {string} */ text) => (location.hash = queueRoute(name, { ...params, selector: text }))} />
     </search>
-    ${!state && html`<${Channels} queue=${name} selector=${selector} />`}
-    <${Items} queue=${name} state=${state} selector=${selector} />
+    ${!state && html`<${Channels} queue=${name} params=${params} />`}
+    <${Items} queue=${name} params=${params} />
     <${HistorySection} scope=${{ queue: name }} params=${params} />`;
 }
 
@@ -52,9 +52,10 @@ const channelSelector = (pairs) => [listPairs(pairs), `_pairs = ${pairsOf(pairs)
 /**
  * The channels with the most failures and items. The server lists only items, so these are the
  * channels of its first page.
- * @param {{ queue: string, selector?: string }} props
+ * @param {{ queue: string, params: Params }} props
  */
-function Channels({ queue, selector }) {
+function Channels({ queue, params }) {
+  const { selector } = params;
   /** @type {Answer<ItemPage>} */
   const { body, isOld, elapsedMs } = useAnswer(withParams(`${queuePath(queue)}/items`, { selector, limit: PAGE_MAX }), { seconds: POLL_SECONDS });
   if (isOld || !body?.items.length) return null;
@@ -66,7 +67,7 @@ function Channels({ queue, selector }) {
   const currentItem = ({ items }) => ["taken", "retrying", "waiting", "delayed"].map((wanted) => items.find(({ state }) => state === wanted)).find(Boolean) ?? items[0];
   /** @type {Column<Channel>[]} */
   const columns = [
-    ["Channel", ({ pairs }) => html`<a class="name" href=${queueRoute(queue, { selector: channelSelector(pairs) })}>${channelName(pairs)}</a>`, "main"],
+    ["Channel", ({ pairs }) => html`<a class="name" href=${queueRoute(queue, { ...params, selector: channelSelector(pairs) })}>${channelName(pairs)}</a>`, "main"],
     ["State", (channel) => describeState(currentItem(channel), elapsedMs)],
     ["Items", ({ items }) => number(items.length), "num"],
     ["Failed", ({ failed }) => emphasized(failed), "num"],
