@@ -1,12 +1,17 @@
-// Takes the pictures in docs/ui: each view of a busy cluster, light and dark, on a desk and on a phone.
+// Takes those pictures of a busy cluster that the manual links, such as docs/ui/locks-phone-dark.png.
+// Given the start of a view's name, it takes that view instead: light and dark, on a desk and on a phone.
 
+import { readdirSync, readFileSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import { launch, openPage } from "./browser.mjs";
 import { deploy, PREFIX } from "./deployments.mjs";
 import { Server } from "./servers.mjs";
 import { open, trade } from "./shop.mjs";
 
-const [, , folder, only = ""] = process.argv;
+const [, , folder, only] = process.argv;
+const MANUAL = ["README.md", ...readdirSync("docs", { recursive: true }).filter((name) => name.endsWith(".md")).map((name) => `docs/${name}`)]
+  .map((path) => readFileSync(path, "utf8")).join("\n");
+const pagesFor = (view, pages) => pages.filter(([name]) => (only ? view.startsWith(only) : MANUAL.includes(`ui/${view}-${name}.png`)));
 const SIZES = { desktop: { width: 1280, height: 800 }, phone: { width: 390, height: 844 } };
 const TRADE_MS = Number(process.env.TRADE_MS ?? 240_000);
 const RANGE = `from=${Math.round(TRADE_MS / 1000) + 15}s`;
@@ -30,13 +35,15 @@ try {
   await takeHistory(pages, "timeline", `prefix=${PREFIX}&at=${moment}`, ".history-figures");
   await takeHistory(pages, "history", "prefix=", ".history-charts");
   for (const [view, route] of Object.entries(VIEWS)) {
-    if (!view.startsWith(only)) continue;
-    for (const [, page] of pages) {
+    const wanted = pagesFor(view, pages);
+    if (!wanted.length) continue;
+    for (const [, page] of wanted) {
       await page.evaluate((to) => (location.hash = `#/${to}`), route);
       await page.locator("main table").first().waitFor();
       // A view may need several answers.
       await page.locator("main .soon").first().waitFor({ state: "detached" });
       if (view === "locks") await page.getByRole("navigation", { name: "Folders", exact: true }).waitFor();
+      if (view === "overview") await page.locator('.history[aria-busy="false"] .history-charts').waitFor();
       if (view === "queue") await page.getByRole("table", { name: "Channels" }).waitFor();
     }
     if (view === "gone") {
@@ -44,7 +51,7 @@ try {
       await trades;
       server.kill(1);
     }
-    for (const [name, page] of pages) {
+    for (const [name, page] of wanted) {
       if (view === "gone") await page.getByText("has not answered since").waitFor();
       if (view === "force") {
         await page.getByRole("button", { name: "Force-unlock" }).click();
@@ -64,8 +71,7 @@ try {
 
 /// Takes a picture of the page History. On a desk it ends below the part `last`.
 async function takeHistory(pages, view, query, last) {
-  if (!view.startsWith(only)) return;
-  await Promise.all(pages.map(async ([name, page]) => {
+  await Promise.all(pagesFor(view, pages).map(async ([name, page]) => {
     await page.evaluate((hash) => (location.hash = hash), `#/history?${RANGE}&${query}`);
     await page.locator(query.includes("at=") ? ".holders-at table" : ".timeline-hold.others").first().waitFor();
     await page.locator('.history[aria-busy="false"] .history-charts').waitFor();
