@@ -87,6 +87,9 @@ impl HistoryReader {
         };
         let detail = "this server can't open its history, and its log says why: use another server";
         let history = context.state().history.clone();
+        let awaits_upgrade =
+            access.time.is_none() && context.state().config.stored_level() < Level::SENDER_TIME;
+        let is_off = awaits_upgrade || !context.config().shared().retention().keeps_history();
         Ok(Self {
             history: history.ok_or_else(|| Problem::new(codes::NOT_READY, detail))?,
             zone: context.zone(),
@@ -94,8 +97,7 @@ impl HistoryReader {
             now: clock::time_of_day().max(access.time.unwrap_or_default()),
             access,
             is_stale,
-            is_off: !context.config().shared().retention().keeps_history()
-                || context.state().config.stored_level() < Level::SENDER_TIME,
+            is_off,
         })
     }
 
