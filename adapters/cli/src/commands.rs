@@ -114,7 +114,7 @@ If the lock has a ttl, `tenure revoke` is safer.")]
     Sessions(sessions::SessionsArgs),
     /// List waiting clients (for work queues, see `items`).
     Queue(queue::QueueArgs),
-    /// Show who held locks and when: past events, holders and statistics.
+    /// Show who held locks and when, past events and statistics.
     History(Box<history::HistoryArgs>),
     /// Print events of locks as they happen.
     Watch(lock_events::WatchArgs),
