@@ -88,7 +88,10 @@ func (c *call) run(ctx context.Context, attempt func(ctx context.Context, at int
 		}
 		c.log(ctx, slog.LevelDebug, "tenure: attempt failed",
 			"server", c.t.servers[at].String(), "method", c.r.method, "path", c.r.path, "error", err)
-		c.failures[at] = err
+		// An attempt that the end of the patience cuts short says less about the server than the one before it.
+		if err != errTimeout || !c.isOver() || c.failures[at] == nil {
+			c.failures[at] = err
+		}
 		c.t.preferred.CompareAndSwap(int64(at), int64((at+1)%count)) // in case the patience ends here
 		if refusal := c.keyRefusal(); refusal != nil {
 			return nil, refusal

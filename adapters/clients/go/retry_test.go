@@ -214,7 +214,7 @@ func TestTLS(t *testing.T) {
 
 	for want, config := range map[string]tenure.Config{
 		"names the host": {URLs: []string{strings.Replace(secure.URL, "127.0.0.1", "localhost", 1)}, CA: string(ca)},
-		"HTTPS server":   {URLs: []string{newMock(t, answer(400, "text/plain", "an HTTPS server\n")).URL}, Patience: 300 * time.Millisecond},
+		"HTTPS server":   {URLs: []string{newMock(t, answer(400, "text/plain", "an HTTPS server\n"), silence).URL}, Patience: time.Second},
 		"TENURE_API_KEY": {URLs: []string{newMock(t, refuse(401, "unauthenticated")).URL}},
 	} {
 		if _, err := newClient(t, config).Inspect(ctx, "a"); !strings.Contains(fmt.Sprint(err), want) {

@@ -257,3 +257,8 @@ test("a lock is lost for its API key only if all servers refuse that", async (t)
     assert.match(String(signal.reason), /unauthenticated/);
     assert.equal(current.seen.length, 2);
 });
+
+test("an attempt that is cut short does not hide the cause", async (t) => {
+    const { urls } = await mock(t, (_, count) => (count === 1 ? problem(503, "no_leader") : undefined));
+    await assert.rejects(new Client({ urls, patience: "1s" }).lock("a"), /no_leader/);
+});

@@ -157,6 +157,11 @@ class Core(unittest.TestCase):
         self.script(answer(401, code="unauthenticated"))
         self.assertRaisesRegex(tenure.TenureError, "TENURE_API_KEY", self.push)
 
+    def test_an_attempt_that_is_cut_short_does_not_hide_the_cause(self) -> None:
+        self.client = tenure.Client(["http://a"], patience=1)
+        self.script(Response(400, None, b"this port uses TLS: use https://\n"), None)
+        self.assertRaisesRegex(tenure.Unavailable, "use https", self.push)
+
     def test_an_api_key_is_unknown_only_if_all_servers_say_so(self) -> None:
         unknown = answer(401, code="unauthenticated")
         self.script(unknown, answer())

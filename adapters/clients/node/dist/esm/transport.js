@@ -60,10 +60,12 @@ export class Transport {
             const index = this.#index;
             if (schedule.left <= 0)
                 throw this.#unavailable(failures);
+            const isCutShort = schedule.left < schedule.timeout;
             const outcome = await this.#try(server, request, index, { schedule, options, overdue });
             if (isFinal(outcome))
                 return outcome;
-            failures.set(server, outcome);
+            if (outcome.kind !== "timeout" || !isCutShort || !failures.has(server))
+                failures.set(server, outcome);
             if (outcome.kind === "late" && this.#index !== index)
                 continue;
             this.log.write("debug", `${request.method} ${request.path} failed at ${server.origin}: ${outcome.message}`);

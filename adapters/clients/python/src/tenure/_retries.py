@@ -109,7 +109,9 @@ class _Attempts:
     def _on_failure(self, server: Server, failure: Failed) -> None:
         request = self._request
         log.info("%s %s%s failed: %s", request.method, server.address.url, request.path, failure)
-        self._failures[server] = failure
+        # An attempt that the end of the patience cuts short says less than the one before it.
+        if failure.kind != "timeout" or self._left() > 0 or server not in self._failures:
+            self._failures[server] = failure
         self._needs_new_connection = True
         if failure.kind == "timeout":
             self._timeout = min(2 * self._timeout, TIMEOUT_MAX)
