@@ -30,6 +30,20 @@ function onPage(name, view, look, options) {
   });
 }
 
+/// Runs in the page. Adds `silenceOpenStreams()`, after which the streams of events that are open deliver nothing more.
+function allowSilencingStreams() {
+  const realFetch = window.fetch;
+  let generation = 0;
+  window.silenceOpenStreams = () => void generation++;
+  window.fetch = async (address, options) => {
+    const answer = await realFetch(address, options);
+    if (!answer.ok || !/heartbeat/.test(address)) return answer;
+    const own = generation;
+    const gate = new TransformStream({ transform: (chunk, next) => own === generation && next.enqueue(chunk) });
+    return new Response(answer.body.pipeThrough(gate), answer);
+  };
+}
+
 /// Holds back what the page sends to such addresses; `go` lets it on. Gives what was sent.
 async function holdBack(page, address) {
   const sent = [];
@@ -171,14 +185,15 @@ onPage("a filter is as it was typed, and stays in its view", "locks", async (pag
 });
 
 onPage("a dead stream is not taken for an idle cluster", "events", async (page) => {
-  // The server's next word is not due before the page has given up.
-  const next = page.waitForRequest(/events\?.*heartbeat/);
-  await page.clock.runFor(31_000);
+  const reconnect = await holdBack(page, /events\?.*heartbeat/);
+  // The page's clock jumps, but the server's does not: any of its bytes would show that the stream lives.
+  await page.evaluate(() => window.silenceOpenStreams());
+  await page.clock.runFor(30_000);
   await page.locator(".pulse.quiet").waitFor();
-  await page.clock.runFor(2000);
-  await next;
+  await until(() => reconnect.sent.length);
+  reconnect.go();
   await page.locator(".pulse.live").waitFor();
-}, { hasClock: true });
+}, { hasClock: true, initScript: allowSilencingStreams });
 
 onPage("ages grow while nothing happens", "lock/idle", async (page) => {
   await server.take("idle", { holder: "carol" });
