@@ -11,6 +11,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::ops::Bound::Included;
+use core::ops::RangeInclusive;
 use core::task::{Poll, ready};
 
 /// Prepares a search of the history on disk.
@@ -42,6 +43,8 @@ pub struct HistoryAccess {
     pub slot: Slot,
     /// The time of day of that entry. `None` until a leader has logged it.
     pub time: Option<TimeOfDay>,
+    /// The times whose holders may be wrong, because the clock was set back.
+    pub unreliable: Vec<RangeInclusive<TimeOfDay>>,
     /// The locks that the reader may see.
     pub visible: OwnedPermittedLocks,
     /// Whether the reader may see the configuration.

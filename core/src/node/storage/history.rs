@@ -40,6 +40,7 @@ impl Node {
         Reply::History(Box::new(HistoryAccess {
             slot: self.machine.applied(),
             time: self.machine.time_of_day(self.machine.stamp()),
+            unreliable: self.machine.unreliable_periods(),
             visible: visible.into(),
             may_read_config: self.may_read_config(identity),
             live,

@@ -32,7 +32,9 @@ impl Machine {
                 mode: self.locks.mode_of(lock, hold.packed_mode),
                 holder: self.holder_name(grant),
                 user: self.user_name(grant.user),
-                began: self.time_of_day(grant.since).filter(|_| !grant.is_lost()),
+                began: self
+                    .start_time_of_day(grant.since)
+                    .filter(|_| !grant.is_lost()),
             })
         })
     }

@@ -152,14 +152,8 @@ impl Machine {
         event: &ClaimEvent<'a>,
         (lock, mode): (&'a [u8], Mode),
     ) -> Option<HistoryRecord<'a>> {
-        let (now, since) = (
-            self.time_of_day(self.stamp)?,
-            self.time_of_day(event.since)?,
-        );
-        let elapsed = match now < since {
-            true => self.stamp.since(event.since), // the clock was set back meanwhile
-            false => now.since(since),
-        };
+        let began = self.start_time_of_day(event.since)?;
+        let elapsed = self.time_of_day(self.stamp)?.since(began);
         let numbers = RecordedLockEvent {
             kind: event.kind,
             number: id.number,

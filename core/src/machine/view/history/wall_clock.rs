@@ -10,6 +10,7 @@ use crate::base::time::{ClusterTime, TimeOfDay};
 use crate::machine::Machine;
 use crate::protocol::log_codec;
 use alloc::vec::Vec;
+use core::ops::RangeInclusive;
 use core::time::Duration;
 
 /// If a leader's clock is behind by at most this much, the time of day stands still until that clock
@@ -34,6 +35,13 @@ pub(in crate::machine) struct ClockStep {
     pub(in crate::machine) floor: TimeOfDay,
 }
 
+impl ClockStep {
+    fn time_at(&self, stamp: ClusterTime) -> TimeOfDay {
+        let time = self.origin.plus(stamp.since(ClusterTime::ZERO));
+        time.max(self.floor)
+    }
+}
+
 impl WallClock {
     /// The clock with these steps. `None` if they are not in order.
     pub(in crate::machine) fn from_steps(steps: Vec<ClockStep>) -> Option<Self> {
@@ -53,8 +61,21 @@ impl WallClock {
                 self.steps.get(later.saturating_sub(1))?
             }
         };
-        let time = step.origin.plus(stamp.since(ClusterTime::ZERO));
-        Some(time.max(step.floor))
+        Some(step.time_at(stamp))
+    }
+
+    /// The times around each large step back, with the agreed time of the step. The clock was set
+    /// at an unknown moment between two entries, at most the step's size after the first one. A
+    /// grant that spans the step is dated by the new clock, at most that size before the step.
+    fn periods_around_steps_back(
+        &self,
+    ) -> impl Iterator<Item = (ClusterTime, RangeInclusive<TimeOfDay>)> {
+        let pairs = self.steps.iter().zip(self.steps.iter().skip(1));
+        pairs.filter_map(|(before, step)| {
+            let (reached, resumed) = (before.time_at(step.after), step.time_at(step.after));
+            let size = reached.since(resumed);
+            (size > STANDSTILL_MAX).then(|| (step.after, resumed.minus(size)..=reached.plus(size)))
+        })
     }
 
     /// Records that agreed time `stamp` is `time`. That changes no time up to `after`.
@@ -87,6 +108,25 @@ impl Machine {
     /// The time of day at an agreed time. `None` until a leader has logged it.
     pub fn time_of_day(&self, stamp: ClusterTime) -> Option<TimeOfDay> {
         self.wall_clock.time_at(stamp)
+    }
+
+    /// The time of day at which a claim began. If the clock was set back since then, to before that
+    /// time, the claim keeps its age.
+    pub(super) fn start_time_of_day(&self, since: ClusterTime) -> Option<TimeOfDay> {
+        let (now, began) = (self.time_of_day(self.stamp)?, self.time_of_day(since)?);
+        Some(match now < began {
+            true => now.minus(self.stamp.since(since)),
+            false => began,
+        })
+    }
+
+    /// The times whose holders may be wrong because a leader's clock was set back far. A step counts
+    /// for twice the history's age, by when the events around it are deleted.
+    pub(crate) fn unreliable_periods(&self) -> Vec<RangeInclusive<TimeOfDay>> {
+        let age_max = Duration::from_millis(self.shared.retention().age_ms.saturating_mul(2));
+        let periods = self.wall_clock.periods_around_steps_back();
+        let recent = periods.filter(|(stamp, _)| self.stamp.since(*stamp) <= age_max);
+        recent.map(|(_, period)| period).collect()
     }
 
     /// Records that agreed time goes on at this time of day, in a cluster that is restored.
@@ -147,6 +187,7 @@ mod tests {
         step(&mut clock, 200, NOON - 400);
         assert_eq!(time(&clock, 300), NOON + 99);
         assert_eq!(time(&clock, 1200), NOON + 600);
+        assert_eq!(clock.periods_around_steps_back().count(), 0);
     }
 
     #[test]

@@ -143,7 +143,7 @@ fn changes_are_recorded_with_their_user_and_refused_ones_are_not() {
     world.decide(1, remove.clone());
     let (name, quota) = ("prod".into(), Quota::default());
     apply_change(&mut world, 1, Change::Zone { name, quota });
-    let unknown = members::change(&world, Change::RemoveUser("nobody".into()));
+    let unknown = members::change(&world, Change::RemoveUser("absent".into()));
     for request in [remove, unknown] {
         let tag = world.submit(1, RetryIdentity::None, request);
         assert!(matches!(world.answer(tag), Answer::Refused(_)));

@@ -169,3 +169,28 @@ fn a_grant_keeps_its_duration_when_the_clock_is_set_back_far() {
         .elapsed_ms;
     assert!((2000..3000).contains(&held_ms), "{held_ms}");
 }
+
+#[test]
+fn a_large_step_back_is_reported_until_its_events_are_deleted() {
+    let mut world = World::new(1).with_history();
+    let (age_ms, bytes) = (10_000, 1 << 30);
+    set_retention(&mut world, Retention { age_ms, bytes });
+    let began = world.time_of_day();
+    world.decide(1, static_claim("a", Mode::Exclusive));
+    world.run(MS * 2000);
+    let (set_at, size) = (world.time_of_day(), Duration::from_secs(600));
+    let access = |world: &mut World, lock| {
+        world.decide(1, static_claim(lock, Mode::Exclusive));
+        world.history_access(1, live_grants(all_locks(), 1))
+    };
+    world.set_wall_clock(1, set_at.minus(size));
+    let after_step = access(&mut world, "b");
+    let [period] = &after_step.unreliable[..] else {
+        panic!("{after_step:?}");
+    };
+    assert!(period.contains(&set_at) && period.contains(&began.minus(size)));
+    let held = after_step.live.grants().values().next().unwrap();
+    assert_close(held.began, began.minus(size));
+    world.run(MS * 21_000);
+    assert_eq!(access(&mut world, "c").unreliable, []);
+}
