@@ -11,9 +11,8 @@ use sample::{CLUSTER, END, ZONE};
 use std::sync::Arc;
 use tenure_core::base::ids::Fence;
 use tenure_core::base::time::TimeOfDay;
-use tenure_core::config::{OwnedPermittedLocks, PermittedLocks};
 use tenure_core::protocol::history_record::{HistoryBatch, LogPoint, LogSpan, RecordReader};
-use tenure_core::query::{GrantPage, HistoryAccess, Scope};
+use tenure_core::query::{GrantPage, Scope};
 use tenure_history::{EventSearch, Extract, Files, Filter, MemoryFiles, Period, Store};
 
 /// The bytes of a frame's length and checksum.
@@ -109,18 +108,11 @@ fn span_through(through: LogPoint) -> LogSpan {
 
 /// Runs each kind of search. Returns all grants, and whether the history says that it is complete.
 fn search(store: &Store) -> (GrantPage, bool) {
-    let access = HistoryAccess {
-        slot: END.slot,
-        time: Some(END.time),
-        visible: OwnedPermittedLocks::from(&PermittedLocks::ALL),
-        may_read_config: true,
-        live: GrantPage::new(Fence::default(), 100),
-    };
     let (prefix, selector) = (bytes::Bytes::new(), None);
-    let all = Filter::new(Scope::Locks { prefix, selector }, &access);
-    let one = Filter::new(Scope::Lock(sample::lock(0)), &access);
+    let all = Filter::unrestricted(Scope::Locks { prefix, selector });
+    let one = Filter::unrestricted(Scope::Lock(sample::lock(0)));
     let (mut view, period) = (store.view(ZONE), Period::ALWAYS);
-    let grants = view.find_grants(&all, period, access.live);
+    let grants = view.find_grants(&all, period, GrantPage::new(Fence::default(), 100));
     let is_complete = view.coverage(END).is_complete(TimeOfDay::ZERO, period.to);
     let events = EventSearch {
         period,

@@ -295,13 +295,15 @@ test("the timeline says what it does not draw, and events have pages", async () 
 
 // This test is the last, because it ends the history of the server.
 test("without history no page claims that a lock was free", async () => {
-  const staleNote = await page.evaluate(async () => {
+  const noteOf = (coverage) => page.evaluate(async (coverage) => {
     const [{ IncompleteNote }, { render }] = await Promise.all([import("/ui/history/coverage.js"), import("/ui/vendor/preact.js")]);
     const box = document.createElement("div");
-    render(IncompleteNote({ answer: { complete: false, coverage: { gaps: [] } }, from: 0 }), box);
+    render(IncompleteNote({ answer: { complete: false, coverage }, from: 0 }), box);
     return box.textContent;
-  });
-  assert.match(staleNote, /incomplete\. This server may lack the latest events/);
+  }, coverage);
+  assert.match(await noteOf({ gaps: [] }), /incomplete\. This server may lack the latest events/);
+  const unreliable = [{ from: "2026-01-01T10:00:00Z", to: "2026-01-01T11:00:00Z" }];
+  assert.match(await noteOf({ gaps: [], unreliable }), /incomplete\. A clock was set back, so holders from .+ to .+ may be wrong\.$/);
 
   await server.tenure("config", "set", "history_age=0");
   await until(async () => !(await server.ask("GET", "/v1/history/grants?lock=unrecorded&from=1h")).complete);

@@ -9,13 +9,13 @@ use std::time::{Duration, Instant};
 use tenure_core::base::ids::{ClusterId, Fence, Seed, Slot, ZoneId};
 use tenure_core::base::rng::Rng;
 use tenure_core::base::time::TimeOfDay;
-use tenure_core::config::{PermittedLocks, Retention};
+use tenure_core::config::Retention;
 use tenure_core::protocol::command::Mode;
 use tenure_core::protocol::history_record::{
     Claim, HistoryBatch, HistoryEvent, HistoryRecord, LogPoint, LogSpan, RecordedLockEvent,
 };
 use tenure_core::protocol::key::{Key, encode_path_prefix};
-use tenure_core::query::{GrantPage, HistoryAccess, LockEventKind, Scope};
+use tenure_core::query::{GrantPage, LockEventKind, Scope};
 use tenure_history::{DiskFiles, EventSearch, Filter, Period, Store, ZoneView};
 
 const BYTES: u64 = 1 << 30;
@@ -94,14 +94,7 @@ fn measure(
     scope: Scope,
     ask: impl Fn(&mut ZoneView, &Filter) -> usize,
 ) {
-    let access = HistoryAccess {
-        slot: Slot::default(),
-        time: None,
-        visible: (&PermittedLocks::ALL).into(),
-        may_read_config: true,
-        live: GrantPage::default(),
-    };
-    let (filter, mut rows) = (Filter::new(scope, &access), 0);
+    let (filter, mut rows) = (Filter::unrestricted(scope), 0);
     let mut times = [Duration::ZERO; 5].map(|_| {
         let began = Instant::now();
         rows = ask(&mut store.view(ZONE), &filter);

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use tenure_core::base::ids::{ClusterId, Fence, Slot, ZoneId};
 use tenure_core::base::rng::Rng;
 use tenure_core::base::time::TimeOfDay;
-use tenure_core::config::{PermittedLocks, Retention};
+use tenure_core::config::Retention;
 use tenure_core::protocol::command::Mode;
 use tenure_core::protocol::history_record::{
     Claim, HistoryBatch, HistoryEvent, HistoryRecord, LogPoint, LogSpan, RecordReader,
     RecordedLockEvent,
 };
 use tenure_core::protocol::key::Key;
-use tenure_core::query::{GrantPage, GrantPeriod, HistoryAccess, LockEventKind, Scope};
+use tenure_core::query::{GrantPage, GrantPeriod, LockEventKind, Scope};
 
 mod faults;
 mod retention;
@@ -56,17 +56,6 @@ fn all_locks() -> Scope {
         prefix: bytes::Bytes::new(),
         selector: None,
     }
-}
-
-fn filter(scope: Scope) -> Filter {
-    let access = HistoryAccess {
-        slot: Slot::default(),
-        time: None,
-        visible: (&PermittedLocks::ALL).into(),
-        may_read_config: true,
-        live: GrantPage::default(),
-    };
-    Filter::new(scope, &access)
 }
 
 fn lock_record<'a>(
@@ -225,7 +214,7 @@ impl Log {
                 );
             }
             let page = view.find_grants(
-                &filter(all_locks()),
+                &Filter::unrestricted(all_locks()),
                 Period {
                     from: time,
                     to: time,
@@ -247,7 +236,7 @@ fn read_pages(
     is_newest_first: bool,
     limit: usize,
 ) -> (Vec<u8>, usize) {
-    let (mut records, filter) = (Vec::new(), filter(scope));
+    let (mut records, filter) = (Vec::new(), Filter::unrestricted(scope));
     let mut search = EventSearch {
         period: Period::ALWAYS,
         is_newest_first,

@@ -20,7 +20,7 @@ const TOGETHER_MS = 100;
 const RETRY_MS = 2000;
 /// A refused request is repeated less often. The answer rarely changes soon, and the server logs
 /// each refusal.
-const FORBIDDEN_MS = 60_000;
+export const FORBIDDEN_MS = 60_000;
 /// How many events the page stores.
 const EVENTS_MAX = 2000;
 /// How many missed events the page requests before it listens to the stream.

@@ -3,7 +3,7 @@
 use crate::format::summary::Summary;
 use crate::view::ScanPlan;
 use tenure_core::base::time::TimeOfDay;
-use tenure_core::config::OwnedPermittedLocks;
+use tenure_core::config::{OwnedPermittedLocks, PermittedLocks};
 use tenure_core::protocol::history_record::{HistoryEvent, HistoryRecord};
 use tenure_core::protocol::key::Key;
 use tenure_core::query::{Group, HistoryAccess, Scope};
@@ -49,13 +49,22 @@ impl Filter {
     /// Selects the locks of `scope` that the reader with this `access` may see.
     pub fn new(scope: Scope, access: &HistoryAccess) -> Self {
         Self {
+            visible: access.visible.clone(),
+            may_read_config: access.may_read_config,
+            ..Self::unrestricted(scope)
+        }
+    }
+
+    /// Selects the locks of `scope` for a reader who may see everything.
+    pub fn unrestricted(scope: Scope) -> Self {
+        Self {
             includes_changes: false,
             is_of_queue: false,
             scope,
             user: None,
             limit: None,
-            visible: access.visible.clone(),
-            may_read_config: access.may_read_config,
+            visible: (&PermittedLocks::ALL).into(),
+            may_read_config: true,
         }
     }
 

@@ -48,9 +48,10 @@ fn pages_have_each_holder_once_with_its_wait() {
         );
     }
     let page = GrantPage::new(Fence::default(), 1000);
-    let page = store
-        .view(ZONE)
-        .find_grants(&filter(all_locks()), Period::ALWAYS, page);
+    let page =
+        store
+            .view(ZONE)
+            .find_grants(&Filter::unrestricted(all_locks()), Period::ALWAYS, page);
     assert_eq!(page.grants().len(), 1000);
     for (fence, grant) in page.grants() {
         assert_eq!(grant.began, point(log.grants[fence].began).time);
@@ -73,9 +74,10 @@ fn a_search_for_one_lock_reads_few_blocks_without_it() {
     }
     let (_, store) = Log::random(4, 4000, 40, 1000).stored();
     let mut counts = BlockCounts([0, 0]);
-    store
-        .view(ZONE)
-        .scan(filter(Scope::Lock(key("static"))).scan_plan(), &mut counts);
+    store.view(ZONE).scan(
+        Filter::unrestricted(Scope::Lock(key("static"))).scan_plan(),
+        &mut counts,
+    );
     let [skipped, read] = counts.0;
     assert!(skipped > 50 && (2..=5).contains(&read), "{skipped} {read}");
 }
@@ -125,7 +127,7 @@ fn statistics_count_grants_waits_and_ends() {
         lock_record(45, Granted, grant(3), &b, 23_000),
         lock_record(46, Granted, grant(4), &c, 0),
     ];
-    let found = statistics_of(&records, &filter(all_locks()), [10, 60], 5);
+    let found = statistics_of(&records, &Filter::unrestricted(all_locks()), [10, 60], 5);
     assert_eq!(
         [found.grants, found.waited, found.expired, found.forced],
         [3, 2, 1, 1]
@@ -160,7 +162,7 @@ fn the_length_of_a_queue_stays_until_its_next_event() {
         )
     };
     let records = [of_item(11, 9), of_item(12, 4), of_item(31, 2)];
-    let of_queue = filter(Scope::Lock(channel.clone())).of_queue(Some(&channel));
+    let of_queue = Filter::unrestricted(Scope::Lock(channel.clone())).of_queue(Some(&channel));
     let later = statistics_of(&records, &of_queue, [20, 30], 1);
     assert_eq!(later.steps[0].items, Some(4));
     let found = statistics_of(&records, &of_queue, [0, 50], 5);
@@ -175,11 +177,12 @@ fn a_period_with_too_many_events_loses_its_beginning() {
         from: point(0).time,
         to: point(3000).time,
     };
-    let found =
-        log.stored()
-            .1
-            .view(ZONE)
-            .statistics(&filter(all_locks()), period, 10, (&[], period.to));
+    let found = log.stored().1.view(ZONE).statistics(
+        &Filter::unrestricted(all_locks()),
+        period,
+        10,
+        (&[], period.to),
+    );
     assert!(found.period.from > period.from && found.period.to == period.to);
     let within = log
         .grants
@@ -199,7 +202,7 @@ fn a_claim_for_any_of_several_locks_leaves_once() {
         lock_record(3, Waits, ticket(2), &b, 0),
         lock_record(4, Left, ticket(1), &a, 3000),
     ];
-    let found = statistics_of(&records, &filter(all_locks()), [0, 20], 2);
+    let found = statistics_of(&records, &Filter::unrestricted(all_locks()), [0, 20], 2);
     assert_eq!(found.steps[1].waiting, 1);
 }
 
@@ -229,9 +232,11 @@ fn a_holder_has_the_mode_of_the_requested_time() {
     for (slot, mode) in [(19, Mode::Exclusive), (20, Mode::Shared), (35, Mode::Null)] {
         let (from, to) = (point(slot).time, point(slot).time);
         let page = GrantPage::new(Fence::default(), 10);
-        let page = store
-            .view(ZONE)
-            .find_grants(&filter(all_locks()), Period { from, to }, page);
+        let page = store.view(ZONE).find_grants(
+            &Filter::unrestricted(all_locks()),
+            Period { from, to },
+            page,
+        );
         assert_eq!(page.grants()[&Fence::new(1)].locks[&lock], mode, "{slot}");
     }
 }

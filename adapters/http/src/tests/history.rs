@@ -4,6 +4,11 @@ use super::test_server::{World, test};
 use super::users::add;
 use http::Method;
 use serde_json::{Value, json};
+use tenure_core::base::ids::Slot;
+use tenure_core::base::time::TimeOfDay;
+use tenure_core::config::PermittedLocks;
+use tenure_core::node::output::Reply;
+use tenure_core::query::{GrantPage, HistoryAccess};
 
 /// The values of one field in all pages of a list.
 async fn column(world: &World, headers: &[&str], address: &str, field: &str) -> Value {
@@ -317,6 +322,35 @@ fn a_claim_that_has_waited_since_before_the_period_counts() {
                 waiting > 0 || found["series"][0]["waiting"] == 0,
                 "{scope}: {found}"
             );
+        }
+    });
+}
+
+#[test]
+fn holders_around_a_step_back_of_the_clock_are_not_called_complete() {
+    test(async {
+        let [from, to] = [1_700_000_000_000, 1_700_000_600_000].map(TimeOfDay::from_millis);
+        let access = Reply::History(Box::new(HistoryAccess {
+            slot: Slot::default(),
+            time: Some(to),
+            unreliable: vec![from..=to],
+            visible: (&PermittedLocks::ALL).into(),
+            may_read_config: true,
+            live: GrantPage::default(),
+        }));
+        let period = json!({"from": "2023-11-14T22:13:20.000Z", "to": "2023-11-14T22:23:20.000Z"});
+        for (question, is_complete) in [
+            ("/grants?at=@1700000000", false),
+            ("/grants?at=@1700000600", false),
+            ("/grants?from=@1600000000", false),
+            ("/grants?at=@1699999999", true),
+            ("/grants?at=@1700000601", true),
+            ("?from=@1600000000", true),
+        ] {
+            let world = World::scripted(vec![vec![access.clone()]]).await;
+            let answer = world.get(&format!("/v1/history{question}")).await.json();
+            assert_eq!(answer["complete"], is_complete, "{question}: {answer}");
+            assert_eq!(answer["coverage"]["unreliable"], json!([period]));
         }
     });
 }

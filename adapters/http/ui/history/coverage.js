@@ -33,6 +33,7 @@ export function IncompleteNote({ answer: { complete, coverage }, from, children 
   const reasons = [
     coverage.from && Date.parse(coverage.from) > from && `At this server it begins at ${date(coverage.from)}.`,
     gaps.length > 0 && `It has ${gaps.length === 1 ? "a gap" : `${count(gaps.length, "gap")}, the first`} from ${date(gaps[0].from)} to ${date(gaps[0].to)}.`,
+    ...(coverage.unreliable ?? []).map((it) => `A clock was set back, so holders from ${date(it.from)} to ${date(it.to)} may be wrong.`),
   ].filter(Boolean);
   // Without a majority the server answers from its own log, which may end before the period does.
   if (!reasons.length) reasons.push("This server may lack the latest events, because it cannot confirm them with a majority.");

@@ -3,17 +3,18 @@
 
 import { withParams } from "../ask.js";
 import { PAGE_MAX } from "../common/api.js";
-import { answerOf, live, now, useLive } from "../live.js";
+import { answerOf, FORBIDDEN_MS, live, now, useLive } from "../live.js";
 import { useEffect, useState } from "../vendor/preact.js";
 
 /** @import { Problem, Request } from "../common/api.js" */
 /** @typedef {{ lock?: string, prefix?: string, limit_name?: string, queue?: string }} Scope */
+/** @typedef {{ from: string, to: string }} TimeSpan */
 /**
  * What every answer contains.
  * @typedef {object} Answer
  * @property {string} now
  * @property {boolean} complete
- * @property {{ from?: string, off?: boolean, gaps: { from: string, to: string }[] }} coverage
+ * @property {{ from?: string, off?: boolean, gaps: TimeSpan[], unreliable?: TimeSpan[] }} coverage
  * @property {string} [cursor]
  * @property {boolean} [hasMore] whether a list goes on; the page adds this
  */
@@ -34,8 +35,6 @@ const IDLE_MS = 30_000;
 /** After a slow answer the pause is this many times as long as the answer took, up to a bound. */
 const PAUSE_FACTOR = 5;
 const PAUSE_MAX_MS = 15_000;
-/** The server logs each refusal. */
-const FORBIDDEN_MS = 60_000;
 const CHECK_MS = 250;
 /** Pages may be empty, so a list also ends after this many. */
 const PAGES_MAX = 8;

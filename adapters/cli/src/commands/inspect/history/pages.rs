@@ -121,11 +121,18 @@ impl<'a> Pages<'a> {
         }
         let start = Some(&coverage["from"]).filter(|from| reaches_start && from.is_string());
         let start = start.map(|from| format!("it begins at {}", format_local_time(from)));
-        let gaps = array_or_empty(&coverage["gaps"]).iter().map(|gap| {
-            let [from, to] = [&gap["from"], &gap["to"]].map(format_local_time);
-            format!("it has a gap from {from} to {to}")
-        });
-        let lacks = join_with(start.into_iter().chain(gaps), "; ");
+        let periods = |field: &str, problem: &'static str| {
+            array_or_empty(&coverage[field]).iter().map(move |period| {
+                let [from, to] = [&period["from"], &period["to"]].map(format_local_time);
+                format!("{problem} from {from} to {to}")
+            })
+        };
+        let gaps = periods("gaps", "it has a gap");
+        let unreliable = periods(
+            "unreliable",
+            "a clock was set back, so holders may be wrong",
+        );
+        let lacks = join_with(start.into_iter().chain(gaps).chain(unreliable), "; ");
         if !lacks.is_empty() {
             eprintln!(
                 "tenure: the answer may be incomplete, because of this server's history: {lacks}"

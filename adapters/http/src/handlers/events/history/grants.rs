@@ -80,6 +80,7 @@ pub(crate) async fn list_grants(context: Context, fields: Box<PastGrantParams>) 
     let next = cursor.encode_next(&context, page.next_cursor().as_ref());
     // A grant of the period may have ended in any later gap.
     let coverage = reader.describe_coverage(&coverage, period, TimeOfDay::MAX);
+    let coverage = coverage.complete_only_if(reader.is_reliable(period));
     Ok(reader.respond(&PastGrantsBody::of(&page, next, coverage)))
 }
 

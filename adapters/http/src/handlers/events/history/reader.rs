@@ -32,16 +32,19 @@ documents! {
     }
 
     /// The times for which the answering server has the history.
-    struct KeptPeriodBody of(coverage: &Coverage, off: bool) {
+    struct KeptPeriodBody of(coverage: &Coverage, access: &HistoryAccess, off: bool) {
         /// The history is turned off, or some servers run a version without it.
         off?: bool,
         /// Its history begins after this time. Absent if it begins with the cluster.
         from?: Option<String> = coverage.from.map(format_time),
-        gaps: Vec<GapBody> = coverage.gaps.iter().map(|(from, to)| GapBody::of(*from, *to)).collect(),
+        /// The periods whose events may be missing.
+        gaps: Vec<PeriodBody> = coverage.gaps.iter().map(|(from, to)| PeriodBody::of(*from, *to)).collect(),
+        /// The periods whose holders may be wrong, because the leader's clock was set back.
+        unreliable?: Vec<PeriodBody> = access.unreliable.iter().map(|it| PeriodBody::of(*it.start(), *it.end())).collect(),
     }
 
-    /// A period whose events may be missing.
-    struct GapBody of(from: TimeOfDay, to: TimeOfDay) {
+    /// A period, with both its ends.
+    struct PeriodBody of(from: TimeOfDay, to: TimeOfDay) {
         from: String = format_time(from),
         to: String = format_time(to),
     }
@@ -149,8 +152,14 @@ impl HistoryReader {
         CoverageBody {
             now: format_time(self.now),
             complete: is_known && coverage.is_complete(period.from.min(self.now), needed_to),
-            coverage: KeptPeriodBody::of(coverage, self.is_off),
+            coverage: KeptPeriodBody::of(coverage, &self.access, self.is_off),
         }
+    }
+
+    /// Whether no time of `period` is near a large step back of the clock.
+    pub(super) fn is_reliable(&self, period: Period) -> bool {
+        let mut unreliable = self.access.unreliable.iter();
+        unreliable.all(|it| period.to < *it.start() || *it.end() < period.from)
     }
 
     pub(super) fn respond(&self, body: &impl Serialize) -> Response {
