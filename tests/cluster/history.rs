@@ -368,6 +368,23 @@ fn a_server_whose_history_can_not_be_opened_serves_locks() {
 }
 
 #[test]
+fn a_file_that_could_not_be_read_for_a_while_is_no_lasting_gap() {
+    let members = Members::bootstrap(1);
+    assert_eq!(take(&members, "before"), 200);
+    make_snapshot(&members, 1);
+    let segment = members.data(1).join("history/zone-0-0000000000");
+    let (hidden, has_lost) = (members.path().join("hidden"), |count: usize| {
+        let metrics = send(&[members.http(1)], "GET", "/metrics", &[]).body;
+        metrics.contains(&format!("gaps{{state=\"lost\"}} {count}"))
+    });
+    fs::rename(&segment, &hidden).expect("it can be moved");
+    assert_eq!(get(&members, 1, "/v1/history")["complete"], false);
+    wait_until("the gap is reported", || has_lost(1));
+    fs::rename(&hidden, &segment).expect("it can be moved");
+    wait_until("the gap is gone", || has_lost(0));
+}
+
+#[test]
 fn the_time_between_a_backup_and_its_restore_is_a_gap_also_with_the_old_history() {
     let mut old = Members::bootstrap(1);
     assert_eq!(take(&old, "early"), 200);

@@ -170,6 +170,13 @@ impl Store {
         }
     }
 
+    /// Takes the marks off segments whose damage was a passing error.
+    pub(crate) fn clear_damage(&mut self, zone: ZoneId, numbers: &[u64]) {
+        for number in numbers {
+            self.is_dirty |= self.manifest.log_mut(zone).set_damaged(*number, false);
+        }
+    }
+
     /// The entries for which another server may have records of `zone` that this one lacks, and has
     /// room for.
     pub fn missing_spans(&self, zone: ZoneId) -> Vec<LogSpan> {
@@ -201,7 +208,7 @@ impl Store {
     }
 
     fn mark_damaged(&mut self, zone: ZoneId, number: u64) {
-        if self.manifest.log_mut(zone).mark_damaged(number) {
+        if self.manifest.log_mut(zone).set_damaged(number, true) {
             tracing::warn!(%zone, segment = number, "a file of the history is damaged: it is copied from another server, if one has it");
             self.is_dirty = true;
         }

@@ -226,6 +226,18 @@ impl History {
             .await
     }
 
+    /// Reads the damaged segments of a zone again, and uses those that turn out to be intact.
+    ///
+    /// # Errors
+    ///
+    /// Too many searches wait, or the store is far behind.
+    pub async fn recheck_damage(&self, zone: ZoneId) -> Result<(), Unavailable> {
+        let search = self.search(zone, ZoneView::find_intact_marked_segments);
+        let intact = search.await?;
+        self.call_store(move |store| store.clear_damage(zone, &intact))
+            .await
+    }
+
     /// [`Store::commit`].
     ///
     /// # Errors

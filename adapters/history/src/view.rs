@@ -93,7 +93,8 @@ impl ZoneView {
         gaps.dedup();
         let (mut start, mut later) = (self.log.start(), Vec::new());
         for LogSpan { after, through } in gaps {
-            if after.slot > start.slot {
+            // An entry without a time is before the first event.
+            if after.slot > start.slot && after.time > TimeOfDay::ZERO {
                 later.push((after.time.min(through.time), after.time.max(through.time)));
             } else if through.slot > start.slot {
                 start = through;
@@ -125,6 +126,20 @@ impl ZoneView {
     /// The numbers of the segments in which searches have found damage.
     pub(crate) const fn damaged_segments(&self) -> &BTreeSet<u64> {
         &self.damaged
+    }
+
+    /// The numbers of the segments that are marked as damaged, although all of them can be read.
+    pub(crate) fn find_intact_marked_segments(&mut self) -> Vec<u64> {
+        let marked = self.log.segments().iter().filter(|it| it.is_damaged);
+        let mut segments = Vec::from_iter(marked.copied());
+        segments.retain(|segment| {
+            let name = segment.file_name(self.zone);
+            let heads = self.read_heads(segment, &name);
+            let mut blocks = heads.iter().map(|(head, offset)| (head, *offset));
+            blocks.all(|block| self.read_records(segment, &name, block).is_some())
+                && !self.damaged.contains(&segment.number)
+        });
+        segments.iter().map(|segment| segment.number).collect()
     }
 
     pub(crate) const fn zone(&self) -> ZoneId {

@@ -127,10 +127,10 @@ impl ZoneLog {
         self.segments.partition_point(is_earlier)
     }
 
-    /// Returns false if the segment is gone, or was marked before.
-    pub(crate) fn mark_damaged(&mut self, number: u64) -> bool {
+    /// Returns false if the segment is gone, or if nothing changes.
+    pub(crate) fn set_damaged(&mut self, number: u64, is_damaged: bool) -> bool {
         let found = self.segments.iter_mut().find(|it| it.number == number);
-        found.is_some_and(|segment| !std::mem::replace(&mut segment.is_damaged, true))
+        found.is_some_and(|it| std::mem::replace(&mut it.is_damaged, is_damaged) != is_damaged)
     }
 
     /// Turns the damaged segment that begins with `replacement` into a gap, and returns it.

@@ -3,6 +3,7 @@
 //! It uses their HTTP ports, so that the copy never competes with the messages of consensus.
 
 use prometheus::{IntGaugeVec, Opts, Registry};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::config::{Config, Role};
@@ -90,13 +91,18 @@ impl GapFiller {
         let missing = self.history.missing_spans(zones).await?;
         lost.retain(|gap| missing.contains(gap));
         self.report_gaps(missing.len() - lost.len(), lost.len());
-        let mut best = None;
+        let (mut best, mut unfilled_zones) = (None, BTreeSet::new());
         for gap in &missing {
             let outcome = self.copy_gap(&config, *gap).await?;
             best = best.max(Some(outcome));
             if outcome == CopyOutcome::Lost && !lost.contains(gap) {
                 lost.push(*gap);
             }
+            unfilled_zones.extend((outcome != CopyOutcome::Copied).then_some(gap.0));
+        }
+        // A read also fails if the process is out of files or memory, and that passes.
+        for zone in unfilled_zones {
+            self.history.recheck_damage(zone).await?;
         }
         if best == Some(CopyOutcome::Copied) {
             self.history.commit().await?;

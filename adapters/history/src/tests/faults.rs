@@ -98,6 +98,20 @@ fn a_gap_is_stated_with_its_times_also_for_a_zone_without_events() {
 }
 
 #[test]
+fn a_gap_after_entries_without_a_time_is_the_beginning_of_the_history() {
+    let (log, (_, mut store)) = (Log::random(1, 100, 3, 5), empty_store());
+    let mut first = HistoryBatch::default();
+    first.span.through.slot = Slot::new(1);
+    store.append(&first);
+    store.append(&log.batch(10, 100));
+    let (from, gaps) = (Some(point(10).time), Vec::new());
+    assert_eq!(
+        store.view(ZONE).coverage(point(100)),
+        Coverage { from, gaps }
+    );
+}
+
+#[test]
 fn a_server_sends_only_what_it_has_without_a_gap() {
     let (log, (_, mut source)) = (Log::random(2, 100, 3, 5), empty_store());
     source.append(&log.batch(0, 40));
@@ -145,6 +159,7 @@ fn damage_anywhere_becomes_a_gap_and_is_repaired_from_another_server() {
             "{offset:?}"
         );
         store.record_damage(&view);
+        assert!(store.view(ZONE).find_intact_marked_segments().is_empty());
         assert_eq!(
             store.view(ZONE).extract(span(0, log.len())),
             None,
