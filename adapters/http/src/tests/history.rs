@@ -340,12 +340,12 @@ fn holders_around_a_step_back_of_the_clock_are_not_called_complete() {
         }));
         let period = json!({"from": "2023-11-14T22:13:20.000Z", "to": "2023-11-14T22:23:20.000Z"});
         for (question, is_complete) in [
-            ("/grants?at=@1700000000", false),
-            ("/grants?at=@1700000600", false),
-            ("/grants?from=@1600000000", false),
-            ("/grants?at=@1699999999", true),
-            ("/grants?at=@1700000601", true),
-            ("?from=@1600000000", true),
+            ("/grants?at=2023-11-14T22:13:20Z", false),
+            ("/grants?at=2023-11-14T22:23:20Z", false),
+            ("/grants?from=2020-01-01T00:00:00Z", false),
+            ("/grants?at=2023-11-14T22:13:19Z", true),
+            ("/grants?at=2023-11-14T22:23:21Z", true),
+            ("?from=2020-01-01T00:00:00Z", true),
         ] {
             let world = World::scripted(vec![vec![access.clone()]]).await;
             let answer = world.get(&format!("/v1/history{question}")).await.json();
