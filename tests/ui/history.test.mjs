@@ -303,7 +303,7 @@ test("without history no page claims that a lock was free", async () => {
   }, coverage);
   assert.match(await noteOf({ gaps: [] }), /incomplete\. This server may lack the latest events/);
   const unreliable = [{ from: "2026-01-01T10:00:00Z", to: "2026-01-01T11:00:00Z" }];
-  assert.match(await noteOf({ gaps: [], unreliable }), /incomplete\. A clock was set back, so holders from .+ to .+ may be wrong\.$/);
+  assert.match(await noteOf({ gaps: [], unreliable }), /incomplete\. A clock was set back, so holders from .+ to .+ may be wrong\. $/);
 
   await server.tenure("config", "set", "history_age=0");
   await until(async () => !(await server.ask("GET", "/v1/history/grants?lock=unrecorded&from=1h")).complete);
