@@ -19,6 +19,7 @@ pub mod bootstrap;
 mod change;
 mod change_summary;
 mod codec;
+mod groups;
 mod member_admission;
 mod membership;
 mod retention;
@@ -27,6 +28,9 @@ mod shared;
 
 pub use change::{AppliedChange, Change, ChangeConflict, Invite, Refused};
 pub use codec::FormError;
+pub use groups::{
+    CopyStep, Directory, GroupChange, GroupInvite, GroupStage, HOME_NAME, ServerChange, ServerGroup,
+};
 pub(crate) use member_admission::AdmissionRules;
 pub use member_admission::UsedInvite;
 pub use membership::{Membership, PlannedRole, Role, Seat};

@@ -20,6 +20,7 @@ mod durable;
 mod expiry_backlog;
 mod failover;
 mod faults;
+mod groups;
 mod history;
 mod host_names;
 mod http_faults;

@@ -6,7 +6,7 @@ use crate::args::{
     ServeArgs, ServiceOutputArgs, ShowArgs, WorkArgs, ZoneArgs,
 };
 use crate::commands::admin::{
-    config, doctor, force_unlock, kill, member, snapshot, token_key, top, user, zone,
+    config, doctor, force_unlock, group, kill, member, snapshot, token_key, top, user, zone,
 };
 use crate::commands::claim::{acquire, cancel, explain, release, renew};
 use crate::commands::inspect::{history, lock_events, ls, observe, queue, sessions, show};
@@ -141,6 +141,9 @@ Examples:
   tenure zone prod state=draining               # refuse new locks, until state=open
   tenure zone prod rate=500                     # allow 500 new locks and sessions a second at each server")]
     Zone(ZoneArgs),
+    /// Serve zones by further groups of servers.
+    #[command(subcommand)]
+    Group(group::GroupCommand),
     /// Save a backup of the cluster, or check one.
     #[command(subcommand)]
     Snapshot(snapshot::SnapshotCommand),
@@ -209,6 +212,7 @@ pub(crate) fn run(command: CliCommand) -> Result<ExitCode, Exit> {
         CliCommand::Whoami(view) => block_on_command(user::whoami(&view))?,
         CliCommand::User(words) => block_on_command(user::run(&words))?,
         CliCommand::Snapshot(words) => block_on_command(snapshot::run(&words))?,
+        CliCommand::Group(words) => block_on_command(group::run(&words))?,
         CliCommand::Zone(words) => block_on_command(zone::run_zone_command(&words))?,
     }
     Ok(ExitCode::SUCCESS)

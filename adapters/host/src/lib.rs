@@ -19,6 +19,7 @@
 mod arrival_clock;
 mod client_connections;
 mod disk_thread;
+mod group_dialer;
 pub mod host;
 mod log_rate_limit;
 pub mod metrics;
@@ -33,6 +34,7 @@ mod wal_syncer;
 mod wall_clock;
 
 pub use arrival_clock::ArrivalClock;
+pub use group_dialer::{ForwardingPermit, GroupDialer};
 pub use host::{Host, HostError, HostOptions, NodeInterface, Status};
 pub use log_rate_limit::LogRateLimiter;
 pub use metrics::Metrics;

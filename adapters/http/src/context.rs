@@ -19,6 +19,7 @@ use crate::state::node_gateway::{Call, Gateway, NoAnswer};
 use crate::state::node_watchdog::LivenessProbe;
 use crate::state::server_status_cache::StatusCache;
 use crate::state::token_derived_keys::SharedKeyring;
+use crate::transport::connection_info::Source;
 use crate::transport::disconnect::CountGuard;
 use bytes::Bytes;
 use http::HeaderMap;
@@ -39,10 +40,11 @@ use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::Key;
 use tenure_core::query::ItemView;
 use tenure_history::History;
-use tenure_host::PublishedConfig;
+use tenure_host::{GroupDialer, PublishedConfig};
 use tenure_rt::net::Dialer;
 use tenure_rt::tls::{AuthenticatedUser, OperatorCerts};
 
+pub(crate) mod forwarding;
 mod grant_proof;
 mod if_match;
 pub(crate) mod retry_identity;
@@ -64,6 +66,8 @@ pub(crate) struct AppState {
     pub(crate) peer: String,
     /// Connects to other servers.
     pub(crate) dialer: Dialer,
+    /// Connects to other groups for clients.
+    pub(crate) group_dialer: GroupDialer,
     /// The data that is derived from the token key.
     pub(crate) keyring: SharedKeyring,
     /// The certificates that an operator provided.
@@ -138,6 +142,15 @@ impl Context {
         })
     }
 
+    /// The context for work of this server that no client has asked for.
+    pub(crate) fn for_background_task(state: Arc<AppState>) -> Self {
+        let (parts, ()) = http::Request::new(()).into_parts();
+        let head = RequestHead::new(parts, Source::default(), TraceId::default());
+        let context = Self::new(state, head, 0..0);
+        let context = context.expect("a request without a path names no lock");
+        context.for_internal_query().without_arrival_time()
+    }
+
     /// Reads the fields of the request.
     pub(crate) fn read_fields<P: Params>(&mut self, body: &[u8]) -> Result<Box<P>, Problem> {
         let fields = P::read(&self.head.parts, body, &mut self.warnings)?;
@@ -168,6 +181,10 @@ impl Context {
 
     pub(crate) fn state(&self) -> &AppState {
         &self.state
+    }
+
+    pub(crate) fn shared_state(&self) -> Arc<AppState> {
+        Arc::clone(&self.state)
     }
 
     pub(crate) fn config(&self) -> Arc<Config> {

@@ -6,6 +6,7 @@ pub(crate) mod cluster;
 pub(crate) mod config;
 pub(crate) mod events;
 pub(crate) mod force_unlock;
+pub(crate) mod groups;
 pub(crate) mod health;
 pub(crate) mod limits;
 pub(crate) mod lock_bodies;

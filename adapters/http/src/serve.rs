@@ -2,6 +2,7 @@
 
 use crate::api::router::Router;
 use crate::context::{AppState, SnapshotPath, WAIT_MARGIN};
+use crate::handlers::groups::sync::keep_groups_in_sync;
 use crate::handlers::health::readiness_monitor::{self, OnReadiness};
 use crate::metrics::HttpMetrics;
 use crate::request::trace_id::TraceIdGenerator;
@@ -29,7 +30,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tenure_history::History;
 use tenure_host::metrics::ConnectionRefusal;
-use tenure_host::{NodeSender, PublishedConfig, Stopped};
+use tenure_host::{GroupDialer, NodeSender, PublishedConfig, Stopped};
 use tenure_rt::connection_limit::{ConnectionLimit, ConnectionPermit};
 use tenure_rt::net::{Dialer, HandshakeOutcome, Incoming, Listener, Stream, is_local};
 use tenure_rt::sync::watch;
@@ -130,6 +131,7 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
         config: served.config,
         genesis: served.genesis,
         peer: served.peer,
+        group_dialer: GroupDialer::new(served.dialer.clone(), &limit),
         dialer: served.dialer,
         keyring: served.keyring,
         operator_certs: served.operator_certs,
@@ -151,6 +153,7 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
             report,
         )));
     }
+    drop(spawn(keep_groups_in_sync(Arc::clone(&state))));
     let (full, for_the_rest) = (
         Router::Full(Arc::clone(&state)),
         ConnectionLimit::for_one_protocol(BRIEF_CONNECTIONS_MAX),

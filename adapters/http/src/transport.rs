@@ -6,3 +6,4 @@ pub(crate) mod disconnect;
 pub(crate) mod hold_until_sent;
 pub(crate) mod idle_timeout;
 pub(crate) mod list_request_limit;
+pub(crate) mod upstream;

@@ -8,6 +8,7 @@ mod client_authorities;
 mod cluster_authority;
 mod cluster_cert_verifier;
 mod external_host_connector;
+mod forwarded_client;
 #[cfg(not(madsim))]
 mod handshake_limit;
 mod operator_certs;
@@ -19,6 +20,7 @@ mod x509;
 
 pub use cluster_authority::{Authorities, AuthorityId, IssueError};
 pub use external_host_connector::ExternalTlsError;
+pub use forwarded_client::ForwardedClient;
 pub use operator_certs::{CertError, OperatorCerts};
 pub use peer_identity::{AuthenticatedUser, PeerIdentity};
 pub use pinned_clients::PinnedCertificate;

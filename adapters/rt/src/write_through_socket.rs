@@ -139,6 +139,43 @@ impl ReadEnd {
         })
         .await
     }
+
+    /// Copies bytes between this connection and `other`, until one of them ends. `input` was read from
+    /// this one, and `other_input` from the other. Nothing is read while the receiver takes nothing.
+    ///
+    /// # Errors
+    ///
+    /// One of the connections is broken.
+    pub async fn relay(
+        &mut self,
+        mut input: BytesMut,
+        mut other: Stream,
+        other_input: BytesMut,
+    ) -> io::Result<()> {
+        lock(&self.0).output.unsplit(other_input);
+        poll_fn(|context| {
+            let DuplexState { stream, output, .. } = &mut *lock(&self.0);
+            match poll_copy(context, (stream, &mut other), &mut input) {
+                Poll::Pending => poll_copy(context, (&mut other, stream), output),
+                ended => ended,
+            }
+        })
+        .await
+    }
+}
+
+/// Copies one piece in a turn, so that a busy connection does not keep the thread. Ready at the end.
+fn poll_copy(
+    context: &mut Context<'_>,
+    (from, to): (&mut Stream, &mut Stream),
+    buffer: &mut BytesMut,
+) -> Poll<io::Result<()>> {
+    ready!(to.poll_write_all(context, buffer))?;
+    if let Exchange::Ended = ready!(from.poll_exchange(context, buffer, &mut BytesMut::new()))? {
+        return Poll::Ready(Ok(()));
+    }
+    context.waker().wake_by_ref();
+    Poll::Pending
 }
 
 impl Drop for ReadEnd {

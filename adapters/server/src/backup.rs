@@ -50,6 +50,8 @@ enum BackupProblem {
     Clock(RestoreClockError),
     #[error("{0}")]
     FromFuture(String),
+    #[error("it is the backup of one of several groups, and this version cannot restore those")]
+    OfGroup,
 }
 
 /// A backup that was read to its end and checked.
@@ -131,6 +133,18 @@ impl Backup {
         genesis: &SharedConfig,
         secrets: &Secrets,
     ) -> Result<Machine, BackupError> {
+        // Without its directory, the restored cluster would serve the zones of the other groups.
+        if self
+            .machine
+            .shared_config()
+            .directory()
+            .has_zones_elsewhere()
+        {
+            return Err(BackupError {
+                path: self.path,
+                problem: BackupProblem::OfGroup,
+            });
+        }
         let mut losses = self.restore_loss_warnings();
         losses.extend(self.token_key_change_warning(secrets));
         let (taken, now) = (self.header.created_at, clock::since_1970());

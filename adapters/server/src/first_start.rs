@@ -7,12 +7,13 @@
 use crate::backup::Backup;
 use crate::console::progress;
 use crate::data_dir::{bootstrap_file, members_file, peers_file};
-use crate::join;
+use crate::join::{self, JoinError, JoinResponse};
 use crate::server::StartError;
-use crate::settings::{ClusterSource, Settings, TokenKeyLocation};
+use crate::settings::{ClusterSource, Join, Settings, TokenKeyLocation};
 use crate::token_key::{self, TokenKeyError};
 use std::io;
 use std::path::Path;
+use std::time::Duration;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{ClusterId, Incarnation, NodeId};
 use tenure_core::config::bootstrap::Bootstrap;
@@ -21,8 +22,8 @@ use tenure_core::machine::Machine;
 use tenure_core::node::Secrets;
 use tenure_disk::{DirectoryLock, DirectoryOwner, Disk, DiskOptions};
 use tenure_rt::net::{Dialer, Listener};
-use tenure_rt::select;
 use tenure_rt::sync::watch;
+use tenure_rt::{clock, select};
 use tenure_tcp::native_server;
 
 pub use cluster_mismatch::OtherClusterError;
@@ -35,6 +36,9 @@ mod cluster_mismatch;
 /// The number of a server that founds a cluster alone.
 const FOUNDER: NodeId = NodeId::new(1);
 
+/// How often the founder of a group asks whether that has a zone.
+const FOUNDER_POLL_INTERVAL: Duration = Duration::from_millis(250);
+
 /// Where peers and clients connect while a server founds a cluster.
 pub(crate) struct BootstrapListeners<'l> {
     pub(crate) for_peers: &'l Listener,
@@ -45,9 +49,72 @@ pub(crate) struct BootstrapListeners<'l> {
     pub(crate) wait_reason: &'l watch::Sender<String>,
 }
 
-/// The owner of the data directory. Determines one if there is no data yet.
+/// Joins, if the settings say so and there is no data yet. Stores the token key if the answer has it,
+/// which the founders of a group need to connect to each other.
+pub(crate) async fn join_if_empty(settings: &Settings) -> Result<Option<JoinResponse>, StartError> {
+    let ClusterSource::Join(how) = &settings.origin else {
+        return Ok(None);
+    };
+    if Disk::read_owner(&settings.data)?.is_some() {
+        return Ok(None);
+    }
+    let ours = existing_token_key(settings)?;
+    let joined = join::join(how, &settings.member, ours.as_ref(), settings.require_keys).await?;
+    if let (None, Some(received), TokenKeyLocation::Own(path)) =
+        (&ours, &joined.token_key, &settings.token_key)
+    {
+        token_key::store_key(path, received)?;
+    }
+    Ok(Some(joined))
+}
+
+/// Waits until the group that this server has `joined` has a zone, and founds it with the others.
+async fn found_group(
+    (settings, how): (&Settings, &Join),
+    mut joined: JoinResponse,
+    lobby: BootstrapListeners<'_>,
+) -> Result<(JoinResponse, Incarnation), StartError> {
+    if let Some(name) = joined.founded_group().filter(|_| joined.waits) {
+        let reason = format!(
+            "this server has joined group {name}, which starts with its first zone: run `tenure zone ZONE group={name}` when all its servers have joined"
+        );
+        tracing::info!("{reason}");
+        lobby.wait_reason.send_replace(reason);
+    }
+    let wait_for_zone = async {
+        while joined.waits {
+            clock::sleep(FOUNDER_POLL_INTERVAL).await;
+            // The key may be rotated meanwhile.
+            let secrets = token_key::load(&settings.token_key)?;
+            match join::join(how, &settings.member, Some(&secrets), settings.require_keys).await {
+                Err(JoinError::NoAnswer(_)) => {}
+                Err(error @ JoinError::OtherKey(_)) => {
+                    drop(lobby.wait_reason.send_replace(error.to_string()))
+                }
+                answer => joined = answer?,
+            }
+        }
+        Ok::<_, StartError>(())
+    };
+    select! { biased;
+        waited = wait_for_zone => waited?,
+        never = native_server::reject_while_not_ready(lobby.for_clients, lobby.wait_reason.subscribe()) => match never {},
+    }
+    let config = Config::from_shared(joined.node, joined.genesis.clone());
+    let incarnation = match config.map_err(StartError::Founder)? {
+        config if config.members().len() > 1 => {
+            bootstrap_with_peers(settings, &config, lobby).await?
+        }
+        _ => random_incarnation()?,
+    };
+    Ok((joined, incarnation))
+}
+
+/// The owner of the data directory. Determines one if there is no data yet. `joined` is the result of
+/// [`join_if_empty`].
 pub(crate) async fn determine_data_dir_owner(
     settings: &Settings,
+    joined: Option<JoinResponse>,
     lobby: BootstrapListeners<'_>,
 ) -> Result<DirectoryOwner, StartError> {
     let dir = &settings.data;
@@ -55,6 +122,9 @@ pub(crate) async fn determine_data_dir_owner(
         return check_data_dir_owner(settings, owner, &lobby.dialer).await;
     }
     let mut restored = None;
+    let joins = joined
+        .as_ref()
+        .is_some_and(|it| it.founded_group().is_none());
     let (node, genesis, incarnation) = match &settings.origin {
         ClusterSource::Listed(config) | ClusterSource::Dev(config)
             if config.members().len() > 1 =>
@@ -78,23 +148,19 @@ pub(crate) async fn determine_data_dir_owner(
             (FOUNDER, genesis, random_incarnation()?)
         }
         ClusterSource::Join(how) => {
-            let ours = existing_token_key(settings)?;
-            let joined =
-                join::join(how, &settings.member, ours.as_ref(), settings.require_keys).await?;
-            if let (None, Some(received), TokenKeyLocation::Own(path)) =
-                (&ours, &joined.token_key, &settings.token_key)
-            {
-                token_key::store_key(path, received)?;
-            }
+            let joined = joined.ok_or_else(|| StartError::Empty(dir.clone()))?;
+            let (joined, incarnation) = match joins {
+                true => (joined, random_incarnation()?),
+                false => found_group((settings, how), joined, lobby).await?,
+            };
             members_file::save_config(dir, &joined.config);
-            (joined.node, joined.genesis, random_incarnation()?)
+            (joined.node, joined.genesis, incarnation)
         }
         ClusterSource::FromDataDir => return Err(StartError::Empty(dir.clone())),
     };
     let cluster = genesis.cluster();
     let owner = DirectoryOwner { cluster, node };
     // A server that joins learns the level from the log. Its cluster may still step back.
-    let joins = matches!(settings.origin, ClusterSource::Join(_));
     let options = DiskOptions {
         level: if joins { Level::FIRST } else { Level::LATEST },
         ..DiskOptions::default()

@@ -87,7 +87,11 @@ impl GapFiller {
         lost: &mut Vec<(ZoneId, LogSpan)>,
     ) -> Result<Option<CopyOutcome>, Unavailable> {
         let config = self.config.current();
-        let zones = config.shared().zones().keys().copied().collect();
+        let (zones, directory) = (config.shared().zones().keys(), config.shared().directory());
+        let zones = zones
+            .copied()
+            .filter(|zone| directory.serves(*zone))
+            .collect();
         let missing = self.history.missing_spans(zones).await?;
         lost.retain(|gap| missing.contains(gap));
         self.report_gaps(missing.len() - lost.len(), lost.len());

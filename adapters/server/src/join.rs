@@ -73,8 +73,17 @@ pub(crate) struct JoinResponse {
     pub(crate) config: SharedConfig,
     /// The token key of the cluster, if the answer contains it.
     pub(crate) token_key: Option<Secrets>,
-    /// Whether an operator must still approve this server.
-    needs_approval: bool,
+    /// Whether an operator must still approve this server, or give its group a zone.
+    pub(crate) waits: bool,
+}
+
+impl JoinResponse {
+    /// The name of the new group that this server founds with others, if it does.
+    pub(crate) fn founded_group(&self) -> Option<&str> {
+        let directory = self.config.directory();
+        let is_founder = self.config.version() == self.genesis.version();
+        is_founder.then(|| directory.name_of(directory.own_group()))
+    }
 }
 
 /// Asks one member after another, until one answers. Repeating this is safe, because the cluster
@@ -117,10 +126,8 @@ pub(crate) async fn join(
     loop {
         let last = match try_all_addresses(&dialer, how, &request, key_id.as_deref()).await? {
             Ok(joined) if ours.is_some() || joined.token_key.is_some() => return Ok(joined),
-            Ok(JoinResponse {
-                needs_approval: false,
-                ..
-            }) => return Err(JoinError::NoKey),
+            Ok(joined) if joined.founded_group().is_some() => return Err(JoinError::NoKey),
+            Ok(JoinResponse { waits: false, .. }) => return Err(JoinError::NoKey),
             Ok(JoinResponse { node, .. }) => {
                 format!("server {node} waits for approval: run `tenure member approve {node}`")
             }
@@ -241,7 +248,11 @@ fn parse_response(body: &Value) -> Option<JoinResponse> {
     let shared = |field: &str| SharedConfig::parse(&decode_hex(body[field].as_str()?)?).ok();
     let (genesis, config) = (shared("genesis")?, shared("config")?);
     let node = NodeId::new(body["id"].as_u64()?);
-    let is_later = config.relation_of(genesis.version()) == ConfigRelation::Behind;
+    let expected = match body["founds"].is_string() && !genesis.directory().is_home() {
+        true => ConfigRelation::Same,
+        false => ConfigRelation::Behind,
+    };
+    let is_later = config.relation_of(genesis.version()) == expected;
     let is_one = config.cluster() == genesis.cluster() && config.member(node).is_some();
     let token_key = body["token_key"].as_str();
     (is_later && is_one).then_some(JoinResponse {
@@ -249,7 +260,7 @@ fn parse_response(body: &Value) -> Option<JoinResponse> {
         genesis,
         config,
         token_key: token_key.and_then(|text| token_key::parse(text).ok()),
-        needs_approval: body["waits"] == true,
+        waits: body["waits"] == true,
     })
 }
 

@@ -44,6 +44,13 @@ async fn query_peer_addresses(dialer: &Dialer, name: &str, finder: &DiscoveryHan
         let Some(Ok((200, server))) = answer.await else {
             continue;
         };
+        // The founders of a group have joined at its home, whose servers have the same numbers.
+        if server["cluster"]
+            .as_str()
+            .is_some_and(|it| it != finder.cluster().to_string())
+        {
+            continue;
+        }
         // A server of another version may not report these fields.
         if let (Some(id), Some(peer)) = (server["id"].as_u64(), server["peer"].as_str()) {
             finder.on_address_found(NodeId::new(id), peer);

@@ -116,7 +116,13 @@ impl Server {
             sender.clone(),
         );
         let finder = mesh.discovery_handle();
-        serve_native_clients(listening.clients, &published, &sender, for_natives);
+        serve_native_clients(
+            listening.clients,
+            &published,
+            &sender,
+            for_natives,
+            &security,
+        );
         spawn_members_file_writer(settings, &published);
 
         let (history_thread, history) = history::open_history(&settings.data, config)?.unzip();
@@ -243,6 +249,7 @@ async fn first_start(
     report: &Reporter,
 ) -> Result<(Listeners, Option<ServerTls>, DirectoryOwner), StartError> {
     token_key::create_for_new_cluster(settings)?;
+    let joined = first_start::join_if_empty(settings).await?;
     let secure = |secrets| listening.build_tls(&secrets, settings);
     let early = first_start::existing_token_key(settings)?
         .map(secure)
@@ -255,7 +262,7 @@ async fn first_start(
     let founds =
         report.report_bootstrap_waits(listening.http.not_ready_reason_sender().subscribe());
     let owner = select! { biased;
-        owner = first_start::determine_data_dir_owner(settings, listening.bootstrap_listeners(dialer)) => owner?,
+        owner = first_start::determine_data_dir_owner(settings, joined, listening.bootstrap_listeners(dialer)) => owner?,
         never = founds => match never {},
     };
     report.on_reading_data();
@@ -277,9 +284,16 @@ fn serve_native_clients(
     config: &PublishedConfig,
     sender: &NodeSender,
     limit: ConnectionLimit,
+    security: &ServerTls,
 ) {
     if config.current().takes_clients() {
-        let serving = native_server::serve(listener, config.clone(), sender.clone(), limit);
+        let serving = native_server::serve(
+            listener,
+            config.clone(),
+            sender.clone(),
+            limit,
+            security.dialer(),
+        );
         drop(spawn(serving));
     }
 }

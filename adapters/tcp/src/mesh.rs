@@ -134,6 +134,11 @@ impl Mesh {
 pub struct DiscoveryHandle(Arc<MeshState>);
 
 impl DiscoveryHandle {
+    /// The cluster whose members are looked for.
+    pub fn cluster(&self) -> ClusterId {
+        self.0.published.current().cluster()
+    }
+
     /// A member may listen for peers at `address`. The address need not be right, because the
     /// member's hello proves its identity.
     pub fn on_address_found(&self, node: NodeId, address: &str) {

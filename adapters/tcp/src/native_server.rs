@@ -2,25 +2,33 @@
 //! this module handles the sockets.
 
 use bytes::BytesMut;
+use forwarding::{Tunnel, accept_forwarded_client};
 use std::convert::Infallible;
 use std::io;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
+use std::task::Poll;
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
 use tenure_core::config::Principal;
 use tenure_core::node::input::{ClientRequest, Request};
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::protocol::command::RetryIdentity;
-use tenure_core::wire::client::{IncomingRequest, ServerConnection, StreamError};
+use tenure_core::wire::client::{
+    Handover, IncomingRequest, ServerConnection, StreamError, read_forwarded_for,
+};
 use tenure_host::metrics::ConnectionRefusal;
-use tenure_host::{ArrivalClock, NodeSender, PublishedConfig, Replies, log_refused_credential};
+use tenure_host::{
+    ArrivalClock, GroupDialer, NodeSender, PublishedConfig, Replies, log_refused_credential,
+};
 use tenure_rt::connection_limit::ConnectionLimit;
-use tenure_rt::net::{Incoming, Listener};
+use tenure_rt::net::{Dialer, Incoming, Listener};
 use tenure_rt::sync::watch;
 use tenure_rt::tls::{AuthenticatedUser, PeerIdentity};
 use tenure_rt::write_through_socket::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::{clock, lock, select, spawn, yield_now};
+
+mod forwarding;
 
 /// Limits for answers that a client has not read. Above `pause_read_bytes` the server reads no more
 /// requests until the client reads. A client that reaches `output_bytes_max` has thousands of open
@@ -40,14 +48,15 @@ const AUTH_TIMEOUT: Duration = Duration::from_secs(10);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Serves native clients forever, up to the maximum of `limit`. While this server only votes, it
-/// closes all connections.
+/// closes all connections. `dialer` connects to other groups.
 pub async fn serve(
     listener: Listener,
     config: PublishedConfig,
     sender: NodeSender,
     limit: ConnectionLimit,
+    dialer: Dialer,
 ) {
-    serve_with_auth_timeout(listener, config, (sender, limit), AUTH_TIMEOUT).await;
+    serve_with_auth_timeout(listener, config, (sender, limit), dialer, AUTH_TIMEOUT).await;
 }
 
 /// Like [`serve`], with `timeout` as the timeout for authentication.
@@ -55,9 +64,10 @@ pub(crate) async fn serve_with_auth_timeout(
     listener: Listener,
     config: PublishedConfig,
     (sender, limit): (NodeSender, ConnectionLimit),
+    dialer: Dialer,
     timeout: Duration,
 ) {
-    let arrivals = ArrivalClock::start();
+    let (arrivals, groups) = (ArrivalClock::start(), GroupDialer::new(dialer, &limit));
     loop {
         let (incoming, from) = listener.accept().await;
         if !config.current().takes_clients() {
@@ -77,9 +87,17 @@ pub(crate) async fn serve_with_auth_timeout(
             sender.clone(),
             sender.refused_connections_metric().clone(),
         );
-        let arrivals = arrivals.clone();
+        let (arrivals, groups) = (arrivals.clone(), groups.clone());
         drop(spawn(async move {
-            match serve_connection(incoming, from.ip(), (config, sender), arrivals, timeout).await {
+            match serve_connection(
+                incoming,
+                from.ip(),
+                (config, sender),
+                (arrivals, groups),
+                timeout,
+            )
+            .await
+            {
                 Ok(()) => {}
                 Err(CloseReason::Stream(error)) => {
                     refused.count(ConnectionRefusal::ClientBadProtocol);
@@ -141,6 +159,9 @@ struct NativeConnection {
     config: PublishedConfig,
     writer: WriteEnd,
     arrivals: ArrivalClock,
+    groups: GroupDialer,
+    /// Told of each round of replies, while the connection waits to be forwarded.
+    replied: watch::Sender<()>,
 }
 
 impl NativeConnection {
@@ -166,6 +187,26 @@ impl NativeConnection {
         self.writer.flush();
     }
 
+    /// Connects to the owner of the zone. If that fails, the node refuses the requests with the reason.
+    async fn open_tunnel(&self, handover: &Handover, from: IpAddr) -> Option<Tunnel> {
+        let config = self.config.current();
+        let opened = Tunnel::open(&self.groups, &config, handover, from).await;
+        let log = |error: &io::Error| tracing::debug!(%from, %error, "a client can't be forwarded");
+        let tunnel = opened.inspect_err(log).ok()?;
+        // The owner's bytes arrive in pieces, and no answer of this server may come between two.
+        let mut replied = self.replied.subscribe();
+        let is_settled = |(): &()| {
+            lock(&self.connection)
+                .open_request_numbers()
+                .next()
+                .is_none()
+        };
+        clock::timeout(AUTH_TIMEOUT, replied.wait_for(is_settled))
+            .await?
+            .ok()?;
+        Some(tunnel)
+    }
+
     fn reply(&self, request: u64, reply: &Reply) {
         let mut connection = lock(&self.connection);
         let answer = |out: &mut BytesMut| {
@@ -184,6 +225,7 @@ impl Replies for NativeConnection {
 
     fn flush(&mut self) {
         self.writer.flush();
+        let _ = self.replied.send(()); // it rarely has a receiver
     }
 
     fn is_congested(&mut self) -> bool {
@@ -195,7 +237,7 @@ async fn serve_connection(
     incoming: Incoming,
     from: IpAddr,
     (config, sender): (PublishedConfig, NodeSender),
-    arrivals: ArrivalClock,
+    (arrivals, groups): (ArrivalClock, GroupDialer),
     timeout: Duration,
 ) -> Result<(), CloseReason> {
     let stream = incoming.handshake().await?;
@@ -219,9 +261,11 @@ async fn serve_connection(
         config,
         writer,
         arrivals,
+        groups,
+        replied: watch::Sender::new(()),
     };
     let conn = sender.open_connection(Box::new(shared.clone())).await?;
-    let ended = read_requests((&shared, &caller), &mut reader, (from, &conn), timeout).await;
+    let ended = read_requests((&shared, caller), &mut reader, (from, &conn), timeout).await;
     conn.close().await;
     if matches!(ended, Err(CloseReason::Stream(_))) {
         let drained = clock::timeout(CLOSE_TIMEOUT, discard_until_closed(&mut reader));
@@ -232,77 +276,123 @@ async fn serve_connection(
     ended
 }
 
-/// Passes the client's requests to the node until the client disconnects.
+/// Passes the client's requests to the node, or its bytes to another group, until it disconnects.
 async fn read_requests(
-    (shared, caller): (&NativeConnection, &PeerIdentity),
+    (shared, mut caller): (&NativeConnection, PeerIdentity),
     reader: &mut ReadEnd,
-    (from, conn): (IpAddr, &tenure_host::Conn),
+    (mut from, conn): (IpAddr, &tenure_host::Conn),
     timeout: Duration,
 ) -> Result<(), CloseReason> {
-    let mut input = BytesMut::new();
-    let mut requests: Vec<IncomingRequest> = Vec::new();
+    let (mut input, mut requests) = (BytesMut::new(), Vec::new());
     // When the client must have authenticated, if it has not done so yet.
     let mut deadline = None;
+    // `None` until the first command has arrived.
     let mut began_as_tls = None;
     loop {
-        let user = caller.user();
-        let is_anonymous = {
-            let mut connection = lock(&shared.connection);
-            connection.set_principal(user.principal());
-            connection.is_anonymous()
-        };
-        deadline = deadline.filter(|_| is_anonymous);
-        if is_anonymous {
-            deadline.get_or_insert(clock::now().plus(timeout));
-        }
-        let count = select! { biased;
-            () = clock::sleep_until(deadline.unwrap_or(HostTime::MAX)), if is_anonymous => {
-                if lock(&shared.connection).is_anonymous() {
-                    return Err(CloseReason::Unauthenticated);
-                }
-                continue; // the node has accepted its API key meanwhile
-            }
-            () = caller.wait_for_change(&user) => {
-                let mut connection = lock(&shared.connection);
-                let user = caller.user();
-                connection.set_principal(user.principal());
-                if let AuthenticatedUser::Refused(why) = &user {
-                    log_refused_credential(Some(from), why);
-                }
-                // Otherwise its waiting requests could still get locks.
-                if connection.is_anonymous() {
-                    return Err(CloseReason::Unauthenticated);
-                }
-                continue;
-            }
-            () = shared.writer.wait_drained() => {
-                conn.report_drained().await;
-                continue;
-            }
-            read = reader.read(&mut input) => read?,
-        };
+        let client = (&caller, from);
+        let read = shared.read_while_authenticated(
+            reader,
+            &mut input,
+            client,
+            conn,
+            (&mut deadline, timeout),
+        );
+        let count = read.await?;
         if count == 0 {
             return Ok(());
         }
+        if began_as_tls.is_none() {
+            let Poll::Ready(forwarded) = read_forwarded_for(&input) else {
+                continue;
+            };
+            if let Some(forwarded) = forwarded {
+                let client = accept_forwarded_client(&shared.config.current(), &caller, forwarded)?;
+                (caller, from) = (client.identity, client.address);
+            }
+        }
         let is_tls = *began_as_tls.get_or_insert(input.starts_with(&TLS_HANDSHAKE));
-        let mut read = Ok(());
-        let take = |out: &mut BytesMut| {
-            let mut connection = lock(&shared.connection);
-            connection.set_principal(caller.user().principal());
-            connection.set_time(clock::now());
-            read =
-                connection.read_requests(&shared.config.current(), &mut input, &mut requests, out);
-        };
-        if !shared.writer.try_write(take) {
-            return Err(io::Error::from(io::ErrorKind::ConnectionAborted).into());
+        loop {
+            let decoded = shared.decode_requests(&caller, &mut input, &mut requests);
+            shared.submit_requests(requests.drain(..), from, conn);
+            let handover = match decoded {
+                Err(CloseReason::Stream(_)) if is_tls => return Err(CloseReason::Tls),
+                decoded => decoded?,
+            };
+            let Some(handover) = handover else { break };
+            if let Some(tunnel) = Box::pin(shared.open_tunnel(&handover, from)).await {
+                return Box::pin(tunnel.relay(reader, input, &caller)).await;
+            }
         }
-        shared.submit_requests(requests.drain(..), from, conn);
-        if is_tls && read.is_err() {
-            return Err(CloseReason::Tls);
-        }
-        read?;
         if count >= TURN_BYTES {
             yield_now().await;
+        }
+    }
+}
+
+impl NativeConnection {
+    /// Takes the requests from `input`, up to one that another group must answer.
+    fn decode_requests(
+        &self,
+        caller: &PeerIdentity,
+        input: &mut BytesMut,
+        requests: &mut Vec<IncomingRequest>,
+    ) -> Result<Option<Box<Handover>>, CloseReason> {
+        let mut read = Ok(None);
+        let take = |out: &mut BytesMut| {
+            let mut connection = lock(&self.connection);
+            connection.set_principal(caller.user().principal());
+            connection.set_time(clock::now());
+            let taken = connection.read_requests(&self.config.current(), input, requests, out);
+            read = taken.map(|()| connection.take_handover());
+        };
+        if !self.writer.try_write(take) {
+            return Err(io::Error::from(io::ErrorKind::ConnectionAborted).into());
+        }
+        Ok(read?)
+    }
+
+    /// Waits for more bytes. A client has `timeout` to authenticate, and must stay authenticated.
+    async fn read_while_authenticated(
+        &self,
+        reader: &mut ReadEnd,
+        input: &mut BytesMut,
+        (caller, from): (&PeerIdentity, IpAddr),
+        conn: &tenure_host::Conn,
+        (deadline, timeout): (&mut Option<HostTime>, Duration),
+    ) -> Result<usize, CloseReason> {
+        loop {
+            let user = caller.user();
+            let is_anonymous = {
+                let mut connection = lock(&self.connection);
+                connection.set_principal(user.principal());
+                connection.is_anonymous()
+            };
+            *deadline = deadline.filter(|_| is_anonymous);
+            if is_anonymous {
+                deadline.get_or_insert(clock::now().plus(timeout));
+            }
+            select! { biased;
+                () = clock::sleep_until(deadline.unwrap_or(HostTime::MAX)), if is_anonymous => {
+                    // The node may have accepted its API key meanwhile.
+                    if lock(&self.connection).is_anonymous() {
+                        return Err(CloseReason::Unauthenticated);
+                    }
+                }
+                () = caller.wait_for_change(&user) => {
+                    let mut connection = lock(&self.connection);
+                    let user = caller.user();
+                    connection.set_principal(user.principal());
+                    if let AuthenticatedUser::Refused(why) = &user {
+                        log_refused_credential(Some(from), why);
+                    }
+                    // Otherwise its waiting requests could still get locks.
+                    if connection.is_anonymous() {
+                        return Err(CloseReason::Unauthenticated);
+                    }
+                }
+                () = self.writer.wait_drained() => conn.report_drained().await,
+                read = reader.read(input) => return Ok(read?),
+            }
         }
     }
 }

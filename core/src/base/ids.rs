@@ -89,6 +89,9 @@ ids! {
     Incarnation(u64),
     /// A tenant. Every key, session and fence belongs to one. Zero is the zone `default`.
     ZoneId(u32),
+    /// A group of servers that owns some zones. Zero is the home group. The number of a group that has
+    /// started is never reused.
+    ServerGroupId(u32),
     /// A waiting claim, named by the slot of the command that made it and the command's place in
     /// that slot. It is never reused, in any zone.
     TicketId(u64),
@@ -200,6 +203,13 @@ impl SessionId {
     Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd, Serialize, Deserialize,
 )]
 pub struct ClusterId(pub [u8; 16]);
+
+impl ClusterId {
+    /// Reads an ID as documents have it.
+    pub fn from_hex(digits: &str) -> Option<Self> {
+        Some(Self(u128::from_str_radix(digits, 16).ok()?.to_be_bytes()))
+    }
+}
 
 impl fmt::Display for ClusterId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

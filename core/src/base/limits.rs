@@ -6,6 +6,9 @@ use core::time::Duration;
 /// Members of a cluster, including those that do not vote.
 pub const MEMBERS_MAX: usize = 9;
 
+/// Groups of servers besides the home group.
+pub const GROUPS_MAX: usize = 64;
+
 /// Bytes of a member's address. With this limit all founding members fit in a superblock.
 pub const ADDRESS_BYTES_MAX: usize = 112;
 /// Bytes of a location, such as `au.perth.dh4`.

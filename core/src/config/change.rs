@@ -1,8 +1,8 @@
 //! Changes of the shared configuration. Each is a compare-and-set in the log.
 
 use super::{
-    Access, AdmissionRules, ConfigVersion, Enforcement, KeyHash, Member, Membership, PlannedRole,
-    Policy, Quota, Retention, Right, Role, Rule, SharedConfig, Zone, codec,
+    Access, AdmissionRules, ConfigVersion, Enforcement, GroupChange, KeyHash, Member, Membership,
+    PlannedRole, Policy, Quota, Retention, Right, Role, Rule, SharedConfig, Zone, codec,
 };
 use crate::base::ids::{ChangeId, NodeId, Slot, ZoneId};
 use crate::base::limits::{
@@ -130,6 +130,8 @@ pub enum Change {
     RemoveUser(String),
     /// Choose how much history the servers keep.
     Retention(Retention),
+    /// Change the directory of groups.
+    Group(GroupChange),
 }
 
 impl Change {
@@ -157,8 +159,24 @@ impl Change {
             | Self::Drain { .. }
             | Self::Access { .. }
             | Self::Rate { .. }
-            | Self::Retention(_) => false,
+            | Self::Retention(_)
+            | Self::Group(_) => false,
         }
+    }
+
+    /// Whether this may change what a user may do, also by a copy from home.
+    pub(crate) const fn affects_rights(&self) -> bool {
+        self.is_of_rights()
+            || matches!(self, Self::Group(GroupChange::Copy { step, .. }) if step.is_of_rights())
+    }
+
+    /// Whether this changes what home keeps for all groups.
+    const fn is_for_all_groups(&self) -> bool {
+        self.is_of_rights()
+            || matches!(
+                self,
+                Self::Zone { .. } | Self::Access { .. } | Self::Rate { .. }
+            )
     }
 }
 
@@ -262,6 +280,31 @@ pub enum ChangeConflict {
         "this server waits for approval: run `tenure member approve` with --root, or remove it"
     )]
     AwaitsApproval,
+    /// Only home changes users, zones and groups.
+    #[error(
+        "users, permissions and zones are kept by the group home: repeat this at one of its servers"
+    )]
+    NotHome,
+    /// No group has this name or number.
+    #[error("there is no such group")]
+    NoSuchGroup,
+    /// A group with this name has started.
+    #[error(
+        "a group with this name exists: to add a server to it, run `tenure member invite` there"
+    )]
+    GroupExists,
+    /// There are as many groups as there can be.
+    #[error("the cluster has the maximum number of groups")]
+    Groups,
+    /// Some founders of the group have not joined.
+    #[error("not all servers of the group have joined: see `tenure group ls`")]
+    GroupIncomplete,
+    /// The zone exists, and has another owner.
+    #[error("the zone exists in another group")]
+    ZoneExists,
+    /// The group has a newer copy of home's configuration.
+    #[error("this group has a newer copy")]
+    OutdatedCopy,
 }
 
 impl SharedConfig {
@@ -399,17 +442,14 @@ impl SharedConfig {
 
     fn apply_change(&mut self, stamp: ClusterTime, change: &Change) -> Result<(), ChangeConflict> {
         change.check().map_err(|_| ChangeConflict::Malformed)?;
+        if change.is_for_all_groups() {
+            self.require_home()?;
+        }
         self.invites.retain(|invite| invite.until > stamp);
         match change {
             Change::Member(member) => self.update_member(member),
             Change::Zone { name, quota } => self.create_or_update_zone(name, *quota),
-            Change::Policy(policy) => {
-                if usize::from(policy.members_min) > self.members.len() {
-                    return Err(ChangeConflict::MembersMin);
-                }
-                self.policy = policy.clone();
-                Ok(())
-            }
+            Change::Policy(policy) => self.set_policy(policy),
             Change::Add(member) => {
                 self.add_non_voting_member(member, PlannedRole::Become(member.role))
             }
@@ -427,7 +467,7 @@ impl SharedConfig {
                 approve: *approve,
                 until: stamp.plus(Duration::from_millis(*ttl_ms)),
             }),
-            Change::Uninvite { secret_hash } => self.take_invite(secret_hash).map(|_| ()),
+            Change::Uninvite { secret_hash } => self.withdraw_invite(secret_hash),
             Change::Join {
                 secret_hash,
                 member,
@@ -462,10 +502,19 @@ impl SharedConfig {
                 self.retention = *retention;
                 Ok(())
             }
+            Change::Group(change) => self.apply_group_change(stamp, change),
         }
     }
 
-    fn add_access_rule(&mut self, rule: &Rule) -> Result<(), ChangeConflict> {
+    fn set_policy(&mut self, policy: &Policy) -> Result<(), ChangeConflict> {
+        if usize::from(policy.members_min) > self.members.len() {
+            return Err(ChangeConflict::MembersMin);
+        }
+        self.policy = policy.clone();
+        Ok(())
+    }
+
+    pub(super) fn add_access_rule(&mut self, rule: &Rule) -> Result<(), ChangeConflict> {
         let zone = rule.right.zone;
         if zone.is_some_and(|zone| !self.zones.contains_key(&zone)) {
             return Err(ChangeConflict::NoSuchZone);
@@ -473,7 +522,11 @@ impl SharedConfig {
         self.rights.add_rule(rule)
     }
 
-    fn set_zone_access(&mut self, name: &str, access: Access) -> Result<(), ChangeConflict> {
+    pub(super) fn set_zone_access(
+        &mut self,
+        name: &str,
+        access: Access,
+    ) -> Result<(), ChangeConflict> {
         let zone = self.zone_named(name).ok_or(ChangeConflict::NoSuchZone)?;
         match access {
             Access::Open => self.restricted.remove(&zone),
@@ -482,7 +535,7 @@ impl SharedConfig {
         Ok(())
     }
 
-    fn set_zone_rate_limit(
+    pub(super) fn set_zone_rate_limit(
         &mut self,
         name: &str,
         rate: Option<NonZeroU32>,
@@ -529,6 +582,13 @@ impl SharedConfig {
         self.add_non_voting_member(member, next)
     }
 
+    fn withdraw_invite(&mut self, secret_hash: &[u8; 32]) -> Result<(), ChangeConflict> {
+        match self.directory.invited_group(secret_hash) {
+            Some(group) => self.directory.withdraw_invite(group),
+            None => self.take_invite(secret_hash).map(drop),
+        }
+    }
+
     fn take_invite(&mut self, secret_hash: &[u8; 32]) -> Result<Invite, ChangeConflict> {
         let mut invites = self.invites.iter();
         let found = invites.position(|invite| invite.secret_hash == *secret_hash);
@@ -546,7 +606,11 @@ impl SharedConfig {
         Ok(())
     }
 
-    fn create_or_update_zone(&mut self, name: &str, quota: Quota) -> Result<(), ChangeConflict> {
+    pub(super) fn create_or_update_zone(
+        &mut self,
+        name: &str,
+        quota: Quota,
+    ) -> Result<(), ChangeConflict> {
         let zone = Zone {
             name: name.into(),
             quota,

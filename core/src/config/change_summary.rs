@@ -51,6 +51,7 @@ impl Change {
             Self::Allow(rule) => format!("give user {} a permission", rule.user),
             Self::Disallow(rule) => format!("remove a permission of user {}", rule.user),
             Self::RemoveUser(user) => format!("remove user {user}"),
+            Self::Group(change) => change.summary(),
             Self::Retention(retention) => format!(
                 "set history_age={} history_size={}",
                 in_largest_unit(retention.age_ms, &AGE_UNITS),

@@ -1,7 +1,7 @@
 //! Encodes a shared configuration for superblocks and snapshots.
 //!
 //! ```text
-//! config  = version  cluster  genesis-hash  body  leaving  history  closed  rates  rights  used  retention
+//! config  = version  cluster  genesis-hash  body  leaving  history  closed  rates  rights  used  retention  directory
 //! body    = epoch  members  zones  policy  since  node-last  invites  draining
 //! closed  = (zone  access)*       zones that are restricted in what they may begin
 //! rates   = (zone  rate)*         zones that may begin only so much per second
@@ -10,10 +10,11 @@
 //! history = past*                 past = mark  stamp  by  change
 //! ```
 //!
-//! Version 1 ends with the history, version 2 with the rates, version 3 with the rights, and
-//! version 4 with the used invitations. The hash of a configuration covers the body. If there are restrictions or rights, it also covers
-//! `closed` and `rates`. It covers the rights and the used invitations, if there are any, and a
-//! retention that is not the default.
+//! Version 1 ends with the history, version 2 with the rates, version 3 with the rights, version 4
+//! with the used invitations, and version 5 with the retention. The hash of a configuration covers
+//! the body. If there are restrictions or rights, it also covers `closed` and `rates`. It covers the
+//! rights, the used invitations and the directory, if there are any, and a retention that is not the
+//! default.
 //!
 //! The encoding is Postcard: numbers are varints, and texts and lists begin with a varint length.
 //! The fields have the order of their structs. `config/tests.rs` contains encoded examples.
@@ -21,8 +22,8 @@
 use super::rights::check_user_name;
 use super::shared::{check_location, check_member_texts, check_members, check_zone_name};
 use super::{
-    Access, AppliedChange, Change, ConfigError, Invite, Member, Policy, Retention, Right, Rights,
-    SharedConfig, Zone,
+    Access, AppliedChange, Change, ConfigError, Directory, Invite, Member, Policy, Retention,
+    Right, Rights, SharedConfig, Zone,
 };
 use crate::base::ids::{ChangeId, ClusterId, Epoch, NodeId, Slot, ZoneId};
 use crate::base::limits::{
@@ -43,7 +44,9 @@ const VERSION_HELD_BACK: u8 = 2;
 const VERSION_USERS: u8 = 3;
 /// The version without the retention of the history.
 const VERSION_USED_INVITES: u8 = 4;
-const VERSION: u8 = 5;
+/// The version without groups.
+const VERSION_RETENTION: u8 = 5;
+const VERSION: u8 = 6;
 
 /// Why bytes are not a valid configuration.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -52,7 +55,7 @@ pub enum FormError {
     #[error("the configuration cannot be read")]
     Form,
     /// A newer Tenure wrote the configuration.
-    #[error("configuration version {found}; this server supports 1 to 5")]
+    #[error("configuration version {found}; this server supports 1 to 6")]
     Version {
         /// The version read.
         found: u8,
@@ -102,6 +105,9 @@ pub(super) fn hashed_bytes(shared: &SharedConfig) -> Vec<u8> {
     if shared.retention != Retention::default() {
         body.extend(serialize(&shared.retention));
     }
+    if !shared.directory.is_empty() {
+        body.extend(serialize(&shared.directory));
+    }
     body
 }
 
@@ -130,6 +136,18 @@ pub(super) fn decode_prefix<'a, T: Deserialize<'a>>(
     bytes: &'a [u8],
 ) -> Result<(T, &'a [u8]), FormError> {
     postcard::take_from_bytes(bytes).map_err(|_| FormError::Form)
+}
+
+/// Decodes a part that the version `first` has added. In an earlier one it has its default.
+fn decode_since<'a, T: Default + Deserialize<'a>>(
+    first: u8,
+    found: u8,
+    bytes: &'a [u8],
+) -> Result<(T, &'a [u8]), FormError> {
+    match found >= first {
+        true => decode_prefix(bytes),
+        false => Ok((T::default(), bytes)),
+    }
 }
 
 /// Builds a map from entries that must be ordered by zone, each once.
@@ -164,8 +182,11 @@ impl SharedConfig {
         if version >= VERSION_USED_INVITES {
             bytes.extend(serialize(&self.used_invites));
         }
-        if version == VERSION {
+        if version >= VERSION_RETENTION {
             bytes.extend(serialize(&self.retention));
+        }
+        if version == VERSION {
+            bytes.extend(serialize(&self.directory));
         }
         assert!(
             bytes.len() <= CONFIG_BYTES_MAX,
@@ -187,22 +208,11 @@ impl SharedConfig {
         type Owned = ConfigTuple<HashedFields, Vec<Member>, VecDeque<AppliedChange>>;
         let ((_, cluster, genesis, body, leaving, history), rest) = decode_prefix::<Owned>(bytes)?;
         type HeldBack = (Vec<(ZoneId, Access)>, Vec<(ZoneId, NonZeroU32)>);
-        let ((closed, rates), rest) = match found {
-            VERSION_OPEN => (HeldBack::default(), rest),
-            _ => decode_prefix(rest)?,
-        };
-        let (rights, rest) = match found {
-            VERSION_USERS.. => decode_prefix(rest)?,
-            _ => (Rights::default(), rest),
-        };
-        let (used_invites, rest) = match found {
-            VERSION_USED_INVITES.. => decode_prefix(rest)?,
-            _ => (Vec::new(), rest),
-        };
-        let (retention, rest) = match found {
-            VERSION => decode_prefix(rest)?,
-            _ => (Retention::default(), rest),
-        };
+        let ((closed, rates), rest): (HeldBack, _) = decode_since(VERSION_HELD_BACK, found, rest)?;
+        let (rights, rest) = decode_since(VERSION_USERS, found, rest)?;
+        let (used_invites, rest) = decode_since(VERSION_USED_INVITES, found, rest)?;
+        let (retention, rest) = decode_since(VERSION_RETENTION, found, rest)?;
+        let (directory, rest) = decode_since(VERSION, found, rest)?;
         if !rest.is_empty() {
             return Err(FormError::Trailing { extra: rest.len() });
         }
@@ -230,6 +240,7 @@ impl SharedConfig {
             rates,
             rights,
             retention,
+            directory,
             leaving,
             genesis_hash: genesis,
             history,
@@ -246,9 +257,13 @@ impl SharedConfig {
     /// long as possible.
     fn format_version(&self) -> u8 {
         let mut made = self.history.iter().map(|past| &past.change);
+        let is_of_groups = |change: &Change| matches!(change, Change::Group(_));
+        if self.directory != Directory::default() || made.clone().any(is_of_groups) {
+            return VERSION;
+        }
         let sets_retention = |change: &Change| matches!(change, Change::Retention(_));
         if self.retention != Retention::default() || made.clone().any(sets_retention) {
-            return VERSION;
+            return VERSION_RETENTION;
         }
         if !self.used_invites.is_empty() {
             return VERSION_USED_INVITES;
@@ -264,7 +279,7 @@ impl SharedConfig {
         }
     }
 
-    fn validate(&self, zone_count: usize) -> Result<(), &'static str> {
+    pub(super) fn validate(&self, zone_count: usize) -> Result<(), &'static str> {
         if self.zones.len() != zone_count || zone_count > ZONES_MAX {
             return Err("a zone is listed twice, or there are too many");
         }
@@ -285,6 +300,8 @@ impl SharedConfig {
             return Err("a zone that does not exist has a state or rate");
         }
         self.rights.check(|zone| self.zones.contains_key(&zone))?;
+        self.directory
+            .check(|zone| self.zones.contains_key(&zone))?;
         let highest = self.members.last().map(|member| member.node);
         if highest > Some(self.max_node_id) {
             return Err("a member's id is higher than the last one that was used");
@@ -354,6 +371,7 @@ impl Change {
             }
             Self::Allow(rule) | Self::Disallow(rule) => rule.check(),
             Self::Retention(retention) => retention.check(),
+            Self::Group(change) => change.check(),
             Self::Role { .. }
             | Self::Remove { .. }
             | Self::Invite { .. }

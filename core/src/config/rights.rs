@@ -339,6 +339,10 @@ impl Rights {
         Ok(())
     }
 
+    pub(super) fn remove_api_key(&mut self, hash: KeyHash) {
+        self.keys.retain(|key| key.hash != hash);
+    }
+
     /// Adds a rule. If there is one for the same right, it gets the new limits instead.
     pub(super) fn add_rule(&mut self, rule: &Rule) -> Result<(), ChangeConflict> {
         if let Some(known) = self

@@ -3,7 +3,7 @@
 use super::change::{AppliedChange, Invite};
 use super::member_admission::UsedInvite;
 use super::rights::Rights;
-use super::{ConfigError, ConfigVersion, Member, Retention, Role, codec};
+use super::{ConfigError, ConfigVersion, Directory, Member, Retention, Role, codec};
 use crate::base::hash::{hash64, hash64_seeded};
 use crate::base::ids::{ChangeId, ClusterId, Epoch, NodeId, Slot, ZoneId};
 use crate::base::limits::{
@@ -107,6 +107,7 @@ pub struct SharedConfig {
     /// Users with their rights.
     pub(super) rights: Rights,
     pub(super) retention: Retention,
+    pub(super) directory: Directory,
     /// Voters of the previous epoch that have left. They are listed until this epoch works.
     pub(super) leaving: Vec<Member>,
     pub(super) genesis_hash: u64,
@@ -129,7 +130,15 @@ pub enum ConfigRelation {
 
 impl SharedConfig {
     /// The first configuration of a cluster. The order of the members in the list does not matter.
-    pub fn genesis(cluster: ClusterId, mut members: Vec<Member>) -> Result<Self, ConfigError> {
+    pub fn genesis(cluster: ClusterId, members: Vec<Member>) -> Result<Self, ConfigError> {
+        Self::genesis_with_directory(cluster, members, Directory::default())
+    }
+
+    pub(super) fn genesis_with_directory(
+        cluster: ClusterId,
+        mut members: Vec<Member>,
+        directory: Directory,
+    ) -> Result<Self, ConfigError> {
         members.sort_by_key(|member| member.node);
         check_members(&members)?;
         let default = Zone {
@@ -143,6 +152,7 @@ impl SharedConfig {
             max_node_id: node_last.unwrap_or_default(),
             members,
             zones: BTreeMap::from([(ZoneId::new(0), default)]),
+            directory,
             ..Self::default()
         };
         let voters = shared.membership().check();

@@ -5,7 +5,7 @@ use super::Node;
 use super::input::{
     Admin, ClientRequest, Convert, Proof, Query, Request, Watch, write_signing_text,
 };
-use super::output::{BadProofTarget, Failure, OperatorEvent, Reply};
+use super::output::{BadProofTarget, Failure, NotReady, OperatorEvent, Reply};
 use super::pending_commands::{ProposedCommand, ReplyTo};
 use super::rights::RateLimit;
 use crate::base::feature_level::Level;
@@ -56,6 +56,7 @@ impl Node {
 
     fn admit_request(&mut self, tag: Tag, request: Box<Request>) -> Result<(), RejectReason> {
         self.check_request_age(&request)?;
+        self.check_zone_is_served(&request)?;
         let deadline = self.request_deadline(&request);
         let user = if deadline == Deadline::MISSED {
             self.authorize_unlogged(&request)?
@@ -88,6 +89,21 @@ impl Node {
             )
         } else {
             self.route_request(tag, (request, user), deadline)
+        }
+    }
+
+    /// Refuses a request for a zone of another group. The adapters forward those, but this check alone
+    /// keeps a zone from having two owners. A server probes its own health in the zone `default`.
+    fn check_zone_is_served(&self, request: &Request) -> Result<(), Failure> {
+        let is_served = self
+            .machine
+            .shared_config()
+            .directory()
+            .serves(request.zone);
+        let is_probe = request.principal == Principal::Itself && request.ask.is_read();
+        match is_served || is_probe || !NotReady::OtherGroup.refuses(&request.ask) {
+            true => Ok(()),
+            false => Err(Failure::NotReady(NotReady::OtherGroup)),
         }
     }
 

@@ -479,6 +479,19 @@ impl ClientRequest {
         )
     }
 
+    /// Whether only the group that owns the request's zone can answer it.
+    pub const fn is_of_zone(&self) -> bool {
+        !matches!(
+            self,
+            Self::Admin(_)
+                | Self::Servers
+                | Self::Me
+                | Self::Elsewhere { .. }
+                | Self::Read(Query::Config | Query::Snapshot)
+                | Self::Stale(Query::Config | Query::Snapshot)
+        )
+    }
+
     /// Whether this changes nothing, so that it can be dropped when its caller disconnects.
     pub const fn is_query(&self) -> bool {
         matches!(

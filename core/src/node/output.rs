@@ -569,6 +569,11 @@ pub enum NotReady {
     /// It only votes, and keeps no locks.
     #[error("it is a quorum-only server, without locks")]
     OnlyVotes,
+    /// The zone of the request belongs to another group, or this group has not adopted it.
+    #[error(
+        "its group does not serve this zone, and the request can't be forwarded: open another connection, or see `tenure group ls`"
+    )]
+    OtherGroup,
     /// Its operator wants to take it down, and sends its clients to other servers.
     #[error("it is draining: `tenure member undrain {node}` lets it serve again")]
     Drained {

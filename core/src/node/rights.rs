@@ -14,8 +14,8 @@ use super::input::{Admin, ClientRequest, Query, Request, WatchTarget};
 use super::output::{Failure, Reply};
 use crate::base::ids::ZoneId;
 use crate::config::{
-    Change, Enforcement, Identity, PermittedLocks, Principal, Unauthenticated, User, Verb,
-    check_zone_name, delegating_service_of,
+    Change, Enforcement, GroupChange, Identity, PermittedLocks, Principal, Unauthenticated, User,
+    Verb, check_zone_name, delegating_service_of,
 };
 use crate::machine::LockOwnerRef;
 use crate::protocol::answer::Refusal;
@@ -153,8 +153,16 @@ const fn right_for_change(change: &Change) -> RequiredRight<'_> {
         | Change::Replace { .. }
         | Change::Invite { .. }
         | Change::Approve { .. }
-        | Change::Join { .. } => RequiredRight::Secret,
-        Change::Member(_)
+        | Change::Join { .. }
+        | Change::Group(
+            GroupChange::Invite { .. }
+            | GroupChange::Join { .. }
+            | GroupChange::Start(_)
+            | GroupChange::Servers(..)
+            | GroupChange::Copy { .. },
+        ) => RequiredRight::Secret,
+        Change::Group(GroupChange::Zone { .. })
+        | Change::Member(_)
         | Change::Zone { .. }
         | Change::Policy(_)
         | Change::Role { .. }

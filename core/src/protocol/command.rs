@@ -310,7 +310,7 @@ impl Operation {
         }
         schema!(since [match self] {
             Self::Configure(configure) if configure.change.is_of_rights() => Level::IN_TIME,
-            Self::Configure(Configure { change: Change::Retention(_), .. }) => Level::SENDER_TIME,
+            Self::Configure(Configure { change: Change::Retention(_) | Change::Group(_), .. }) => Level::SENDER_TIME,
             Self::CallerLeft { .. } | Self::Unheard(_) => Level::IN_TIME,
             Self::ReportFailure { .. } => Level::SENDER_TIME,
             Self::Acquire(_) | Self::Convert(_) | Self::Write(_) | Self::Force(_) | Self::Kill(_)

@@ -23,6 +23,7 @@ mod fields;
 mod answers;
 mod client_connection;
 mod client_login;
+mod forwarding;
 mod limits_and_queues;
 mod lock_claim;
 mod lock_events;
@@ -38,6 +39,7 @@ pub use client_connection::{
     AnswerError, ClientConnection, Explained, ReadPoint, Rejection, Response, ServerMessage,
     ServerRow,
 };
+pub use forwarding::{Handover, read_forwarded_for};
 pub use server_connection::{IncomingRequest, ServerConnection};
 pub use stream_registers::RegisterError;
 

@@ -169,7 +169,13 @@ async fn serve(me: NodeId, statuses: Statuses) {
         sender.clone(),
     );
     let limit = ConnectionLimit::for_one_protocol(CLIENTS_MAX);
-    let clients = native_server::serve(for_clients, published.clone(), sender.clone(), limit);
+    let clients = native_server::serve(
+        for_clients,
+        published.clone(),
+        sender.clone(),
+        limit,
+        Dialer::PLAIN,
+    );
     drop(spawn(clients));
     let served = HttpServerConfig {
         history: None,

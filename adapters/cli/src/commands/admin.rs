@@ -5,6 +5,7 @@ pub(crate) mod config;
 mod config_change;
 pub(crate) mod doctor;
 pub(crate) mod force_unlock;
+pub(crate) mod group;
 pub(crate) mod kill;
 pub(crate) mod member;
 mod member_table;

@@ -201,7 +201,10 @@ async fn fetch_from_server(cluster: Option<ClusterId>, http: String) -> Result<C
     let view = http::get_from_any(std::slice::from_ref(&http), TIMEOUT, "/v1/servers").await?;
     let view: ClusterState =
         serde_json::from_value(view).map_err(Exit::with_subject(Code::Refused, "/v1/servers"))?;
-    let is_other = |id: &String| cluster.is_some_and(|own| own.to_string() != *id);
+    // A server of a group greets clients with the ID of its home.
+    let is_ours =
+        |id: &str, own| ClusterId::from_hex(id).is_some_and(|id| id == own || id.is_group_of(own));
+    let is_other = |id: &String| cluster.is_some_and(|own| !is_ours(id, own));
     let other = view
         .up_servers()
         .find_map(|(_, it)| it.cluster.clone().filter(is_other));

@@ -3,7 +3,7 @@
 use crate::log_rate_limit::LogRateLimiter;
 use tenure_core::base::ids::{ChangeId, TraceId};
 use tenure_core::base::time::HostTime;
-use tenure_core::config::{AppliedChange, Change, Right, SharedConfig};
+use tenure_core::config::{AppliedChange, Change, GroupChange, Right, SharedConfig};
 use tenure_core::node::output::{AuditReason, AuditRecord, DeniedTarget, Forbidden};
 use tenure_core::protocol::key::{Key, format_pattern};
 use tracing::field::display;
@@ -132,6 +132,9 @@ fn log_user_change(shared: &SharedConfig, past: &AppliedChange) {
         Change::Disallow(rule) => format!("{} may no longer {}", rule.user, may(&rule.right)),
         Change::RemoveUser(user) => format!("{user} was removed"),
         Change::Enforce(enforcement) => format!("rights are {}", enforcement.name()),
+        Change::Group(change @ GroupChange::Copy { step, .. }) if step.is_of_rights() => {
+            change.summary()
+        }
         Change::Member(_)
         | Change::Zone { .. }
         | Change::Policy(_)
@@ -147,7 +150,8 @@ fn log_user_change(shared: &SharedConfig, past: &AppliedChange) {
         | Change::Drain { .. }
         | Change::Access { .. }
         | Change::Rate { .. }
-        | Change::Retention(_) => return,
+        | Change::Retention(_)
+        | Change::Group(_) => return,
     };
     let user = &past.by;
     tracing::info!(target: "audit", user, "users changed: {message}");

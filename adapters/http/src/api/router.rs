@@ -3,10 +3,13 @@
 
 use crate::api::operation::ApiOperation;
 use crate::api::route_lookup::find_operation;
-use crate::api::{csrf, openapi, openapi_viewer};
+use crate::api::{csrf, field_warnings, openapi, openapi_viewer};
+use crate::context::forwarding::{is_home_scoped, original_source, other_group_for};
 use crate::context::{AppState, Context};
+use crate::handlers::groups::sync::lagging_group_warnings;
 use crate::handlers::health::healthy_response;
 use crate::request::authentication::require_authentication;
+use crate::request::field_reader::{BODY_TIMEOUT, read_body};
 use crate::request::head::{RequestHead, check_size_and_path};
 use crate::request::path::{is_zone_scoped, resolve_zone_prefix};
 use crate::request::trace_id::TracedRequest;
@@ -15,12 +18,12 @@ use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::{Body, Request, Response};
 use crate::transport::connection_info::Source;
 use crate::ui;
-use http::Method;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use http::request::Parts;
+use http::{Method, Uri};
 use hyper::body::Body as _;
 use std::sync::Arc;
-use tenure_core::base::ids::TraceId;
+use tenure_core::base::ids::{ServerGroupId, TraceId};
 use tenure_core::wire::codes;
 use tenure_rt::select;
 use tenure_rt::sync::watch;
@@ -42,7 +45,34 @@ pub(crate) enum Router {
 /// What becomes of a request that is not refused.
 enum RouteOutcome {
     Page(Response),
-    Operation(&'static ApiOperation, Context, Body),
+    Operation(&'static ApiOperation, Context, Body, GroupRoute),
+}
+
+/// What the groups have to do with a request.
+enum GroupRoute {
+    /// This group answers.
+    Here,
+    /// This is home, and the other groups copy the change.
+    CopyToGroups,
+    /// That group answers. The address is the original one.
+    Forward(ServerGroupId, Box<Uri>),
+}
+
+impl GroupRoute {
+    async fn answer(self, operation: &ApiOperation, context: Context, body: Body) -> HandlerResult {
+        match self {
+            Self::Here => operation.handle_request(context, body).await,
+            Self::CopyToGroups => {
+                let response = operation.handle_request(context.clone(), body).await?;
+                let warnings = Box::pin(lagging_group_warnings(&context)).await;
+                field_warnings::add_warnings(Ok(response), warnings).await
+            }
+            Self::Forward(group, uri) => {
+                let body = read_body(body, operation.body_bytes_max, BODY_TIMEOUT).await?;
+                Box::pin(context.forward(group, &uri, body)).await
+            }
+        }
+    }
 }
 
 impl Router {
@@ -59,10 +89,10 @@ impl Router {
         };
         let trace = traced.as_ref().map(TracedRequest::id).unwrap_or_default();
         let answered = match self.route(request, source, trace) {
-            Ok(RouteOutcome::Operation(operation, context, body)) => {
+            Ok(RouteOutcome::Operation(operation, context, body, groups)) => {
                 let certificate = context.client_certificate();
                 select! { biased;
-                    answered = operation.handle_request(context, body) => answered,
+                    answered = groups.answer(operation, context, body) => answered,
                     problem = certificate.wait_until_invalid() => Err(problem),
                 }
             }
@@ -83,15 +113,17 @@ impl Router {
         trace: TraceId,
     ) -> Result<RouteOutcome, Problem> {
         let (parts, body) = request.into_parts();
+        let source = original_source(&parts.headers, source)?;
         let mut head = RequestHead::new(parts, source, trace);
         match self {
             Self::Ready(state) => {
                 csrf::reject_cross_site(state, &head)?;
+                let uri = head.parts.uri.clone();
                 resolve_zone_prefix(&state.config, &mut head)?;
                 require_authentication(&head)?;
                 match find_web_page(head.parts.uri.path()) {
                     Some(page) => serve_web_page(&head.parts, || page(state, &head.parts)),
-                    None => route_to_operation(state, head, body),
+                    None => route_to_operation(state, head, uri, body),
                 }
             }
             Self::Full(state) => {
@@ -99,7 +131,8 @@ impl Router {
                 require_authentication(&head)?;
                 let path = head.parts.uri.path();
                 if HEALTH.contains(&path) {
-                    return route_to_operation(state, head, body);
+                    let uri = head.parts.uri.clone();
+                    return route_to_operation(state, head, uri, body);
                 }
                 find_operation(&head.parts.method, path)?;
                 let detail = format!(
@@ -145,15 +178,17 @@ fn serve_web_page(
     }
 }
 
-/// Passes a request to the operation at its address.
+/// Passes a request to the operation at its address, which was `original` with its zone.
 fn route_to_operation(
     state: &Arc<AppState>,
     head: RequestHead,
+    original: Uri,
     body: Body,
 ) -> Result<RouteOutcome, Problem> {
     let path = head.parts.uri.path();
     let found = find_operation(&head.parts.method, path)?;
-    if is_zone_scoped(path) && !state.config.current().takes_clients() {
+    let config = state.config.current();
+    if is_zone_scoped(path) && !config.takes_clients() {
         let detail = "this is a quorum-only server, which serves no clients: use another one";
         return Err(Problem::new(codes::NOT_READY, detail));
     }
@@ -164,8 +199,18 @@ fn route_to_operation(
         });
     };
     check_size_and_path(&head.parts)?;
+    let directory = config.shared().directory();
+    let is_shared = || is_home_scoped(path) || path == "/v1/config" && directory.is_home();
+    let groups = match directory.is_empty() {
+        true => GroupRoute::Here,
+        false => match other_group_for(directory, &head)? {
+            Some(group) => GroupRoute::Forward(group, Box::new(original)),
+            None if operation.method != "GET" && is_shared() => GroupRoute::CopyToGroups,
+            None => GroupRoute::Here,
+        },
+    };
     let context = Context::new(Arc::clone(state), head, name)?;
-    Ok(RouteOutcome::Operation(operation, context, body))
+    Ok(RouteOutcome::Operation(operation, context, body, groups))
 }
 
 /// Removes the body from the answer to `HEAD`. Hyper states only the length of a body that it sends,
@@ -174,7 +219,11 @@ fn strip_head_response_body(mut response: Response, is_head: bool) -> Response {
     if is_head || response.body().is_end_stream() {
         let body = std::mem::replace(response.body_mut(), Body::empty());
         if let Some(length) = body.size_hint().exact() {
-            response.headers_mut().insert(CONTENT_LENGTH, length.into());
+            // A forwarded answer has its length already.
+            response
+                .headers_mut()
+                .entry(CONTENT_LENGTH)
+                .or_insert(length.into());
         }
     }
     response

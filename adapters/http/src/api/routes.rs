@@ -13,6 +13,8 @@ use crate::handlers::events::history::statistics::{self, StatisticsBody};
 use crate::handlers::events::history::{self, PastEventsBody, extract};
 use crate::handlers::events::{EventsBody, stream};
 use crate::handlers::force_unlock::{self, ForcedBody, KilledBody};
+use crate::handlers::groups::sync::{self, SYNC_BYTES_MAX, SyncedBody};
+use crate::handlers::groups::{self, GroupsBody};
 use crate::handlers::health::{self, HealthBody};
 use crate::handlers::limits::{self, LimitsBody, OneLimitBody, RemovedLimitBody};
 use crate::handlers::lock_bodies::{
@@ -346,6 +348,18 @@ operations! {
         required: &["peer"], in_example: &["secret", "client", "http"],
         error_codes: &[codes::CONFIG_MOVED, codes::CONFIG_UNFIT, codes::MISSING, codes::NOT_INVITED,
             codes::INVITATION_USED, codes::INVITATION_OVER, codes::NOT_FOUND];
+    GET "/v1/groups" listGroups, groups::list => Json(schema_for::<GroupsBody>),
+        "List the groups", "The groups of servers with their zones. A cluster without other groups is the group `home`.";
+    POST "/v1/groups/{group_name}:invite" inviteGroup, groups::invite => Json(schema_for::<InvitedBody>),
+        "Invite the servers of a new group",
+        "`count` servers can join with the `secret`. They found the group when it gets its first zone. Until it has started, another invitation replaces this one.",
+        headers: CHANGES, in_example: &["count", "ttl"];
+    PATCH "/v1/groups/{group_name}" moveGroup, groups::set_address => Json(schema_for::<MarkBody>),
+        "Tell home where a group is", "For a group whose servers have all moved while `home` could not ask them.",
+        headers: CHANGES, required: &["http"], error_codes: &[codes::NOT_FOUND];
+    POST "/v1/groups:sync" syncGroup, sync::copy_from_home => Json(schema_for::<SyncedBody>),
+        "Copy users and zones to a group", "The servers of home send this to the other groups.",
+        required: &["cluster"], body_bytes_max: SYNC_BYTES_MAX, error_codes: &[codes::CONFIG_UNFIT];
     GET "/.well-known/jwks.json" listKeys, receipt_keys::show_receipt_keys => Json(schema_for::<KeySet>),
         "Show the key that signs receipts", "A JSON Web Key Set.";
     GET "/healthz" isAlive, health::healthz => Json(schema_for::<HealthBody>),

@@ -71,6 +71,9 @@ documents! {
     struct ZoneBody<'a> of(shared: &SharedConfig, id: ZoneId, zone: &'a Zone, used: &ZoneUsage) {
         id: u32 = id.get(),
         name: &'a str = &zone.name,
+        /// The group that serves it, if there are several. Only that one counts what is `used`.
+        group?: Option<String> = Some(shared.directory()).filter(|it| !it.is_empty())
+            .map(|it| it.name_of(it.owner_of(id)).to_owned()),
         #[serde(flatten)]
         quota: QuotaBody = QuotaBody::of(zone.quota),
         state?: Option<&'static str> =
@@ -205,6 +208,7 @@ pub(crate) enum ChangeBody<'a> {
         history_age_ms: u64,
         history_size: u64,
     },
+    Groups(String),
 }
 
 impl<'a> MemberBody<'a> {
@@ -302,6 +306,7 @@ impl<'a> ChangeBody<'a> {
             Change::Allow(rule) => Self::Allow(RuleBody::of(shared, rule)),
             Change::Disallow(rule) => Self::Disallow(RuleBody::of(shared, rule)),
             Change::RemoveUser(user) => Self::RemoveUser { user },
+            Change::Group(change) => Self::Groups(change.summary()),
             Change::Retention(retention) => Self::History {
                 history_age_ms: retention.age_ms,
                 history_size: retention.bytes,

@@ -54,7 +54,12 @@ pub(crate) async fn healthz(context: Context, _: Box<IgnoredParams>) -> HandlerR
 /// and it must take clients. A nearly full disk does not count, nor do too few members. The server
 /// then refuses new locks itself, but its clients must still renew theirs here.
 pub(crate) async fn readyz(context: Context, _: Box<IgnoredParams>) -> HandlerResult {
-    check_readiness(&context).await.map(ready_response)
+    let slot = check_readiness(&context).await?;
+    Ok(match context.config().shared().directory().is_empty() {
+        true => ready_response(slot),
+        // Clients would name this index in requests to the log of another group.
+        false => json_ok_without_slot(&HealthBody { status: "ready" }),
+    })
 }
 
 /// The check of [`readyz`]: the slot that this server has applied, or why it is not ready.
@@ -84,7 +89,8 @@ impl Context {
     pub(crate) async fn probe_acquire_refusal(&self) -> Option<Problem> {
         let parts = LockSet::one(lock_key_for_probes(), Mode::Exclusive);
         let claim = ClientRequest::Acquire(Acquire::of(parts, Lifetime::Static));
-        let refused = self.query_node(ClientRequest::Explain {
+        let context = self.for_internal_query();
+        let refused = context.query_node(ClientRequest::Explain {
             ask: Box::new(claim),
             is_stale: true,
         });

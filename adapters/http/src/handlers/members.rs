@@ -10,6 +10,7 @@ use crate::request::params::{ChangeParams, ROLES, requests};
 use crate::response::json_document::{documents, json_ok_at_slot};
 use crate::response::problem::{HandlerResult, Problem};
 use crate::state::token_derived_keys::ClusterTlsInfo;
+use crate::transport::body::Response;
 use sha2::{Digest as _, Sha256};
 use std::mem::take;
 use tenure_core::base::feature_level::Level;
@@ -38,9 +39,9 @@ requests! {
 }
 
 /// The default duration of an invitation.
-const INVITE_MS: u64 = 3_600_000;
+pub(super) const INVITE_MS: u64 = 3_600_000;
 /// How often a join is repeated if other changes of the configuration came first.
-const JOIN_TRIES: usize = 16;
+pub(super) const JOIN_TRIES: usize = 16;
 
 documents! {
     /// A new member.
@@ -64,8 +65,10 @@ documents! {
     struct JoinedBody of(shared: &SharedConfig, node: NodeId, genesis: &[u8], token_key: Option<String>) {
         id: u64 = node.get(),
         cluster: String = shared.cluster().to_string(),
-        /// Whether an operator must approve the server first.
+        /// Whether an operator must approve the server first, or its group has no zone yet.
         waits: bool = shared.awaits_approval(node),
+        /// The server is a founder of this new group.
+        founds?: Option<String> = None,
         /// The first configuration of the cluster.
         genesis: String = to_hex(genesis),
         /// The current configuration.
@@ -162,6 +165,12 @@ pub(crate) async fn withdraw_invitation(context: Context, fields: Box<Uninvite>)
     let begins = begins.ok_or_else(|| Problem::missing_field("secret", detail))?;
     let change = |shared: &SharedConfig| {
         let invites = shared.invites().iter().map(|invite| invite.secret_hash);
+        let of_groups = shared
+            .directory()
+            .groups()
+            .values()
+            .filter_map(|it| it.invite());
+        let invites = invites.chain(of_groups.map(|invite| invite.secret_hash));
         let mut found = invites.filter(|hash| to_hex(hash).starts_with(&begins));
         match (found.next(), found.next()) {
             (Some(secret_hash), None) => Ok(Change::Uninvite { secret_hash }),
@@ -222,15 +231,15 @@ async fn answer_join(context: Context, fields: Box<JoinParams>) -> HandlerResult
             if cluster.as_ref().is_some_and(|secure| !is_current(secure)) {
                 return Err(Problem::invitation_expired());
             }
+            if let Some(answer) = answer_founder(&context, hash, &member, level).await? {
+                return Ok(answer);
+            }
             let (shared, used, slot, now) =
                 admit_by_invitation(&context.for_internal_query(), hash, member, level).await?;
             let admitted = check_invitee_may_join(&shared, used, now);
             let tls_info = cluster.filter(|_| admitted.is_ok());
             // A server with the token key may read the configuration without its invitation.
-            if !matches!(
-                context.principal(),
-                Principal::Local | Principal::Server | Principal::Root
-            ) {
+            if !has_token_key(&context) {
                 admitted?;
             }
             let token_key = tls_info.and_then(|secure| secure.token_key);
@@ -254,6 +263,55 @@ async fn answer_join(context: Context, fields: Box<JoinParams>) -> HandlerResult
     };
     let body = JoinedBody::of(&shared, node, &state.genesis, token_key);
     Ok(json_ok_at_slot(slot, &body))
+}
+
+/// The answer for a founder of a group. `None` if the secret is not a group's.
+async fn answer_founder(
+    context: &Context,
+    hash: [u8; 32],
+    member: &Member,
+    level: Option<u8>,
+) -> Result<Option<Response>, Problem> {
+    check_joiner_level(context, level).or_else(|old| {
+        let is_for_group = context
+            .config()
+            .shared()
+            .directory()
+            .invited_group(&hash)
+            .is_some();
+        if is_for_group { Err(old) } else { Ok(()) }
+    })?;
+    let Some(founder) = context
+        .for_internal_query()
+        .admit_founder(hash, member)
+        .await?
+    else {
+        return Ok(None);
+    };
+    // A founder may wait longer than its invitation lasts. It has the token key then.
+    if founder.has_invite_expired && !has_token_key(context) {
+        return Err(Problem::invitation_expired());
+    }
+    let cluster = context.state().keyring.current().cluster;
+    let token_key = cluster
+        .and_then(|it| it.token_key)
+        .filter(|_| !founder.has_invite_expired);
+    let (genesis, directory) = (&founder.genesis, founder.genesis.directory());
+    let token_key = token_key.map(|text| text.to_string());
+    let body = JoinedBody {
+        waits: founder.waits,
+        founds: Some(directory.name_of(directory.own_group()).to_owned()),
+        ..JoinedBody::of(genesis, founder.member.node, &genesis.encode(), token_key)
+    };
+    Ok(Some(json_ok_at_slot(founder.slot, &body)))
+}
+
+/// Whether the client has the token key, or needs none.
+pub(super) fn has_token_key(context: &Context) -> bool {
+    matches!(
+        context.principal(),
+        Principal::Local | Principal::Server | Principal::Root
+    )
 }
 
 /// Checks that the server that used an invitation may get the configuration and the token key, which
@@ -362,13 +420,13 @@ fn require_unused_address(shared: &SharedConfig, new: &Member) -> Result<(), Pro
     })
 }
 
-fn hash_invite_secret(secret: &str) -> [u8; 32] {
+pub(super) fn hash_invite_secret(secret: &str) -> [u8; 32] {
     Sha256::digest(secret.as_bytes()).into()
 }
 
 /// Draws a secret of 64 hex digits. In a cluster with TLS the second half is the ID of the
 /// authority, by which a server that joins recognizes the others.
-fn generate_invite_secret(cluster: Option<ClusterTlsInfo>) -> Result<String, Problem> {
+pub(super) fn generate_invite_secret(cluster: Option<ClusterTlsInfo>) -> Result<String, Problem> {
     let mut secret = [0; 32];
     getrandom::fill(&mut secret).map_err(|error| {
         tracing::error!(%error, "the system has no random numbers for a secret");

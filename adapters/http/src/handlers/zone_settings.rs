@@ -3,15 +3,16 @@
 use crate::context::Context;
 use crate::handlers::config::change::reject_other_fields;
 use crate::request::params::requests;
-use crate::response::problem::HandlerResult;
-use tenure_core::config::{Change, Quota, SharedConfig};
+use crate::response::problem::{HandlerResult, Problem};
+use tenure_core::base::ids::ServerGroupId;
+use tenure_core::config::{Change, GroupChange, Quota, SharedConfig};
 
 requests! {
-    ZoneParams { locks, tickets, sessions, state, rate, by }
+    ZoneParams { locks, tickets, sessions, state, rate, zone_group, by }
 }
 
 /// Creates a zone or changes its quota. With `state` or `rate` alone it restricts what the zone may
-/// begin.
+/// begin, and with `group` alone it creates the zone there.
 pub(crate) async fn put(context: Context, fields: Box<ZoneParams>) -> HandlerResult {
     let name = context.path_name()?;
     let (state, rate) = (fields.state, fields.rate);
@@ -23,7 +24,26 @@ pub(crate) async fn put(context: Context, fields: Box<ZoneParams>) -> HandlerRes
     if rate.is_some() {
         reject_other_fields("rate", &[has_quota])?;
     }
+    if fields.zone_group.is_some() {
+        reject_other_fields("group", &[has_quota, rate.is_some(), state.is_some()])?;
+    }
     let change = |shared: &SharedConfig| {
+        if let Some(group) = &fields.zone_group {
+            let (directory, zone) = (shared.directory(), shared.zone_named(&name));
+            let unknown =
+                || Problem::bad_value("group", "there is no such group: see `tenure group ls`");
+            let group = directory.group_named(group).ok_or_else(unknown)?;
+            // A repeated request succeeds.
+            if zone.map_or(ServerGroupId::HOME, |zone| directory.owner_of(zone)) != group {
+                return match zone {
+                    Some(_) => Err(Problem::bad_value(
+                        "group",
+                        "the zone exists in another group",
+                    )),
+                    None => Ok(Change::Group(GroupChange::Zone { name, group })),
+                };
+            }
+        }
         if let Some(access) = state {
             return Ok(Change::Access { name, access });
         }

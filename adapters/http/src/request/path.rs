@@ -49,7 +49,7 @@ pub(crate) fn resolve_zone_prefix(
     let zone = config.current().shared().zone_named(&name);
     let zone = match zone {
         Some(zone) => RequestZone::Known(zone),
-        None if head.principal == Principal::Local => {
+        None if head.principal == Principal::Local && !head.source.is_forwarded() => {
             return Err(Problem::unknown_zone(&name));
         }
         None => RequestZone::Unknown(name),

@@ -12,7 +12,7 @@ use tenure_core::base::time::HostTime;
 use tenure_core::wire::codes::Code;
 use tenure_rt::{clock, lock};
 
-const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
+pub(crate) const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 const REQUEST_ID: HeaderName = HeaderName::from_static("request-id");
 /// How many IDs one system call draws.
 const IDS_AT_ONCE: usize = 256;

@@ -59,7 +59,7 @@ documents! {
         bound: Option<&PublicKey>,
         now: Duration,
     ) {
-        iss: String = format!("urn:tenure:cluster:{}", shared.cluster()),
+        iss: String = format!("urn:tenure:cluster:{}", shared.home_cluster()),
         sub: Cow<'a, str> = utf8_lossy(&held.holder),
         iat: u64 = now.as_secs(),
         exp: u64 = (now + receipt_lifetime(held)).as_secs(),

@@ -9,6 +9,7 @@ use crate::transport::connection_info::Source;
 use crate::transport::disconnect::{RequestCounter, SharedSocket};
 use crate::transport::idle_timeout::OpenRequests;
 use crate::transport::list_request_limit::ListConcurrencyLimit;
+use crate::transport::upstream::Upstreams;
 use http_body_util::BodyExt;
 use hyper::body::{Body as _, Frame, Incoming};
 use hyper::service::service_fn;
@@ -72,7 +73,7 @@ pub(crate) async fn serve_connection(
         let from = from.ip();
         tracing::info!(target: "audit", user = "root", %from, "an operator with the token key connected");
     }
-    let page_limit = ListConcurrencyLimit::new();
+    let (page_limit, upstreams) = (ListConcurrencyLimit::new(), Upstreams::default());
     let service = service_fn(|request: Request<Incoming>| {
         let is_http2 = request.version() >= Version::HTTP_2;
         // A claim that searches for its locks must not keep a place while it waits.
@@ -81,7 +82,8 @@ pub(crate) async fn serve_connection(
         let source = Source::new(caller.clone(), Some(from.ip()))
             // With HTTP/2 hyper always continues to read.
             .with_wait_counter((!is_http2).then(|| waits.clone()))
-            .with_list_permit(permit.clone());
+            .with_list_permit(permit.clone())
+            .with_upstreams(upstreams.clone());
         let (router, request) = (router.clone(), request.map(Body::new));
         let mut open = open.begin_request();
         let hold_permit = move |body| match permit {

@@ -242,6 +242,10 @@ impl World {
             genesis,
             peer: "127.0.0.1:7602".to_owned(),
             dialer: Dialer::PLAIN,
+            group_dialer: tenure_host::GroupDialer::new(
+                Dialer::PLAIN,
+                &tenure_rt::connection_limit::ConnectionLimit::for_one_protocol(100),
+            ),
             keyring: keyring(&Secrets::new([7; 32]), None),
             operator_certs: OperatorCerts::default(),
             metrics: HttpMetrics::new(registry),

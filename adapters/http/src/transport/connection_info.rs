@@ -2,8 +2,9 @@
 
 use crate::transport::disconnect::{CountGuard, RequestCounter};
 use crate::transport::list_request_limit::ListPermit;
+use crate::transport::upstream::Upstreams;
 use std::net::IpAddr;
-use tenure_rt::tls::{AuthenticatedUser, PeerIdentity};
+use tenure_rt::tls::{AuthenticatedUser, ForwardedClient, PeerIdentity};
 
 /// Where a request comes from. The default stands for this process.
 #[derive(Default)]
@@ -12,6 +13,8 @@ pub(crate) struct Source {
     address: Option<IpAddr>,
     waiting: Option<RequestCounter>,
     list_permit: Option<ListPermit>,
+    upstreams: Option<Upstreams>,
+    is_forwarded: bool,
 }
 
 impl Source {
@@ -35,6 +38,30 @@ impl Source {
             list_permit: page_permit,
             ..self
         }
+    }
+
+    /// The same for a connection that keeps its connections to other groups.
+    pub(crate) fn with_upstreams(self, upstreams: Upstreams) -> Self {
+        let upstreams = Some(upstreams);
+        Self { upstreams, ..self }
+    }
+
+    /// The same for a request that a server has forwarded for this client.
+    pub(crate) fn on_behalf_of(self, client: ForwardedClient) -> Self {
+        Self {
+            identity: Some(client.identity),
+            address: Some(client.address),
+            is_forwarded: true,
+            ..self
+        }
+    }
+
+    pub(crate) const fn is_forwarded(&self) -> bool {
+        self.is_forwarded
+    }
+
+    pub(crate) fn upstreams(&self) -> Upstreams {
+        self.upstreams.clone().unwrap_or_default()
     }
 
     pub(crate) const fn identity(&self) -> Option<&PeerIdentity> {

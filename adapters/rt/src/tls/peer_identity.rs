@@ -167,7 +167,7 @@ impl PeerIdentity {
 
 /// The user that a certificate names. The name stays in memory for good: each request refers to it,
 /// and there are few.
-fn intern_user_name(name: &str) -> Result<&'static str, String> {
+pub(super) fn intern_user_name(name: &str) -> Result<&'static str, String> {
     static NAMES: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
     const NAMES_MAX: usize = 65_536;
     let user = format!("cert:{name}");

@@ -122,6 +122,10 @@ fn find_conflicting_cluster(
     own: ClusterId,
     mut answers: Vec<(String, ClusterProbe)>,
 ) -> Option<(String, ClusterProbe)> {
+    // The founders of a group have joined at its home.
+    answers.retain(
+        |(_, found)| !matches!(found, ClusterProbe::Cluster(home) if own.is_group_of(*home)),
+    );
     answers.sort_by_key(|(_, found)| match *found {
         ClusterProbe::Cluster(other) if other.succeeds(own) => 0,
         ClusterProbe::Cluster(other) if other == own => 1,
@@ -163,8 +167,7 @@ async fn probe_cluster_ids(dialer: Dialer, name: String) -> Vec<ClusterProbe> {
             let answer = send_to_address(&dialer, (address, &name), &request);
             match clock::timeout(ANSWER_TIMEOUT, answer).await? {
                 Ok((_, body)) => {
-                    let id = u128::from_str_radix(body["cluster"].as_str()?, 16).ok()?;
-                    Some(ClusterProbe::Cluster(ClusterId(id.to_be_bytes())))
+                    ClusterId::from_hex(body["cluster"].as_str()?).map(ClusterProbe::Cluster)
                 }
                 Err(error) => is_other_cluster_error(&error).then_some(ClusterProbe::OtherKey),
             }

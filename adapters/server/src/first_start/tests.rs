@@ -25,7 +25,7 @@ fn begin(settings: &Settings) -> Result<DirectoryOwner, StartError> {
             for_clients: &clients.expect("a port is free"),
             wait_reason: &watch::channel(String::new()).0,
         };
-        determine_data_dir_owner(settings, lobby).await
+        determine_data_dir_owner(settings, None, lobby).await
     });
     begun.expect("there is a runtime")
 }

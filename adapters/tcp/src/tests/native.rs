@@ -123,6 +123,7 @@ async fn serve((listener, address): (Listener, String), timeout: Duration) -> Se
         listener,
         config_channel(config).1,
         (sender, ConnectionLimit::for_one_protocol(8)),
+        Dialer::PLAIN,
         timeout,
     )));
     Server { address, node }

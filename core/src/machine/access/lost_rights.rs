@@ -48,7 +48,7 @@ impl Machine {
         let changes = self.shared.history().rev();
         let mut new = (1..).zip(changes.take_while(|past| past.mark.change > last));
         // The history has only the latest changes.
-        new.any(|(count, past)| past.change.is_of_rights() || count == CONFIG_HISTORY_MAX)
+        new.any(|(count, past)| past.change.affects_rights() || count == CONFIG_HISTORY_MAX)
     }
 
     /// Whether a command ends a session that has taken a lock, since the server's check, which the

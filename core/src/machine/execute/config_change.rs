@@ -71,6 +71,10 @@ impl Machine {
             let reason = "some servers run a version without this history: upgrade them first";
             return Err(Refusal::Invalid { what: reason });
         }
+        if matches!(change, Change::Group(_)) && self.level < Level::SENDER_TIME {
+            let reason = "some servers run a version without groups: upgrade them first";
+            return Err(Refusal::Invalid { what: reason });
+        }
         let admission = match self.level >= Level::SENDER_TIME {
             true => AdmissionRules::Strict,
             false => AdmissionRules::Lenient,

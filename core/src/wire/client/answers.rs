@@ -125,7 +125,7 @@ impl ReplyAddress {
 /// Writes the first answer of a connection, which also answers `HELLO`.
 pub(super) fn put_hello(out: &mut BytesMut, to: ReplyAddress, config: &Config) {
     to.put_prefix(out);
-    config.cluster().put(out, n::CLUSTER_ID);
+    config.shared().home_cluster().put(out, n::CLUSTER_ID);
     put_int(out, n::SERVER_ID, config.me().get());
     put_int(out, n::VERSION, super::VERSION.into());
     for capability in [

@@ -382,7 +382,9 @@ impl ClientConnection {
         let id = self.registers.request_id();
         self.config_version = read_config_version(&self.registers).or(self.config_version);
         let log_index = self.registers.int(n::LOG_INDEX).map(Slot::new);
-        self.log_index = log_index.or(self.log_index);
+        // These may come from a group that only forwards the zone's requests, and has another log.
+        let is_of_zone = !matches!(end, n::AUTHENTICATE | n::SERVERS);
+        self.log_index = log_index.filter(|_| is_of_zone).or(self.log_index);
         // A refusal is usable without its rows, which name only some of the holders.
         let is_refusal = matches!(end, n::REJECTED | n::LOCK_FAILED);
         let message = match self.row_error {

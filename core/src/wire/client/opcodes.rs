@@ -132,6 +132,8 @@ schema! { numbers [commands!] {
     RENEWAL = 0x200a Register,
     /// Exit status of a failed attempt at an item, as a signed number.
     EXIT_STATUS = 0x200b Register,
+    /// Between servers, as the first command: the number of the zone for which a connection is forwarded.
+    FORWARDED_ZONE = 0x200c Register,
 
     /// Fence of a grant.
     FENCE = 0x3001 Register,
@@ -342,6 +344,8 @@ schema! { numbers [commands!] {
     LIMIT_NAME = 0x900c Register,
     /// Name of a work queue.
     QUEUE_NAME = 0x900d Register,
+    /// Between servers, after `FORWARDED_ZONE`: the client whose connection is forwarded.
+    FORWARDED_FOR = 0x900e Register,
 
     /// Text that is written on a lock, for other clients.
     VALUE = 0xa000 Register,

@@ -249,7 +249,10 @@ fn read_request_body(registers: &Registers, execute: u16) -> Result<ClientReques
 
 /// The tenant with this name, as this server knows it. A new tenant reaches all servers within a
 /// moment.
-fn read_zone(registers: &Registers, shared: &SharedConfig) -> Result<ZoneId, RegisterError> {
+pub(super) fn read_zone(
+    registers: &Registers,
+    shared: &SharedConfig,
+) -> Result<ZoneId, RegisterError> {
     let Some(name) = registers.text(n::ZONE) else {
         return Ok(ZoneId::new(0));
     };

@@ -2,6 +2,7 @@
 
 use super::answers::{self, ReplyAddress};
 use super::fields::Field;
+use super::forwarding::{Handover, Prologue};
 use super::opcodes::{self as n, CommandRole};
 use super::session_access::ProvedSessions;
 use super::stream_registers::{self, RegisterError, Registers};
@@ -59,6 +60,9 @@ pub struct ServerConnection {
     open: SequenceMap<OpenRequest>,
     next_number: u64,
     proved: ProvedSessions,
+    /// `None` once the connection belongs to a group, which it always does if there is only one.
+    prologue: Option<Box<Prologue>>,
+    handover: Option<Box<Handover>>,
 }
 
 /// Whether the answer may give the connection the right to use another session.
@@ -131,6 +135,8 @@ impl ServerConnection {
             open: SequenceMap::default(),
             next_number: 1,
             proved: ProvedSessions::default(),
+            prologue: (!config.shared().directory().is_empty()).then(Box::default),
+            handover: None,
         };
         answers::put_hello(out, connection.reply_address(), config);
         connection
@@ -138,7 +144,8 @@ impl ServerConnection {
 
     /// Takes complete commands from the front of `bytes`. It adds requests to `requests`, and answers
     /// that the protocol gives by itself to `out`. After an error `out` names the reason. The
-    /// caller sends it and closes the connection.
+    /// caller sends it and closes the connection. It stops before a request that is to be forwarded:
+    /// see [`Self::take_handover`].
     pub fn read_requests(
         &mut self,
         config: &Config,
@@ -149,6 +156,11 @@ impl ServerConnection {
         let mut rest = bytes.as_ref();
         let mut take_all = || {
             while let Some((command, len)) = parse_next_command(rest)? {
+                if self.prologue.is_some()
+                    && self.choose_group(config, command, rest.split_at(len).0)
+                {
+                    break;
+                }
                 rest.advance(len);
                 self.on_command(config, command, requests, out)?;
             }
@@ -160,6 +172,42 @@ impl ServerConnection {
             answers::put_stream_error(out, self.reply_address(), error);
         }
         read
+    }
+
+    /// What another group needs to continue this connection, if the next request is for its zone. If
+    /// the caller reads on instead, this server refuses the requests for that zone.
+    pub const fn take_handover(&mut self) -> Option<Box<Handover>> {
+        self.handover.take()
+    }
+
+    /// Records a command, or lets it decide the group of the connection. Returns whether that is
+    /// another group.
+    #[cold]
+    fn choose_group(&mut self, config: &Config, command: Command<'_>, bytes: &[u8]) -> bool {
+        let Some(mut prologue) = self.prologue.take() else {
+            return false;
+        };
+        let needs_no_zone = [
+            n::ADD_KEY,
+            n::PING,
+            n::RESET,
+            n::HELLO,
+            n::AUTHENTICATE,
+            n::SERVERS,
+        ];
+        let uses_zone = command.param == Param::Nothing && !needs_no_zone.contains(&command.number);
+        let zone = requests::read_zone(self.current_stream_registers(), config.shared());
+        let Some(zone) = zone
+            .ok()
+            .filter(|_| uses_zone && self.principal != Principal::Anonymous)
+        else {
+            self.prologue = prologue.record(command, bytes).then_some(prologue);
+            return false;
+        };
+        let directory = config.shared().directory();
+        let is_foreign = directory.owner_of(zone) != directory.own_group();
+        self.handover = is_foreign.then(|| Box::new(prologue.into_handover(zone, self.principal)));
+        is_foreign
     }
 
     /// Writes the reply to a request. Returns false if the request already had its last answer.
@@ -321,7 +369,7 @@ impl ServerConnection {
 
     fn on_hello(&mut self, config: &Config, to: ReplyAddress, out: &mut BytesMut) {
         let meant = self.current_stream_registers().bytes16(n::CLUSTER_ID);
-        if meant.is_some_and(|meant| meant != config.cluster().0) {
+        if meant.is_some_and(|meant| meant != config.shared().home_cluster().0) {
             let reason = "this server belongs to another cluster";
             let bad = RegisterError::new(codes::WRONG_CLUSTER, n::CLUSTER_ID, reason);
             answers::put_register_error(out, to, n::HELLO, bad);

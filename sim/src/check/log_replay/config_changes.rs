@@ -114,6 +114,7 @@ const fn coverage_mark_for_change(change: &Change) -> Option<Mark> {
         | Change::Allow(_)
         | Change::Disallow(_)
         | Change::RemoveUser(_)
-        | Change::Retention(_) => None,
+        | Change::Retention(_)
+        | Change::Group(_) => None,
     }
 }

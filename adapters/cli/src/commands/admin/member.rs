@@ -22,7 +22,7 @@ use tenure_core::config::ChangeConflict;
 use tenure_rt::clock;
 use tenure_server::client::fetch_text;
 
-mod join_command;
+pub(super) mod join_command;
 mod liveness;
 mod replace;
 

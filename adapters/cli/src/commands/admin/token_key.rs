@@ -7,7 +7,7 @@ use crate::connect::http;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::print;
-use crate::output::response_reader::array_or_empty;
+use crate::output::response_reader::{array_or_empty, safe_json_text, str_or_empty};
 use crate::output::suggested_commands;
 use clap::Args;
 use serde_json::Value;
@@ -122,17 +122,18 @@ async fn check_ready_for_rotation(
         Err(_) if step == RotationStep::Add => return Ok(()),
         Err(exit) => return Err(unasked(exit)),
     };
-    if let Some((server, reason)) = servers
-        .down_servers()
-        .next()
-        .filter(|_| step != RotationStep::Add)
-    {
-        let reason = format!("server {} can't be reached ({reason})", server.id);
+    if let Some(reason) = cluster_rotation_blocker(step, name, &servers) {
         return Err(refused(reason));
     }
-    let needs = |(id, status)| rotation_blocker(step, name, id, status);
-    if let Some(reason) = servers.up_servers().find_map(needs) {
-        return Err(refused(reason));
+    for (group, addresses) in other_groups(service).await.map_err(unasked)? {
+        let reason = match ClusterState::fetch(&addresses).await {
+            Ok(servers) => cluster_rotation_blocker(step, name, &servers),
+            Err(_) if step == RotationStep::Add => None,
+            Err(exit) => Some(format!("its servers can't be reached ({})", exit.message)),
+        };
+        if let Some(reason) = reason {
+            return Err(refused(format!("in group {group}, {reason}")));
+        }
     }
     if step == RotationStep::Drop {
         let users = http::get(service, "/v1/users").await.map_err(unasked)?;
@@ -143,6 +144,46 @@ async fn check_ready_for_rotation(
         }
     }
     Ok(())
+}
+
+/// The other started groups, which share the token key, with the HTTP addresses of their servers.
+async fn other_groups(service: &ServiceArgs) -> Result<Vec<(String, Vec<String>)>, Exit> {
+    // Servers of earlier versions have no list of groups, and name none for their zones.
+    let config = http::fetch_shared_config(service, "/v1/config").await?;
+    if config["zones"][0]["group"].is_null() {
+        return Ok(Vec::new());
+    }
+    let answer = http::fetch_shared_config(service, "/v1/groups").await?;
+    let others = array_or_empty(&answer["groups"])
+        .iter()
+        .filter(|it| it["own"] != true && it["state"] == "started");
+    let with_addresses = others.map(|group| {
+        let servers = array_or_empty(&group["servers"]).iter();
+        let addresses = Vec::from_iter(servers.map(|it| str_or_empty(&it["http"]).to_owned()));
+        (safe_json_text(&group["name"]), addresses)
+    });
+    Ok(with_addresses
+        .filter(|(_, addresses)| !addresses.is_empty())
+        .collect())
+}
+
+/// Why the servers of a cluster are not ready for this step.
+fn cluster_rotation_blocker(
+    step: RotationStep,
+    name: &str,
+    servers: &ClusterState,
+) -> Option<String> {
+    let down = servers
+        .down_servers()
+        .next()
+        .filter(|_| step != RotationStep::Add);
+    let down =
+        down.map(|(server, reason)| format!("server {} can't be reached ({reason})", server.id));
+    down.or_else(|| {
+        servers
+            .up_servers()
+            .find_map(|(id, status)| rotation_blocker(step, name, id, status))
+    })
 }
 
 /// Why a server is not ready for this step.

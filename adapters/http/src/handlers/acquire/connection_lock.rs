@@ -118,6 +118,10 @@ async fn renew_while_connected(context: Context, proof: Proof, lines: mpsc::Send
             () = clock::sleep(pause) => {}
         }
     }
+    // The server that forwarded the request may have died, and its client may not know that yet.
+    if context.is_forwarded() {
+        return;
+    }
     // The client disconnected, so the lock is released. In all other cases the end of the answer
     // tells the client to stop, and the lock lasts until it expires.
     let ending = match proof.key.kind() == KeyKind::Channel {

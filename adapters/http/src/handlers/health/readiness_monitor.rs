@@ -2,12 +2,8 @@
 
 use crate::context::{AppState, Context};
 use crate::handlers::health::check_readiness;
-use crate::request::head::RequestHead;
-use crate::transport::connection_info::Source;
-use http::Request;
 use std::sync::Arc;
 use std::time::Duration;
-use tenure_core::base::ids::TraceId;
 use tenure_core::config::Config;
 use tenure_rt::{clock, select};
 
@@ -20,10 +16,7 @@ pub type OnReadiness = Box<dyn Fn(Result<(), String>, Arc<Config>) + Send + Sync
 /// Checks the readiness until the node stops.
 pub(crate) async fn monitor_readiness(state: Arc<AppState>, report: OnReadiness) {
     let mut config = state.config.clone();
-    let (parts, ()) = Request::new(()).into_parts();
-    let head = RequestHead::new(parts, Source::default(), TraceId::default());
-    let context = Context::new(state, head, 0..0);
-    let context = context.expect("a request without a path names no lock");
+    let context = Context::for_background_task(state);
     loop {
         let ready = check_readiness(&context).await;
         let ready = ready

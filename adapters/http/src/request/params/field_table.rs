@@ -22,8 +22,8 @@ use std::num::NonZeroU32;
 use tenure_core::base::ids::{Fence, NodeId, RequestSeq, TicketId, Version};
 use tenure_core::base::limits::{
     ADDRESS_BYTES_MAX, FIXED_MS_MAX, HOLDER_BYTES_MAX, ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX,
-    LIMIT_NAME_BYTES_MAX, LOCATION_BYTES_MAX, LOCK_DELAY_MS_MAX, NAME_BYTES_MAX, PAGE_MAX,
-    PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX, SELECTOR_BYTES_MAX,
+    LIMIT_NAME_BYTES_MAX, LOCATION_BYTES_MAX, LOCK_DELAY_MS_MAX, MEMBERS_MAX, NAME_BYTES_MAX,
+    PAGE_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX, SELECTOR_BYTES_MAX,
     TAGS_BYTES_MAX, VALUE_BYTES_MAX, WAIT_MS_MAX, ZONE_NAME_BYTES_MAX,
 };
 use tenure_core::base::token::{PublicKey, SessionText, Signature, TokenText};
@@ -126,6 +126,7 @@ macro_rules! places {
 places! {
     "ticket", Digits, "77", "A waiting claim: the `ticket` of an answer.";
     "member", Digits, "3", "The number of a server.";
+    "group_name", Pattern("^[a-zA-Z0-9._-]{1,64}$"), "perth", "The name of a group of servers.";
     "name", Pattern(NAME), "per-repo", "The name of a limit.";
     "override", Pattern(NAME), "web", "The name of an override of the limit.";
     "queue", Pattern(NAME), "deploys", "The name of a work queue.";
@@ -268,6 +269,10 @@ fields! {
     id: NodeId = Custom(parsers::parse_member_id), Digits, "3", "The number of a member that was added.";
     level: u8 = Parsed(parse_integer, "expected a small number"), Number(0, 255), "3",
         "The highest level that the server's program knows. The default is 2.";
+    count: u8 = Custom(parsers::parse_count), Number(1, MEMBERS_MAX as u64), "3", "How many servers found the group. Default: 3.";
+    cluster: String = PLAIN, Pattern("^[0-9a-f]{32}$"), "07070707070707070707070707070707", "The ID of the group's cluster.";
+    config: String = PLAIN, Pattern("^([0-9a-f]{2})*$"), "06", "The configuration of home, in hex digits.";
+    agreed_ns: u64 = Parsed(parse_integer, "expected a number"), Number(0, u64::MAX), "0", "The agreed time of home, in nanoseconds.";
     from: TimeParam = TIME, Text(64), "24h",
         "The start of the period: a time with its offset (RFC 3339), an age such as `24h`, or `now`.";
     at: TimeParam = TIME, Text(64), "5m", "Instead of a period: one time, written like `from`.";
@@ -319,6 +324,7 @@ variants! {
 namesakes! {
     row_selector as selector: Selector = SELECTOR, Text(SELECTOR_BYTES_MAX), r#"kind="web""#,
         "Only matching pairs, such as `kind=\"web\"`. A limit has the pairs of its group and `_limit`, a channel its own and `_queue`, and a queue only `_queue`.";
+    zone_group as group: String = WORD, Text(ZONE_NAME_BYTES_MAX), "perth", "The group of servers in which the zone is created. Not with other fields.";
     period_end as to: TimeParam = TIME, Text(64), "now", "The end of the period, written like `from`. Default: `now`.";
     history_user as user: String = WORD, Text(PRINCIPAL_BYTES_MAX), "ci", "Only those of this authenticated user.";
     claim_value as value: String = Custom(parsers::parse_bounded_text), Text(VALUE_BYTES_MAX), "10.0.0.7:9000",

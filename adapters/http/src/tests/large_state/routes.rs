@@ -124,6 +124,12 @@ const CALLS: &[(Cost, &str)] = &[
     ),
     (Point, "POST /v1/members/<id>:approve"),
     (Sliced, "GET /v1/snapshot"),
+    (Point, "POST /v1/groups/perth:invite"),
+    (Point, "GET /v1/groups"),
+    (
+        Point,
+        "POST /v1/groups:sync?cluster=07070707070707070707070707070707",
+    ),
 ];
 
 /// Answers the requests of a host from the large state, and records them.

@@ -113,5 +113,12 @@ pub(in crate::machine) const fn conflict_code(conflict: ChangeConflict) -> u8 {
         ChangeConflict::NoSuchUser => 16,
         ChangeConflict::Full => 17,
         ChangeConflict::AwaitsApproval => 18,
+        ChangeConflict::NotHome => 19,
+        ChangeConflict::NoSuchGroup => 20,
+        ChangeConflict::GroupExists => 21,
+        ChangeConflict::Groups => 22,
+        ChangeConflict::GroupIncomplete => 23,
+        ChangeConflict::ZoneExists => 24,
+        ChangeConflict::OutdatedCopy => 25,
     }
 }

@@ -212,7 +212,9 @@ fn check_cluster_ids(
     remove: &str,
 ) -> Vec<Check> {
     let conflict = |summary: &str, cluster: Option<ClusterId>, fix: &str| {
-        let (checked, other) = checked.zip(cluster).filter(|(one, other)| one != other)?;
+        let (checked, other) = checked
+            .zip(cluster)
+            .filter(|(one, other)| one != other && !other.is_group_of(*one))?;
         let check = Check::error(GROUP, format!("{summary} belongs to another cluster"));
         let (new, old) = match other.succeeds(checked) {
             true => (other, checked),

@@ -6,10 +6,10 @@ use tenure_core::base::value_parsers::{Address, Invitation};
 use tenure_server::console::shell_quote;
 
 /// A command for the new machine, with placeholders.
-pub(super) struct JoinCommand {
-    pub(super) command: String,
+pub(crate) struct JoinCommand {
+    pub(crate) command: String,
     /// What the operator writes in place of the placeholders.
-    pub(super) placeholders: &'static str,
+    pub(crate) placeholders: &'static str,
 }
 
 /// The invitation with this secret, if the cluster uses TLS.
@@ -20,7 +20,7 @@ pub(super) fn tls_invitation(secret: &str) -> Option<Invitation> {
 impl JoinCommand {
     /// The command that joins a server to the members with these HTTP addresses. `location` may be
     /// empty.
-    pub(super) fn new(secret: &str, addresses: &[&str], location: &str) -> Self {
+    pub(crate) fn new(secret: &str, addresses: &[&str], location: &str) -> Self {
         const WITH_TLS: &str = "an empty directory for DIR, and its own address for HOST";
         let is_loopback = |at: &&str| Address::parse(at).is_ok_and(|at| at.is_loopback());
         let (secret, listen, placeholders) = match tls_invitation(secret) {

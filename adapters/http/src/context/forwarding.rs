@@ -1,0 +1,131 @@
+//! Forwards a request to the group that must answer it. There is no redirect, since many clients
+//! follow none, or drop their API key if they do.
+
+use super::Context;
+use crate::request::head::{RequestHead, RequestZone};
+use crate::request::path::is_zone_scoped;
+use crate::request::trace_id::TRACEPARENT;
+use crate::response::problem::{HandlerResult, Problem};
+use crate::transport::body::{Body, Request};
+use crate::transport::connection_info::Source;
+use bytes::Bytes;
+use http::header::{ACCEPT_LANGUAGE, CONTENT_LENGTH, EXPECT, HOST, ORIGIN, TE};
+use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, Uri, Version};
+use std::net::Ipv4Addr;
+use tenure_core::base::ids::{ServerGroupId, ZoneId};
+use tenure_core::config::Directory;
+use tenure_core::node::output::{Failure, NotReady};
+use tenure_core::wire::codes;
+use tenure_rt::tls::ForwardedClient;
+
+/// The header that describes the client of a forwarded request.
+const FORWARDED_FOR: HeaderName = HeaderName::from_static("tenure-forwarded-for");
+/// These concern the client's connection, or the check for other websites, which has passed.
+const NOT_FORWARDED: [HeaderName; 6] = [ACCEPT_LANGUAGE, CONTENT_LENGTH, EXPECT, HOST, ORIGIN, TE];
+
+/// Where a request comes from: its connection, or the client for which a server has forwarded it.
+pub(crate) fn original_source(headers: &HeaderMap, source: Source) -> Result<Source, Problem> {
+    let Some(client) = headers.get(FORWARDED_FOR) else {
+        return Ok(source);
+    };
+    let client = ForwardedClient::parse(client.as_bytes(), &source.connection_user());
+    let refusal = || Problem::bad_value("Tenure-Forwarded-For", "only servers send this header");
+    Ok(source.on_behalf_of(client.ok_or_else(refusal)?))
+}
+
+/// Whether a request with this path is about what home keeps for all groups.
+pub(crate) fn is_home_scoped(path: &str) -> bool {
+    path == "/v1/users"
+        || ["/v1/users/", "/v1/zones/", "/v1/groups/"]
+            .iter()
+            .any(|it| path.starts_with(it))
+}
+
+/// The other group that must answer a request, if there is one. The path has no zone any more.
+pub(crate) fn other_group_for(
+    directory: &Directory,
+    head: &RequestHead,
+) -> Result<Option<ServerGroupId>, Problem> {
+    let path = head.parts.uri.path();
+    let group = match &head.zone {
+        Some(RequestZone::Known(zone)) => Some(directory.owner_of(*zone)),
+        Some(RequestZone::Unknown(_)) => None,
+        None if is_zone_scoped(path) => Some(directory.owner_of(ZoneId::new(0))),
+        None if is_home_scoped(path) => Some(ServerGroupId::HOME),
+        None => return Ok(None),
+    };
+    // The sender knows a zone that this server has not learned yet.
+    if head.source.is_forwarded() && group != Some(directory.own_group()) {
+        return Err(Problem::from_failure(&Failure::NotReady(
+            NotReady::OtherGroup,
+        )));
+    }
+    Ok(group.filter(|group| *group != directory.own_group()))
+}
+
+impl Context {
+    /// Whether a server of another group has sent the request for its client.
+    pub(crate) fn is_forwarded(&self) -> bool {
+        self.head.source.is_forwarded()
+    }
+
+    /// Sends the request with its original address to a server of `group`, and returns its answer.
+    pub(crate) async fn forward(
+        &self,
+        group: ServerGroupId,
+        uri: &Uri,
+        body: Bytes,
+    ) -> HandlerResult {
+        let (config, upstreams) = (self.config(), self.head.source.upstreams());
+        let name = config.shared().directory().name_of(group);
+        let unreachable = |error: &dyn std::fmt::Display| {
+            let detail = format!("group {name} can't be reached, and nothing was changed: {error}");
+            Problem::new(codes::NOT_READY, detail)
+        };
+        let request = self.forwarded_request(uri, body)?;
+        let _waiting = self.count_as_waiting();
+        let connected = upstreams.connect(&self.state.group_dialer, &config, group);
+        let mut sender = connected.await.map_err(|error| unreachable(&error))?;
+        let answered = sender.try_send_request(request).await;
+        if !answered
+            .as_ref()
+            .is_ok_and(|it| it.status() != StatusCode::SERVICE_UNAVAILABLE)
+        {
+            upstreams.forget(group);
+        }
+        match answered {
+            Ok(mut response) => {
+                *response.version_mut() = Version::default();
+                Ok(response.map(Body::new))
+            }
+            Err(error) if error.message().is_some() || self.head.parts.method.is_safe() => {
+                Err(unreachable(error.error()))
+            }
+            Err(_) => Err(Problem::from_failure(&Failure::Unknown)),
+        }
+    }
+
+    fn forwarded_request(&self, uri: &Uri, body: Bytes) -> Result<Request, Problem> {
+        let mut headers = self.headers().clone();
+        for name in NOT_FORWARDED {
+            headers.remove(name);
+        }
+        let address = self.client_ip().unwrap_or(Ipv4Addr::UNSPECIFIED.into());
+        let client = ForwardedClient::describe(address, self.connection_user().principal());
+        let client = HeaderValue::try_from(client).expect("the names of users are printable");
+        headers.insert(FORWARDED_FOR, client);
+        // The request has the same ID at both servers.
+        let trace = HeaderValue::try_from(format!("00-{}-0000000000000001-00", self.trace_id()));
+        headers
+            .entry(TRACEPARENT)
+            .or_insert(trace.expect("digits are a header"));
+        let path = uri.path_and_query().map_or("/", |it| it.as_str());
+        let mut request = Request::new(Body::from(body));
+        *request.uri_mut() = format!("http://localhost{path}")
+            .parse()
+            .map_err(|_| Problem::bad_value("path", "it is not a valid address"))?;
+        *request.method_mut() = self.head.parts.method.clone();
+        *request.headers_mut() = headers;
+        Ok(request)
+    }
+}

@@ -1,0 +1,197 @@
+//! Requests about groups: list them, invite the founders of a new one, and let those join.
+
+use crate::context::{Context, answer_to_problem};
+use crate::handlers::config::change::response_with_version_etag;
+use crate::handlers::members::{
+    INVITE_MS, InvitedBody, JOIN_TRIES, generate_invite_secret, hash_invite_secret,
+};
+use crate::request::params::{Inspect, requests};
+use crate::response::json_document::{add_header_if_stale, documents};
+use crate::response::problem::{HandlerResult, Problem};
+use tenure_core::base::ids::{ServerGroupId, Slot};
+use tenure_core::base::value_parsers::ParsedDuration;
+use tenure_core::config::{Change, GroupChange, GroupStage, Member, ServerChange, SharedConfig};
+use tenure_core::node::input::{Admin, ClientRequest};
+use tenure_core::node::output::Failure;
+use tenure_core::protocol::answer::{Answer, Refusal};
+use tenure_core::protocol::command::{Configure, RetryIdentity};
+use tenure_core::wire::codes;
+
+pub(crate) mod sync;
+
+requests! {
+    GroupInviteParams { count, invite_ttl, by }
+    GroupAddressParams { http, by }
+}
+
+/// The default number of a group's founders.
+const FOUNDERS: u8 = 3;
+
+documents! {
+    /// The groups, as the answering one knows them.
+    struct GroupsBody<'a> of(shared: &'a SharedConfig) {
+        groups: Vec<GroupBody<'a>> = GroupBody::list_from_config(shared),
+    }
+
+    /// A group of servers.
+    struct GroupBody<'a> of(shared: &'a SharedConfig, id: ServerGroupId, servers: &[Member]) {
+        id: u32 = id.get(),
+        name: &'a str = shared.directory().name_of(id),
+        /// `invited`, `waiting` for its first zone, `founding` or `started`.
+        state: &'static str = shared.directory().stage_of(id).name(),
+        /// Whether the answering server is in this group.
+        own?: bool = id == shared.directory().own_group(),
+        zones: Vec<&'a str> = shared.zones().iter()
+            .filter(|(zone, _)| shared.directory().owner_of(**zone) == id)
+            .map(|(_, zone)| zone.name.as_str())
+            .collect(),
+        /// Its servers that take clients.
+        servers: Vec<GroupServerBody> = servers.iter().map(GroupServerBody::of).collect(),
+    }
+
+    /// A server of a group.
+    struct GroupServerBody of(member: &Member) {
+        id: u64 = member.node.get(),
+        peer: String = member.peer.clone(),
+        client: String = member.client.clone(),
+        http: String = member.http.clone(),
+        location: String = member.location.clone(),
+    }
+}
+
+impl<'a> GroupBody<'a> {
+    fn list_from_config(shared: &'a SharedConfig) -> Vec<Self> {
+        let directory = shared.directory();
+        let own = directory.own_group();
+        let others = directory.groups().iter().filter(|(id, _)| **id != own);
+        let mut groups = Vec::from_iter(others.map(|(id, it)| Self::of(shared, *id, it.servers())));
+        groups.push(Self::of(shared, own, &shared.servers_for_clients()));
+        groups.sort_by_key(|group| group.id);
+        groups
+    }
+}
+
+pub(crate) async fn list(context: Context, fields: Box<Inspect>) -> HandlerResult {
+    let is_stale = fields.stale.unwrap_or_default();
+    let (shared, slot, _) = context.read_config(is_stale).await?;
+    let response = response_with_version_etag(shared.version(), slot, &GroupsBody::of(&shared));
+    Ok(add_header_if_stale(response, is_stale))
+}
+
+/// Creates the secret with which the founders of a group join.
+pub(crate) async fn invite(context: Context, fields: Box<GroupInviteParams>) -> HandlerResult {
+    let secret = generate_invite_secret(context.state().keyring.current().cluster)?;
+    let change = Change::Group(GroupChange::Invite {
+        name: context.path_name()?,
+        secret_hash: hash_invite_secret(&secret),
+        count: fields.count.unwrap_or(FOUNDERS),
+        ttl_ms: fields.invite_ttl.map_or(INVITE_MS, ParsedDuration::as_ms),
+    });
+    let (mark, slot) = context.change_config(fields.by, |_| Ok(change)).await?;
+    Ok(response_with_version_etag(
+        mark,
+        slot,
+        &InvitedBody::of(mark, secret),
+    ))
+}
+
+/// Tells home an address of a group whose servers have all moved. It learns the others there.
+pub(crate) async fn set_address(
+    context: Context,
+    fields: Box<GroupAddressParams>,
+) -> HandlerResult {
+    let (name, detail) = (
+        context.path_name()?,
+        "the address of one of its servers is required",
+    );
+    let http = fields
+        .http
+        .ok_or_else(|| Problem::missing_field("http", detail))?;
+    let change = |shared: &SharedConfig| {
+        let mut groups = shared.directory().groups().iter();
+        let found = groups.find(|(_, group)| group.name() == name);
+        let (id, group) =
+            found.ok_or_else(|| Problem::not_found("home has no other group with this name"))?;
+        let first = group.servers().first().cloned().unwrap_or_default();
+        let moved = ServerChange::Set(Member { http, ..first });
+        Ok(Change::Group(GroupChange::Servers(*id, moved)))
+    };
+    context.change_and_respond(fields.by, change).await
+}
+
+/// A server that has joined a group which has not started.
+pub(crate) struct Founder {
+    /// The first configuration of the group, with the founders so far.
+    pub(crate) genesis: SharedConfig,
+    pub(crate) member: Member,
+    /// Whether the founders must not begin yet.
+    pub(crate) waits: bool,
+    pub(crate) has_invite_expired: bool,
+    pub(crate) slot: Slot,
+}
+
+impl Context {
+    /// Lets in a founder by its secret. `None` if that is not the invitation of a group. A founder asks
+    /// again until its group has a zone, and is recognized by its address.
+    pub(crate) async fn admit_founder(
+        &self,
+        secret_hash: [u8; 32],
+        member: &Member,
+    ) -> Result<Option<Founder>, Problem> {
+        for _ in 0..JOIN_TRIES {
+            let (shared, slot, now) = self.read_config(false).await?;
+            let directory = shared.directory();
+            let Some(id) = directory.invited_group(&secret_hash) else {
+                return Ok(None);
+            };
+            let (group, stage) = (&directory.groups()[&id], directory.stage_of(id));
+            let has_invite_expired = group.invite().is_none_or(|it| it.until <= now);
+            if let Some(known) = group.servers().iter().find(|it| it.peer == member.peer) {
+                let invalid = |error| Problem::bad_value("peer", format!("{error}"));
+                return Ok(Some(Founder {
+                    genesis: shared.group_genesis(id).map_err(invalid)?,
+                    member: known.clone(),
+                    waits: stage != GroupStage::Founding,
+                    has_invite_expired,
+                    slot,
+                }));
+            }
+            if has_invite_expired {
+                return Err(Problem::invitation_expired());
+            }
+            if stage != GroupStage::Invited {
+                let (name, count) = (group.name(), group.servers().len());
+                let detail = format!(
+                    "group {name} has its {count} servers: add more with `tenure member invite` at one of them, when it has started"
+                );
+                return Err(Problem::for_field(codes::INVITATION_USED, "secret", detail));
+            }
+            let member = member.clone();
+            let join = GroupChange::Join {
+                secret_hash,
+                member,
+            };
+            self.try_group_change(&shared, "a new server", join).await?;
+        }
+        Err(Problem::from_failure(&Failure::Busy))
+    }
+
+    /// Makes a change of the directory, unless another change has followed `shared`. In both cases the
+    /// caller reads the configuration again.
+    async fn try_group_change(
+        &self,
+        shared: &SharedConfig,
+        by: &str,
+        change: GroupChange,
+    ) -> Result<(), Problem> {
+        let request = ClientRequest::Admin(Admin::Configure(Configure {
+            expect: shared.version().change,
+            by: by.to_owned(),
+            change: Change::Group(change),
+        }));
+        match self.submit_change(RetryIdentity::None, request).await? {
+            (Answer::Configured { .. } | Answer::Refused(Refusal::ConfigMoved { .. }), _) => Ok(()),
+            (answer, slot) => Err(answer_to_problem(answer, slot)),
+        }
+    }
+}

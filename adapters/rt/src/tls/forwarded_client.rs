@@ -1,0 +1,97 @@
+//! The client for which a server forwards a connection or a request to another group.
+
+use super::peer_identity::intern_user_name;
+use super::{AuthenticatedUser, PeerIdentity};
+use std::net::IpAddr;
+use tenure_core::config::{KeyHash, Principal};
+
+/// A client of another server. That server notices when its certificate becomes invalid.
+#[derive(Clone, Debug)]
+pub struct ForwardedClient {
+    /// What the client has proved there.
+    pub identity: PeerIdentity,
+    /// Its address.
+    pub address: IpAddr,
+}
+
+impl ForwardedClient {
+    /// The text that describes a client: its address, a space, and what it has proved.
+    pub fn describe(address: IpAddr, principal: Principal) -> String {
+        let proof = match principal {
+            Principal::Local => "local".to_owned(),
+            Principal::Root => "root".to_owned(),
+            Principal::Server => "server".to_owned(),
+            Principal::Certificate(name) => name.to_owned(),
+            Principal::Key(KeyHash(hash)) => {
+                let digits = hash.map(|byte| format!("{byte:02x}"));
+                format!("key:{}", digits.concat())
+            }
+            Principal::Anonymous | Principal::Itself => "anonymous".to_owned(),
+        };
+        format!("{address} {proof}")
+    }
+
+    /// Reads the result of [`Self::describe`]. `None` if it is none, or if `sender` is not trusted with
+    /// it: only a server is, which has the token key, and a program that may do everything anyway.
+    pub fn parse(text: &[u8], sender: &AuthenticatedUser) -> Option<Self> {
+        let is_trusted = matches!(sender, AuthenticatedUser::Server | AuthenticatedUser::Local);
+        let text = std::str::from_utf8(text).ok().filter(|_| is_trusted)?;
+        let (address, proof) = text.split_once(' ')?;
+        let user = match proof.split_once(':').unwrap_or((proof, "")) {
+            ("local", "") => AuthenticatedUser::Local,
+            ("root", "") => AuthenticatedUser::Root,
+            ("server", "") => AuthenticatedUser::Server,
+            ("anonymous", "") => AuthenticatedUser::Anonymous,
+            ("cert", name) => AuthenticatedUser::Certified(intern_user_name(name).ok()?),
+            ("key", digits) => AuthenticatedUser::Enrolled(parse_key_hash(digits)?),
+            _ => return None,
+        };
+        Some(Self {
+            identity: PeerIdentity::fixed(user),
+            address: address.parse().ok()?,
+        })
+    }
+}
+
+fn parse_key_hash(digits: &str) -> Option<KeyHash> {
+    let (high, low) = digits.split_at_checked(32).filter(|_| digits.len() == 64)?;
+    let [high, low] = [high, low].map(|half| u128::from_str_radix(half, 16).ok());
+    let bytes = [high?.to_be_bytes(), low?.to_be_bytes()];
+    Some(KeyHash(bytes.as_flattened().try_into().ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_client_is_the_same_at_the_owner_and_only_servers_can_name_one() {
+        let address: IpAddr = "2001:db8::7".parse().unwrap();
+        let key = Principal::Key(KeyHash::of("tnr_a_b"));
+        let certified = Principal::Certificate("cert:spiffe://shop/a b");
+        for principal in [
+            Principal::Local,
+            Principal::Anonymous,
+            Principal::Root,
+            Principal::Server,
+            key,
+            certified,
+        ] {
+            let text = ForwardedClient::describe(address, principal);
+            let read = |sender| ForwardedClient::parse(text.as_bytes(), &sender);
+            let client = read(AuthenticatedUser::Server).unwrap();
+            assert_eq!(
+                (client.identity.user().principal(), client.address),
+                (principal, address)
+            );
+            for sender in [
+                AuthenticatedUser::Anonymous,
+                AuthenticatedUser::Certified("cert:ann"),
+                AuthenticatedUser::Enrolled(KeyHash::default()),
+                AuthenticatedUser::Refused("expired".into()),
+            ] {
+                assert!(read(sender).is_none());
+            }
+        }
+    }
+}

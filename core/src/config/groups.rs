@@ -1,0 +1,284 @@
+//! The directory: the groups of servers, and the zones that they own (docs/GROUPS.md).
+//!
+//! A group is an ordinary cluster with its own log. The first one, *home*, keeps the users, the zones'
+//! settings and the directory, and the others have copies. A group serves a zone only if its own log
+//! says that it is the owner. A cluster without groups has an empty directory, which is not stored.
+
+use super::shared::{check_member_texts, check_zone_name};
+use super::{ConfigError, Member, SharedConfig};
+use crate::base::hash::{hash64, hash64_seeded};
+use crate::base::ids::{ChangeId, ClusterId, ServerGroupId, ZoneId};
+use crate::base::limits::{GROUPS_MAX, MEMBERS_MAX};
+use crate::base::time::ClusterTime;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde::{Deserialize, Serialize};
+
+mod change;
+mod copy;
+
+pub use change::{GroupChange, ServerChange};
+pub use copy::CopyStep;
+
+/// The name of the first group.
+pub const HOME_NAME: &str = "home";
+
+// The order of the fields is their order in the encoded configuration: see `config/codec.rs`.
+/// The groups and their zones, as one group knows them.
+#[derive(Clone, Debug, Default, Eq, PartialEq, Serialize, Deserialize)]
+pub struct Directory {
+    /// The group whose configuration this is.
+    own: ServerGroupId,
+    /// Home does not list itself, since its configuration has its members.
+    groups: BTreeMap<ServerGroupId, ServerGroup>,
+    /// All other zones belong to home.
+    owners: BTreeMap<ZoneId, ServerGroupId>,
+    /// The newest change of home from which anything was copied.
+    copying: ChangeId,
+    /// The newest change of home that was copied completely.
+    copied: ChangeId,
+}
+
+/// A group in the directory.
+#[derive(Clone, Debug, Eq, PartialEq, Serialize, Deserialize)]
+pub struct ServerGroup {
+    name: String,
+    cluster: ClusterId,
+    /// The servers that take clients, by number. Until the group has started, they are its founders.
+    servers: Vec<Member>,
+    /// Home keeps this until the group has started.
+    invite: Option<GroupInvite>,
+}
+
+/// The invitation with which the founders of a group join.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
+pub struct GroupInvite {
+    /// SHA-256 of the secret that proves the invitation.
+    pub secret_hash: [u8; 32],
+    /// How many servers found the group.
+    pub count: u8,
+    /// The agreed time at which the invitation expires.
+    pub until: ClusterTime,
+}
+
+/// How far a group has come.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum GroupStage {
+    /// Some of its founders have not joined.
+    Invited,
+    /// All have joined, and wait for a zone.
+    Waiting,
+    /// It owns a zone, so its servers found their cluster.
+    Founding,
+    /// Home has heard from that cluster.
+    Started,
+}
+
+impl ServerGroupId {
+    /// The first group, which a cluster without other groups is.
+    pub const HOME: Self = Self::new(0);
+}
+
+impl ClusterId {
+    /// The ID of a group whose home is this cluster: `random`, and a hash of that with this ID.
+    fn of_group(self, random: [u8; 8]) -> Self {
+        let link = hash64_seeded(!hash64(&self.0), &random);
+        let id = u128::from(u64::from_be_bytes(random)) << u64::BITS | u128::from(link);
+        Self(id.to_be_bytes())
+    }
+
+    /// Whether this cluster is a group with this home.
+    pub fn is_group_of(self, home: Self) -> bool {
+        let random = self.0.first_chunk();
+        random.is_some_and(|random| home.of_group(*random) == self)
+    }
+}
+
+impl ServerGroup {
+    /// The name that its operator gave it.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// The ID of its cluster.
+    pub const fn cluster(&self) -> ClusterId {
+        self.cluster
+    }
+
+    /// The servers that take clients, as far as home has learned them.
+    pub fn servers(&self) -> &[Member] {
+        &self.servers
+    }
+
+    /// The invitation of its founders, until it has started.
+    pub const fn invite(&self) -> Option<GroupInvite> {
+        self.invite
+    }
+
+    fn check(&self) -> Result<(), &'static str> {
+        let is_sorted = self.servers.is_sorted_by(|one, next| one.node < next.node);
+        if !is_sorted || self.servers.len() > MEMBERS_MAX {
+            return Err("the servers of a group are too many, or not sorted");
+        }
+        self.servers.iter().try_for_each(check_member_texts)?;
+        check_group_name(&self.name)
+    }
+}
+
+impl GroupStage {
+    /// The name in documents.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Invited => "invited",
+            Self::Waiting => "waiting",
+            Self::Founding => "founding",
+            Self::Started => "started",
+        }
+    }
+}
+
+impl Directory {
+    /// Whether there is only one group.
+    pub fn is_empty(&self) -> bool {
+        self.groups.is_empty()
+    }
+
+    /// Whether another group owns any zone.
+    pub fn has_zones_elsewhere(&self) -> bool {
+        !self.is_home() || !self.owners.is_empty()
+    }
+
+    /// The group whose configuration this is.
+    pub const fn own_group(&self) -> ServerGroupId {
+        self.own
+    }
+
+    /// Whether this is the configuration of home.
+    pub fn is_home(&self) -> bool {
+        self.own == ServerGroupId::HOME
+    }
+
+    /// The groups by number. At home they do not include home.
+    pub const fn groups(&self) -> &BTreeMap<ServerGroupId, ServerGroup> {
+        &self.groups
+    }
+
+    /// The group with this name.
+    pub fn group_named(&self, name: &str) -> Option<ServerGroupId> {
+        let found = self.groups.iter().find(|(_, group)| group.name == name);
+        let home = (name == HOME_NAME).then_some(ServerGroupId::HOME);
+        found.map(|(id, _)| *id).or(home)
+    }
+
+    /// The name of a group.
+    pub fn name_of(&self, group: ServerGroupId) -> &str {
+        self.groups.get(&group).map_or(HOME_NAME, |it| &it.name)
+    }
+
+    /// The group that is invited with this secret, and has not started.
+    pub fn invited_group(&self, secret_hash: &[u8; 32]) -> Option<ServerGroupId> {
+        let has_secret =
+            |it: &ServerGroup| it.invite.is_some_and(|it| it.secret_hash == *secret_hash);
+        let found = self.groups.iter().find(|(_, group)| has_secret(group));
+        found.map(|(id, _)| *id)
+    }
+
+    /// How far a group has come.
+    pub fn stage_of(&self, id: ServerGroupId) -> GroupStage {
+        let group = self.groups.get(&id);
+        match group.and_then(|group| Some((group.invite?, group.servers.len()))) {
+            None => GroupStage::Started,
+            Some((invite, joined)) if joined < usize::from(invite.count) => GroupStage::Invited,
+            Some(_) if self.has_zones(id) => GroupStage::Founding,
+            Some(_) => GroupStage::Waiting,
+        }
+    }
+
+    fn has_zones(&self, group: ServerGroupId) -> bool {
+        self.owners.values().any(|owner| *owner == group)
+    }
+
+    /// The group that owns a zone.
+    pub fn owner_of(&self, zone: ZoneId) -> ServerGroupId {
+        self.owners
+            .get(&zone)
+            .copied()
+            .unwrap_or(ServerGroupId::HOME)
+    }
+
+    /// Whether this group serves a zone. A new group serves none before it knows all users.
+    pub fn serves(&self, zone: ZoneId) -> bool {
+        self.is_empty() || self.owner_of(zone) == self.own && self.has_users()
+    }
+
+    fn has_users(&self) -> bool {
+        self.is_home() || self.copied > ChangeId::default()
+    }
+
+    /// The newest change of home that this group has copied completely.
+    pub const fn copied_change(&self) -> ChangeId {
+        self.copied
+    }
+
+    pub(super) fn check(&self, is_zone: impl Fn(ZoneId) -> bool) -> Result<(), &'static str> {
+        self.groups.values().try_for_each(ServerGroup::check)?;
+        let names = BTreeSet::from_iter(self.groups.values().map(ServerGroup::name));
+        if names.len() != self.groups.len() || names.len() > GROUPS_MAX + 1 {
+            return Err("two groups have one name, or there are too many");
+        }
+        let is_listed = |group| self.groups.contains_key(group);
+        if is_listed(&ServerGroupId::HOME) == self.is_home()
+            || is_listed(&self.own) == self.is_home()
+        {
+            return Err("the directory lacks this group or its home");
+        }
+        let mut owners = self.owners.iter();
+        let is_valid =
+            owners.all(|(zone, it)| is_zone(*zone) && *it != ServerGroupId::HOME && is_listed(it));
+        is_valid
+            .then_some(())
+            .ok_or("the directory names a zone or a group that does not exist")
+    }
+}
+
+impl SharedConfig {
+    /// The groups and their zones.
+    pub const fn directory(&self) -> &Directory {
+        &self.directory
+    }
+
+    /// The ID by which clients know the service: that of home.
+    pub fn home_cluster(&self) -> ClusterId {
+        let home = self.directory.groups.get(&ServerGroupId::HOME);
+        home.map_or(self.cluster, ServerGroup::cluster)
+    }
+
+    /// At home: the first configuration of a group, with the founders that have joined. It is the
+    /// same for all of them, so it has nothing that may change meanwhile.
+    pub fn group_genesis(&self, id: ServerGroupId) -> Result<Self, ConfigError> {
+        let group = self.directory.groups.get(&id);
+        let group = group.ok_or(ConfigError::Size { found: 0 })?;
+        let entry = |name: &str, cluster| ServerGroup {
+            name: name.into(),
+            cluster,
+            servers: Vec::new(),
+            invite: None,
+        };
+        let home = (ServerGroupId::HOME, entry(HOME_NAME, self.cluster));
+        let directory = Directory {
+            own: id,
+            groups: [home, (id, entry(&group.name, group.cluster))].into(),
+            ..Directory::default()
+        };
+        Self::genesis_with_directory(group.cluster, group.servers.clone(), directory)
+    }
+}
+
+fn check_group_name(name: &str) -> Result<(), &'static str> {
+    check_zone_name(name)
+        .map_err(|_| "a group's name must have 1 to 64 letters, digits, '.', '_' and '-'")
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,260 @@
+//! Copies the users, the zones and the directory from home into the log of another group.
+//!
+//! A configuration can be ten times as large as a command, so it is copied in steps, each of which
+//! removes one difference. Removals come first. So in between a user has either no more than before,
+//! or no more than afterwards.
+
+use super::{GroupChange, GroupStage, HOME_NAME, ServerChange, ServerGroup, check_group_name};
+use crate::base::ids::{ChangeId, ClusterId, ServerGroupId, ZoneId};
+use crate::base::limits::API_KEY_MS_MAX;
+use crate::base::time::ClusterTime;
+use crate::config::shared::check_zone_name;
+use crate::config::{
+    Access, ChangeConflict, Enforcement, KeyHash, Rights, Rule, SharedConfig, Zone, check_user_name,
+};
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::num::NonZeroU32;
+use serde::{Deserialize, Serialize};
+
+// The order of the variants is their number in the log: add at the end only.
+/// A part of home's configuration.
+#[derive(Clone, Debug, Eq, PartialEq, Serialize, Deserialize)]
+pub enum CopyStep {
+    /// Remove an API key.
+    RemoveApiKey(KeyHash),
+    /// Remove a rule.
+    Disallow(Rule),
+    /// Add a group with this name and cluster.
+    Group(ServerGroupId, String, ClusterId),
+    /// Change the servers of a group.
+    Servers(ServerGroupId, ServerChange),
+    /// Add a zone, or change its settings.
+    Zone {
+        /// The number of the zone, which is the same in all groups.
+        id: ZoneId,
+        /// Its name and quota.
+        zone: Zone,
+        /// The group that serves it.
+        owner: ServerGroupId,
+        /// What it may begin.
+        access: Access,
+        /// How much it may begin per second.
+        rate: Option<NonZeroU32>,
+    },
+    /// Add a rule, or change its limits.
+    Allow(Rule),
+    /// Add an API key.
+    ApiKey {
+        /// The name of its user.
+        user: String,
+        /// SHA-256 of the key.
+        hash: KeyHash,
+        /// How long it is still valid. Each group has its own agreed time.
+        ttl_ms: u64,
+    },
+    /// Choose whether requests without a right are refused.
+    Enforce(Enforcement),
+    /// No difference is left.
+    Done,
+}
+
+impl CopyStep {
+    /// Whether this changes users or rights.
+    pub const fn is_of_rights(&self) -> bool {
+        match self {
+            Self::RemoveApiKey(_)
+            | Self::Disallow(_)
+            | Self::Allow(_)
+            | Self::ApiKey { .. }
+            | Self::Enforce(_) => true,
+            Self::Group(..) | Self::Servers(..) | Self::Zone { .. } | Self::Done => false,
+        }
+    }
+
+    pub(super) fn check(&self) -> Result<(), &'static str> {
+        match self {
+            Self::Disallow(rule) | Self::Allow(rule) => rule.check(),
+            Self::Group(_, name, _) => check_group_name(name),
+            Self::Servers(_, change) => change.check(),
+            Self::Zone { zone, .. } => check_zone_name(&zone.name),
+            Self::ApiKey { ttl_ms, .. } if *ttl_ms > API_KEY_MS_MAX => {
+                Err("an API key can last for at most ten years")
+            }
+            Self::ApiKey { user, .. } => check_user_name(user),
+            Self::RemoveApiKey(_) | Self::Enforce(_) | Self::Done => Ok(()),
+        }
+    }
+}
+
+/// A certificate may be registered again, for another user.
+fn keys_with_users(rights: &Rights) -> BTreeSet<(KeyHash, &str)> {
+    rights
+        .keys()
+        .iter()
+        .map(|key| (key.hash, &*key.user))
+        .collect()
+}
+
+fn next_removal(own: &Rights, home: &Rights) -> Option<CopyStep> {
+    let valid = keys_with_users(home);
+    let key = own
+        .keys()
+        .iter()
+        .find(|key| !valid.contains(&(key.hash, &key.user)));
+    key.map(|key| CopyStep::RemoveApiKey(key.hash)).or_else(|| {
+        let mut rules = own.rules().iter();
+        let rule = rules.find(|rule| home.find_equivalent_rule(rule).is_none())?;
+        Some(CopyStep::Disallow(rule.clone()))
+    })
+}
+
+fn next_addition(own: &Rights, home: &Rights, home_time: ClusterTime) -> Option<CopyStep> {
+    if let Some(rule) = home.rules().iter().find(|rule| !own.rules().contains(rule)) {
+        return Some(CopyStep::Allow(rule.clone()));
+    }
+    let known = keys_with_users(own);
+    if let Some(key) = home
+        .keys()
+        .iter()
+        .find(|key| !known.contains(&(key.hash, &key.user)))
+    {
+        let ttl_ms = u64::try_from(key.until.since(home_time).as_millis());
+        return Some(CopyStep::ApiKey {
+            user: key.user.clone(),
+            hash: key.hash,
+            ttl_ms: ttl_ms.unwrap_or(u64::MAX).min(API_KEY_MS_MAX),
+        });
+    }
+    let enforcement = home.enforcement();
+    (own.enforcement() != enforcement).then_some(CopyStep::Enforce(enforcement))
+}
+
+impl SharedConfig {
+    /// Whether `home` is a configuration of this group's home that knows this group.
+    pub fn is_group_in(&self, home: &Self) -> bool {
+        let listed = home.directory.groups.get(&self.directory.own);
+        home.directory.is_home()
+            && home.cluster == self.home_cluster()
+            && listed.is_some_and(|group| group.cluster == self.cluster)
+    }
+
+    /// The next change that makes this configuration follow that of `home`, which was current at its
+    /// agreed time `home_time`. `None` if this one is as new, or must not copy it.
+    pub fn next_copy_change(&self, home: &Self, home_time: ClusterTime) -> Option<GroupChange> {
+        let (from, directory) = (home.version().change, &self.directory);
+        let has_started = home.directory.stage_of(directory.own) == GroupStage::Started;
+        let is_newer = from > directory.copied && from >= directory.copying;
+        (self.is_group_in(home) && has_started && is_newer).then(|| {
+            let step = next_removal(&self.rights, &home.rights)
+                .or_else(|| self.next_group_step(home))
+                .or_else(|| self.next_zone_step(home))
+                .or_else(|| next_addition(&self.rights, &home.rights, home_time));
+            let step = step.unwrap_or(CopyStep::Done);
+            GroupChange::Copy { from, step }
+        })
+    }
+
+    /// Groups without a zone may still be removed, and are not copied.
+    fn next_group_step(&self, home: &Self) -> Option<CopyStep> {
+        let of_home = ServerGroup {
+            name: HOME_NAME.into(),
+            cluster: home.cluster,
+            servers: home.servers_for_clients(),
+            invite: None,
+        };
+        let owners = BTreeSet::from_iter(home.directory.owners.values());
+        let others = home.directory.groups.iter();
+        let others = others.filter(|(id, _)| owners.contains(id));
+        let mut groups = others.chain([(&ServerGroupId::HOME, &of_home)]);
+        groups.find_map(|(id, group)| {
+            let Some(known) = self.directory.groups.get(id) else {
+                return Some(CopyStep::Group(*id, group.name.clone(), group.cluster));
+            };
+            ServerChange::next(&known.servers, &group.servers).map(|it| CopyStep::Servers(*id, it))
+        })
+    }
+
+    fn next_zone_step(&self, home: &Self) -> Option<CopyStep> {
+        let mut zones = home.zones.keys();
+        let differs = |id: &&ZoneId| self.zone_as_step(**id) != home.zone_as_step(**id);
+        home.zone_as_step(*zones.find(differs)?)
+    }
+
+    fn zone_as_step(&self, id: ZoneId) -> Option<CopyStep> {
+        Some(CopyStep::Zone {
+            id,
+            zone: self.zones.get(&id)?.clone(),
+            owner: self.directory.owner_of(id),
+            access: self.access(id),
+            rate: self.zone_rate_limit(id),
+        })
+    }
+
+    pub(super) fn apply_copy_step(
+        &mut self,
+        stamp: ClusterTime,
+        from: ChangeId,
+        step: &CopyStep,
+    ) -> Result<(), ChangeConflict> {
+        let directory = &mut self.directory;
+        if directory.is_home() || from <= directory.copied || from < directory.copying {
+            return Err(ChangeConflict::OutdatedCopy);
+        }
+        directory.copying = from;
+        match step {
+            CopyStep::RemoveApiKey(hash) => self.rights.remove_api_key(*hash),
+            CopyStep::Disallow(rule) => self.rights.remove_rule(rule)?,
+            CopyStep::Group(id, name, cluster) => {
+                directory.groups.entry(*id).or_insert(ServerGroup {
+                    name: name.clone(),
+                    cluster: *cluster,
+                    servers: Vec::new(),
+                    invite: None,
+                });
+            }
+            CopyStep::Servers(id, change) => directory.change_servers(*id, change)?,
+            CopyStep::Zone {
+                id,
+                zone,
+                owner,
+                access,
+                rate,
+            } => {
+                self.adopt_zone(*id, zone, *owner)?;
+                self.set_zone_access(&zone.name, *access)?;
+                self.set_zone_rate_limit(&zone.name, *rate)?;
+            }
+            CopyStep::Allow(rule) => self.add_access_rule(rule)?,
+            CopyStep::ApiKey { user, hash, ttl_ms } => {
+                self.rights
+                    .add_api_key((user, *hash), (stamp, *ttl_ms), false)?;
+            }
+            CopyStep::Enforce(enforcement) => self.rights.set_enforcement(*enforcement),
+            CopyStep::Done => directory.copied = from,
+        }
+        // A step comes from another cluster, and must leave a configuration that can be read again.
+        let valid = self.validate(self.zones.len());
+        valid.map_err(|_| ChangeConflict::Malformed)
+    }
+
+    /// A copy never changes the name or the owner of a zone.
+    fn adopt_zone(
+        &mut self,
+        id: ZoneId,
+        zone: &Zone,
+        owner: ServerGroupId,
+    ) -> Result<(), ChangeConflict> {
+        let is_other =
+            |known: &Zone| known.name != zone.name || self.directory.owner_of(id) != owner;
+        if self.zones.get(&id).is_some_and(is_other) {
+            return Err(ChangeConflict::ZoneExists);
+        }
+        self.zones.insert(id, zone.clone());
+        if owner != ServerGroupId::HOME {
+            self.directory.owners.insert(id, owner);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,460 @@
+//! A second group of servers with a zone of its own: its founding, shared users, and forwarding.
+
+use rustix::process::Signal;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+use std::time::{Duration, Instant};
+use tenure_core::base::ids::RequestId;
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::command::{Lifetime, Mode, RetryIdentity};
+use tenure_core::wire::client::ServerMessage;
+use tenure_core::wire::codes;
+use tenure_tests::binary::tenure;
+use tenure_tests::http::{Http, Response};
+use tenure_tests::loopback::free_ports;
+use tenure_tests::members::wait_until;
+use tenure_tests::native::{self, Native};
+use tenure_tests::process::Process;
+use tenure_tests::release::Release;
+
+const PATIENCE: Duration = Duration::from_secs(30);
+/// The only server of home. Those of the group `perth` follow.
+const HOME: usize = 0;
+
+/// Home with the zone `default`, and the group `perth` with the zone `shop`.
+struct Groups {
+    folder: tempfile::TempDir,
+    first_port: u16,
+    /// The line that `tenure group invite` has printed.
+    join_line: String,
+    servers: Vec<Process>,
+}
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}
+
+impl Groups {
+    /// Follows the manual. `flags` are those of home's server.
+    fn start(flags: &[&str], founders: usize) -> Self {
+        let mut groups = Self {
+            folder: tempfile::tempdir().expect("there is room"),
+            first_port: free_ports(),
+            join_line: String::new(),
+            servers: Vec::new(),
+        };
+        groups
+            .servers
+            .push(groups.run_home(&[&["--bootstrap"], flags].concat()));
+        groups.wait_until_ready(HOME);
+        let lines = groups
+            .operate(HOME, &format!("group invite perth --count {founders}"))
+            .0;
+        assert_eq!(lines.lines().count(), founders);
+        groups.join_line = lines.lines().next().expect("there is one").to_owned();
+        for server in 1..=founders {
+            groups.servers.push(groups.run_join_line(server));
+        }
+        wait_until("all have joined", || {
+            groups.operate(HOME, "group ls").0.contains("waiting")
+        });
+        groups.operate(HOME, "zone shop group=perth");
+        for server in 1..=founders {
+            wait_until("the zone is served", || {
+                groups
+                    .try_operate(server, "ls --zone shop")
+                    .status
+                    .success()
+            });
+        }
+        groups
+    }
+
+    fn data(&self, server: usize) -> PathBuf {
+        self.folder.path().join(server.to_string())
+    }
+
+    fn http(&self, server: usize) -> SocketAddr {
+        ([127, 0, 0, 1], self.first_port + 3 * server as u16).into()
+    }
+
+    fn client(&self, server: usize) -> SocketAddr {
+        ([127, 0, 0, 1], self.http(server).port() + 1).into()
+    }
+
+    fn run_home(&self, flags: &[&str]) -> Process {
+        let mut command = Command::new(tenure());
+        command.args(["serve", "--listen", &self.http(HOME).to_string(), "--data"]);
+        Process::start(command.arg(self.data(HOME)).args(flags))
+    }
+
+    fn run_join_line(&self, server: usize) -> Process {
+        let words = self.join_line.split(' ').skip(1).map(|word| match word {
+            "DIR" => self.data(server).display().to_string(),
+            "HOST:7600" | "127.0.0.1:PORT" => self.http(server).to_string(),
+            "FILE" => self.data(HOME).join("token.key").display().to_string(),
+            word => word.to_owned(),
+        });
+        Process::start(Command::new(tenure()).args(words))
+    }
+
+    fn wait_until_ready(&self, server: usize) {
+        wait_until("it is ready", || {
+            let http = Http::connect(self.http(server), PATIENCE);
+            let answer = http.and_then(|mut it| it.request("GET", "/readyz", &[], PATIENCE));
+            answer.is_ok_and(|it| it.status == 200)
+        });
+    }
+
+    /// A `+` stands for a space within an argument.
+    fn command(&self, program: &Path, server: usize, words: &str) -> Command {
+        let mut command = Command::new(program);
+        command.env("TENURE_ENDPOINTS", self.client(server).to_string());
+        command
+            .env("HOME", self.folder.path())
+            .args(words.split(' ').map(|word| word.replace('+', " ")));
+        command
+    }
+
+    fn try_operate(&self, server: usize, words: &str) -> Output {
+        let mut command = self.command(tenure(), server, words);
+        command
+            .env("TENURE_ROOT", self.data(HOME))
+            .output()
+            .expect("it runs")
+    }
+
+    /// Runs a command that must succeed, and returns its standard output and error.
+    fn operate(&self, server: usize, words: &str) -> (String, String) {
+        let output = self.try_operate(server, words);
+        let logs = || Vec::from_iter(self.servers.iter().map(Process::output)).join("\n");
+        assert!(
+            output.status.success(),
+            "{words}: {}{}",
+            text(&output.stderr),
+            logs()
+        );
+        (text(&output.stdout), text(&output.stderr))
+    }
+
+    fn send(&self, server: usize, request: &str, headers: &[(&str, &str)]) -> Response {
+        let (method, target) = request.split_once(' ').expect("it has both");
+        let mut http = Http::connect(self.http(server), PATIENCE).expect("it listens");
+        http.request(method, target, headers, PATIENCE)
+            .expect("it answers")
+    }
+
+    fn connect_native(&self, server: usize, zone: &str) -> Native {
+        Native::connect(self.client(server), PATIENCE)
+            .expect("it listens")
+            .in_zone(zone)
+    }
+}
+
+fn take(client: &mut Native, lock: &str) -> ServerMessage {
+    let claim = native::acquire(lock, Mode::Exclusive, Lifetime::Static, Duration::ZERO, "");
+    let answer = client.request(RequestId::new(7), &RetryIdentity::None, &claim, PATIENCE);
+    answer.expect("it answers").message
+}
+
+fn is_granted(message: &ServerMessage) -> bool {
+    matches!(
+        message,
+        ServerMessage::Decided {
+            answer: Answer::Granted(_),
+            ..
+        }
+    )
+}
+
+#[test]
+fn every_server_serves_every_zone_with_the_users_of_home() {
+    let groups = Groups::start(&["--require-keys"], 3);
+    let key = groups.operate(2, "user add ci").0.trim().to_owned();
+    for zone in ["default", "shop"] {
+        assert_eq!(
+            groups
+                .operate(3, &format!("user allow ci lock+ci/* --zone {zone}"))
+                .1,
+            ""
+        );
+    }
+    let bearer = format!("Bearer {key}");
+    let as_ci = [("Authorization", bearer.as_str())];
+    let programs = Vec::from_iter(Release::built().into_iter().map(Release::program));
+    for (zone, (taker, other)) in [("shop", (HOME, 1)), ("default", (2, HOME))] {
+        for (number, program) in programs
+            .iter()
+            .map(PathBuf::as_path)
+            .chain([tenure()])
+            .enumerate()
+        {
+            let lock = format!("ci/{number}");
+            let mut command = groups.command(
+                program,
+                taker,
+                &format!("acquire {lock} --ttl 1h --zone {zone}"),
+            );
+            let taken = command
+                .env("TENURE_API_KEY", &key)
+                .output()
+                .expect("it runs");
+            assert!(
+                taken.status.success(),
+                "{program:?}: {}",
+                text(&taken.stderr)
+            );
+            for server in [taker, other] {
+                let refused = groups.send(
+                    server,
+                    &format!("POST /v1/zones/{zone}/locks/{lock}"),
+                    &as_ci,
+                );
+                assert_eq!(refused.json()["code"], "held", "{}", refused.body);
+            }
+        }
+        let forbidden = format!("POST /v1/zones/{zone}/locks/billing");
+        assert_eq!(groups.send(taker, &forbidden, &as_ci).status, 403);
+        assert_eq!(groups.send(taker, &forbidden, &[]).status, 401);
+        let as_root = [as_ci[0], ("Tenure-Forwarded-For", "127.0.0.1 root")];
+        assert_eq!(groups.send(other, &forbidden, &as_root).status, 400);
+        let history = groups
+            .send(taker, &format!("GET /v1/zones/{zone}/history"), &as_ci)
+            .json();
+        assert_eq!(history["events"][0]["user"], "ci", "{history}");
+    }
+    groups.operate(HOME, "user remove ci");
+    for server in 0..=3 {
+        assert_eq!(
+            groups
+                .send(server, "GET /v1/zones/shop/locks", &as_ci)
+                .status,
+            401
+        );
+    }
+}
+
+#[test]
+fn a_group_serves_without_home_and_home_names_a_group_that_lacks_a_change() {
+    let mut groups = Groups::start(&[], 1);
+    groups.servers[HOME].signal(Signal::STOP);
+    assert_eq!(
+        groups
+            .send(1, "POST /v1/zones/shop/locks/a?ttl=1h", &[])
+            .status,
+        200
+    );
+    groups.servers[HOME].signal(Signal::CONT);
+
+    groups.servers[1].kill();
+    let warning = groups.operate(HOME, "zone shop state=frozen").1;
+    assert!(
+        warning.contains("group perth lacks this change"),
+        "{warning}"
+    );
+    let refused = groups.send(HOME, "POST /v1/zones/shop/locks/b", &[]).json();
+    assert_eq!(
+        (&refused["code"], &refused["outcome"]),
+        (&"not-ready".into(), &"not_applied".into())
+    );
+    let refused = take(&mut groups.connect_native(HOME, "shop"), "b");
+    assert!(
+        matches!(&refused, ServerMessage::Rejected(it) if it.code == codes::NOT_READY.number),
+        "{refused:?}"
+    );
+
+    groups.servers[1] = groups.run_join_line(1);
+    wait_until("the change arrives", || {
+        groups
+            .send(HOME, "POST /v1/zones/shop/locks/b?ttl=1s", &[])
+            .json()["code"]
+            == "zone-closed"
+    });
+    assert_eq!(
+        groups.send(HOME, "GET /v1/zones/shop/locks/a", &[]).json()["state"],
+        "held"
+    );
+}
+
+#[test]
+fn a_group_gets_changes_while_its_first_servers_are_silent() {
+    let groups = Groups::start(&[], 5);
+    (1..=2).for_each(|server| groups.servers[server].signal(Signal::STOP));
+    wait_until("the majority gets a change", || {
+        groups.operate(HOME, "zone shop locks=5").1.is_empty()
+    });
+}
+
+#[test]
+fn home_learns_the_servers_of_a_group_from_one_address() {
+    let groups = Groups::start(&[], 1);
+    let warning = groups
+        .operate(HOME, &format!("group set perth http={}", groups.http(9)))
+        .1;
+    assert!(
+        warning.contains("group perth lacks this change"),
+        "{warning}"
+    );
+    assert!(
+        groups
+            .operate(HOME, "config set rights=warn")
+            .1
+            .contains("group perth lacks")
+    );
+    assert_eq!(
+        groups
+            .operate(HOME, &format!("group set perth http={}", groups.http(1)))
+            .1,
+        ""
+    );
+    assert_eq!(
+        groups.send(1, "GET /v1/config", &[]).json()["rights"],
+        "warn"
+    );
+}
+
+#[test]
+fn a_connection_lock_outlives_the_server_that_has_forwarded_it() {
+    let mut groups = Groups::start(&[], 1);
+    let lock = "/v1/zones/shop/locks/a";
+    let mut holder = Http::connect(groups.http(HOME), PATIENCE).expect("it listens");
+    holder
+        .send_request("POST", &format!("{lock}?ttl=connection"), &[], "")
+        .expect("it is connected");
+    holder
+        .receive_until("fence", Instant::now() + PATIENCE)
+        .expect("it is granted");
+    groups.servers[HOME].kill();
+    assert_eq!(
+        groups.send(1, &format!("POST {lock}?wait=20s"), &[]).status,
+        200
+    );
+    let grants = groups
+        .send(1, "GET /v1/zones/shop/history/grants", &[])
+        .json();
+    assert_eq!(grants["grants"][0]["end"], "expired", "{grants}");
+}
+
+#[test]
+fn a_rotation_of_the_token_key_waits_for_all_groups_and_doctor_works_in_each() {
+    let mut groups = Groups::start(&["--require-keys"], 1);
+    groups.operate(1, "doctor");
+    let [home_key, perth_key] = [HOME, 1].map(|it| groups.data(it).join("token.key"));
+    groups.operate(HOME, &format!("token-key --add {}", home_key.display()));
+    let restart_home = |groups: &mut Groups| {
+        groups.servers[HOME].kill();
+        groups.servers[HOME] = groups.run_home(&["--require-keys"]);
+        groups.wait_until_ready(HOME);
+    };
+    restart_home(&mut groups);
+    let swap = format!("token-key --swap {}", home_key.display());
+    let refusal = text(&groups.try_operate(HOME, &swap).stderr);
+    assert!(
+        refusal.contains("in group perth, server 1 has another token key"),
+        "{refusal}"
+    );
+    groups.servers[1].kill();
+    std::fs::copy(&home_key, perth_key).expect("there is room");
+    groups.servers[1] = groups.run_join_line(1);
+    groups.wait_until_ready(1);
+    groups.operate(HOME, &swap);
+    restart_home(&mut groups);
+    groups.operate(HOME, "acquire a --zone shop");
+}
+
+#[test]
+fn a_backup_is_not_restored_without_the_other_groups() {
+    let groups = Groups::start(&[], 1);
+    for server in [HOME, 1] {
+        let file = groups
+            .folder
+            .path()
+            .join(format!("backup-{server}"))
+            .display()
+            .to_string();
+        groups.operate(server, &format!("snapshot save {file}"));
+        let (data, key) = (groups.data(9), groups.data(HOME).join("token.key"));
+        let words = format!(
+            "serve --restore {file} --listen {} --data {} --token-key {}",
+            groups.http(9),
+            data.display(),
+            key.display()
+        );
+        let mut restored = Process::start(Command::new(tenure()).args(words.split(' ')));
+        assert!(!restored.wait_for_exit(PATIENCE).success());
+        assert!(
+            restored.output().contains("one of several groups"),
+            "{}",
+            restored.output()
+        );
+    }
+}
+
+#[test]
+fn a_group_that_has_lost_its_data_is_not_founded_again() {
+    let mut groups = Groups::start(&[], 1);
+    groups.servers[1].kill();
+    std::fs::remove_dir_all(groups.data(1)).expect("it is there");
+    let mut again = groups.run_join_line(1);
+    assert!(!again.wait_for_exit(PATIENCE).success());
+    assert!(
+        again.output().contains("does not let this server join"),
+        "{}",
+        again.output()
+    );
+}
+
+#[test]
+fn a_native_connection_belongs_to_one_group_and_only_that_answers_its_pings() {
+    let groups = Groups::start(&[], 1);
+    let mut forwarded = groups.connect_native(HOME, "shop");
+    assert_eq!(
+        forwarded.cluster(),
+        groups.connect_native(1, "shop").cluster()
+    );
+    forwarded.ping(PATIENCE).expect("home answers");
+    assert!(is_granted(&take(&mut forwarded, "a")));
+    assert!(!is_granted(&take(
+        &mut groups.connect_native(1, "shop"),
+        "a"
+    )));
+    let mut forwarded = forwarded.in_zone("default");
+    let refused = take(&mut forwarded, "a");
+    assert!(
+        matches!(&refused, ServerMessage::Rejected(it) if it.code == codes::NOT_READY.number),
+        "{refused:?}"
+    );
+    forwarded.ping(PATIENCE).expect("the owner answers");
+    groups.servers[1].signal(Signal::STOP);
+    assert!(forwarded.ping(Duration::from_millis(500)).is_err());
+}
+
+#[test]
+fn a_forwarded_wait_ends_with_its_client_and_with_a_silent_owner() {
+    let groups = Groups::start(&[], 1);
+    let lock = "/v1/zones/shop/locks/a";
+    assert_eq!(
+        groups
+            .send(HOME, &format!("POST {lock}?ttl=1h"), &[])
+            .status,
+        200
+    );
+    let has_waiters =
+        |count: u64| groups.send(1, &format!("GET {lock}"), &[]).json()["waiting"] == count;
+    let wait = || {
+        let mut http = Http::connect(groups.http(HOME), PATIENCE).expect("it listens");
+        http.send_request("POST", &format!("{lock}?wait=1h"), &[], "")
+            .expect("it is connected");
+        wait_until("it waits", || has_waiters(1));
+        http
+    };
+    drop(wait());
+    wait_until("it has left", || has_waiters(0));
+    let mut waiter = wait();
+    groups.servers[1].signal(Signal::STOP);
+    let answer = waiter
+        .receive(Instant::now() + PATIENCE)
+        .expect("home answers");
+    assert_eq!(answer.json()["outcome"], "unknown", "{}", answer.body);
+}
