@@ -48,23 +48,27 @@ impl Period {
 impl Filter {
     /// Selects the locks of `scope` that the reader with this `access` may see.
     pub fn new(scope: Scope, access: &HistoryAccess) -> Self {
-        Self {
-            visible: access.visible.clone(),
-            may_read_config: access.may_read_config,
-            ..Self::unrestricted(scope)
-        }
+        Self::with_permissions(scope, access.visible.clone(), access.may_read_config)
     }
 
     /// Selects the locks of `scope` for a reader who may see everything.
     pub fn unrestricted(scope: Scope) -> Self {
+        Self::with_permissions(scope, (&PermittedLocks::ALL).into(), true)
+    }
+
+    const fn with_permissions(
+        scope: Scope,
+        visible: OwnedPermittedLocks,
+        may_read_config: bool,
+    ) -> Self {
         Self {
             includes_changes: false,
             is_of_queue: false,
             scope,
             user: None,
             limit: None,
-            visible: (&PermittedLocks::ALL).into(),
-            may_read_config: true,
+            visible,
+            may_read_config,
         }
     }
 
