@@ -367,6 +367,23 @@ fn an_operator_reads_the_configuration_without_a_majority() {
 }
 
 #[test]
+fn a_server_that_restarts_alone_knows_the_last_change_of_users() {
+    let mut cluster = Cluster::start(2);
+    let [ann, bob] = ["ann", "bob"].map(|user| cluster.api_key(&["user", "add", user, "--admin"]));
+    cluster.change(&["user", "rm", "ann"]);
+    cluster.servers[0].wait_for_line(PATIENCE, "the removal", |line| {
+        line.contains("remove user ann").then_some(())
+    });
+    // This needs both servers, so they have synced all that came before.
+    cluster.change(&["acquire", "later"]);
+    cluster.servers.clear();
+    cluster.servers.push(cluster.serve(1));
+    let list_as = |api_key| cluster.run_as(api_key, &["ls", "--stale", "--patience", "1s"]);
+    wait_until("bob is known", || list_as(&bob).status.success());
+    assert!(!list_as(&ann).status.success());
+}
+
+#[test]
 fn each_user_of_a_service_has_the_limits() {
     let cluster = Cluster::start(1);
     let key = cluster.api_key(&["user", "add", "dfs"]);

@@ -114,6 +114,10 @@ impl Node {
         }
         if has_new_rights {
             self.reauthorize_waiters();
+            // Otherwise a restart would bring back the earlier rights, until a leader is heard.
+            if slot > self.readiness.decided_slot_at_boot() {
+                self.replica.persist_decided_slot(&mut self.effects);
+            }
         }
     }
 

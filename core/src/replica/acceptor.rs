@@ -20,8 +20,8 @@ pub(super) mod durable_slot;
 
 /// How many slots may be decided before the log gets a hint of it. A restart reads at most this
 /// many decided slots as undecided. A hint in every record would cost 8 bytes a slot. The log also
-/// gets a hint before an acknowledgement that relies on decided slots. After a received snapshot a
-/// hint counts only together with that snapshot.
+/// gets a hint before an acknowledgement that relies on decided slots, and after a change of rights.
+/// After a received snapshot a hint counts only together with that snapshot.
 pub(super) const HINT_SLOTS: u64 = 256;
 
 /// Size of the first part of a promise. On a link of 1 Mbit/s it arrives within the 150 ms that
@@ -294,6 +294,10 @@ impl Replica {
         self.update_accept_frontier(ballot, accept.base, out);
         let upto_before = self.acceptor.frontier.upto;
         if accept.first > upto_before.next() {
+            // A full log makes room first, or it would drop the entries that it asks for.
+            if !self.can_open_slot(upto_before.next()) {
+                self.decide_upto(accept.commit, ballot);
+            }
             return self.send_nack(from, ballot, upto_before.next(), out);
         }
         let is_empty = entries.is_empty();
@@ -426,6 +430,13 @@ impl Replica {
             self.acceptor.hinted = upto;
             let record = self.append_record(Record::DecidedHint { upto }, out);
             self.acceptor.on_record_appended(record);
+        }
+    }
+
+    /// Makes a restart read as decided what is decided at present, unless the disk is full.
+    pub fn persist_decided_slot(&mut self, out: &mut Vec<Effect>) {
+        if !self.is_disk_full() {
+            self.append_decided_hint(out);
         }
     }
 

@@ -39,15 +39,19 @@ fn receive(replica: &mut Replica, message: Message) -> Vec<Effect> {
     out
 }
 
-/// Sends accepts of leader 2, and returns up to which slot the server accepted them.
-fn send_accepts(replica: &mut Replica, first: u64, count: u64) -> Slot {
-    let message = Message::Accept {
+fn accept(first: u64, count: u64, commit: u64) -> Message {
+    Message::Accept {
         ballot: ballot(2, 2),
         base: Slot::new(0),
         first: Slot::new(first),
         entries: (first..first + count).map(entry).collect(),
-        commit: Slot::new(0),
-    };
+        commit: Slot::new(commit),
+    }
+}
+
+/// Sends accepts of leader 2, and returns up to which slot the server accepted them.
+fn send_accepts(replica: &mut Replica, first: u64, count: u64) -> Slot {
+    let message = accept(first, count, 0);
     let upto = |effect| match effect {
         Effect::Send {
             message: Message::Accepted { upto, .. },
@@ -89,6 +93,16 @@ fn an_empty_log_takes_as_much_as_two_leaders_may_leave_open() {
     let mut replica = acceptor(0, 2);
     promise(&mut replica);
     assert_eq!(send_accepts(&mut replica, 1, 9), Slot::new(4));
+}
+
+/// The leader takes all nine entries for sent, so its report of the decided ones comes after a gap.
+#[test]
+fn a_full_log_has_room_for_the_entries_that_it_asks_for() {
+    let mut replica = acceptor(0, 2);
+    promise(&mut replica);
+    assert_eq!(send_accepts(&mut replica, 1, 9), Slot::new(4));
+    receive(&mut replica, accept(10, 0, 4));
+    assert_eq!(send_accepts(&mut replica, 5, 5), Slot::new(8));
 }
 
 #[test]

@@ -68,6 +68,26 @@ fn a_server_that_was_cut_off_gets_no_lock_for_a_user_that_lost_its_right() {
     }
 }
 
+#[test]
+fn a_restart_without_a_leader_does_not_bring_back_removed_rights() {
+    for change in [
+        Change::Disallow(rule("ci")),
+        Change::RemoveUser("ci".into()),
+        replace_api_keys("ci"),
+    ] {
+        let (mut world, _) = cluster_with_user();
+        configure(&mut world, change);
+        world.run(MS * 200);
+        let rights = world.nodes[&1].machine.shared_config().rights().clone();
+        (1..=3).for_each(|node| world.isolate(node));
+        (1..=3).for_each(|node| world.start(node));
+        world.run(MS * 200);
+        for node in world.nodes.values() {
+            assert_eq!(*node.machine.shared_config().rights(), rights);
+        }
+    }
+}
+
 fn heal(world: &mut World) {
     world.run(MS * 2_000);
     world.cut.clear();
