@@ -29,7 +29,9 @@ mod shared;
 pub use change::{AppliedChange, Change, ChangeConflict, Invite, Refused};
 pub use codec::FormError;
 pub use groups::{
-    CopyStep, Directory, GroupChange, GroupInvite, GroupStage, HOME_NAME, ServerChange, ServerGroup,
+    ConfigAt, CopyStep, Directory, Founder, FounderStep, GroupChange, GroupInvite, GroupStage,
+    GroupStatus, HOME_NAME, HomeRestore, MoveOutcome, MovePlan, MoveStage, MoveStep, ServerChange,
+    ServerGroup, SnapshotOffer, ZoneMove, ZoneOwner,
 };
 pub(crate) use member_admission::AdmissionRules;
 pub use member_admission::UsedInvite;

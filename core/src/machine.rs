@@ -27,6 +27,7 @@
 //! | `store` | the records, and the parts that own their tables |
 //! | `view` | what queries read, and how their work is counted; the time of day, and the records for the history on disk |
 //! | `snapshot` | the state as bytes, and the start of a new cluster from a backup |
+//! | `zone_move` | the pause and the removal of zones that move to another group |
 //! | `integrity` | the digest that servers compare, and the audit of all invariants |
 //!
 //! Commands, their answers and their bytes in the log are defined in [`crate::protocol`].
@@ -43,7 +44,7 @@ use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::len_to_u64;
 use crate::protocol::log_codec::{self, CommandHeader};
 use access::waiting_claim_recheck::RecheckPass;
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use delivery::applied_commands::AppliedCommands;
 use execute::level_upgrade::UpgradeProgress;
@@ -73,6 +74,7 @@ pub mod snapshot;
 pub(crate) mod store;
 mod view;
 pub mod work_queue;
+mod zone_move;
 
 pub use execute::dry_run::DryRun;
 pub use integrity::audit::Violation;
@@ -221,6 +223,8 @@ pub struct Machine {
     leader_start: LeadershipStart,
     shared: SharedConfig,
     zones: BTreeMap<ZoneId, Zone>,
+    /// Those of `zones` that another group owns. Their records are being removed.
+    departed: BTreeSet<ZoneId>,
     applied_commands: BTreeMap<NodeId, AppliedCommands>,
     deferred: DeferredWork,
     recheck: Option<RecheckPass>,
@@ -420,6 +424,10 @@ impl Machine {
         let earlier_events = events.len();
         let clock = self.stamp.max(entry.stamp());
         let mut later = Vec::with_capacity(entry.commands().count());
+        // A slot has one change of the configuration at most, and a stop-sign is one.
+        if entry.kind() != EntryKind::Stop {
+            self.abort_overdue_move(slot, clock);
+        }
         match entry.kind() {
             EntryKind::Noop => {}
             EntryKind::LeaderStart => self.on_leader_started(slot, entry, clock),
@@ -449,13 +457,15 @@ impl Machine {
     /// When the next entry is due at the latest, in agreed time. If work is left over, that is the
     /// time of the last entry.
     pub fn next_deadline(&self) -> Option<ClusterTime> {
-        if !self.deferred.is_empty() || self.recheck.is_some() {
+        if !self.deferred.is_empty() || self.recheck.is_some() || !self.departed.is_empty() {
             return Some(self.stamp);
         }
-        Some(
-            self.record_due_time(self.earliest_due_record(None)?)
-                .max(self.stamp),
-        )
+        let of_record = self
+            .earliest_due_record(None)
+            .map(|it| self.record_due_time(it));
+        let of_move = self.shared.directory().move_deadline().map(|(at, _)| at);
+        let earliest = of_record.into_iter().chain(of_move).min();
+        earliest.map(|at| at.max(self.stamp))
     }
 
     fn begin_config_epoch(&mut self, slot: Slot, entry: &Entry, clock: ClusterTime) {
@@ -516,7 +526,10 @@ impl Machine {
                 continue;
             }
             let answer = match header.decode() {
-                Ok(command) if self.is_renewal_outdated(&command, clock) => {
+                Ok(command)
+                    if self.is_renewal_outdated(&command, clock)
+                        || !self.is_zone_open_for(&command, slot) =>
+                {
                     Answer::Refused(Refusal::Outdated)
                 }
                 Ok(command) => self.apply_renewal(&command, clock),

@@ -3,6 +3,7 @@
 //!
 //! - [`peer`]: the messages between servers, in checksummed frames.
 //! - [`client`]: the commands between a client and a server.
+//! - [`groups`]: the requests between servers of different groups.
 //! - [`codes`]: the number and name of each refusal and failure, the same for all protocols.
 //!
 //! `docs/WIRE.md` describes the client protocol. `tests/vectors` has golden bytes of every frame and
@@ -10,4 +11,5 @@
 
 pub mod client;
 pub mod codes;
+pub mod groups;
 pub mod peer;

@@ -22,6 +22,7 @@ pub mod arguments;
 pub mod check;
 pub mod checkers;
 pub mod exhaustive_search;
+pub mod groups;
 pub mod hardware;
 pub mod mutants;
 pub mod rand;

@@ -101,6 +101,8 @@ pub enum Scenario {
     Work,
     /// Servers keep a history on disk and are asked who held locks, under the faults of another scenario.
     History,
+    /// Zones move between groups, and groups are restored ([`crate::groups`]).
+    Groups,
 }
 
 impl Scenario {
@@ -135,6 +137,7 @@ impl Scenario {
         ("late-requests", Self::LateRequests),
         ("work", Self::Work),
         ("history", Self::History),
+        ("groups", Self::Groups),
     ];
 
     /// The scenario with this name.
@@ -383,6 +386,9 @@ pub struct Plan {
     /// The number of users that clients act as. With zero users they need no rights, like programs on the server's machine.
     #[serde(default)]
     pub users: usize,
+    /// Whether there are several groups. Such a run draws all else from its seed.
+    #[serde(default)]
+    pub groups: bool,
 }
 
 impl Plan {
@@ -392,6 +398,12 @@ impl Plan {
         let mut plan = Self::without_faults(&mut rand);
         match scenario {
             Scenario::Calm => {}
+            Scenario::Groups => {
+                return Self {
+                    groups: true,
+                    ..plan
+                };
+            }
             Scenario::Work => return Self::with_limits_and_queues(seed),
             Scenario::History => return Self::with_history(seed),
             Scenario::Lite => plan.set_up_crashes_only(&mut rand),
@@ -514,6 +526,7 @@ impl Plan {
             wishes: Vec::new(),
             graphs: false,
             users: 0,
+            groups: false,
         }
     }
 

@@ -1,7 +1,8 @@
-//! A second group of servers with a zone of its own: its founding, shared users, and forwarding.
+//! Further groups of servers: their founding, shared users, and forwarding.
 
 use rustix::process::Signal;
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
@@ -18,16 +19,21 @@ use tenure_tests::native::{self, Native};
 use tenure_tests::process::Process;
 use tenure_tests::release::Release;
 
+mod moves;
+mod restores;
+
 const PATIENCE: Duration = Duration::from_secs(30);
 /// The only server of home. Those of the group `perth` follow.
 const HOME: usize = 0;
+const SERVERS_PER_BLOCK: usize = 10;
 
 /// Home with the zone `default`, and the group `perth` with the zone `shop`.
 struct Groups {
     folder: tempfile::TempDir,
-    first_port: u16,
-    /// The line that `tenure group invite` has printed.
-    join_line: String,
+    /// The first port of each block for ten servers.
+    first_ports: Vec<u16>,
+    /// For each server, the line that `tenure group invite` has printed.
+    join_lines: Vec<String>,
     servers: Vec<Process>,
 }
 
@@ -36,29 +42,48 @@ fn text(bytes: &[u8]) -> String {
 }
 
 impl Groups {
-    /// Follows the manual. `flags` are those of home's server.
-    fn start(flags: &[&str], founders: usize) -> Self {
+    /// `flags` are those of home's server.
+    fn home_only(flags: &[&str]) -> Self {
         let mut groups = Self {
             folder: tempfile::tempdir().expect("there is room"),
-            first_port: free_ports(),
-            join_line: String::new(),
+            first_ports: vec![free_ports()],
+            join_lines: vec![String::new()],
             servers: Vec::new(),
         };
         groups
             .servers
             .push(groups.run_home(&[&["--bootstrap"], flags].concat()));
         groups.wait_until_ready(HOME);
-        let lines = groups
-            .operate(HOME, &format!("group invite perth --count {founders}"))
-            .0;
+        groups
+    }
+
+    /// Invites a group, and starts its founders. Returns their indexes.
+    fn add_group(&mut self, name: &str, founders: usize) -> Range<usize> {
+        let (lines, _) = self.operate(HOME, &format!("group invite {name} --count {founders}"));
         assert_eq!(lines.lines().count(), founders);
-        groups.join_line = lines.lines().next().expect("there is one").to_owned();
-        for server in 1..=founders {
-            groups.servers.push(groups.run_join_line(server));
+        let servers = self.servers.len()..self.servers.len() + founders;
+        while self.first_ports.len() * SERVERS_PER_BLOCK < servers.end {
+            self.first_ports.push(free_ports());
         }
-        wait_until("all have joined", || {
-            groups.operate(HOME, "group ls").0.contains("waiting")
-        });
+        for (server, line) in servers.clone().zip(lines.lines()) {
+            self.join_lines.push(line.to_owned());
+            self.servers.push(self.run_join_line(server));
+        }
+        wait_until("all have joined", || self.state_of(name) == "waiting");
+        servers
+    }
+
+    fn state_of(&self, group: &str) -> String {
+        let list = self.operate(HOME, "group ls").0;
+        let mut rows = list.lines().map(str::split_whitespace);
+        let state = rows.find_map(|mut row| (row.next() == Some(group)).then(|| row.next())?);
+        state.unwrap_or_default().to_owned()
+    }
+
+    /// Follows the manual. `flags` are those of home's server.
+    fn start(flags: &[&str], founders: usize) -> Self {
+        let mut groups = Self::home_only(flags);
+        groups.add_group("perth", founders);
         groups.operate(HOME, "zone shop group=perth");
         for server in 1..=founders {
             wait_until("the zone is served", || {
@@ -76,7 +101,12 @@ impl Groups {
     }
 
     fn http(&self, server: usize) -> SocketAddr {
-        ([127, 0, 0, 1], self.first_port + 3 * server as u16).into()
+        let first = self.first_ports[server / SERVERS_PER_BLOCK];
+        (
+            [127, 0, 0, 1],
+            first + 3 * (server % SERVERS_PER_BLOCK) as u16,
+        )
+            .into()
     }
 
     fn client(&self, server: usize) -> SocketAddr {
@@ -90,12 +120,15 @@ impl Groups {
     }
 
     fn run_join_line(&self, server: usize) -> Process {
-        let words = self.join_line.split(' ').skip(1).map(|word| match word {
-            "DIR" => self.data(server).display().to_string(),
-            "HOST:7600" | "127.0.0.1:PORT" => self.http(server).to_string(),
-            "FILE" => self.data(HOME).join("token.key").display().to_string(),
-            word => word.to_owned(),
-        });
+        let words = self.join_lines[server]
+            .split(' ')
+            .skip(1)
+            .map(|word| match word {
+                "DIR" => self.data(server).display().to_string(),
+                "HOST:7600" | "127.0.0.1:PORT" => self.http(server).to_string(),
+                "FILE" => self.data(HOME).join("token.key").display().to_string(),
+                word => word.to_owned(),
+            });
         Process::start(Command::new(tenure()).args(words))
     }
 
@@ -248,6 +281,9 @@ fn a_group_serves_without_home_and_home_names_a_group_that_lacks_a_change() {
     groups.servers[HOME].signal(Signal::CONT);
 
     groups.servers[1].kill();
+    assert!(
+        text(&groups.try_operate(HOME, "doctor").stdout).contains("group perth does not answer")
+    );
     let warning = groups.operate(HOME, "zone shop state=frozen").1;
     assert!(
         warning.contains("group perth lacks this change"),
@@ -339,7 +375,12 @@ fn a_connection_lock_outlives_the_server_that_has_forwarded_it() {
 #[test]
 fn a_rotation_of_the_token_key_waits_for_all_groups_and_doctor_works_in_each() {
     let mut groups = Groups::start(&["--require-keys"], 1);
-    groups.operate(1, "doctor");
+    assert!(
+        groups
+            .operate(1, "doctor")
+            .0
+            .contains("the other groups serve their zones")
+    );
     let [home_key, perth_key] = [HOME, 1].map(|it| groups.data(it).join("token.key"));
     groups.operate(HOME, &format!("token-key --add {}", home_key.display()));
     let restart_home = |groups: &mut Groups| {
@@ -361,34 +402,6 @@ fn a_rotation_of_the_token_key_waits_for_all_groups_and_doctor_works_in_each() {
     groups.operate(HOME, &swap);
     restart_home(&mut groups);
     groups.operate(HOME, "acquire a --zone shop");
-}
-
-#[test]
-fn a_backup_is_not_restored_without_the_other_groups() {
-    let groups = Groups::start(&[], 1);
-    for server in [HOME, 1] {
-        let file = groups
-            .folder
-            .path()
-            .join(format!("backup-{server}"))
-            .display()
-            .to_string();
-        groups.operate(server, &format!("snapshot save {file}"));
-        let (data, key) = (groups.data(9), groups.data(HOME).join("token.key"));
-        let words = format!(
-            "serve --restore {file} --listen {} --data {} --token-key {}",
-            groups.http(9),
-            data.display(),
-            key.display()
-        );
-        let mut restored = Process::start(Command::new(tenure()).args(words.split(' ')));
-        assert!(!restored.wait_for_exit(PATIENCE).success());
-        assert!(
-            restored.output().contains("one of several groups"),
-            "{}",
-            restored.output()
-        );
-    }
 }
 
 #[test]

@@ -116,6 +116,23 @@ impl Disk {
         state: Option<&mut Machine>,
         options: &DiskOptions,
     ) -> Result<(), DiskError> {
+        let (_lock, _) = Self::prepare_format(dir, identity, config, state, options)?;
+        Self::finish_format(dir, options)
+    }
+
+    /// Does all of [`Disk::format_with_snapshot`] but its last step, so that no server starts from the
+    /// directory. Returns the lock of the directory, and the snapshot.
+    ///
+    /// # Errors
+    ///
+    /// As for [`Disk::format_with_snapshot`].
+    pub fn prepare_format(
+        dir: &Path,
+        identity: LogIdentity,
+        config: Bytes,
+        state: Option<&mut Machine>,
+        options: &DiskOptions,
+    ) -> Result<(Arc<DirectoryLock>, Option<SnapshotId>), DiskError> {
         let files = TracedFs::new(options.trace.clone());
         let segments = Segments::new(dir, files.clone());
         for folder in [dir, segments.folder()] {
@@ -143,12 +160,23 @@ impl Disk {
             options.sizes.segment_bytes(number),
             &Urgency::raised(),
         )?;
+        let mut snapshot = None;
         if state.is_some() || was_interrupted {
             let (files, lock) = (files.clone(), Arc::clone(&lock));
-            SnapshotFiles::open(dir, identity.cluster, files, Arc::default(), lock)?
+            snapshot = SnapshotFiles::open(dir, identity.cluster, files, Arc::default(), lock)?
                 .write_initial_snapshot(state)?;
         }
-        files.rename(&unfinished, &dir.join(SUPERBLOCK))?;
+        Ok((lock, snapshot))
+    }
+
+    /// Gives the superblock of [`Disk::prepare_format`] its name.
+    ///
+    /// # Errors
+    ///
+    /// A system call failed.
+    pub fn finish_format(dir: &Path, options: &DiskOptions) -> Result<(), DiskError> {
+        let files = TracedFs::new(options.trace.clone());
+        files.rename(&dir.join(UNFINISHED), &dir.join(SUPERBLOCK))?;
         files.sync_folder(dir)?;
         dir.parent()
             .filter(|parent| parent.is_dir())

@@ -225,16 +225,16 @@ impl SnapshotFiles {
     pub(crate) fn write_initial_snapshot(
         &mut self,
         state: Option<&mut Machine>,
-    ) -> Result<(), DiskError> {
+    ) -> Result<Option<SnapshotId>, DiskError> {
         self.prune_old_snapshots(0, &[])?;
         let Some(state) = state else {
-            return Ok(());
+            return Ok(None);
         };
         let slot = state.applied();
         let (id, chunks) =
             state.write_snapshot(|index, bytes| self.write_chunk(slot, index, bytes))?;
         match self.finish_snapshot(id, chunks, &[])? {
-            SnapshotOutcome::Durable => Ok(()),
+            SnapshotOutcome::Durable => Ok(Some(id)),
             SnapshotOutcome::Aborted(reason) => {
                 Err(DiskError::SnapshotRefused(self.path(id), reason))
             }

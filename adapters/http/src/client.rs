@@ -17,6 +17,8 @@ use tenure_core::base::ids::TraceId;
 use tenure_rt::net::{Dialer, Stream, resolve_all};
 use tenure_rt::spawn;
 
+pub mod groups;
+
 /// The maximum size of an answer. The largest one is a page of the history, with long names that
 /// consist of escapes.
 const ANSWER_BYTES_MAX: usize = 16 << 20;

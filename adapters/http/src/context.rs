@@ -27,6 +27,7 @@ use std::net::IpAddr;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tenure_core::base::ids::{Slot, SnapshotId, TraceId, ZoneId};
 use tenure_core::base::time::HostTime;
@@ -58,6 +59,8 @@ const NO_ZONE: ZoneId = ZoneId::new(u32::MAX);
 
 /// The state of this server, which all requests share.
 pub(crate) struct AppState {
+    /// Whether a task makes the snapshot for a move of zones.
+    pub(crate) is_offering_snapshot: AtomicBool,
     pub(crate) gateway: Arc<Gateway>,
     pub(crate) config: PublishedConfig,
     /// The first configuration of the cluster, for servers that join.

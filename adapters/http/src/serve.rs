@@ -2,7 +2,7 @@
 
 use crate::api::router::Router;
 use crate::context::{AppState, SnapshotPath, WAIT_MARGIN};
-use crate::handlers::groups::sync::keep_groups_in_sync;
+use crate::handlers::groups::sync::{follow_moves, keep_groups_in_sync};
 use crate::handlers::health::readiness_monitor::{self, OnReadiness};
 use crate::metrics::HttpMetrics;
 use crate::request::trace_id::TraceIdGenerator;
@@ -27,6 +27,7 @@ use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tenure_history::History;
 use tenure_host::metrics::ConnectionRefusal;
@@ -127,6 +128,7 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
     drop(sender);
     let max = limit.max_connections();
     let state = Arc::new(AppState {
+        is_offering_snapshot: AtomicBool::default(),
         gateway,
         config: served.config,
         genesis: served.genesis,
@@ -153,6 +155,7 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
             report,
         )));
     }
+    drop(spawn(follow_moves(Arc::clone(&state))));
     drop(spawn(keep_groups_in_sync(Arc::clone(&state))));
     let (full, for_the_rest) = (
         Router::Full(Arc::clone(&state)),

@@ -11,7 +11,7 @@ use std::io::{self, BufReader, Read, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_core::base::ids::{Fence, Seed};
-use tenure_core::config::SharedConfig;
+use tenure_core::config::{ConfigAt, SharedConfig};
 use tenure_core::machine::snapshot::{RestoreError, SnapshotRestorer};
 use tenure_core::machine::{Limits, Machine, RestoreClockError, RestoreTimes};
 use tenure_core::node::Secrets;
@@ -50,8 +50,6 @@ enum BackupProblem {
     Clock(RestoreClockError),
     #[error("{0}")]
     FromFuture(String),
-    #[error("it is the backup of one of several groups, and this version cannot restore those")]
-    OfGroup,
 }
 
 /// A backup that was read to its end and checked.
@@ -126,32 +124,31 @@ impl Backup {
         io::copy(&mut from, to).map(drop)
     }
 
-    /// The first state of the new cluster `genesis`, whose token keys are `secrets`. Logs what is
-    /// lost.
+    pub(crate) fn config(&self) -> ConfigAt {
+        (self.machine.shared_config().clone(), self.machine.stamp())
+    }
+
+    pub(crate) fn into_machine(self) -> Machine {
+        self.machine
+    }
+
+    /// The first state of the new cluster `genesis`, whose token keys are `secrets`. It is one of the
+    /// groups in `among_groups`, or has none. Logs what is lost.
     pub(crate) fn into_restored_machine(
         self,
         genesis: &SharedConfig,
+        among_groups: Option<SharedConfig>,
         secrets: &Secrets,
     ) -> Result<Machine, BackupError> {
-        // Without its directory, the restored cluster would serve the zones of the other groups.
-        if self
-            .machine
-            .shared_config()
-            .directory()
-            .has_zones_elsewhere()
-        {
-            return Err(BackupError {
-                path: self.path,
-                problem: BackupProblem::OfGroup,
-            });
-        }
         let mut losses = self.restore_loss_warnings();
         losses.extend(self.token_key_change_warning(secrets));
         let (taken, now) = (self.header.created_at, clock::since_1970());
         let from_future = self.future_date_message(now);
-        let successor = self
-            .machine
-            .into_restored_cluster(genesis, RestoreTimes { taken, now });
+        let times = RestoreTimes { taken, now };
+        let successor = match among_groups {
+            Some(shared) => self.machine.into_restored_group(shared, genesis, times),
+            None => self.machine.into_restored_cluster(genesis, times),
+        };
         let successor = successor.map_err(|error| BackupError {
             path: self.path,
             problem: match error {

@@ -4,9 +4,8 @@
 //! lost. Only the operator knows which. So `[members]`, `--bootstrap`, `--restore`, `[join]` or
 //! `--dev` must say it.
 
-use crate::backup::Backup;
 use crate::console::progress;
-use crate::data_dir::{bootstrap_file, members_file, peers_file};
+use crate::data_dir::{bootstrap_file, members_file, moved_copy_file, peers_file};
 use crate::join::{self, JoinError, JoinResponse};
 use crate::server::StartError;
 use crate::settings::{ClusterSource, Join, Settings, TokenKeyLocation};
@@ -32,6 +31,8 @@ pub(crate) use cluster_mismatch::{
 };
 
 mod cluster_mismatch;
+mod moved_zones;
+mod restore;
 
 /// The number of a server that founds a cluster alone.
 const FOUNDER: NodeId = NodeId::new(1);
@@ -55,7 +56,7 @@ pub(crate) async fn join_if_empty(settings: &Settings) -> Result<Option<JoinResp
     let ClusterSource::Join(how) = &settings.origin else {
         return Ok(None);
     };
-    if Disk::read_owner(&settings.data)?.is_some() {
+    if Disk::read_owner(&settings.data)?.is_some() || moved_copy_file::exists(&settings.data) {
         return Ok(None);
     }
     let ours = existing_token_key(settings)?;
@@ -68,58 +69,98 @@ pub(crate) async fn join_if_empty(settings: &Settings) -> Result<Option<JoinResp
     Ok(Some(joined))
 }
 
-/// Waits until the group that this server has `joined` has a zone, and founds it with the others.
-async fn found_group(
+/// How the wait of a founder has ended.
+enum FirstZones {
+    /// A move has filled the data directory.
+    Moved(DirectoryOwner),
+    /// The group has an empty zone.
+    Created(Box<JoinResponse>),
+}
+
+/// Waits until the group that this server has `joined` has zones.
+async fn wait_for_first_zones(
     (settings, how): (&Settings, &Join),
     mut joined: JoinResponse,
-    lobby: BootstrapListeners<'_>,
-) -> Result<(JoinResponse, Incarnation), StartError> {
-    if let Some(name) = joined.founded_group().filter(|_| joined.waits) {
-        let reason = format!(
-            "this server has joined group {name}, which starts with its first zone: run `tenure zone ZONE group={name}` when all its servers have joined"
-        );
-        tracing::info!("{reason}");
-        lobby.wait_reason.send_replace(reason);
-    }
-    let wait_for_zone = async {
-        while joined.waits {
-            clock::sleep(FOUNDER_POLL_INTERVAL).await;
-            // The key may be rotated meanwhile.
-            let secrets = token_key::load(&settings.token_key)?;
-            match join::join(how, &settings.member, Some(&secrets), settings.require_keys).await {
-                Err(JoinError::NoAnswer(_)) => {}
-                Err(error @ JoinError::OtherKey(_)) => {
-                    drop(lobby.wait_reason.send_replace(error.to_string()))
-                }
-                answer => joined = answer?,
+    wait_reason: &watch::Sender<String>,
+) -> Result<FirstZones, StartError> {
+    let name = joined.founded_group().unwrap_or_default();
+    let idle = format!(
+        "this server has joined group {name}, which starts with its first zone: run `tenure group move ZONE --to {name}` or `tenure zone ZONE group={name}` when all its servers have joined"
+    );
+    while joined.waits {
+        if std::mem::take(&mut joined.receives) {
+            match moved_zones::receive_zones(settings, Some(&joined), wait_reason).await? {
+                Some(owner) => return Ok(FirstZones::Moved(owner)),
+                None => drop(wait_reason.send_replace(String::new())),
             }
         }
-        Ok::<_, StartError>(())
-    };
-    select! { biased;
-        waited = wait_for_zone => waited?,
-        never = native_server::reject_while_not_ready(lobby.for_clients, lobby.wait_reason.subscribe()) => match never {},
-    }
-    let config = Config::from_shared(joined.node, joined.genesis.clone());
-    let incarnation = match config.map_err(StartError::Founder)? {
-        config if config.members().len() > 1 => {
-            bootstrap_with_peers(settings, &config, lobby).await?
+        if wait_reason.borrow().is_empty() {
+            tracing::info!("{idle}");
+            wait_reason.send_replace(idle.clone());
         }
-        _ => random_incarnation()?,
-    };
-    Ok((joined, incarnation))
+        clock::sleep(FOUNDER_POLL_INTERVAL).await;
+        // The key may be rotated meanwhile.
+        let secrets = token_key::load(&settings.token_key)?;
+        match join::join(how, &settings.member, Some(&secrets), settings.require_keys).await {
+            Err(JoinError::NoAnswer(_)) => {}
+            Err(error @ JoinError::OtherKey(_)) => {
+                drop(wait_reason.send_replace(error.to_string()))
+            }
+            answer => joined = answer?,
+        }
+    }
+    Ok(FirstZones::Created(Box::new(joined)))
+}
+
+/// Founds a group with an empty zone, together with the other founders.
+async fn found_group(
+    settings: &Settings,
+    joined: &JoinResponse,
+    lobby: BootstrapListeners<'_>,
+) -> Result<Incarnation, StartError> {
+    let config = Config::from_shared(joined.node, joined.genesis.clone());
+    match config.map_err(StartError::Founder)? {
+        config if config.members().len() > 1 => {
+            bootstrap_with_peers(settings, &config, lobby).await
+        }
+        _ => Ok(random_incarnation()?),
+    }
+}
+
+impl BootstrapListeners<'_> {
+    /// Sends native clients to other servers while `work` waits for something.
+    async fn turn_clients_away_during<T>(&self, work: impl Future<Output = T>) -> T {
+        select! { biased;
+            done = work => done,
+            never = native_server::reject_while_not_ready(self.for_clients, self.wait_reason.subscribe()) => match never {},
+        }
+    }
 }
 
 /// The owner of the data directory. Determines one if there is no data yet. `joined` is the result of
 /// [`join_if_empty`].
 pub(crate) async fn determine_data_dir_owner(
     settings: &Settings,
-    joined: Option<JoinResponse>,
+    mut joined: Option<JoinResponse>,
     lobby: BootstrapListeners<'_>,
 ) -> Result<DirectoryOwner, StartError> {
     let dir = &settings.data;
     if let Some(owner) = Disk::read_owner(dir)? {
         return check_data_dir_owner(settings, owner, &lobby.dialer).await;
+    }
+    if moved_copy_file::exists(dir) {
+        if !matches!(
+            settings.origin,
+            ClusterSource::Join(_) | ClusterSource::FromDataDir
+        ) {
+            return Err(StartError::NotEmpty(dir.clone()));
+        }
+        let outcome = moved_zones::receive_zones(settings, None, lobby.wait_reason);
+        if let Some(owner) = lobby.turn_clients_away_during(outcome).await? {
+            return Ok(owner);
+        }
+        lobby.wait_reason.send_replace(String::new());
+        joined = join_if_empty(settings).await?;
     }
     let mut restored = None;
     let joins = joined
@@ -142,8 +183,9 @@ pub(crate) async fn determine_data_dir_owner(
             let genesis = single_member_config(ClusterId(random_bytes()?), &settings.member)?;
             (FOUNDER, genesis, random_incarnation()?)
         }
-        ClusterSource::Restore(file) => {
-            let (genesis, state) = restore_from_backup(settings, file)?;
+        ClusterSource::Restore(how) => {
+            let restore = restore::restore_from_backup(settings, how, lobby.wait_reason);
+            let (genesis, state) = lobby.turn_clients_away_during(restore).await?;
             restored = Some(state);
             (FOUNDER, genesis, random_incarnation()?)
         }
@@ -151,13 +193,32 @@ pub(crate) async fn determine_data_dir_owner(
             let joined = joined.ok_or_else(|| StartError::Empty(dir.clone()))?;
             let (joined, incarnation) = match joins {
                 true => (joined, random_incarnation()?),
-                false => found_group((settings, how), joined, lobby).await?,
+                false => {
+                    let zones = wait_for_first_zones((settings, how), joined, lobby.wait_reason);
+                    let joined = match lobby.turn_clients_away_during(zones).await? {
+                        FirstZones::Moved(owner) => return Ok(owner),
+                        FirstZones::Created(joined) => *joined,
+                    };
+                    let incarnation = found_group(settings, &joined, lobby).await?;
+                    (joined, incarnation)
+                }
             };
             members_file::save_config(dir, &joined.config);
             (joined.node, joined.genesis, incarnation)
         }
         ClusterSource::FromDataDir => return Err(StartError::Empty(dir.clone())),
     };
+    create_data_dir(dir, (node, incarnation), &genesis, restored, joins)
+}
+
+/// Creates the data directory of a server that `joins` the cluster `genesis`, or founds it.
+fn create_data_dir(
+    dir: &Path,
+    (node, incarnation): (NodeId, Incarnation),
+    genesis: &SharedConfig,
+    mut restored: Option<Machine>,
+    joins: bool,
+) -> Result<DirectoryOwner, StartError> {
     let cluster = genesis.cluster();
     let owner = DirectoryOwner { cluster, node };
     // A server that joins learns the level from the log. Its cluster may still step back.
@@ -190,6 +251,7 @@ async fn check_data_dir_owner(
 ) -> Result<DirectoryOwner, StartError> {
     let dir = &settings.data;
     bootstrap_file::remove(dir);
+    moved_copy_file::remove(dir)?;
     check_not_superseded(dir)?;
     match &settings.origin {
         ClusterSource::Bootstrap(_) => Err(StartError::NotEmpty(dir.clone())),
@@ -222,21 +284,6 @@ pub(crate) fn existing_token_key(settings: &Settings) -> Result<Option<Secrets>,
     }
 }
 
-/// The first configuration and state of a new cluster, from a backup. The operator must provide a
-/// token key: with a new one that was made by mistake, no API key would work.
-fn restore_from_backup(
-    settings: &Settings,
-    file: &Path,
-) -> Result<(SharedConfig, Machine), StartError> {
-    let backup = Backup::read(file)?;
-    let no_key = || StartError::RestoreWithoutKey(settings.token_key.path().to_owned());
-    let secrets = existing_token_key(settings)?.ok_or_else(no_key)?;
-    let cluster = backup.header().cluster.successor(random_bytes()?);
-    let genesis = single_member_config(cluster, &settings.member)?;
-    let state = backup.into_restored_machine(&genesis, &secrets)?;
-    Ok((genesis, state))
-}
-
 /// Waits until all members of the list are there and agree, and stores the IDs of their data
 /// directories. Returns that of this server.
 async fn bootstrap_with_peers(
@@ -253,10 +300,9 @@ async fn bootstrap_with_peers(
     let bootstrap = Bootstrap::start_or_resume(config.clone(), stored, random_incarnation()?)?;
     let incarnation = bootstrap.record_to_persist().incarnation;
     let keep = |record: &_| bootstrap_file::store_record(dir, record);
-    let founders = select! { biased;
-        founders = tenure_tcp::bootstrap_cluster((lobby.for_peers, lobby.dialer), bootstrap, keep, lobby.wait_reason) => founders?,
-        never = native_server::reject_while_not_ready(lobby.for_clients, lobby.wait_reason.subscribe()) => match never {},
-    };
+    let peers = (lobby.for_peers, lobby.dialer.clone());
+    let founders = tenure_tcp::bootstrap_cluster(peers, bootstrap, keep, lobby.wait_reason);
+    let founders = lobby.turn_clients_away_during(founders).await?;
     // Store this before the data directory belongs to a cluster, because it decides later which
     // servers may connect.
     peers_file::save_peer_incarnations(dir, &founders.others(config.me()))?;

@@ -75,6 +75,8 @@ pub(crate) struct JoinResponse {
     pub(crate) token_key: Option<Secrets>,
     /// Whether an operator must still approve this server, or give its group a zone.
     pub(crate) waits: bool,
+    /// Whether zones are being moved to its group.
+    pub(crate) receives: bool,
 }
 
 impl JoinResponse {
@@ -97,9 +99,7 @@ pub(crate) async fn join(
 ) -> Result<JoinResponse, JoinError> {
     let proof = credential_form_field(how.proof.as_ref().ok_or(JoinError::NoCredential)?)?;
     let dialer = match ours {
-        Some(secrets) => ServerTls::new(secrets, member, requires_keys, OperatorCerts::default())?
-            .with_api_keys_required(requires_keys)
-            .dialer(),
+        Some(secrets) => dialer_with_key(secrets, member, requires_keys)?,
         None if proof.0 == "secret" => {
             let authority = proof.1.get(32..).unwrap_or_default();
             Dialer::trusting(authority).unwrap_or(Dialer::PLAIN)
@@ -140,6 +140,16 @@ pub(crate) async fn join(
         clock::sleep(backoff).await;
         backoff = (backoff * 2).min(BACKOFF_MAX);
     }
+}
+
+/// Connects to other servers as one that has the token key.
+pub(crate) fn dialer_with_key(
+    secrets: &Secrets,
+    member: &Member,
+    requires_keys: bool,
+) -> Result<Dialer, JoinError> {
+    let tls = ServerTls::new(secrets, member, requires_keys, OperatorCerts::default())?;
+    Ok(tls.with_api_keys_required(requires_keys).dialer())
 }
 
 fn credential_form_field(proof: &JoinCredential) -> Result<(&'static str, String), JoinError> {
@@ -261,6 +271,7 @@ fn parse_response(body: &Value) -> Option<JoinResponse> {
         config,
         token_key: token_key.and_then(|text| token_key::parse(text).ok()),
         waits: body["waits"] == true,
+        receives: body["receives"] == true,
     })
 }
 

@@ -24,7 +24,7 @@ pub use root_access::{RootAccess, RootError};
 pub use security::cert_folder::{CertFileError, reload_certificates};
 pub use server::{Server, StartError};
 pub use settings::{
-    ClusterSource, Join, JoinCredential, Settings, SettingsError, TokenKeyLocation,
+    ClusterSource, Join, JoinCredential, Restore, Settings, SettingsError, TokenKeyLocation,
 };
 pub use tenure_disk::{CounterReader, Counters, create_private_folder};
 pub use tenure_host::{HostError, Status};

@@ -46,7 +46,7 @@ pub struct RootAccess {
     pub members: Vec<Member>,
     /// Whether `members` is empty only because this account may not read them.
     pub are_members_denied: bool,
-    /// The cluster of the data directory, if that is known.
+    /// The ID by which clients know the cluster of the data directory, if that is known.
     pub cluster: Option<ClusterId>,
 }
 
@@ -77,7 +77,7 @@ impl RootAccess {
         let is_denied = |folder: &PathBuf| members_file::is_access_denied(folder);
         Ok(Self {
             are_members_denied: is_unknown && candidate_data_dirs(&data).iter().any(is_denied),
-            cluster: known.as_ref().map(SharedConfig::cluster),
+            cluster: known.as_ref().map(SharedConfig::home_cluster),
             dialer: Dialer::with(Connector::for_local_cluster(&root), OnLoopback::Either),
             authorities: authorities.ids().iter().map(ToString::to_string).collect(),
             members: add_local_addresses(

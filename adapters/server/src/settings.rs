@@ -36,7 +36,7 @@ mod toml_hint;
 mod webhook;
 
 pub use certificate_host_names::parse_host_name;
-pub use cluster_source::{ClusterSource, Join, JoinCredential};
+pub use cluster_source::{ClusterSource, Join, JoinCredential, Restore};
 pub use token_key_location::TokenKeyLocation;
 pub use webhook::Webhook;
 
@@ -198,18 +198,18 @@ impl Settings {
         Ok(())
     }
 
-    /// Lets this server found a new cluster from the backup in `file`.
+    /// Lets this server found a new cluster from a backup.
     ///
     /// # Errors
     ///
     /// The settings name another cluster. The text says what to do.
-    pub fn set_restore_file(&mut self, file: PathBuf) -> Result<(), &'static str> {
+    pub fn set_restore(&mut self, restore: Restore) -> Result<(), &'static str> {
         if self.origin != ClusterSource::FromDataDir {
             return Err(
                 "--restore creates a new cluster of one server, which others join: use `[listen]`, without `cluster`, `id`, `[members]` and `[join]`",
             );
         }
-        self.origin = ClusterSource::Restore(file);
+        self.origin = ClusterSource::Restore(restore);
         Ok(())
     }
 

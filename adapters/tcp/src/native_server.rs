@@ -12,7 +12,7 @@ use std::time::Duration;
 use tenure_core::base::time::HostTime;
 use tenure_core::config::Principal;
 use tenure_core::node::input::{ClientRequest, Request};
-use tenure_core::node::output::{Failure, Reply};
+use tenure_core::node::output::{Failure, NotReady, Reply};
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::wire::client::{
     Handover, IncomingRequest, ServerConnection, StreamError, read_forwarded_for,
@@ -162,6 +162,8 @@ struct NativeConnection {
     groups: GroupDialer,
     /// Told of each round of replies, while the connection waits to be forwarded.
     replied: watch::Sender<()>,
+    /// Whether the node has refused a request for a zone of another group, in this round of replies.
+    has_foreign_zone: bool,
 }
 
 impl NativeConnection {
@@ -220,11 +222,20 @@ impl NativeConnection {
 
 impl Replies for NativeConnection {
     fn deliver(&mut self, request: u64, reply: Reply) {
+        self.has_foreign_zone |= matches!(
+            reply,
+            Reply::Failed(Failure::NotReady(NotReady::OtherGroup))
+        );
         self.reply(request, &reply);
     }
 
     fn flush(&mut self) {
         self.writer.flush();
+        if std::mem::take(&mut self.has_foreign_zone)
+            && lock(&self.connection).is_at_wrong_group(&self.config.current())
+        {
+            self.writer.close();
+        }
         let _ = self.replied.send(()); // it rarely has a receiver
     }
 
@@ -263,6 +274,7 @@ async fn serve_connection(
         arrivals,
         groups,
         replied: watch::Sender::new(()),
+        has_foreign_zone: false,
     };
     let conn = sender.open_connection(Box::new(shared.clone())).await?;
     let ended = read_requests((&shared, caller), &mut reader, (from, &conn), timeout).await;

@@ -8,6 +8,12 @@ pub const MEMBERS_MAX: usize = 9;
 
 /// Groups of servers besides the home group.
 pub const GROUPS_MAX: usize = 64;
+/// Zones of one move. Its plan must fit into the history of the configuration.
+pub const MOVE_ZONES_MAX: usize = 256;
+/// The longest pause that an operator can allow for a move.
+pub const MOVE_PAUSE_MS_MAX: u64 = 600_000;
+/// How long a move waits for all groups to get its plan, and then for its founders to reach the source.
+pub const MOVE_STEP_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Bytes of a member's address. With this limit all founding members fit in a superblock.
 pub const ADDRESS_BYTES_MAX: usize = 112;

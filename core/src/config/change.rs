@@ -305,6 +305,23 @@ pub enum ChangeConflict {
     /// The group has a newer copy of home's configuration.
     #[error("this group has a newer copy")]
     OutdatedCopy,
+    /// Only one move runs at a time, and its target must not change.
+    #[error("a move is running: wait until `tenure group ls` shows its end")]
+    MoveRunning,
+    /// The group has served zones, or is older than the loss of the zone.
+    #[error("this needs a new group: invite one with `tenure group invite`, and start its servers")]
+    GroupNotNew,
+    /// The zones of a move have several owners, or one that does not run.
+    #[error("the zones of a move must belong to one group that has started: see `tenure group ls`")]
+    NoCommonOwner,
+    /// The move has ended, or is past this step.
+    #[error("the move is not at this step")]
+    OutdatedMoveStep,
+    /// The source of a move is lost, and its target may have started.
+    #[error(
+        "zones were being moved from this group, and their new group may have them: start its servers, or run `tenure group forget` for it"
+    )]
+    MoveUndecided,
 }
 
 impl SharedConfig {
@@ -338,7 +355,7 @@ impl SharedConfig {
             return Err(Refused::Moved { now });
         }
         let mut next = self.clone();
-        next.apply_change(stamp, change)?;
+        next.apply_change((at, stamp), change)?;
         if admission == AdmissionRules::Strict {
             next.apply_strict_admission(self, change)?;
         }
@@ -376,20 +393,16 @@ impl SharedConfig {
     }
 
     /// The configuration of the new cluster `genesis`, which is restored from a backup with this one.
-    /// It has the zones, users and policy, as if they were set at slot `at`.
+    /// It has the zones, users, groups and policy, as if they were set at slot `at`.
     pub fn inherited_by(&self, genesis: &Self, at: Slot, stamp: ClusterTime) -> Self {
         let policy = Policy {
             members_min: 0,
             ..self.policy.clone()
         };
         let inherited = Self {
-            zones: self.zones.clone(),
-            restricted: self.restricted.clone(),
-            rates: self.rates.clone(),
-            rights: self.rights.clone(),
-            retention: self.retention,
             policy: policy.clone(),
-            ..genesis.clone()
+            directory: self.directory.clone(),
+            ..genesis.with_users_and_zones_of(self)
         };
         inherited.with_change_recorded(
             genesis.version(),
@@ -400,13 +413,25 @@ impl SharedConfig {
         )
     }
 
+    /// This configuration with the users, the zones and the retention of `other`.
+    pub(super) fn with_users_and_zones_of(&self, other: &Self) -> Self {
+        Self {
+            zones: other.zones.clone(),
+            restricted: other.restricted.clone(),
+            rates: other.rates.clone(),
+            rights: other.rights.clone(),
+            retention: other.retention,
+            ..self.clone()
+        }
+    }
+
     /// The new epoch works, so the voters that left before it are no longer needed (rule 30).
     pub fn clear_leaving_members(&mut self) {
         self.leaving.clear();
     }
 
     /// Records the change that made this configuration from the one of version `now`.
-    fn with_change_recorded(
+    pub(super) fn with_change_recorded(
         mut self,
         now: ConfigVersion,
         at: Slot,
@@ -440,7 +465,11 @@ impl SharedConfig {
         self
     }
 
-    fn apply_change(&mut self, stamp: ClusterTime, change: &Change) -> Result<(), ChangeConflict> {
+    fn apply_change(
+        &mut self,
+        (at, stamp): (Slot, ClusterTime),
+        change: &Change,
+    ) -> Result<(), ChangeConflict> {
         change.check().map_err(|_| ChangeConflict::Malformed)?;
         if change.is_for_all_groups() {
             self.require_home()?;
@@ -502,7 +531,7 @@ impl SharedConfig {
                 self.retention = *retention;
                 Ok(())
             }
-            Change::Group(change) => self.apply_group_change(stamp, change),
+            Change::Group(change) => self.apply_group_change((at, stamp), change),
         }
     }
 

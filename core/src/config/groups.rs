@@ -6,8 +6,7 @@
 
 use super::shared::{check_member_texts, check_zone_name};
 use super::{ConfigError, Member, SharedConfig};
-use crate::base::hash::{hash64, hash64_seeded};
-use crate::base::ids::{ChangeId, ClusterId, ServerGroupId, ZoneId};
+use crate::base::ids::{ChangeId, ClusterId, ServerGroupId, Slot, ZoneId};
 use crate::base::limits::{GROUPS_MAX, MEMBERS_MAX};
 use crate::base::time::ClusterTime;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -17,9 +16,15 @@ use serde::{Deserialize, Serialize};
 
 mod change;
 mod copy;
+mod founder;
+mod restore;
+mod zone_move;
 
-pub use change::{GroupChange, ServerChange};
+pub use change::{GroupChange, GroupStatus, ServerChange};
 pub use copy::CopyStep;
+pub use founder::{Founder, FounderStep};
+pub use restore::{ConfigAt, HomeRestore};
+pub use zone_move::{MoveOutcome, MovePlan, MoveStage, MoveStep, SnapshotOffer, ZoneMove};
 
 /// The name of the first group.
 pub const HOME_NAME: &str = "home";
@@ -33,11 +38,22 @@ pub struct Directory {
     /// Home does not list itself, since its configuration has its members.
     groups: BTreeMap<ServerGroupId, ServerGroup>,
     /// All other zones belong to home.
-    owners: BTreeMap<ZoneId, ServerGroupId>,
+    owners: BTreeMap<ZoneId, ZoneOwner>,
     /// The newest change of home from which anything was copied.
     copying: ChangeId,
     /// The newest change of home that was copied completely.
     copied: ChangeId,
+    last_move: Option<ZoneMove>,
+    /// At a restored home: the ID by which the groups and their clients know home.
+    first_home: Option<ClusterId>,
+}
+
+/// The group that owns a zone. Of two records, the one with the later change is right.
+#[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd, Serialize, Deserialize)]
+pub struct ZoneOwner {
+    /// The change of home that has created the zone there, or planned its move.
+    since: ChangeId,
+    group: ServerGroupId,
 }
 
 /// A group in the directory.
@@ -49,6 +65,11 @@ pub struct ServerGroup {
     servers: Vec<Member>,
     /// Home keeps this until the group has started.
     invite: Option<GroupInvite>,
+    /// The committed move from whose copies the founders start.
+    founded_by: Option<ChangeId>,
+    /// Set if the group is forgotten: the first group that may create its zones anew. Only one that is
+    /// founded afterwards is sure to have higher fences and other IDs.
+    first_heir: Option<ServerGroupId>,
 }
 
 /// The invitation with which the founders of a group join.
@@ -69,10 +90,14 @@ pub enum GroupStage {
     Invited,
     /// All have joined, and wait for a zone.
     Waiting,
+    /// Zones are being moved to it.
+    Receiving,
     /// It owns a zone, so its servers found their cluster.
     Founding,
     /// Home has heard from that cluster.
     Started,
+    /// Its servers are stopped for good, and no group serves its zones.
+    Forgotten,
 }
 
 impl ServerGroupId {
@@ -80,22 +105,19 @@ impl ServerGroupId {
     pub const HOME: Self = Self::new(0);
 }
 
-impl ClusterId {
-    /// The ID of a group whose home is this cluster: `random`, and a hash of that with this ID.
-    fn of_group(self, random: [u8; 8]) -> Self {
-        let link = hash64_seeded(!hash64(&self.0), &random);
-        let id = u128::from(u64::from_be_bytes(random)) << u64::BITS | u128::from(link);
-        Self(id.to_be_bytes())
-    }
-
-    /// Whether this cluster is a group with this home.
-    pub fn is_group_of(self, home: Self) -> bool {
-        let random = self.0.first_chunk();
-        random.is_some_and(|random| home.of_group(*random) == self)
-    }
-}
-
 impl ServerGroup {
+    /// A group whose servers are not known.
+    fn new(name: &str, cluster: ClusterId) -> Self {
+        Self {
+            name: name.into(),
+            cluster,
+            servers: Vec::new(),
+            invite: None,
+            founded_by: None,
+            first_heir: None,
+        }
+    }
+
     /// The name that its operator gave it.
     pub fn name(&self) -> &str {
         &self.name
@@ -132,8 +154,10 @@ impl GroupStage {
         match self {
             Self::Invited => "invited",
             Self::Waiting => "waiting",
+            Self::Receiving => "receiving",
             Self::Founding => "founding",
             Self::Started => "started",
+            Self::Forgotten => "forgotten",
         }
     }
 }
@@ -142,11 +166,6 @@ impl Directory {
     /// Whether there is only one group.
     pub fn is_empty(&self) -> bool {
         self.groups.is_empty()
-    }
-
-    /// Whether another group owns any zone.
-    pub fn has_zones_elsewhere(&self) -> bool {
-        !self.is_home() || !self.owners.is_empty()
     }
 
     /// The group whose configuration this is.
@@ -187,6 +206,12 @@ impl Directory {
     /// How far a group has come.
     pub fn stage_of(&self, id: ServerGroupId) -> GroupStage {
         let group = self.groups.get(&id);
+        if group.is_some_and(|it| it.first_heir.is_some()) {
+            return GroupStage::Forgotten;
+        }
+        if self.running_move().is_some_and(|it| it.plan.target == id) {
+            return GroupStage::Receiving;
+        }
         match group.and_then(|group| Some((group.invite?, group.servers.len()))) {
             None => GroupStage::Started,
             Some((invite, joined)) if joined < usize::from(invite.count) => GroupStage::Invited,
@@ -196,20 +221,53 @@ impl Directory {
     }
 
     fn has_zones(&self, group: ServerGroupId) -> bool {
-        self.owners.values().any(|owner| *owner == group)
+        self.owners.values().any(|owner| owner.group == group)
     }
 
     /// The group that owns a zone.
     pub fn owner_of(&self, zone: ZoneId) -> ServerGroupId {
-        self.owners
-            .get(&zone)
-            .copied()
-            .unwrap_or(ServerGroupId::HOME)
+        self.owner_record(zone).group
     }
 
-    /// Whether this group serves a zone. A new group serves none before it knows all users.
+    fn owner_record(&self, zone: ZoneId) -> ZoneOwner {
+        self.owners.get(&zone).copied().unwrap_or_default()
+    }
+
+    /// Records an owner, unless a later one is known.
+    fn raise_owner(&mut self, zone: ZoneId, owner: ZoneOwner) {
+        if owner > self.owner_record(zone) {
+            self.owners.insert(zone, owner);
+        }
+    }
+
+    /// Adds or replaces a group. The source of a move knows of its commit before home does.
+    fn set_group(&mut self, id: ServerGroupId, mut group: ServerGroup) {
+        let known = self.groups.get(&id).and_then(|it| it.founded_by);
+        group.founded_by = group.founded_by.or(known);
+        self.groups.insert(id, group);
+    }
+
+    /// Whether this group owns a zone, even if it does not serve it at the moment.
+    pub fn owns(&self, zone: ZoneId) -> bool {
+        self.is_empty() || self.owner_of(zone) == self.own
+    }
+
+    /// Whether this group serves a zone. A new or restored group serves none before it knows all users
+    /// and owners.
     pub fn serves(&self, zone: ZoneId) -> bool {
-        self.is_empty() || self.owner_of(zone) == self.own && self.has_users()
+        self.serves_at(zone, Slot::new(u64::MAX))
+    }
+
+    /// Whether the entry of `slot` may change a zone for clients, and whether they may be told of it. The
+    /// entry that begins a pause is the last such one.
+    pub(crate) fn serves_at(&self, zone: ZoneId, slot: Slot) -> bool {
+        let is_paused = || self.pause_start(zone).is_some_and(|after| slot > after);
+        self.is_empty() || self.owns(zone) && self.has_users() && !is_paused()
+    }
+
+    /// Whether a zone of this group is paused for a move.
+    pub fn is_paused(&self, zone: ZoneId) -> bool {
+        self.pause_start(zone).is_some()
     }
 
     fn has_users(&self) -> bool {
@@ -227,16 +285,21 @@ impl Directory {
         if names.len() != self.groups.len() || names.len() > GROUPS_MAX + 1 {
             return Err("two groups have one name, or there are too many");
         }
-        let is_listed = |group| self.groups.contains_key(group);
+        let is_listed = |group: &ServerGroupId| self.groups.contains_key(group);
         if is_listed(&ServerGroupId::HOME) == self.is_home()
             || is_listed(&self.own) == self.is_home()
         {
             return Err("the directory lacks this group or its home");
         }
         let mut owners = self.owners.iter();
-        let is_valid =
-            owners.all(|(zone, it)| is_zone(*zone) && *it != ServerGroupId::HOME && is_listed(it));
-        is_valid
+        let is_other = |group: &ServerGroupId| *group != ServerGroupId::HOME && is_listed(group);
+        let has_owners = owners.all(|(zone, it)| is_zone(*zone) && is_other(&it.group));
+        self.last_move().map_or(Ok(()), |it| it.plan.check())?;
+        let mut moving = self
+            .running_move()
+            .into_iter()
+            .flat_map(|it| &it.plan.zones);
+        (has_owners && moving.all(|zone| is_zone(*zone)))
             .then_some(())
             .ok_or("the directory names a zone or a group that does not exist")
     }
@@ -251,7 +314,33 @@ impl SharedConfig {
     /// The ID by which clients know the service: that of home.
     pub fn home_cluster(&self) -> ClusterId {
         let home = self.directory.groups.get(&ServerGroupId::HOME);
-        home.map_or(self.cluster, ServerGroup::cluster)
+        let home = home.map(ServerGroup::cluster).or(self.directory.first_home);
+        home.unwrap_or(self.cluster)
+    }
+
+    /// The directory as the other groups know it: with home, and without the groups that can still be
+    /// withdrawn.
+    fn directory_for_other_groups(&self) -> Directory {
+        let own = &self.directory;
+        let mut shared = Directory {
+            last_move: own.last_move().map(ZoneMove::for_other_groups),
+            first_home: None,
+            ..own.clone()
+        };
+        if own.is_home() {
+            shared.groups.retain(|id, group| {
+                group.invite = None;
+                let stage = own.stage_of(*id);
+                !matches!(stage, GroupStage::Invited | GroupStage::Waiting) || own.has_zones(*id)
+            });
+            let home = ServerGroup {
+                servers: self.servers_for_clients(),
+                ..ServerGroup::new(HOME_NAME, self.home_cluster())
+            };
+            shared.groups.insert(ServerGroupId::HOME, home);
+            (shared.copying, shared.copied) = (self.version().change, self.version().change);
+        }
+        shared
     }
 
     /// At home: the first configuration of a group, with the founders that have joined. It is the
@@ -259,16 +348,11 @@ impl SharedConfig {
     pub fn group_genesis(&self, id: ServerGroupId) -> Result<Self, ConfigError> {
         let group = self.directory.groups.get(&id);
         let group = group.ok_or(ConfigError::Size { found: 0 })?;
-        let entry = |name: &str, cluster| ServerGroup {
-            name: name.into(),
-            cluster,
-            servers: Vec::new(),
-            invite: None,
-        };
-        let home = (ServerGroupId::HOME, entry(HOME_NAME, self.cluster));
+        let home = ServerGroup::new(HOME_NAME, self.home_cluster());
+        let own = ServerGroup::new(&group.name, group.cluster);
         let directory = Directory {
             own: id,
-            groups: [home, (id, entry(&group.name, group.cluster))].into(),
+            groups: [(ServerGroupId::HOME, home), (id, own)].into(),
             ..Directory::default()
         };
         Self::genesis_with_directory(group.cluster, group.servers.clone(), directory)

@@ -288,6 +288,13 @@ fn check_name(name: &str) -> Result<(), &'static str> {
 }
 
 impl Rights {
+    /// Gives each API key the time after `to` that it has left at `from`, in another group's agreed time.
+    pub(super) fn shift_key_expiries(&mut self, from: ClusterTime, to: ClusterTime) {
+        for key in &mut self.keys {
+            key.until = to.plus(key.until.since(from));
+        }
+    }
+
     /// How requests are handled that no rule allows.
     pub const fn enforcement(&self) -> Enforcement {
         self.enforcement

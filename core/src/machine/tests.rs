@@ -23,6 +23,7 @@ mod contended;
 mod convert;
 mod deadlock;
 mod dedup;
+mod departed_zones;
 mod dry_run;
 mod expiry;
 mod expiry_before_command;

@@ -5,7 +5,7 @@ use super::Node;
 use super::input::{
     Admin, ClientRequest, Convert, Proof, Query, Request, Watch, write_signing_text,
 };
-use super::output::{BadProofTarget, Failure, NotReady, OperatorEvent, Reply};
+use super::output::{BadProofTarget, Failure, OperatorEvent, Reply};
 use super::pending_commands::{ProposedCommand, ReplyTo};
 use super::rights::RateLimit;
 use crate::base::feature_level::Level;
@@ -27,6 +27,7 @@ use stale_requests::Deadline;
 pub(super) mod leader_loss;
 pub(super) mod rate_limiter;
 pub(super) mod readiness;
+mod served_zones;
 pub(super) mod stale_requests;
 pub(super) mod token_authority;
 
@@ -56,7 +57,7 @@ impl Node {
 
     fn admit_request(&mut self, tag: Tag, request: Box<Request>) -> Result<(), RejectReason> {
         self.check_request_age(&request)?;
-        self.check_zone_is_served(&request)?;
+        self.check_serves_request(&request)?;
         let deadline = self.request_deadline(&request);
         let user = if deadline == Deadline::MISSED {
             self.authorize_unlogged(&request)?
@@ -89,21 +90,6 @@ impl Node {
             )
         } else {
             self.route_request(tag, (request, user), deadline)
-        }
-    }
-
-    /// Refuses a request for a zone of another group. The adapters forward those, but this check alone
-    /// keeps a zone from having two owners. A server probes its own health in the zone `default`.
-    fn check_zone_is_served(&self, request: &Request) -> Result<(), Failure> {
-        let is_served = self
-            .machine
-            .shared_config()
-            .directory()
-            .serves(request.zone);
-        let is_probe = request.principal == Principal::Itself && request.ask.is_read();
-        match is_served || is_probe || !NotReady::OtherGroup.refuses(&request.ask) {
-            true => Ok(()),
-            false => Err(Failure::NotReady(NotReady::OtherGroup)),
         }
     }
 
@@ -413,10 +399,18 @@ impl Node {
     /// connected, so it is proposed again if there is time, and if the caller still has the right.
     pub(super) fn repropose_late_command(&mut self, tag: Tag, waiting: &ProposedCommand) {
         let (caller, born) = (&waiting.caller, waiting.arrived_at);
+        let command = log_codec::decode(&waiting.command);
+        let is_of_zone = |it: &Command| !matches!(it.operation, Operation::Configure(_));
+        if let (Err(failure), true) = (
+            self.check_serves(caller.zone),
+            command.as_ref().is_ok_and(is_of_zone),
+        ) {
+            return self.reply_failure(tag, failure);
+        }
         let request = caller.recheck.as_ref();
         let checked = request.map(|request| self.recheck_request(request));
         let is_in_time = self.now.since(born) < REQUEST_TIMEOUT;
-        match (checked, log_codec::decode(&waiting.command)) {
+        match (checked, command) {
             (Some(Err(stop)), _) => self.reject_request(tag, caller.zone, stop),
             _ if caller.deadline.time() < self.machine.stamp() => {
                 self.reject_request(tag, caller.zone, self.too_late_failure().into());

@@ -112,6 +112,9 @@ impl Node {
         for event in events {
             self.on_machine_event(slot, event);
         }
+        if self.machine.shared_config().directory().has_paused_at(slot) {
+            self.reauthorize_waiters();
+        }
         if has_new_rights {
             self.reauthorize_waiters();
             // Otherwise a restart would bring back the earlier rights, until a leader is heard.
@@ -182,6 +185,7 @@ impl Node {
         // A server that leaves the cluster loses its clients, and each may ask another one.
         let is_left = *answer == Answer::Refused(Refusal::Cancelled)
             && !self.machine.shared_config().takes_clients(self.config.me());
+        let is_unknown = is_left || self.is_concealed(waiters.zone, slot);
         // The last caller may have disconnected between the confirm and this event. Then no client
         // knows of the grant.
         let mut undelivered = abandoned.filter(|_| waiters.tags.is_empty());
@@ -198,7 +202,7 @@ impl Node {
                 RetryIdentity::None => failure,
                 RetryIdentity::Key(_) | RetryIdentity::Session { .. } => Failure::Unknown,
             });
-            if let Some(failure) = barred.or(is_left.then_some(Failure::Unknown)) {
+            if let Some(failure) = barred.or(is_unknown.then_some(Failure::Unknown)) {
                 self.reply_failure(tag, failure);
                 // Another server may have told the client.
                 undelivered = Some(client);
@@ -238,7 +242,7 @@ impl Node {
         if !caller.is_request {
             // The caller of a waiting claim leaves with this answer.
             self.pending.remove_ticket_waiter(tag);
-            return self.reply_with_log_answer((slot, caller.zone), tag, request, answer);
+            return self.reply_to_leaving_caller((slot, caller.zone), tag, request, answer);
         }
         if answer == Answer::Refused(Refusal::Outdated) {
             return self.repropose_late_command(tag, waiting);
@@ -304,6 +308,20 @@ impl Node {
                 client: caller.client,
             };
             self.report_abandoned_ticket(abandoned, caller.returns);
+        }
+    }
+
+    /// Tells a caller that stops waiting where its claim stands, unless its zone is paused.
+    fn reply_to_leaving_caller(
+        &mut self,
+        (slot, zone): (Slot, ZoneId),
+        tag: Tag,
+        request: (RetryIdentity, u64),
+        answer: Answer,
+    ) {
+        match self.is_concealed(zone, slot) {
+            true => self.reply_failure(tag, Failure::Unknown),
+            false => self.reply_with_log_answer((slot, zone), tag, request, answer),
         }
     }
 
@@ -405,7 +423,7 @@ impl Node {
             Answer::Queued { ticket, position }
         });
         let slot = self.machine.applied();
-        self.reply_with_log_answer(
+        self.reply_to_leaving_caller(
             (slot, zone),
             tag,
             (RetryIdentity::None, QUEUED_CLAIM_REQUEST),

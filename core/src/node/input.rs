@@ -371,6 +371,11 @@ pub enum Query {
 }
 
 impl Query {
+    /// Whether this reads the state of a zone.
+    pub(super) const fn is_of_zone(&self) -> bool {
+        !matches!(self, Self::Config | Self::Snapshot)
+    }
+
     /// Whether the answer is a page, which may be large.
     pub const fn is_list(&self) -> bool {
         match self {
@@ -481,14 +486,12 @@ impl ClientRequest {
 
     /// Whether only the group that owns the request's zone can answer it.
     pub const fn is_of_zone(&self) -> bool {
+        if let Self::Read(query) | Self::Stale(query) = self {
+            return query.is_of_zone();
+        }
         !matches!(
             self,
-            Self::Admin(_)
-                | Self::Servers
-                | Self::Me
-                | Self::Elsewhere { .. }
-                | Self::Read(Query::Config | Query::Snapshot)
-                | Self::Stale(Query::Config | Query::Snapshot)
+            Self::Admin(_) | Self::Servers | Self::Me | Self::Elsewhere { .. }
         )
     }
 

@@ -574,6 +574,9 @@ pub enum NotReady {
         "its group does not serve this zone, and the request can't be forwarded: open another connection, or see `tenure group ls`"
     )]
     OtherGroup,
+    /// The zone of the request is paused for a move.
+    #[error("the zone is being moved to another group: try again in a moment")]
+    ZoneMoving,
     /// Its operator wants to take it down, and sends its clients to other servers.
     #[error("it is draining: `tenure member undrain {node}` lets it serve again")]
     Drained {

@@ -159,9 +159,13 @@ const fn right_for_change(change: &Change) -> RequiredRight<'_> {
             | GroupChange::Join { .. }
             | GroupChange::Start(_)
             | GroupChange::Servers(..)
-            | GroupChange::Copy { .. },
+            | GroupChange::Copy { .. }
+            | GroupChange::Move(..)
+            | GroupChange::Restore(..),
         ) => RequiredRight::Secret,
-        Change::Group(GroupChange::Zone { .. })
+        Change::Group(
+            GroupChange::Zone { .. } | GroupChange::PlanMove(_) | GroupChange::Forget(_),
+        )
         | Change::Member(_)
         | Change::Zone { .. }
         | Change::Policy(_)

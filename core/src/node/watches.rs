@@ -199,6 +199,9 @@ impl Node {
 
     fn check_watcher_events(&self, watcher: &Watcher) -> WatcherCheck {
         let by = watcher.requester();
+        if let Err(failure) = self.check_serves(by.1) {
+            return WatcherCheck::Answer(Reply::Failed(failure));
+        }
         let sight = self.permitted_locks(by, Verb::Read);
         if let Err(failure) = self.check_watcher_rights(by, &watcher.target, sight.as_ref()) {
             return WatcherCheck::Answer(Reply::Failed(failure));
@@ -304,6 +307,9 @@ impl Node {
         let Some(watcher) = watchers.get(tag).filter(|_| !self.lacks_leader()) else {
             return Reply::Failed(Failure::NoQuorum);
         };
+        if let Err(failure) = self.check_serves(watcher.requester.1) {
+            return Reply::Failed(failure);
+        }
         let after = match &watcher.target {
             WatchTarget::Locks(query) => query.after.unwrap_or_default(),
             WatchTarget::Position { ticket, .. } => {

@@ -156,7 +156,12 @@ fn run_search(options: &SearchOptions) -> ExitCode {
 /// In a hunt one seed in so many also runs the scenarios of [`EXTRA`]. Turns of their own would give
 /// the seeds other scenarios, and the fixed seeds of `.ci/run` would miss rare marks.
 const EXTRA_EVERY: u64 = 32;
-const EXTRA: [Scenario; 3] = [Scenario::Work, Scenario::LateRequests, Scenario::History];
+const EXTRA: [Scenario; 4] = [
+    Scenario::Work,
+    Scenario::LateRequests,
+    Scenario::History,
+    Scenario::Groups,
+];
 
 /// The scenario of the `index`-th seed of a hunt: every other seed runs the swarm, the rest take
 /// turns.

@@ -1,9 +1,9 @@
 //! Runs one plan and returns its result. A panic counts as a violation.
 
-use crate::Nanos;
 use crate::run::trace::{Trace, Verbosity};
 use crate::scenario::Plan;
 use crate::world::{Outcome, World};
+use crate::{Nanos, groups};
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind, set_hook};
 use tenure_core::base::hash::hash64_seeded;
@@ -65,7 +65,10 @@ pub struct RunResult {
 
 /// Runs one plan. A panic counts as a violation.
 pub fn run_plan(plan: Plan, seed: u64, print: Verbosity) -> RunResult {
-    let run = || World::new(plan, seed, Trace::new(print)).run();
+    let run = || match plan.groups {
+        true => groups::run(seed, Trace::new(print)),
+        false => World::new(plan, seed, Trace::new(print)).run(),
+    };
     match catch_unwind(AssertUnwindSafe(run)) {
         Ok(outcome) => {
             let broken = outcome.violation.as_ref().map(|found| RunViolation {

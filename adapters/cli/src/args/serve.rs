@@ -38,13 +38,20 @@ pub(crate) struct ServeArgs {
     #[arg(long, conflicts_with_all = ["dev", "join"])]
     pub(crate) bootstrap: bool,
     /// Create a new cluster from a backup of `tenure snapshot save`, with this server as its first member. Stop the old cluster first.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["dev", "join", "bootstrap"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["dev", "bootstrap"])]
     pub(crate) restore: Option<PathBuf>,
+    /// Restore the backup of a group as a cluster without groups. All other groups must be stopped for good.
+    #[arg(long, requires = "restore", conflicts_with_all = ["dev", "bootstrap", "join", "invite", "token_file", "location"], hide_short_help = true)]
+    pub(crate) alone: bool,
+    /// While the group home is restored: do not wait for these groups, whose servers are stopped for good.
+    #[arg(long, value_name = "GROUP,…", value_delimiter = ',', requires_all = ["restore", "join"],
+          conflicts_with_all = ["dev", "bootstrap", "alone", "invite", "token_file", "location"], hide_short_help = true)]
+    pub(crate) forget: Vec<String>,
     /// Address for HTTP clients, if there is no configuration file. Native clients use the next port, other servers the one after that.
     #[arg(long, value_name = "HOST:PORT", conflicts_with_all = ["config", "dev"], requires = "data", value_parser = parse_http_address)]
     pub(crate) listen: Option<Address>,
     /// Join a cluster: HTTP addresses of its members or of a load balancer. Once it has joined, a server that finds no
-    /// other member asks here for their addresses.
+    /// other member asks here for their addresses. With --restore: a server of another group.
     #[arg(
         long,
         value_name = "HOST:PORT,…",

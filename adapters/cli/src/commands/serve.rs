@@ -23,7 +23,7 @@ use tenure_server::notify::{Notifier, Reporter};
 use tenure_server::settings::resolve_path;
 use tenure_server::{
     BootstrapError, ClusterSource, CounterReader, HostError, Join, JoinCredential, JoinError,
-    Server, Settings, StartError, Status, TokenKeyLocation,
+    Restore, Server, Settings, StartError, Status, TokenKeyLocation,
 };
 
 pub(crate) mod dev_cluster;
@@ -100,14 +100,12 @@ fn build_settings(serve: &ServeArgs) -> Result<(Settings, Option<String>), Exit>
             let founds = settings.set_bootstrap();
             founds.map_err(Exit::with_subject(Code::Config, path.display()))?;
         }
-        if let Some(backup) = &serve.restore {
-            let restores = settings.set_restore_file(backup.clone());
-            restores.map_err(Exit::with_subject(Code::Config, path.display()))?;
-        }
-        if let ClusterSource::Join(join) = cluster_source(serve)? {
-            let joins = settings.set_join(join);
-            joins.map_err(Exit::with_subject(Code::Config, path.display()))?;
-        }
+        let applied = match cluster_source(serve)? {
+            ClusterSource::Restore(restore) => settings.set_restore(restore),
+            ClusterSource::Join(join) => settings.set_join(join),
+            _ => Ok(()),
+        };
+        applied.map_err(Exit::with_subject(Code::Config, path.display()))?;
         return Ok((settings, None));
     }
     if serve.restore.is_some() {
@@ -168,7 +166,12 @@ fn cluster_source(serve: &ServeArgs) -> Result<ClusterSource, Exit> {
         return Ok(ClusterSource::Bootstrap(None));
     }
     if let Some(backup) = &serve.restore {
-        return Ok(ClusterSource::Restore(backup.clone()));
+        return Ok(ClusterSource::Restore(Restore {
+            file: backup.clone(),
+            join: serve.join.iter().map(Address::to_string).collect(),
+            is_alone: serve.alone,
+            forget: serve.forget.clone(),
+        }));
     }
     if serve.join.is_empty() {
         return Ok(ClusterSource::FromDataDir);
@@ -347,6 +350,7 @@ fn start_error_to_exit(serve: &ServeArgs, error: StartError) -> Exit {
         | StartError::NotEmpty { .. }
         | StartError::RestoreNotEmpty(_)
         | StartError::RestoreWithoutKey(_)
+        | StartError::RestoreAmongGroups(_)
         | StartError::Backup(_)
         | StartError::SoleMemberEmpty { .. }
         | StartError::Empty { .. }

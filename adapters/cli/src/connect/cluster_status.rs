@@ -39,6 +39,8 @@ pub(crate) struct ReportedStatus {
     /// The ID of its cluster, the level in use, and the highest level that its program knows. The
     /// programs of levels 1 and 2 report none of them.
     cluster: Option<String>,
+    /// The ID by which its clients know the cluster, if that differs.
+    home: Option<String>,
     pub(crate) level: Option<u64>,
     pub(crate) program_level: Option<u64>,
     pub(crate) leader: Option<u64>,
@@ -201,13 +203,13 @@ async fn fetch_from_server(cluster: Option<ClusterId>, http: String) -> Result<C
     let view = http::get_from_any(std::slice::from_ref(&http), TIMEOUT, "/v1/servers").await?;
     let view: ClusterState =
         serde_json::from_value(view).map_err(Exit::with_subject(Code::Refused, "/v1/servers"))?;
-    // A server of a group greets clients with the ID of its home.
-    let is_ours =
-        |id: &str, own| ClusterId::from_hex(id).is_some_and(|id| id == own || id.is_group_of(own));
-    let is_other = |id: &String| cluster.is_some_and(|own| !is_ours(id, own));
-    let other = view
-        .up_servers()
-        .find_map(|(_, it)| it.cluster.clone().filter(is_other));
+    let is_other = |id: &String| cluster.is_some_and(|own| ClusterId::from_hex(id) != Some(own));
+    let other = view.up_servers().find_map(|(_, it)| {
+        it.home
+            .clone()
+            .or_else(|| it.cluster.clone())
+            .filter(is_other)
+    });
     match other {
         Some(other) => Err(Exit::refused(format!(
             "{http} belongs to another cluster, {other}"

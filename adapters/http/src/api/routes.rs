@@ -13,7 +13,7 @@ use crate::handlers::events::history::statistics::{self, StatisticsBody};
 use crate::handlers::events::history::{self, PastEventsBody, extract};
 use crate::handlers::events::{EventsBody, stream};
 use crate::handlers::force_unlock::{self, ForcedBody, KilledBody};
-use crate::handlers::groups::sync::{self, SYNC_BYTES_MAX, SyncedBody};
+use crate::handlers::groups::peer_requests::{self, MESSAGE_BYTES_MAX};
 use crate::handlers::groups::{self, GroupsBody};
 use crate::handlers::health::{self, HealthBody};
 use crate::handlers::limits::{self, LimitsBody, OneLimitBody, RemovedLimitBody};
@@ -354,12 +354,18 @@ operations! {
         "Invite the servers of a new group",
         "`count` servers can join with the `secret`. They found the group when it gets its first zone. Until it has started, another invitation replaces this one.",
         headers: CHANGES, in_example: &["count", "ttl"];
-    PATCH "/v1/groups/{group_name}" moveGroup, groups::set_address => Json(schema_for::<MarkBody>),
+    PATCH "/v1/groups/{group_name}" setGroupAddress, groups::set_address => Json(schema_for::<MarkBody>),
         "Tell home where a group is", "For a group whose servers have all moved while `home` could not ask them.",
         headers: CHANGES, required: &["http"], error_codes: &[codes::NOT_FOUND];
-    POST "/v1/groups:sync" syncGroup, sync::copy_from_home => Json(schema_for::<SyncedBody>),
-        "Copy users and zones to a group", "The servers of home send this to the other groups.",
-        required: &["cluster"], body_bytes_max: SYNC_BYTES_MAX, error_codes: &[codes::CONFIG_UNFIT];
+    POST "/v1/groups/{group_name}:move" moveZones, groups::move_zones => Json(schema_for::<MarkBody>),
+        "Move zones to a new group", "Plans the move, whose `id` is the `change` of the answer. The list of groups shows how it ends.",
+        headers: CHANGES, required: &["zones"], in_example: &["max_pause"], error_codes: &[codes::NOT_FOUND];
+    POST "/v1/groups/{group_name}:forget" forgetGroup, groups::forget => Json(schema_for::<MarkBody>),
+        "Give up a group", "Its servers must be stopped for good. Its zones stay closed until it is restored, or they are created in a new group.",
+        headers: CHANGES, error_codes: &[codes::NOT_FOUND];
+    POST "/v1/groups:sync" syncGroup, peer_requests::answer => File(backup::BINARY),
+        "Answer a server of another group", "Only servers send this, for copies of users and zones, moves and restores.",
+        required: &["message"], body_bytes_max: MESSAGE_BYTES_MAX, error_codes: &[codes::CONFIG_UNFIT];
     GET "/.well-known/jwks.json" listKeys, receipt_keys::show_receipt_keys => Json(schema_for::<KeySet>),
         "Show the key that signs receipts", "A JSON Web Key Set.";
     GET "/healthz" isAlive, health::healthz => Json(schema_for::<HealthBody>),

@@ -12,6 +12,8 @@ use std::io::{self, Chain, Cursor, Read as _};
 use std::path::Path;
 use std::pin::Pin;
 use std::task::{self, Poll};
+use std::time::Duration;
+use tenure_core::base::ids::SnapshotId;
 use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::wal::backup_header::{BackupHeader, TokenKeyFingerprint};
@@ -33,6 +35,15 @@ pub(crate) async fn download_backup(context: Context, _: Box<()>) -> HandlerResu
         Reply::Snapshot { id } => id,
         reply => return Err(reply_to_problem(reply)),
     };
+    snapshot_response(&context, id, taken)
+}
+
+/// A backup of the snapshot `id`, which has all that was answered until `taken`.
+pub(super) fn snapshot_response(
+    context: &Context,
+    id: SnapshotId,
+    taken: Duration,
+) -> HandlerResult {
     let keyring = context.state().keyring.current();
     let header = BackupHeader {
         cluster: context.config().cluster(),

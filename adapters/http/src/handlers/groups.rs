@@ -1,43 +1,70 @@
-//! Requests about groups: list them, invite the founders of a new one, and let those join.
+//! Requests about groups: list them, invite the founders of a new one, move zones there, and forget one.
 
 use crate::context::{Context, answer_to_problem};
 use crate::handlers::config::change::response_with_version_etag;
 use crate::handlers::members::{
     INVITE_MS, InvitedBody, JOIN_TRIES, generate_invite_secret, hash_invite_secret,
 };
-use crate::request::params::{Inspect, requests};
+use crate::request::params::{ChangeParams, Inspect, requests};
 use crate::response::json_document::{add_header_if_stale, documents};
 use crate::response::problem::{HandlerResult, Problem};
 use tenure_core::base::ids::{ServerGroupId, Slot};
 use tenure_core::base::value_parsers::ParsedDuration;
-use tenure_core::config::{Change, GroupChange, GroupStage, Member, ServerChange, SharedConfig};
+use tenure_core::config::{
+    Change, GroupChange, GroupStage, Member, MoveOutcome, MovePlan, ServerChange, SharedConfig,
+    ZoneMove,
+};
 use tenure_core::node::input::{Admin, ClientRequest};
 use tenure_core::node::output::Failure;
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::{Configure, RetryIdentity};
 use tenure_core::wire::codes;
 
+pub(crate) mod peer_requests;
 pub(crate) mod sync;
 
 requests! {
     GroupInviteParams { count, invite_ttl, by }
     GroupAddressParams { http, by }
+    GroupMoveParams { zones, max_pause, by }
 }
 
 /// The default number of a group's founders.
 const FOUNDERS: u8 = 3;
+/// The default of the longest pause of a move. A lease of 30 s that is renewed every 10 s survives it.
+const MAX_PAUSE_MS: u64 = 10_000;
 
 documents! {
     /// The groups, as the answering one knows them.
     struct GroupsBody<'a> of(shared: &'a SharedConfig) {
         groups: Vec<GroupBody<'a>> = GroupBody::list_from_config(shared),
+        last_move?: Option<MoveBody<'a>> = shared.directory().last_move().map(|it| MoveBody::of(shared, it)),
+    }
+
+    /// The latest move of zones.
+    struct MoveBody<'a> of(shared: &'a SharedConfig, last: &ZoneMove) {
+        /// The `change` that has planned it.
+        id: u64 = last.id().get(),
+        zones: Vec<&'a str> = last.plan().zones.iter()
+            .filter_map(|zone| Some(shared.zones().get(zone)?.name.as_str()))
+            .collect(),
+        /// The `id` of the group that owned the zones before.
+        source: u32 = last.source().get(),
+        /// The `id` of the new group.
+        target: u32 = last.plan().target.get(),
+        /// `planned`, `running`, `done` or `aborted`.
+        state: &'static str = last.stage().name(),
+        /// How it has ended, and what to do after an abort.
+        detail?: Option<&'static str> = last.outcome().map(MoveOutcome::describe),
+        /// The time from the pause to the commit.
+        pause_ms?: Option<u64> = last.outcome().and_then(MoveOutcome::pause_ms),
     }
 
     /// A group of servers.
     struct GroupBody<'a> of(shared: &'a SharedConfig, id: ServerGroupId, servers: &[Member]) {
         id: u32 = id.get(),
         name: &'a str = shared.directory().name_of(id),
-        /// `invited`, `waiting` for its first zone, `founding` or `started`.
+        /// `invited`, `waiting` for its first zone, `receiving`, `founding`, `started` or `forgotten`.
         state: &'static str = shared.directory().stage_of(id).name(),
         /// Whether the answering server is in this group.
         own?: bool = id == shared.directory().own_group(),
@@ -108,15 +135,52 @@ pub(crate) async fn set_address(
         .http
         .ok_or_else(|| Problem::missing_field("http", detail))?;
     let change = |shared: &SharedConfig| {
-        let mut groups = shared.directory().groups().iter();
-        let found = groups.find(|(_, group)| group.name() == name);
-        let (id, group) =
-            found.ok_or_else(|| Problem::not_found("home has no other group with this name"))?;
+        let id = other_group_named(shared, &name)?;
+        let group = &shared.directory().groups()[&id];
         let first = group.servers().first().cloned().unwrap_or_default();
         let moved = ServerChange::Set(Member { http, ..first });
-        Ok(Change::Group(GroupChange::Servers(*id, moved)))
+        Ok(Change::Group(GroupChange::Servers(id, moved)))
     };
     context.change_and_respond(fields.by, change).await
+}
+
+fn other_group_named(shared: &SharedConfig, name: &str) -> Result<ServerGroupId, Problem> {
+    let found = shared.directory().group_named(name);
+    let other = found.filter(|id| *id != ServerGroupId::HOME);
+    other.ok_or_else(|| {
+        Problem::not_found("home has no other group with this name: see `tenure group ls`")
+    })
+}
+
+/// Plans a move of zones to a new group. The servers do the rest.
+pub(crate) async fn move_zones(context: Context, fields: Box<GroupMoveParams>) -> HandlerResult {
+    let name = context.path_name()?;
+    let detail = "the names of the zones are required";
+    let zones = fields
+        .zones
+        .ok_or_else(|| Problem::missing_field("zones", detail))?;
+    let plan = |shared: &SharedConfig| {
+        let zone_named = |name: &str| {
+            let unknown =
+                || Problem::bad_value("zones", "one of them does not exist: see `tenure zone ls`");
+            shared.zone_named(name.trim()).ok_or_else(unknown)
+        };
+        Ok(Change::Group(GroupChange::PlanMove(MovePlan {
+            zones: zones.split(',').map(zone_named).collect::<Result<_, _>>()?,
+            target: other_group_named(shared, &name)?,
+            max_pause_ms: fields.max_pause.map_or(MAX_PAUSE_MS, ParsedDuration::as_ms),
+        })))
+    };
+    context.change_and_respond(fields.by, plan).await
+}
+
+/// Gives up a group whose servers are stopped for good.
+pub(crate) async fn forget(context: Context, fields: Box<ChangeParams>) -> HandlerResult {
+    let (shared, ..) = context.read_config(false).await?;
+    let id = other_group_named(&shared, &context.path_name()?)?;
+    sync::require_silence(&context, &shared, id).await?;
+    let forget = |_: &SharedConfig| Ok(Change::Group(GroupChange::Forget(id)));
+    context.change_and_respond(fields.by, forget).await
 }
 
 /// A server that has joined a group which has not started.
@@ -126,6 +190,8 @@ pub(crate) struct Founder {
     pub(crate) member: Member,
     /// Whether the founders must not begin yet.
     pub(crate) waits: bool,
+    /// Whether zones are being moved to the group.
+    pub(crate) receives: bool,
     pub(crate) has_invite_expired: bool,
     pub(crate) slot: Slot,
 }
@@ -152,6 +218,7 @@ impl Context {
                     genesis: shared.group_genesis(id).map_err(invalid)?,
                     member: known.clone(),
                     waits: stage != GroupStage::Founding,
+                    receives: stage == GroupStage::Receiving,
                     has_invite_expired,
                     slot,
                 }));

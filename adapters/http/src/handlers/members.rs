@@ -69,6 +69,8 @@ documents! {
         waits: bool = shared.awaits_approval(node),
         /// The server is a founder of this new group.
         founds?: Option<String> = None,
+        /// Zones are being moved to that group.
+        receives?: bool = false,
         /// The first configuration of the cluster.
         genesis: String = to_hex(genesis),
         /// The current configuration.
@@ -300,6 +302,7 @@ async fn answer_founder(
     let token_key = token_key.map(|text| text.to_string());
     let body = JoinedBody {
         waits: founder.waits,
+        receives: founder.receives,
         founds: Some(directory.name_of(directory.own_group()).to_owned()),
         ..JoinedBody::of(genesis, founder.member.node, &genesis.encode(), token_key)
     };

@@ -42,6 +42,8 @@ documents! {
         version: String = env!("CARGO_PKG_VERSION").to_owned(),
         /// The ID of its cluster.
         cluster?: Option<String> = Some(config.cluster().to_string()),
+        /// With groups: the ID by which clients know all of them, if it differs.
+        home?: Option<String> = Some(config.shared().home_cluster()).filter(|it| *it != config.cluster()).map(|it| it.to_string()),
         /// The level of the rules that the cluster uses. Absent until the server has applied an entry.
         level?: Option<u64> = Some(numbers.integer_value("tenure_level")).filter(|level| *level > 0),
         /// The highest level that its program knows.

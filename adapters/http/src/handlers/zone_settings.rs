@@ -5,7 +5,7 @@ use crate::handlers::config::change::reject_other_fields;
 use crate::request::params::requests;
 use crate::response::problem::{HandlerResult, Problem};
 use tenure_core::base::ids::ServerGroupId;
-use tenure_core::config::{Change, GroupChange, Quota, SharedConfig};
+use tenure_core::config::{Change, GroupChange, GroupStage, Quota, SharedConfig};
 
 requests! {
     ZoneParams { locks, tickets, sessions, state, rate, zone_group, by }
@@ -35,10 +35,12 @@ pub(crate) async fn put(context: Context, fields: Box<ZoneParams>) -> HandlerRes
             let group = directory.group_named(group).ok_or_else(unknown)?;
             // A repeated request succeeds.
             if zone.map_or(ServerGroupId::HOME, |zone| directory.owner_of(zone)) != group {
-                return match zone {
+                let is_lost =
+                    |zone| directory.stage_of(directory.owner_of(zone)) == GroupStage::Forgotten;
+                return match zone.filter(|zone| !is_lost(*zone)) {
                     Some(_) => Err(Problem::bad_value(
                         "group",
-                        "the zone exists in another group",
+                        "the zone exists in another group: see `tenure group move`",
                     )),
                     None => Ok(Change::Group(GroupChange::Zone { name, group })),
                 };

@@ -75,6 +75,11 @@ impl Backup {
                 "The entries from index {first} on are kept as one server accepted them. After a change of leader the old cluster may have decided others."
             ));
         }
+        let directory = machine.shared_config().directory();
+        if directory.depends_on_other_groups() {
+            let name = directory.name_of(directory.own_group());
+            losses.push(format!("Only the zones of group {name} are back. Those of other groups are in their own backups."));
+        }
         let members_min = machine.shared_config().policy().members_min;
         if members_min > 1 {
             losses.push(format!(

@@ -1,5 +1,6 @@
 //! Keeps a server from serving the data of another cluster than its operator means.
 
+use crate::data_dir::members_file;
 use crate::data_dir::small_files;
 use crate::settings::Join;
 use std::io;
@@ -98,6 +99,11 @@ pub(super) async fn check_join_target_cluster(
         let found = probes.await.unwrap_or_default();
         answers.extend(found.into_iter().map(|found| (name.clone(), found)));
     }
+    // The founders of a group have joined at its home, whose ID changes with each restore.
+    if members_file::load_config(dir).is_some_and(|it| !it.directory().is_home()) {
+        answers
+            .retain(|(_, found)| !matches!(found, ClusterProbe::Cluster(it) if !it.succeeds(own)));
+    }
     match find_conflicting_cluster(own, answers) {
         None => Ok(()),
         Some((address, ClusterProbe::OtherKey)) => {
@@ -122,10 +128,6 @@ fn find_conflicting_cluster(
     own: ClusterId,
     mut answers: Vec<(String, ClusterProbe)>,
 ) -> Option<(String, ClusterProbe)> {
-    // The founders of a group have joined at its home.
-    answers.retain(
-        |(_, found)| !matches!(found, ClusterProbe::Cluster(home) if own.is_group_of(*home)),
-    );
     answers.sort_by_key(|(_, found)| match *found {
         ClusterProbe::Cluster(other) if other.succeeds(own) => 0,
         ClusterProbe::Cluster(other) if other == own => 1,

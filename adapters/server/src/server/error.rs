@@ -71,6 +71,9 @@ pub enum StartError {
         word = crate::console::shell_quote::quote(.0.display())
     )]
     RestoreWithoutKey(PathBuf),
+    /// The other groups do not allow the restore, or must be asked. The text says what to do.
+    #[error("the backup is not restored: {0}")]
+    RestoreAmongGroups(String),
     /// The backup can't be restored.
     #[error(transparent)]
     Backup(#[from] BackupError),

@@ -15,8 +15,8 @@ pub enum ClusterSource {
     Listed(Box<Config>),
     /// It founds a new cluster alone. The cluster is the one in its file, or gets a random ID.
     Bootstrap(Option<Box<Config>>),
-    /// It founds a new cluster alone, with a random ID and the state of the backup in this file.
-    Restore(PathBuf),
+    /// It founds a new cluster alone, with a random ID and the state of a backup.
+    Restore(Restore),
     /// Like `Listed`, for development. Here a list of one member founds a cluster too, even if data
     /// was lost.
     Dev(Box<Config>),
@@ -35,6 +35,19 @@ impl ClusterSource {
             Self::Restore(_) | Self::Join(_) | Self::FromDataDir => None,
         }
     }
+}
+
+/// How a server restores a backup.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct Restore {
+    /// The backup.
+    pub file: PathBuf,
+    /// HTTP addresses of servers of a group that still runs.
+    pub join: Vec<String>,
+    /// Whether the operator assures that no other group runs.
+    pub is_alone: bool,
+    /// The groups whose servers are stopped for good, for a restore of home.
+    pub forget: Vec<String>,
 }
 
 /// How a server joins a cluster. At later starts it uses these addresses to find the others.

@@ -1,9 +1,10 @@
 //! Changes of the directory.
 
 use super::{
-    CopyStep, Directory, GroupInvite, GroupStage, HOME_NAME, ServerGroup, check_group_name,
+    CopyStep, Directory, GroupInvite, GroupStage, HOME_NAME, MoveOutcome, MovePlan, MoveStage,
+    MoveStep, ServerGroup, ZoneOwner, check_group_name,
 };
-use crate::base::ids::{ChangeId, NodeId, ServerGroupId};
+use crate::base::ids::{ChangeId, ClusterId, NodeId, ServerGroupId, Slot};
 use crate::base::limits::{GROUPS_MAX, INVITE_MS_MAX, MEMBERS_MAX};
 use crate::base::time::ClusterTime;
 use crate::config::shared::{check_member_texts, check_zone_name};
@@ -15,7 +16,7 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
 // The order of the variants is their number in the log: add at the end only.
-/// A change of the directory. Home makes all but [`GroupChange::Copy`].
+/// A change of the directory. Home makes all but copies, and the steps of a move from another group.
 #[derive(Clone, Debug, Eq, PartialEq, Serialize, Deserialize)]
 pub enum GroupChange {
     /// Invite the founders of a new group. It replaces a group of this name that has not started, and
@@ -56,6 +57,23 @@ pub enum GroupChange {
         /// The part.
         step: CopyStep,
     },
+    /// Plan a move of zones to a new group.
+    PlanMove(MovePlan),
+    /// A step of the move with this ID.
+    Move(ChangeId, MoveStep),
+    /// Give up a group whose servers are stopped for good.
+    Forget(ServerGroupId),
+    /// Record the cluster that is restored from the backup of a group, and its only server.
+    Restore(ServerGroupId, ClusterId, Member),
+}
+
+/// What home learns from a running group.
+#[derive(Clone, Debug, Eq, PartialEq, Serialize, Deserialize)]
+pub struct GroupStatus {
+    /// The newest change of home that it has copied completely.
+    pub copied: ChangeId,
+    servers: Vec<Member>,
+    ended_move: Option<(ChangeId, MoveOutcome)>,
 }
 
 // The order of the variants is their number in the log: add at the end only.
@@ -100,9 +118,11 @@ impl GroupChange {
                 Err("an invitation can last for at most a week")
             }
             Self::Invite { name, .. } => check_group_name(name),
-            Self::Join { member, .. } => check_member_texts(member),
+            Self::Join { member, .. } | Self::Restore(.., member) => check_member_texts(member),
             Self::Zone { name, .. } => check_zone_name(name),
-            Self::Start(_) => Ok(()),
+            Self::Start(_) | Self::Forget(_) => Ok(()),
+            Self::PlanMove(plan) => plan.check(),
+            Self::Move(_, step) => step.check(),
             Self::Servers(_, change) => change.check(),
             Self::Copy { step, .. } => step.check(),
         }
@@ -117,6 +137,12 @@ impl GroupChange {
             Self::Start(group) => format!("group {group} has started"),
             Self::Servers(group, _) => format!("change the servers of group {group}"),
             Self::Copy { from, .. } => format!("copy from change {from} of home"),
+            Self::PlanMove(plan) => {
+                format!("move {} zones to group {}", plan.zones.len(), plan.target)
+            }
+            Self::Move(id, step) => format!("move {id}: {}", step.summary()),
+            Self::Forget(group) => format!("forget group {group}"),
+            Self::Restore(group, _, server) => format!("restore group {group} at {}", server.peer),
         }
     }
 }
@@ -137,31 +163,59 @@ impl SharedConfig {
             .collect()
     }
 
-    /// At home: the next change that records the answer of a running group with these servers.
+    /// What this group tells home.
+    pub fn group_status(&self) -> GroupStatus {
+        let last = self.directory.last_move();
+        GroupStatus {
+            copied: self.directory.copied,
+            servers: self.servers_for_clients(),
+            ended_move: last.and_then(|it| Some((it.id, it.outcome()?))),
+        }
+    }
+
+    /// At home: the change that records the end of the running move, if a group knows of it.
+    pub fn move_end_in(&self, status: &GroupStatus) -> Option<GroupChange> {
+        let (id, outcome) = status.ended_move?;
+        let running = self.directory.running_move();
+        let is_news = running.is_some_and(|it| it.id == id && it.stage == MoveStage::Begun);
+        is_news.then_some(GroupChange::Move(id, MoveStep::End(outcome)))
+    }
+
+    /// At home: the next change that records the status of a running group.
     pub fn next_change_for_group(
         &self,
         id: ServerGroupId,
-        servers: &[Member],
+        status: &GroupStatus,
     ) -> Option<GroupChange> {
         let group = self.directory.groups.get(&id)?;
-        match self.directory.stage_of(id) {
-            GroupStage::Invited | GroupStage::Waiting => None,
-            GroupStage::Founding => Some(GroupChange::Start(id)),
-            GroupStage::Started => {
-                ServerChange::next(&group.servers, servers).map(|it| GroupChange::Servers(id, it))
-            }
-        }
+        self.move_end_in(status)
+            .or_else(|| match self.directory.stage_of(id) {
+                GroupStage::Invited
+                | GroupStage::Waiting
+                | GroupStage::Receiving
+                | GroupStage::Forgotten => None,
+                GroupStage::Founding => Some(GroupChange::Start(id)),
+                GroupStage::Started => ServerChange::next(&group.servers, &status.servers)
+                    .map(|it| GroupChange::Servers(id, it)),
+            })
+    }
+
+    /// At home: the change that follows when all groups have copied this configuration.
+    pub fn change_after_all_copies(&self) -> Option<GroupChange> {
+        let running = self.directory.running_move()?;
+        let is_planned = matches!(running.stage, MoveStage::Planned { .. });
+        is_planned.then_some(GroupChange::Move(running.id, MoveStep::Begin))
     }
 
     pub(in crate::config) fn apply_group_change(
         &mut self,
-        stamp: ClusterTime,
+        (at, stamp): (Slot, ClusterTime),
         change: &GroupChange,
     ) -> Result<(), ChangeConflict> {
-        if let GroupChange::Copy { from, step } = change {
-            return self.apply_copy_step(stamp, *from, step);
+        if !matches!(change, GroupChange::Copy { .. } | GroupChange::Move(..)) {
+            self.require_home()?;
         }
-        self.require_home()?;
+        let change_id = ChangeId::new(at.get());
         match change {
             GroupChange::Invite {
                 name,
@@ -175,25 +229,43 @@ impl SharedConfig {
                     until: stamp.plus(Duration::from_millis(*ttl_ms)),
                 };
                 // The ID must only differ from those of other groups, and shows nothing of the secret.
-                let random = secret_hash.first_chunk().copied().unwrap_or_default();
+                let cluster = ClusterId(secret_hash.first_chunk().copied().unwrap_or_default());
                 self.directory.add_invited_group(ServerGroup {
-                    name: name.clone(),
-                    cluster: self.cluster.of_group(random),
-                    servers: Vec::new(),
                     invite: Some(invite),
+                    ..ServerGroup::new(name, cluster)
                 })
             }
             GroupChange::Join {
                 secret_hash,
                 member,
             } => self.directory.add_founder(stamp, secret_hash, member),
-            GroupChange::Zone { name, group } => self.create_zone_in_group(name, *group),
+            GroupChange::Zone { name, group } => {
+                let (since, group) = (change_id, *group);
+                self.create_zone_in_group(name, ZoneOwner { since, group })
+            }
             GroupChange::Start(id) if self.directory.stage_of(*id) == GroupStage::Founding => {
                 self.directory.group_mut(*id)?.invite = None;
                 Ok(())
             }
+            GroupChange::Servers(id, _)
+                if self.directory.stage_of(*id) == GroupStage::Forgotten =>
+            {
+                Err(ChangeConflict::NoSuchGroup)
+            }
             GroupChange::Servers(id, change) => self.directory.change_servers(*id, change),
-            GroupChange::Start(_) | GroupChange::Copy { .. } => Err(ChangeConflict::NoSuchGroup),
+            GroupChange::Start(_) => Err(ChangeConflict::NoSuchGroup),
+            GroupChange::Copy { from, step } => self.apply_copy_step(stamp, *from, step),
+            GroupChange::PlanMove(plan)
+                if plan.zones.iter().all(|it| self.zones.contains_key(it)) =>
+            {
+                self.directory.plan_move((change_id, stamp), plan)
+            }
+            GroupChange::PlanMove(_) => Err(ChangeConflict::NoSuchZone),
+            GroupChange::Move(id, step) => self.directory.apply_move_step((at, stamp), *id, step),
+            GroupChange::Forget(id) => self.directory.forget_group(*id),
+            GroupChange::Restore(id, cluster, server) => {
+                self.directory.replace_cluster(*id, (*cluster, server))
+            }
         }
     }
 
@@ -203,41 +275,56 @@ impl SharedConfig {
         is_home.then_some(()).ok_or(ChangeConflict::NotHome)
     }
 
-    fn create_zone_in_group(
-        &mut self,
-        name: &str,
-        group: ServerGroupId,
-    ) -> Result<(), ChangeConflict> {
-        self.directory.group_mut(group)?;
-        if self.directory.stage_of(group) == GroupStage::Invited {
-            return Err(ChangeConflict::GroupIncomplete);
+    /// Creates a zone, or gives one of a forgotten group to a new group, without its locks.
+    fn create_zone_in_group(&mut self, name: &str, owner: ZoneOwner) -> Result<(), ChangeConflict> {
+        let is_moved = self.directory.group_mut(owner.group)?.founded_by.is_some();
+        match self.directory.stage_of(owner.group) {
+            GroupStage::Invited => return Err(ChangeConflict::GroupIncomplete),
+            GroupStage::Receiving => return Err(ChangeConflict::MoveRunning),
+            GroupStage::Forgotten => return Err(ChangeConflict::NoSuchGroup),
+            GroupStage::Waiting | GroupStage::Founding | GroupStage::Started => {}
         }
-        if self.zone_named(name).is_some() {
-            return Err(ChangeConflict::ZoneExists);
+        if let Some(zone) = self.zone_named(name) {
+            let old = self.directory.groups.get(&self.directory.owner_of(zone));
+            let first_heir = old.and_then(|it| it.first_heir);
+            if owner.group < first_heir.ok_or(ChangeConflict::ZoneExists)? || is_moved {
+                return Err(ChangeConflict::GroupNotNew);
+            }
+        } else {
+            self.create_or_update_zone(name, Quota::default())?;
         }
-        self.create_or_update_zone(name, Quota::default())?;
         let zone = self.zone_named(name).ok_or(ChangeConflict::NoSuchZone)?;
-        self.directory.owners.insert(zone, group);
+        self.directory.raise_owner(zone, owner);
         Ok(())
     }
 }
 
 impl Directory {
-    fn group_mut(&mut self, id: ServerGroupId) -> Result<&mut ServerGroup, ChangeConflict> {
+    pub(super) fn group_mut(
+        &mut self,
+        id: ServerGroupId,
+    ) -> Result<&mut ServerGroup, ChangeConflict> {
         self.groups.get_mut(&id).ok_or(ChangeConflict::NoSuchGroup)
     }
 
+    pub(super) fn next_group_id(&self) -> Result<ServerGroupId, ChangeConflict> {
+        let last = self.groups.last_key_value().map_or(0, |(id, _)| id.get());
+        let next = last.checked_add(1).ok_or(ChangeConflict::Groups);
+        next.map(ServerGroupId::new)
+    }
+
     fn add_invited_group(&mut self, group: ServerGroup) -> Result<(), ChangeConflict> {
-        let id = match self.group_named(&group.name) {
-            Some(id) if self.stage_of(id) == GroupStage::Started => {
+        let id = match self
+            .group_named(&group.name)
+            .map(|id| (id, self.stage_of(id)))
+        {
+            Some((_, GroupStage::Started | GroupStage::Forgotten)) => {
                 return Err(ChangeConflict::GroupExists);
             }
-            Some(id) => id,
+            Some((_, GroupStage::Receiving)) => return Err(ChangeConflict::MoveRunning),
+            Some((id, _)) => id,
             None if self.groups.len() >= GROUPS_MAX => return Err(ChangeConflict::Groups),
-            None => {
-                let last = self.groups.last_key_value().map_or(0, |(id, _)| id.get());
-                ServerGroupId::new(last.checked_add(1).ok_or(ChangeConflict::Groups)?)
-            }
+            None => self.next_group_id()?,
         };
         self.groups.insert(id, group);
         Ok(())
@@ -248,6 +335,9 @@ impl Directory {
         &mut self,
         id: ServerGroupId,
     ) -> Result<(), ChangeConflict> {
+        if self.stage_of(id) == GroupStage::Receiving {
+            return Err(ChangeConflict::MoveRunning);
+        }
         if !self.has_zones(id) {
             self.groups.remove(&id);
             return Ok(());

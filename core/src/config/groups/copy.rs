@@ -4,8 +4,8 @@
 //! removes one difference. Removals come first. So in between a user has either no more than before,
 //! or no more than afterwards.
 
-use super::{GroupChange, GroupStage, HOME_NAME, ServerChange, ServerGroup, check_group_name};
-use crate::base::ids::{ChangeId, ClusterId, ServerGroupId, ZoneId};
+use super::{Directory, GroupChange, GroupStage, ServerChange, ServerGroup, ZoneMove, ZoneOwner};
+use crate::base::ids::{ChangeId, ServerGroupId, ZoneId};
 use crate::base::limits::API_KEY_MS_MAX;
 use crate::base::time::ClusterTime;
 use crate::config::shared::check_zone_name;
@@ -26,8 +26,10 @@ pub enum CopyStep {
     RemoveApiKey(KeyHash),
     /// Remove a rule.
     Disallow(Rule),
-    /// Add a group with this name and cluster.
-    Group(ServerGroupId, String, ClusterId),
+    /// Remove the target of an aborted move.
+    RemoveGroup(ServerGroupId),
+    /// Add a group, or change all but its servers.
+    Group(ServerGroupId, ServerGroup),
     /// Change the servers of a group.
     Servers(ServerGroupId, ServerChange),
     /// Add a zone, or change its settings.
@@ -37,12 +39,14 @@ pub enum CopyStep {
         /// Its name and quota.
         zone: Zone,
         /// The group that serves it.
-        owner: ServerGroupId,
+        owner: ZoneOwner,
         /// What it may begin.
         access: Access,
         /// How much it may begin per second.
         rate: Option<NonZeroU32>,
     },
+    /// Learn of a move, or of its progress.
+    Move(ZoneMove),
     /// Add a rule, or change its limits.
     Allow(Rule),
     /// Add an API key.
@@ -69,21 +73,29 @@ impl CopyStep {
             | Self::Allow(_)
             | Self::ApiKey { .. }
             | Self::Enforce(_) => true,
-            Self::Group(..) | Self::Servers(..) | Self::Zone { .. } | Self::Done => false,
+            Self::RemoveGroup(_)
+            | Self::Group(..)
+            | Self::Servers(..)
+            | Self::Zone { .. }
+            | Self::Move(_)
+            | Self::Done => false,
         }
     }
 
     pub(super) fn check(&self) -> Result<(), &'static str> {
         match self {
             Self::Disallow(rule) | Self::Allow(rule) => rule.check(),
-            Self::Group(_, name, _) => check_group_name(name),
+            Self::Group(_, group) if group.servers.is_empty() => group.check(),
+            Self::Group(..) => Err("the servers of a group are copied one by one"),
+            Self::Move(known) if known.for_other_groups() == *known => known.plan.check(),
+            Self::Move(_) => Err("only its source knows the pause of a move"),
             Self::Servers(_, change) => change.check(),
             Self::Zone { zone, .. } => check_zone_name(&zone.name),
             Self::ApiKey { ttl_ms, .. } if *ttl_ms > API_KEY_MS_MAX => {
                 Err("an API key can last for at most ten years")
             }
             Self::ApiKey { user, .. } => check_user_name(user),
-            Self::RemoveApiKey(_) | Self::Enforce(_) | Self::Done => Ok(()),
+            Self::RemoveApiKey(_) | Self::RemoveGroup(_) | Self::Enforce(_) | Self::Done => Ok(()),
         }
     }
 }
@@ -136,7 +148,7 @@ impl SharedConfig {
     pub fn is_group_in(&self, home: &Self) -> bool {
         let listed = home.directory.groups.get(&self.directory.own);
         home.directory.is_home()
-            && home.cluster == self.home_cluster()
+            && home.home_cluster() == self.home_cluster()
             && listed.is_some_and(|group| group.cluster == self.cluster)
     }
 
@@ -147,46 +159,31 @@ impl SharedConfig {
         let has_started = home.directory.stage_of(directory.own) == GroupStage::Started;
         let is_newer = from > directory.copied && from >= directory.copying;
         (self.is_group_in(home) && has_started && is_newer).then(|| {
+            let wanted = home.directory_for_other_groups();
             let step = next_removal(&self.rights, &home.rights)
-                .or_else(|| self.next_group_step(home))
+                .or_else(|| directory.next_group_step(&wanted))
                 .or_else(|| self.next_zone_step(home))
+                .or_else(|| directory.next_move_step(wanted))
                 .or_else(|| next_addition(&self.rights, &home.rights, home_time));
             let step = step.unwrap_or(CopyStep::Done);
             GroupChange::Copy { from, step }
         })
     }
 
-    /// Groups without a zone may still be removed, and are not copied.
-    fn next_group_step(&self, home: &Self) -> Option<CopyStep> {
-        let of_home = ServerGroup {
-            name: HOME_NAME.into(),
-            cluster: home.cluster,
-            servers: home.servers_for_clients(),
-            invite: None,
-        };
-        let owners = BTreeSet::from_iter(home.directory.owners.values());
-        let others = home.directory.groups.iter();
-        let others = others.filter(|(id, _)| owners.contains(id));
-        let mut groups = others.chain([(&ServerGroupId::HOME, &of_home)]);
-        groups.find_map(|(id, group)| {
-            let Some(known) = self.directory.groups.get(id) else {
-                return Some(CopyStep::Group(*id, group.name.clone(), group.cluster));
-            };
-            ServerChange::next(&known.servers, &group.servers).map(|it| CopyStep::Servers(*id, it))
+    fn next_zone_step(&self, home: &Self) -> Option<CopyStep> {
+        home.zones.keys().find_map(|id| {
+            // The source of a move knows the new owner before home does.
+            let own = self.directory.owner_record(*id);
+            let wanted = home.zone_as_step(*id, own.max(home.directory.owner_record(*id)));
+            wanted.filter(|it| Some(it) != self.zone_as_step(*id, own).as_ref())
         })
     }
 
-    fn next_zone_step(&self, home: &Self) -> Option<CopyStep> {
-        let mut zones = home.zones.keys();
-        let differs = |id: &&ZoneId| self.zone_as_step(**id) != home.zone_as_step(**id);
-        home.zone_as_step(*zones.find(differs)?)
-    }
-
-    fn zone_as_step(&self, id: ZoneId) -> Option<CopyStep> {
+    fn zone_as_step(&self, id: ZoneId, owner: ZoneOwner) -> Option<CopyStep> {
         Some(CopyStep::Zone {
             id,
             zone: self.zones.get(&id)?.clone(),
-            owner: self.directory.owner_of(id),
+            owner,
             access: self.access(id),
             rate: self.zone_rate_limit(id),
         })
@@ -206,14 +203,22 @@ impl SharedConfig {
         match step {
             CopyStep::RemoveApiKey(hash) => self.rights.remove_api_key(*hash),
             CopyStep::Disallow(rule) => self.rights.remove_rule(rule)?,
-            CopyStep::Group(id, name, cluster) => {
-                directory.groups.entry(*id).or_insert(ServerGroup {
-                    name: name.clone(),
-                    cluster: *cluster,
-                    servers: Vec::new(),
-                    invite: None,
-                });
+            CopyStep::RemoveGroup(id) => drop(directory.groups.remove(id)),
+            CopyStep::Group(id, group) => {
+                let servers = directory.groups.get(id).map(|it| it.servers.clone());
+                let servers = servers.unwrap_or_default();
+                directory.set_group(
+                    *id,
+                    ServerGroup {
+                        servers,
+                        ..group.clone()
+                    },
+                );
             }
+            CopyStep::Move(known) if directory.is_news(known) => {
+                directory.adopt_move(stamp, known.clone());
+            }
+            CopyStep::Move(_) => return Err(ChangeConflict::OutdatedCopy),
             CopyStep::Servers(id, change) => directory.change_servers(*id, change)?,
             CopyStep::Zone {
                 id,
@@ -239,22 +244,54 @@ impl SharedConfig {
         valid.map_err(|_| ChangeConflict::Malformed)
     }
 
-    /// A copy never changes the name or the owner of a zone.
+    /// A copy never changes the name of a zone.
     fn adopt_zone(
         &mut self,
         id: ZoneId,
         zone: &Zone,
-        owner: ServerGroupId,
+        owner: ZoneOwner,
     ) -> Result<(), ChangeConflict> {
-        let is_other =
-            |known: &Zone| known.name != zone.name || self.directory.owner_of(id) != owner;
-        if self.zones.get(&id).is_some_and(is_other) {
+        if self
+            .zones
+            .get(&id)
+            .is_some_and(|known| known.name != zone.name)
+        {
             return Err(ChangeConflict::ZoneExists);
         }
         self.zones.insert(id, zone.clone());
-        if owner != ServerGroupId::HOME {
-            self.directory.owners.insert(id, owner);
-        }
+        self.directory.raise_owner(id, owner);
         Ok(())
+    }
+}
+
+impl Directory {
+    fn next_group_step(&self, wanted: &Self) -> Option<CopyStep> {
+        let is_obsolete =
+            |id: &&ServerGroupId| !wanted.groups.contains_key(id) && !self.has_zones(**id);
+        if let Some(id) = self.groups.keys().find(is_obsolete) {
+            return Some(CopyStep::RemoveGroup(*id));
+        }
+        wanted.groups.iter().find_map(|(id, group)| {
+            let known = self.groups.get(id);
+            let without_servers = |group: &ServerGroup| ServerGroup {
+                servers: Vec::new(),
+                founded_by: group.founded_by.or(known.and_then(|it| it.founded_by)),
+                ..group.clone()
+            };
+            match known.filter(|it| without_servers(it) == without_servers(group)) {
+                Some(known) => ServerChange::next(&known.servers, &group.servers)
+                    .map(|it| CopyStep::Servers(*id, it)),
+                None => Some(CopyStep::Group(*id, without_servers(group))),
+            }
+        })
+    }
+
+    fn next_move_step(&self, wanted: Self) -> Option<CopyStep> {
+        let news = wanted.last_move.filter(|it| self.is_news(it));
+        news.map(CopyStep::Move)
+    }
+
+    fn is_news(&self, known: &ZoneMove) -> bool {
+        Some(known.progress()) > self.last_move().map(ZoneMove::progress)
     }
 }

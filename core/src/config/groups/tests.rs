@@ -192,9 +192,6 @@ fn other_founders_inherit_the_zones_of_a_group_that_never_started() {
 #[test]
 fn a_zone_is_served_by_one_group_and_only_after_home_has_recorded_its_start() {
     let (mut home, mut perth) = founded();
-    assert!(
-        perth.cluster().is_group_of(home.cluster()) && !perth.cluster().succeeds(home.cluster())
-    );
     assert_eq!(perth.home_cluster(), home.cluster());
     assert_eq!(perth.next_copy_change(&home, time(&home)), None);
     change_group(&mut home, GroupChange::Start(PERTH)).unwrap();
@@ -234,7 +231,7 @@ fn a_group_takes_users_and_zones_from_its_own_home_only() {
 }
 
 #[test]
-fn a_late_step_does_not_bring_back_a_removed_key_and_none_changes_an_owner() {
+fn a_late_step_does_not_bring_back_a_removed_key() {
     let (mut home, mut perth) = started();
     try_change(&mut home, &users_or_zones_change(0, 1)).unwrap();
     let late = perth.next_copy_change(&home, time(&home)).unwrap();
@@ -244,12 +241,6 @@ fn a_late_step_does_not_bring_back_a_removed_key_and_none_changes_an_owner() {
     assert_eq!(
         change_group(&mut perth, late),
         Err(ChangeConflict::OutdatedCopy)
-    );
-    home.directory.owners.insert(ZoneId::new(0), PERTH);
-    let theft = perth.next_copy_change(&home, time(&home)).unwrap();
-    assert_eq!(
-        change_group(&mut perth, theft),
-        Err(ChangeConflict::ZoneExists)
     );
 }
 
@@ -330,3 +321,5 @@ proptest! {
         prop_assert_eq!(perth.directory.copied, home.version().change);
     }
 }
+
+mod moves;

@@ -264,6 +264,9 @@ impl Machine {
         if let Operation::Configure(configure) = &command.operation {
             return self.apply_config_change(origin, command, configure);
         }
+        if !self.is_zone_open_for(command, origin.slot) {
+            return Answer::Refused(Refusal::Outdated);
+        }
         if !self.has_zone(command.zone) {
             return Answer::Refused(Refusal::Quota {
                 what: QuotaTable::Zones,

@@ -9,7 +9,7 @@
 //! A keep-alive counts from its arrival at the server. If it counted from its answer, the report of
 //! an earlier connection's end, decided in between, would end a session that is alive.
 
-use crate::base::ids::{NodeId, SessionId, ZoneId};
+use crate::base::ids::{Boot, NodeId, SessionId, ZoneId};
 use crate::base::limits::SESSION_SERVERS_MAX;
 use crate::base::time::ClusterTime;
 use crate::machine::Machine;
@@ -96,6 +96,22 @@ impl SessionConnections {
 }
 
 impl Machine {
+    /// Turns the support of all servers into one that no server can shorten. The servers of the group
+    /// from which a session has moved may still answer its pings, and new ones have their numbers.
+    pub(in crate::machine) fn seal_session_support(&mut self) {
+        let (node, boot, seq) = (NodeId::default(), Boot::default(), 0);
+        let all = self.sessions.iter();
+        let bound = all.filter(|(_, it)| it.connections.is_some() && it.ending.is_none());
+        for at in Vec::from_iter(bound.map(|(at, _)| at)) {
+            self.sessions.update(at, |session| {
+                if let Some(connections) = &mut session.connections {
+                    let (report, until) = (CommandId { node, boot, seq }, connections.deadline());
+                    connections.servers = Vec::from([ServerSupport { report, until }]);
+                }
+            });
+        }
+    }
+
     /// Whether a session depends on its client's connections.
     pub(crate) fn is_connection_bound(&self, zone: ZoneId, session: SessionId) -> bool {
         self.session_grace_ms(zone, session).is_some()

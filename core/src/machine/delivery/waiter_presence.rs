@@ -422,6 +422,17 @@ impl Machine {
         }
     }
 
+    /// Handles all claims as if their servers had restarted.
+    pub(in crate::machine) fn forget_waiting_callers(&mut self) {
+        let claims = Vec::from_iter(self.tickets.iter().map(|(at, _)| at));
+        for at in &claims {
+            if let Some(callers) = self.tickets.presence_mut(*at) {
+                callers.servers.clear();
+            }
+        }
+        self.on_servers_removed(&claims, self.stamp);
+    }
+
     /// Whether one of the servers with a client of the claim answered the last time that it was
     /// asked.
     fn has_responsive_server(&self, at: Ref<Ticket>) -> bool {

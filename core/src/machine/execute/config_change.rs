@@ -37,6 +37,7 @@ impl Machine {
     /// Replaces the shared configuration at the time `now`.
     pub(in crate::machine) fn install_config(&mut self, next: SharedConfig, now: ClusterTime) {
         let old = core::mem::replace(&mut self.shared, next);
+        self.find_departed_zones();
         if self.level >= Level::SENDER_TIME {
             return self.begin_claim_recheck_if_needed(&old);
         }

@@ -16,6 +16,7 @@ const GOLDEN_STEP: u64 = 0x9e37_79b9;
 enum BudgetTurn {
     Expiry(ZoneId),
     Deferred(ZoneId),
+    Removal(ZoneId),
 }
 
 /// Which of `turns` goes first in the entry of `slot`. If the budget does not last for all, this
@@ -57,6 +58,7 @@ impl Machine {
             if self.budget.has_channel_steps_left() {
                 turns.extend(self.deferred.zones().map(BudgetTurn::Deferred));
             }
+            turns.extend(self.departed.iter().copied().map(BudgetTurn::Removal));
             if turns.is_empty() {
                 return;
             }
@@ -70,6 +72,7 @@ impl Machine {
                 match turn {
                     BudgetTurn::Expiry(zone) => self.expire_due(Some(zone), events),
                     BudgetTurn::Deferred(zone) => self.run_zone_deferred_work(zone, events),
+                    BudgetTurn::Removal(zone) => self.remove_departed_records(zone, events),
                 }
                 self.budget.end_zone_turn();
             }

@@ -15,8 +15,6 @@ use crate::base::hash::{hash64, hash64_seeded};
 use crate::base::ids::{ClusterId, Fence, SessionId, Slot};
 use crate::base::time::TimeOfDay;
 use crate::config::SharedConfig;
-use crate::entry::LeadershipStart;
-use crate::machine::execute::level_upgrade::UpgradeProgress;
 use crate::machine::expiry::entry_work_budget::WorkBudget;
 use crate::machine::store::records::SessionEnding;
 use crate::machine::{LogPosition, Machine, SLOT_MAX, StateScope};
@@ -114,9 +112,21 @@ impl Machine {
 
     /// The first state of the new cluster with the configuration `genesis`. It has the zones, users,
     /// leases, static locks, limits, items and data of this state, and neither its sessions nor its
-    /// waiting claims.
+    /// waiting claims. It has no groups: the zones of other groups become its own, and are empty.
     pub fn into_restored_cluster(
+        self,
+        genesis: &SharedConfig,
+        times: RestoreTimes,
+    ) -> Result<Self, RestoreClockError> {
+        let shared = self.shared.without_groups();
+        self.into_restored_group(shared, genesis, times)
+    }
+
+    /// Like [`Self::into_restored_cluster`], with the users, zones and groups of `shared` instead of
+    /// those of the backup.
+    pub fn into_restored_group(
         mut self,
+        shared: SharedConfig,
         genesis: &SharedConfig,
         times: RestoreTimes,
     ) -> Result<Self, RestoreClockError> {
@@ -124,9 +134,12 @@ impl Machine {
             self.scope == StateScope::Full,
             "a backup has the whole state"
         );
+        let highest_fence = self.highest_granted_fence();
+        self.remove_all_departed_zones();
+        self.shared = shared;
+        self.remove_all_departed_zones();
         self.end_waits_and_sessions();
-        let fence =
-            times.counter_upper_bound(self.highest_granted_fence().get(), FENCES_A_SECOND)?;
+        let fence = times.counter_upper_bound(highest_fence.get(), FENCES_A_SECOND)?;
         let slot = Slot::new(times.counter_upper_bound(self.applied.get(), SLOTS_A_SECOND)?);
         if fence >= FENCES_BELOW || slot >= SLOT_MAX {
             return Err(RestoreClockError::Ahead);
@@ -137,11 +150,7 @@ impl Machine {
         }
         self.applied = slot;
         self.shared = self.shared.inherited_by(genesis, slot, self.stamp);
-        // Ballots and servers are numbered anew.
-        self.leader_start = LeadershipStart::default();
-        self.applied_commands.clear();
-        self.upgrade = UpgradeProgress::default();
-        self.mark_static_grants_delivered();
+        self.forget_servers();
         self.resume_wall_clock_at(TimeOfDay::ZERO.plus(times.now));
         Ok(self)
     }

@@ -21,6 +21,7 @@ impl Machine {
         self.limit_store.rebuild()?;
         self.items.rebuild()?;
         self.workers = self.collect_waiting_workers();
+        self.find_departed_zones();
 
         self.rebuild_deferred_work()
     }

@@ -196,6 +196,12 @@ impl Items {
         all.map(|(_, at)| self.table.at(*at))
     }
 
+    /// The oldest item of the first queue of a zone.
+    pub(crate) fn first_in_zone(&self, zone: ZoneId) -> Option<Ref<Item>> {
+        let queue = self.queues_from(zone, Bound::Unbounded).next()?;
+        queue.all.values().next().copied()
+    }
+
     /// The first item of a channel.
     pub(crate) fn first_in_channel(&self, zone: ZoneId, channel: &[u8]) -> Option<Ref<Item>> {
         let channel = self.channels.get(zone, channel)?;

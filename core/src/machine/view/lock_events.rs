@@ -129,6 +129,11 @@ impl ZoneEventLogs {
         self.recorded + read.sum::<u64>()
     }
 
+    pub(in crate::machine) fn remove_zone(&mut self, zone: ZoneId) {
+        // The count of visits must not fall.
+        self.recorded += self.by_zone.remove(&zone).map_or(0, |it| it.visits.get());
+    }
+
     /// Limits a zone to its share of the room. That is at least two pages, so that not everything
     /// is forgotten at once.
     fn trim(&mut self, zone: ZoneId, most: usize) {

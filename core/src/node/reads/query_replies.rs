@@ -32,6 +32,12 @@ impl Node {
     ) -> Poll<Reply> {
         budget.charge(SLICE_WORK);
         let (identity, zone) = (&ready.requester.0, ready.requester.1);
+        // The zone may have been paused since the query arrived.
+        if ready.query.is_of_zone()
+            && let Err(failure) = self.check_serves_reader(identity.principal, zone)
+        {
+            return Poll::Ready(Reply::Failed(failure));
+        }
         let sight = match self.visible_locks_for_query((identity, zone), &ready.query) {
             Ok(sight) => sight,
             Err(failure) => return Poll::Ready(Reply::Failed(failure)),

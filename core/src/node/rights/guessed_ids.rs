@@ -52,6 +52,9 @@ impl Node {
     /// the number has become known meanwhile, the client asks again.
     pub(in crate::node) fn unapplied_id_reply(&self, request: &Request) -> Reply {
         let (zone, client_request) = (request.zone, &request.ask);
+        if let Err(failure) = self.check_serves(zone) {
+            return Reply::Failed(failure);
+        }
         let reply = self
             .find_unapplied_id(zone, client_request)
             .and_then(|(_, found)| {

@@ -42,7 +42,7 @@ impl Node {
     }
 
     /// After a change of rights, refuses callers that may no longer have the locks for which they
-    /// wait, or see those that they watch. Their claims are handled as if the callers had
+    /// wait, or see those that they watch, and all callers of a paused zone. Their claims are handled as if the callers had
     /// disconnected.
     pub(in crate::node) fn reauthorize_waiters(&mut self) {
         let rights = self.machine.shared_config().rights();
@@ -74,6 +74,10 @@ impl Node {
             let Some(by) = self.pending.waiter_identity(ticket, tag) else {
                 continue;
             };
+            if self.check_serves(by.1).is_err() {
+                barred.push((tag, Failure::Unknown));
+                continue;
+            }
             let reach = reaches.entry(by);
             let reach = reach.or_insert_with(|| self.permitted_locks(by, Verb::Lock));
             // A conversion replaces the token of a holder, which needs the new one to release the lock.

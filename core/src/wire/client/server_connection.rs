@@ -7,7 +7,7 @@ use super::opcodes::{self as n, CommandRole};
 use super::session_access::ProvedSessions;
 use super::stream_registers::{self, RegisterError, Registers};
 use super::{Command, Param, REQUESTS_MAX, STREAMS_MAX, StreamError, parse_next_command, requests};
-use crate::base::ids::SessionId;
+use crate::base::ids::{SessionId, ZoneId};
 use crate::base::time::HostTime;
 use crate::base::token::PublicKey;
 use crate::collections::sequence_map::SequenceMap;
@@ -63,6 +63,8 @@ pub struct ServerConnection {
     /// `None` once the connection belongs to a group, which it always does if there is only one.
     prologue: Option<Box<Prologue>>,
     handover: Option<Box<Handover>>,
+    /// The zone of the first request that has needed one.
+    first_zone: Option<ZoneId>,
 }
 
 /// Whether the answer may give the connection the right to use another session.
@@ -137,6 +139,7 @@ impl ServerConnection {
             proved: ProvedSessions::default(),
             prologue: (!config.shared().directory().is_empty()).then(Box::default),
             handover: None,
+            first_zone: None,
         };
         answers::put_hello(out, connection.reply_address(), config);
         connection
@@ -178,6 +181,13 @@ impl ServerConnection {
     /// the caller reads on instead, this server refuses the requests for that zone.
     pub const fn take_handover(&mut self) -> Option<Box<Handover>> {
         self.handover.take()
+    }
+
+    /// Whether the zone for which the client has come belongs to another group, as after its move. Only a
+    /// new connection can be forwarded there.
+    pub fn is_at_wrong_group(&self, config: &Config) -> bool {
+        let directory = config.shared().directory();
+        self.first_zone.is_some_and(|zone| !directory.owns(zone))
     }
 
     /// Records a command, or lets it decide the group of the connection. Returns whether that is
@@ -360,7 +370,12 @@ impl ServerConnection {
             }
             n::HELLO => self.on_hello(config, to, out),
             _ => match self.read_and_track_request(config, execute, to) {
-                Ok(request) => requests.push(request),
+                Ok(incoming) => {
+                    if self.first_zone.is_none() && incoming.request.ask.is_of_zone() {
+                        self.first_zone = Some(incoming.request.zone);
+                    }
+                    requests.push(incoming);
+                }
                 Err(bad) => answers::put_register_error(out, to, execute, bad),
             },
         }

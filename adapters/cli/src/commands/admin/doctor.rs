@@ -18,6 +18,7 @@ use std::path::PathBuf;
 
 mod checks;
 mod collect_state;
+mod other_groups;
 mod preflight;
 
 /// The longest normal sync. A slower disk is a slow one, or other programs use it.

@@ -1,8 +1,8 @@
-//! `group`: lists the groups of servers, and invites the founders of a new one.
+//! `group`: lists the groups of servers, invites the founders of a new one, and moves zones there.
 
-use crate::args::{ConfigEditArgs, ServiceArgs, ServiceOutputArgs};
+use crate::args::{ConfigEditArgs, ServiceArgs, ServiceOutputArgs, parse_duration};
 use crate::commands::admin::config_change::{
-    change_config_and_print, send_config_change, split_settings,
+    change_config_and_print, print_config_change, send_config_change, split_settings,
 };
 use crate::commands::admin::member::join_command::JoinCommand;
 use crate::connect::http::{self, percent_encode};
@@ -14,6 +14,11 @@ use crate::output::table::TablePrinter;
 use crate::output::text::join_with;
 use clap::Subcommand;
 use serde_json::Value;
+use std::time::Duration;
+use tenure_rt::clock;
+
+/// How often `group move` asks for the state of its move.
+const WATCH_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum GroupCommand {
@@ -32,6 +37,27 @@ pub(crate) enum GroupCommand {
         #[command(flatten)]
         service: ServiceArgs,
     },
+    /// Move zones with all their locks to a new group, and wait for the end. Ctrl-C only stops waiting.
+    Move {
+        /// Zones of one group.
+        #[arg(required = true, value_name = "ZONE")]
+        zones: Vec<String>,
+        /// The new group. All its servers must have joined.
+        #[arg(long, value_name = "GROUP")]
+        to: String,
+        /// Abort the move if the zones would be unavailable for longer [default: 10s]
+        #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+        max_pause: Option<Duration>,
+        #[command(flatten)]
+        service: ServiceArgs,
+    },
+    /// Give up a group whose servers are stopped for good. Its zones stay closed until it is restored.
+    Forget {
+        /// Name of the group.
+        name: String,
+        #[command(flatten)]
+        service: ServiceArgs,
+    },
     /// Tell home a server of a group whose servers have all moved: http=HOST:PORT.
     Set {
         /// Name of the group.
@@ -44,6 +70,18 @@ pub(crate) enum GroupCommand {
 pub(crate) async fn run(verb: &GroupCommand) -> Result<(), Exit> {
     match verb {
         GroupCommand::Ls(view) => list_groups(view).await,
+        GroupCommand::Move {
+            zones,
+            to,
+            max_pause,
+            service,
+        } => move_zones(zones, to, *max_pause, service).await,
+        GroupCommand::Forget { name, service } => {
+            let path = format!("/v1/groups/{}:forget", percent_encode(name));
+            print_config_change(
+                &send_config_change("POST", &path, Vec::new(), None, service).await?,
+            )
+        }
         GroupCommand::Set { name, edit } => {
             change_config_and_print(
                 "PATCH",
@@ -64,11 +102,72 @@ pub(crate) async fn run(verb: &GroupCommand) -> Result<(), Exit> {
 async fn list_groups(view: &ServiceOutputArgs) -> Result<(), Exit> {
     let answer = http::fetch_shared_config(&view.service, "/v1/groups").await?;
     let groups = array_or_empty(&answer["groups"]);
+    let last = &answer["last_move"];
+    if last.is_object() && last["state"] != "done" {
+        eprintln!("tenure: {}", describe_move(last));
+    }
     match view.output {
         OutputFormat::Json => print::print_lines(groups),
         OutputFormat::Table => TablePrinter::new(["GROUP", "STATE", "ZONES", "SERVERS"])
             .print_page(groups.iter().map(group_row)),
     }
+}
+
+fn describe_move(last: &Value) -> String {
+    let zones = join_with(
+        array_or_empty(&last["zones"]).iter().map(safe_json_text),
+        ", ",
+    );
+    match last["state"] == "aborted" {
+        true => format!(
+            "the move of {zones} was aborted, and changed nothing: {}",
+            safe_json_text(&last["detail"])
+        ),
+        false => format!("the move of {zones} is {}", safe_json_text(&last["state"])),
+    }
+}
+
+async fn move_zones(
+    zones: &[String],
+    to: &str,
+    max_pause: Option<Duration>,
+    service: &ServiceArgs,
+) -> Result<(), Exit> {
+    let (names, max_pause) = (
+        zones.join(","),
+        max_pause.map(|it| format!("{}ms", it.as_millis())),
+    );
+    let mut form = vec![("zones", names.as_str())];
+    form.extend(max_pause.as_deref().map(|it| ("max_pause", it)));
+    let path = format!("/v1/groups/{}:move", percent_encode(to));
+    let planned = send_config_change("POST", &path, form, None, service).await?;
+    let last = loop {
+        let mut answer = http::get(service, "/v1/groups").await.inspect_err(|_| {
+            eprintln!("tenure: the move goes on: `tenure group ls` shows how it ends");
+        })?;
+        let last = answer["last_move"].take();
+        if last["id"].as_u64() > planned["change"].as_u64() {
+            return Err(Exit::refused(
+                "another move has followed: `tenure group ls` shows the owners",
+            ));
+        }
+        if last["id"] == planned["change"] && last["detail"].is_string() {
+            break last;
+        }
+        clock::sleep(WATCH_INTERVAL).await;
+    };
+    if last["state"] != "done" {
+        return Err(Exit::refused(describe_move(&last)));
+    }
+    let (names, to) = (terminal_safe_text(&names), terminal_safe_text(to));
+    print::print_line(format!(
+        "Moved {names} to group {to} in {} ms",
+        last["pause_ms"]
+    ))?;
+    eprintln!(
+        "tenure: save a new backup of each group. To restore an older one without --join, the servers of all groups must be stopped for good"
+    );
+    Ok(())
 }
 
 fn group_row(group: &Value) -> [String; 4] {
@@ -103,9 +202,9 @@ async fn invite_founders(
         print::print_line(&line.command)?;
     }
     eprintln!(
-        "tenure: run one line on each new server, with {}. Then create a zone there: tenure zone ZONE group={}",
+        "tenure: run one line on each new server, with {}. Then move zones there with `tenure group move ZONE --to {name}`, or create one with `tenure zone ZONE group={name}`",
         line.placeholders,
-        terminal_safe_text(name)
+        name = terminal_safe_text(name)
     );
     Ok(())
 }

@@ -1,173 +1,80 @@
-//! Home sends its configuration to the other groups, and learns their servers from the answers.
+//! Home sends its configuration to the other groups, and learns their servers and the end of a move from
+//! the answers.
 //!
 //! Home sends, and the groups do not fetch. So a new group needs no address of home, and the server
 //! that has changed a user can tell its client which groups lack the change.
 
-use super::GroupServerBody;
-use crate::client::{HttpRequest, send_to_host};
+use crate::client::groups::{ANSWER_TIMEOUT, call};
 use crate::context::{AppState, Context};
-use crate::handlers::members::has_token_key;
-use crate::request::lock_keys::{from_hex, to_hex};
-use crate::request::params::requests;
-use crate::response::json_document::{documents, json_ok_at_slot};
-use crate::response::problem::{HandlerResult, Problem};
-use serde_json::Value;
+use crate::response::problem::Problem;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tenure_core::base::ids::{ChangeId, ClusterId, NodeId, ServerGroupId};
-use tenure_core::base::limits::{CONFIG_BYTES_MAX, MEMBERS_MAX};
-use tenure_core::base::time::ClusterTime;
-use tenure_core::config::{GroupStage, HOME_NAME, Member, ServerGroup, SharedConfig};
+use tenure_core::base::ids::{ClusterId, ServerGroupId};
+use tenure_core::base::limits::MEMBERS_MAX;
+use tenure_core::config::{GroupStage, GroupStatus, HOME_NAME, MoveStage, SharedConfig};
 use tenure_core::node::input::ClientRequest;
 use tenure_core::node::output::Reply;
 use tenure_core::wire::codes;
+use tenure_core::wire::groups::{EncodedConfig, GroupMessage, GroupReply, GroupRequest};
 use tenure_rt::net::Dialer;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{clock, select, spawn};
 
-/// The maximum size of a request: a configuration in hex digits, and a few short fields.
-pub(crate) const SYNC_BYTES_MAX: usize = 2 * CONFIG_BYTES_MAX + 1024;
-/// How long a group copies before it answers. A large copy takes several requests.
-const COPY_SLICE: Duration = Duration::from_millis(500);
-/// How long one server of a group may take to answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a server of a group is waited for before the next one is asked too.
 const NEXT_SERVER_DELAY: Duration = Duration::from_millis(250);
 /// How long the client of a change waits for the groups.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often the leader of home asks the groups for their servers.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// The pause before a group that is being founded is asked again.
-const FOUNDING_PAUSE: Duration = Duration::from_millis(100);
+/// The pause before a group that is being founded, or whose zones are moving, is asked again.
+const SHORT_PAUSE: Duration = Duration::from_millis(50);
 
-requests! {
-    SyncParams { cluster, config, agreed_ns }
-}
-
-documents! {
-    /// The state of a group, for its home.
-    struct SyncedBody of(shared: &SharedConfig) {
-        /// The newest change of home that the group has copied completely.
-        copied: u64 = shared.directory().copied_change().get(),
-        servers: Vec<GroupServerBody> = shared.servers_for_clients().iter().map(GroupServerBody::of).collect(),
-    }
-}
-
-/// At a group: copies the configuration of home, if the request has it.
-pub(crate) async fn copy_from_home(context: Context, fields: Box<SyncParams>) -> HandlerResult {
-    if !has_token_key(&context) {
-        return Err(Problem::new(
-            codes::FORBIDDEN,
-            "only servers send this request",
-        ));
-    }
-    let (context, until) = (
-        Context::for_background_task(context.shared_state()),
-        clock::now().plus(COPY_SLICE),
-    );
-    // An address may have gone to a server of another group.
-    if fields.cluster != Some(context.config().cluster().to_string()) {
-        return Err(Problem::bad_value(
-            "cluster",
-            "this server belongs to another one",
-        ));
-    }
-    let parse = |hex: String| {
-        let home = from_hex(&hex).and_then(|bytes| SharedConfig::parse(&bytes).ok());
-        let home = home.filter(|home| context.config().shared().is_group_in(home));
-        let detail = "it is not that of this group's home, or needs a newer version of Tenure";
-        home.ok_or_else(|| Problem::bad_value("config", detail))
-    };
-    let home = fields.config.map(parse).transpose()?;
-    let home_time = ClusterTime::from_nanos(fields.agreed_ns.unwrap_or_default());
-    loop {
-        let (own, slot, _) = context.read_config(false).await?;
-        let home = home.as_ref().filter(|_| clock::now() < until);
-        match home.and_then(|home| own.next_copy_change(home, home_time)) {
-            Some(change) => context.try_group_change(&own, HOME_NAME, change).await?,
-            None => return Ok(json_ok_at_slot(slot, &SyncedBody::of(&own))),
-        }
-    }
-}
-
-/// What a group has answered.
-struct GroupReport {
-    copied: ChangeId,
-    servers: Vec<Member>,
-}
-
-impl GroupReport {
-    fn parse(body: &Value) -> Option<Self> {
-        let server = |row: &Value| {
-            let text = |field: &str| Some(row[field].as_str()?.to_owned());
-            Some(Member {
-                node: NodeId::new(row["id"].as_u64()?),
-                peer: text("peer")?,
-                client: text("client")?,
-                http: text("http")?,
-                location: text("location")?,
-                ..Member::default()
-            })
-        };
-        Some(Self {
-            copied: ChangeId::new(body["copied"].as_u64()?),
-            servers: body["servers"]
-                .as_array()?
-                .iter()
-                .map(server)
-                .collect::<Option<_>>()?,
-        })
-    }
-}
-
-/// Asks a server for the state of its `cluster`. With a `copy` it gets the configuration of home, and
-/// the agreed time at which that was current.
+/// Asks a server of a group for its status, after it has made the `copy`.
 async fn ask_server(
     dialer: &Dialer,
-    (cluster, http): (ClusterId, &str),
-    copy: Option<(&SharedConfig, ClusterTime)>,
-) -> Result<GroupReport, String> {
-    let cluster = cluster.to_string();
-    let copy = copy.map(|(shared, time)| (to_hex(&shared.encode()), time.as_nanos().to_string()));
-    let mut form = vec![("cluster", cluster.as_str())];
-    form.extend(
-        copy.iter()
-            .flat_map(|(config, time)| [("config", &**config), ("agreed_ns", time)]),
-    );
-    let request = HttpRequest {
-        method: "POST",
-        form: &form,
-        ..HttpRequest::get("/v1/groups:sync")
-    };
-    let reason = match clock::timeout(ANSWER_TIMEOUT, send_to_host(dialer, http, &request)).await {
-        Some(Ok((_, body))) => match GroupReport::parse(&body) {
-            Some(report) => return Ok(report),
-            None => body["detail"]
-                .as_str()
-                .unwrap_or("invalid answer")
-                .to_owned(),
-        },
-        Some(Err(error)) => error.to_string(),
-        None => "no answer in time".to_owned(),
-    };
-    Err(format!("{http}: {reason}"))
+    (home, cluster): (ClusterId, ClusterId),
+    http: &str,
+    copy: Option<EncodedConfig>,
+) -> Result<GroupStatus, String> {
+    let message = GroupMessage::Sync(cluster, copy);
+    match call(
+        dialer,
+        http,
+        &GroupRequest { home, message },
+        ANSWER_TIMEOUT,
+    )
+    .await
+    {
+        Ok(GroupReply::Status(status)) => Ok(status),
+        Ok(_) => Err(format!("{http}: invalid answer")),
+        Err(error) => Err(error.to_string()),
+    }
 }
 
-/// The address and the report of the first server that answers. A silent one delays the next only briefly.
+/// The address and the status of the first server that answers. A silent one delays the next only briefly.
 async fn find_server(
-    dialer: &Dialer,
-    group: &ServerGroup,
-) -> Result<(String, GroupReport), String> {
+    context: &Context,
+    shared: &SharedConfig,
+    id: ServerGroupId,
+) -> Result<(String, GroupStatus), String> {
+    let group = shared
+        .directory()
+        .groups()
+        .get(&id)
+        .ok_or("it was removed")?;
     let (results, mut answers) = mpsc::channel(MEMBERS_MAX);
     for (turn, server) in (0..).zip(group.servers()) {
-        let (dialer, results) = (dialer.clone(), results.clone());
-        let (cluster, http) = (group.cluster(), server.http.clone());
+        let (dialer, results) = (context.state().dialer.clone(), results.clone());
+        let (clusters, http) = (
+            (shared.home_cluster(), group.cluster()),
+            server.http.clone(),
+        );
         drop(spawn(async move {
             clock::sleep(NEXT_SERVER_DELAY * turn).await;
             if !results.is_closed() {
-                let report = ask_server(&dialer, (cluster, &http), None).await;
-                drop(results.try_send(report.map(|report| (http, report))));
+                let status = ask_server(&dialer, clusters, &http, None).await;
+                drop(results.try_send(status.map(|status| (http, status))));
             }
         }));
     }
@@ -182,58 +89,72 @@ async fn find_server(
     Err(last)
 }
 
+/// Refuses to give up a group that still serves.
+pub(super) async fn require_silence(
+    context: &Context,
+    shared: &SharedConfig,
+    id: ServerGroupId,
+) -> Result<(), Problem> {
+    let Ok((http, _)) = find_server(context, shared, id).await else {
+        return Ok(());
+    };
+    let name = shared.directory().name_of(id);
+    let detail = format!("group {name} is serving at {http}: stop all its servers for good first");
+    Err(Problem::new(codes::CONFIG_UNFIT, detail))
+}
+
 /// Brings a group up to date, and records its start and its servers. Returns the reason if it fails.
 async fn sync_group(context: &Context, id: ServerGroupId) -> Result<(), String> {
-    let (dialer, reason) = (&context.state().dialer, |it: Problem| {
-        it.detail().to_owned()
-    });
+    let reason = |it: Problem| it.detail().to_owned();
     loop {
         let (shared, _, now) = context.read_config(false).await.map_err(reason)?;
-        let group = shared
-            .directory()
-            .groups()
-            .get(&id)
-            .ok_or("it was removed")?;
-        let (http, report) = match find_server(dialer, group).await {
+        let (http, status) = match find_server(context, &shared, id).await {
             Err(_) if shared.directory().stage_of(id) == GroupStage::Founding => {
-                clock::sleep(FOUNDING_PAUSE).await;
+                clock::sleep(SHORT_PAUSE).await;
                 continue;
             }
             found => found?,
         };
-        let change = shared.version().change;
-        if let Some(change) = shared.next_change_for_group(id, &report.servers) {
-            context
-                .try_group_change(&shared, HOME_NAME, change)
-                .await
-                .map_err(reason)?;
-        } else if report.copied >= change
-            || ask_server(dialer, (group.cluster(), &http), Some((&shared, now)))
-                .await?
-                .copied
-                >= change
-        {
+        if let Some(change) = shared.next_change_for_group(id, &status) {
+            let changed = context.try_group_change(&shared, HOME_NAME, change).await;
+            changed.map_err(reason)?;
+            continue;
+        }
+        let clusters = (
+            shared.home_cluster(),
+            shared.directory().groups()[&id].cluster(),
+        );
+        let (change, dialer) = (shared.version().change, &context.state().dialer);
+        let copy = || {
+            ask_server(
+                dialer,
+                clusters,
+                &http,
+                Some(EncodedConfig::new(&shared, now)),
+            )
+        };
+        if status.copied >= change || copy().await?.copied >= change {
             return Ok(());
         }
     }
 }
 
-/// Synchronizes all groups that own zones at once. Returns those that fail, with the reasons.
-async fn sync_all_groups(context: &Context, shared: &SharedConfig) -> BTreeMap<String, String> {
+/// Synchronizes all groups that run at once. Returns those that fail, with the reasons.
+pub(super) async fn sync_all_groups(
+    context: &Context,
+    shared: &SharedConfig,
+) -> BTreeMap<String, String> {
     let directory = shared.directory();
-    let has_zones = |id: &ServerGroupId| {
+    let runs = |id: &ServerGroupId| {
         matches!(
             directory.stage_of(*id),
             GroupStage::Founding | GroupStage::Started
         )
     };
-    let groups = directory.groups().keys().copied().filter(has_zones);
-    let tasks = groups.map(|id| {
+    let tasks = directory.groups().keys().copied().filter(runs).map(|id| {
         let context = context.clone();
-        (
-            id,
-            spawn(async move { clock::timeout(CLIENT_TIMEOUT, sync_group(&context, id)).await }),
-        )
+        let sync = async move { clock::timeout(CLIENT_TIMEOUT, sync_group(&context, id)).await };
+        (id, spawn(sync))
     });
     let mut failed = BTreeMap::new();
     for (id, task) in Vec::from_iter(tasks) {
@@ -258,33 +179,80 @@ pub(crate) async fn lagging_group_warnings(context: &Context) -> Vec<String> {
     failed.map(warning).collect()
 }
 
-/// While this server leads home, keeps the other groups up to date. Runs until the node stops.
+/// While this server leads home, keeps the other groups up to date, and begins a move that all of them
+/// know. Runs until the node stops.
 pub(crate) async fn keep_groups_in_sync(state: Arc<AppState>) {
+    // Since when each group has failed. `None` once that is logged.
     let (mut config, mut failing) = (state.config.clone(), BTreeMap::new());
     let context = Context::for_background_task(state);
     loop {
         let current = config.current();
-        let directory = current.shared().directory();
+        let (shared, directory) = (current.shared(), current.shared().directory());
         let has_groups = directory.is_home() && !directory.is_empty();
         if has_groups && is_leader(&context).await {
-            let failed = sync_all_groups(&context, current.shared()).await;
-            for (group, reason) in failed
-                .iter()
-                .filter(|(name, _)| !failing.contains_key(*name))
+            let failed = sync_all_groups(&context, shared).await;
+            if let Some(begin) = shared
+                .change_after_all_copies()
+                .filter(|_| failed.is_empty())
             {
-                tracing::warn!(
-                    group,
-                    reason,
-                    "a group does not answer, and gets no changes of users and zones"
-                );
+                // The next round tries again.
+                drop(context.try_group_change(shared, HOME_NAME, begin).await);
             }
-            failing = failed;
+            failing.retain(|name, _| failed.contains_key(name));
+            for (group, reason) in failed {
+                // A new group needs a moment to elect its first leader.
+                let since = failing.entry(group.clone()).or_insert(Some(clock::now()));
+                if since
+                    .take_if(|it| clock::now().since(*it) >= CHECK_INTERVAL)
+                    .is_some()
+                {
+                    tracing::warn!(
+                        group,
+                        reason,
+                        "a group does not answer, and gets no changes of users and zones"
+                    );
+                }
+            }
         }
         select! { biased;
             runs = config.changed() => if !runs {
                 return;
             },
             () = clock::sleep(CHECK_INTERVAL), if has_groups => {}
+        }
+    }
+}
+
+/// While this server leads home, records the end of a move from another group as soon as that or the
+/// target knows it. Until then, home would forward clients to the wrong group. Runs until the node stops.
+pub(crate) async fn follow_moves(state: Arc<AppState>) {
+    let mut config = state.config.clone();
+    let context = Context::for_background_task(state);
+    loop {
+        let current = config.current();
+        let (shared, directory) = (current.shared(), current.shared().directory());
+        let running = directory.running_move();
+        let running = running.filter(|it| directory.is_home() && *it.stage() == MoveStage::Begun);
+        if let Some(running) = running
+            && is_leader(&context).await
+        {
+            let found = match find_server(&context, shared, running.source()).await {
+                Err(_) => find_server(&context, shared, running.plan().target).await,
+                found => found,
+            };
+            if let Some(end) = found
+                .ok()
+                .and_then(|(_, status)| shared.move_end_in(&status))
+            {
+                // The next round tries again.
+                drop(context.try_group_change(shared, HOME_NAME, end).await);
+            }
+        }
+        select! { biased;
+            runs = config.changed() => if !runs {
+                return;
+            },
+            () = clock::sleep(SHORT_PAUSE), if running.is_some() => {}
         }
     }
 }

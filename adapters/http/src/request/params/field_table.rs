@@ -22,9 +22,9 @@ use std::num::NonZeroU32;
 use tenure_core::base::ids::{Fence, NodeId, RequestSeq, TicketId, Version};
 use tenure_core::base::limits::{
     ADDRESS_BYTES_MAX, FIXED_MS_MAX, HOLDER_BYTES_MAX, ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX,
-    LIMIT_NAME_BYTES_MAX, LOCATION_BYTES_MAX, LOCK_DELAY_MS_MAX, MEMBERS_MAX, NAME_BYTES_MAX,
-    PAGE_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX, SELECTOR_BYTES_MAX,
-    TAGS_BYTES_MAX, VALUE_BYTES_MAX, WAIT_MS_MAX, ZONE_NAME_BYTES_MAX,
+    LIMIT_NAME_BYTES_MAX, LOCATION_BYTES_MAX, LOCK_DELAY_MS_MAX, MEMBERS_MAX, MOVE_PAUSE_MS_MAX,
+    NAME_BYTES_MAX, PAGE_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX,
+    SELECTOR_BYTES_MAX, TAGS_BYTES_MAX, VALUE_BYTES_MAX, WAIT_MS_MAX, ZONE_NAME_BYTES_MAX,
 };
 use tenure_core::base::token::{PublicKey, SessionText, Signature, TokenText};
 use tenure_core::base::value_parsers::{
@@ -270,9 +270,10 @@ fields! {
     level: u8 = Parsed(parse_integer, "expected a small number"), Number(0, 255), "3",
         "The highest level that the server's program knows. The default is 2.";
     count: u8 = Custom(parsers::parse_count), Number(1, MEMBERS_MAX as u64), "3", "How many servers found the group. Default: 3.";
-    cluster: String = PLAIN, Pattern("^[0-9a-f]{32}$"), "07070707070707070707070707070707", "The ID of the group's cluster.";
-    config: String = PLAIN, Pattern("^([0-9a-f]{2})*$"), "06", "The configuration of home, in hex digits.";
-    agreed_ns: u64 = Parsed(parse_integer, "expected a number"), Number(0, u64::MAX), "0", "The agreed time of home, in nanoseconds.";
+    message: String = PLAIN, Pattern("^([0-9a-f]{2})*$"), "0707070707070707070707070707070703", "A request of another server, in hex digits.";
+    zones: String = WORD, Text(BODY_BYTES_MAX), "builds,ci", "The names of zones of one group, separated by commas.";
+    max_pause: ParsedDuration = Checked(duration::parse_bounded_duration::<MOVE_PAUSE_MS_MAX>), Duration, "10s",
+        "The move is aborted if the zones would be unavailable for longer. Default: 10s.";
     from: TimeParam = TIME, Text(64), "24h",
         "The start of the period: a time with its offset (RFC 3339), an age such as `24h`, or `now`.";
     at: TimeParam = TIME, Text(64), "5m", "Instead of a period: one time, written like `from`.";

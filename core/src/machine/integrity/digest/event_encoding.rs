@@ -120,5 +120,10 @@ pub(in crate::machine) const fn conflict_code(conflict: ChangeConflict) -> u8 {
         ChangeConflict::GroupIncomplete => 23,
         ChangeConflict::ZoneExists => 24,
         ChangeConflict::OutdatedCopy => 25,
+        ChangeConflict::MoveRunning => 26,
+        ChangeConflict::GroupNotNew => 27,
+        ChangeConflict::NoCommonOwner => 28,
+        ChangeConflict::OutdatedMoveStep => 29,
+        ChangeConflict::MoveUndecided => 30,
     }
 }

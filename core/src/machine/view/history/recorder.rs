@@ -44,6 +44,9 @@ impl HistoryRecorder {
         machine: &Machine,
         record: impl FnOnce() -> Option<HistoryRecord<'a>>,
     ) {
+        if machine.departed.contains(&zone) {
+            return; // its claims live on in another group
+        }
         let is_wanted = self.is_enabled && machine.shared.retention().keeps_history();
         let Some(record) = is_wanted.then(record).flatten() else {
             self.has_skipped = true;

@@ -1,7 +1,7 @@
 //! Collects the state of a running cluster.
 
-use super::Check;
 use super::checks::{ClusterFindings, QUORUM_ONLY, run_checks};
+use super::{Check, other_groups};
 use crate::args::{DEFAULT_ENDPOINTS, ServiceArgs};
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::credentials;
@@ -131,7 +131,8 @@ pub(super) async fn check_cluster(service: &ServiceArgs) -> Vec<Check> {
     );
     problems.extend(check_unauthenticated_servers(&found.servers).await);
     let answer = Check::good(GROUP, "the servers answer at the configured endpoints");
-    [run_checks(&found), answer.or_problems(problems)].concat()
+    let groups = other_groups::check_other_groups(service).await;
+    [run_checks(&found), groups, answer.or_problems(problems)].concat()
 }
 
 /// How to get rid of a wrong endpoint. That depends on where it comes from. `working` is an endpoint
@@ -212,9 +213,7 @@ fn check_cluster_ids(
     remove: &str,
 ) -> Vec<Check> {
     let conflict = |summary: &str, cluster: Option<ClusterId>, fix: &str| {
-        let (checked, other) = checked
-            .zip(cluster)
-            .filter(|(one, other)| one != other && !other.is_group_of(*one))?;
+        let (checked, other) = checked.zip(cluster).filter(|(one, other)| one != other)?;
         let check = Check::error(GROUP, format!("{summary} belongs to another cluster"));
         let (new, old) = match other.succeeds(checked) {
             true => (other, checked),

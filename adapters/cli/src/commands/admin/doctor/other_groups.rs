@@ -1,0 +1,62 @@
+//! Checks that the other groups serve their zones. A cluster without groups gets no line.
+
+use super::Check;
+use crate::args::ServiceArgs;
+use crate::connect::http;
+use crate::output::response_reader::{array_or_empty, safe_json_text, str_or_empty};
+use crate::output::text::join_with;
+use serde_json::Value;
+use std::time::Duration;
+use tenure_rt::{clock, spawn};
+
+const GROUP: &str = "groups";
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+pub(super) async fn check_other_groups(service: &ServiceArgs) -> Vec<Check> {
+    // Other checks report servers that do not answer, and earlier versions have no groups.
+    let answer = clock::timeout(TIMEOUT, http::get(service, "/v1/groups?stale=true")).await;
+    let answer = answer.and_then(Result::ok).unwrap_or_default();
+    let others = array_or_empty(&answer["groups"])
+        .iter()
+        .filter(|it| it["own"] != true);
+    let tasks = Vec::from_iter(others.map(|it| spawn(check_group(it.clone()))));
+    if tasks.is_empty() {
+        return Vec::new();
+    }
+    let mut problems = Vec::new();
+    for task in tasks {
+        problems.extend(task.await.ok().flatten());
+    }
+    Check::good(GROUP, "the other groups serve their zones").or_problems(problems)
+}
+
+async fn check_group(group: Value) -> Option<Check> {
+    let name = safe_json_text(&group["name"]);
+    let zones = join_with(
+        array_or_empty(&group["zones"]).iter().map(safe_json_text),
+        ", ",
+    );
+    match str_or_empty(&group["state"]) {
+        "forgotten" if !zones.is_empty() => {
+            let check = Check::error(GROUP, format!("no group serves these zones: {zones}"));
+            let fix = "restore its backup, or create the zones in a new group (docs/GROUPS.md)";
+            Some(
+                check
+                    .with_cause(format!("their group {name} is forgotten"))
+                    .with_fix(fix),
+            )
+        }
+        "founding" | "started" => {
+            let servers = array_or_empty(&group["servers"]).iter();
+            let servers = Vec::from_iter(servers.map(|it| str_or_empty(&it["http"]).to_owned()));
+            // The list needs a majority, and no right beyond that for this command.
+            let failure = http::get_from_any(&servers, TIMEOUT, "/v1/groups")
+                .await
+                .err()?;
+            let check = Check::error(GROUP, format!("group {name} does not answer"));
+            let fix = "run `tenure doctor` at one of its servers, or start them";
+            Some(check.with_cause(failure.message).with_fix(fix))
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,203 @@
+//! The first state of a server that restores a backup, and what it must learn from other groups
+//! (`core/src/config/groups/restore.rs`).
+
+use super::{existing_token_key, random_bytes, single_member_config};
+use crate::backup::Backup;
+use crate::join;
+use crate::server::StartError;
+use crate::settings::{Restore, Settings};
+use std::time::Duration;
+use tenure_core::base::ids::{ClusterId, ServerGroupId};
+use tenure_core::config::{ConfigAt, HomeRestore, Member, SharedConfig};
+use tenure_core::machine::Machine;
+use tenure_core::wire::groups::{GroupMessage, GroupReply, GroupRequest};
+use tenure_http::client::groups::{self, ANSWER_TIMEOUT, GroupCallError};
+use tenure_rt::clock;
+use tenure_rt::net::Dialer;
+use tenure_rt::sync::watch;
+
+/// The pause before silent servers are asked again.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// Home first waits for the servers of the lost group.
+const RECORD_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The way to the groups that still run.
+struct OtherGroups<'a> {
+    dialer: Dialer,
+    home: ClusterId,
+    wait_reason: &'a watch::Sender<String>,
+}
+
+/// The first configuration and state of a new cluster, from a backup. The operator must provide a
+/// token key: with a new one that was made by mistake, no API key would work.
+pub(super) async fn restore_from_backup(
+    settings: &Settings,
+    how: &Restore,
+    wait_reason: &watch::Sender<String>,
+) -> Result<(SharedConfig, Machine), StartError> {
+    let backup = Backup::read(&how.file)?;
+    let no_key = || StartError::RestoreWithoutKey(settings.token_key.path().to_owned());
+    let secrets = existing_token_key(settings)?.ok_or_else(no_key)?;
+    let cluster = backup.header().cluster.successor(random_bytes()?);
+    let genesis = single_member_config(cluster, &settings.member)?;
+    let (saved, time) = backup.config();
+    if how.join.is_empty() {
+        if saved.directory().depends_on_other_groups() && !how.is_alone {
+            return Err(StartError::RestoreAmongGroups(format!(
+                "{} is the backup of group {}: add --join with a server of a group that runs, or --alone if none does",
+                how.file.display(),
+                saved.directory().name_of(saved.directory().own_group())
+            )));
+        }
+        let state = backup.into_restored_machine(&genesis, None, &secrets)?;
+        return Ok((genesis, state));
+    }
+    let others = OtherGroups {
+        dialer: join::dialer_with_key(&secrets, &settings.member, settings.require_keys)?,
+        home: saved.home_cluster(),
+        wait_reason,
+    };
+    let joined = others.wait_for_config(&how.join).await?;
+    if saved.directory().is_home() {
+        let restore = HomeRestore::new((saved, time), how.forget.clone());
+        let shared = others.ask_all(restore, joined).await?;
+        let state = backup.into_restored_machine(&genesis, Some(shared), &secrets)?;
+        return Ok((genesis, state));
+    }
+    let shared = saved.for_restored_group(cluster);
+    let state = backup.into_restored_machine(&genesis, Some(shared), &secrets)?;
+    others.register_at_home(&saved, &genesis, &joined.0).await?;
+    Ok((genesis, state))
+}
+
+fn http_addresses(servers: &[Member]) -> Vec<String> {
+    servers.iter().map(|it| it.http.clone()).collect()
+}
+
+impl OtherGroups<'_> {
+    /// The reply of the first server that gives one.
+    async fn call_any(
+        &self,
+        addresses: &[String],
+        message: GroupMessage,
+        timeout: Duration,
+    ) -> Result<GroupReply, GroupCallError> {
+        let request = GroupRequest {
+            home: self.home,
+            message,
+        };
+        let mut result = Err(GroupCallError::Unavailable(
+            "none of its servers is known".to_owned(),
+        ));
+        for http in addresses {
+            result = groups::call(&self.dialer, http, &request, timeout).await;
+            if !matches!(result, Err(GroupCallError::Unavailable(_))) {
+                break;
+            }
+        }
+        result
+    }
+
+    async fn read_config(&self, addresses: &[String]) -> Result<ConfigAt, GroupCallError> {
+        let reply = self.call_any(addresses, GroupMessage::ReadConfig, ANSWER_TIMEOUT);
+        let config = match reply.await? {
+            GroupReply::Config(config) => config.parse(),
+            _ => None,
+        };
+        config.ok_or_else(|| {
+            GroupCallError::Refused("a group runs a newer version of Tenure".to_owned())
+        })
+    }
+
+    async fn pause(&self, reason: String) {
+        if *self.wait_reason.borrow() != reason {
+            tracing::warn!("{reason}");
+            self.wait_reason.send_replace(reason);
+        }
+        clock::sleep(RETRY_DELAY).await;
+    }
+
+    async fn wait_for_config(&self, addresses: &[String]) -> Result<ConfigAt, StartError> {
+        loop {
+            match self.read_config(addresses).await {
+                Ok(config) => return Ok(config),
+                Err(GroupCallError::Refused(reason)) => {
+                    return Err(StartError::RestoreAmongGroups(reason));
+                }
+                Err(error) => {
+                    self.pause(format!(
+                        "the restore waits for the server of --join ({error})"
+                    ))
+                    .await
+                }
+            }
+        }
+    }
+
+    /// For home: waits until every other group has told what it knows.
+    async fn ask_all(
+        &self,
+        mut restore: HomeRestore,
+        joined: ConfigAt,
+    ) -> Result<SharedConfig, StartError> {
+        if !restore.add_answer(joined) {
+            let reason = "--join names a server of home: stop all of them for good, and name one of another group";
+            return Err(StartError::RestoreAmongGroups(reason.to_owned()));
+        }
+        loop {
+            let mut silent = None;
+            for group in restore.unanswered_groups() {
+                let answer = self.read_config(&http_addresses(group.servers())).await;
+                match answer.map(|it| (it.0.cluster() == group.cluster(), restore.add_answer(it))) {
+                    Ok((true, true)) => {}
+                    Ok(_) => silent = Some((group, "another group has its address".to_owned())),
+                    Err(error) => silent = Some((group, error.to_string())),
+                }
+            }
+            if let Some(shared) = restore.finish() {
+                return Ok(shared);
+            }
+            if let Some((group, error)) = silent {
+                let name = group.name();
+                self.pause(format!(
+                    "the restore waits for group {name} ({error}): start its servers, or stop them for good and add --forget {name}"
+                ))
+                .await;
+            }
+        }
+    }
+
+    /// For another group: makes home send its clients and its copies to this server.
+    async fn register_at_home(
+        &self,
+        saved: &SharedConfig,
+        genesis: &SharedConfig,
+        joined: &SharedConfig,
+    ) -> Result<(), StartError> {
+        let home = joined.directory().groups().get(&ServerGroupId::HOME);
+        let home = home.map_or_else(|| joined.servers_for_clients(), |it| it.servers().to_vec());
+        let message = GroupMessage::Restore {
+            group: saved.directory().own_group(),
+            status: saved.group_status(),
+            cluster: genesis.cluster(),
+            server: genesis.members()[0].clone(),
+        };
+        loop {
+            match self
+                .call_any(&http_addresses(&home), message.clone(), RECORD_TIMEOUT)
+                .await
+            {
+                Ok(_) => return Ok(()),
+                Err(GroupCallError::Refused(reason)) => {
+                    return Err(StartError::RestoreAmongGroups(reason));
+                }
+                Err(error) => {
+                    self.pause(format!(
+                        "the restore waits for home ({error}): start or restore it"
+                    ))
+                    .await;
+                }
+            }
+        }
+    }
+}

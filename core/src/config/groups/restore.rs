@@ -1,0 +1,247 @@
+//! The directory of a group that is restored from a backup, which may be older than moves and other groups.
+//!
+//! Another group asks home: home records its new cluster, and it serves nothing before it has copied the
+//! present directory. Home asks all other groups before it starts, and takes the newest of what they know.
+//!
+//! If the source of a running move is lost, only the target can tell whether it has the zones. One that
+//! answers as a cluster has them. A silent one may have them, so it blocks until an operator forgets it.
+
+use super::{Directory, GroupInvite, GroupStage, MoveOutcome, MoveStage, ServerGroup, ZoneMove};
+use crate::base::ids::{ChangeId, ClusterId, ServerGroupId};
+use crate::base::time::ClusterTime;
+use crate::config::{ChangeConflict, Member, SharedConfig};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+
+/// A configuration, and the agreed time of its group at which it was current.
+pub type ConfigAt = (SharedConfig, ClusterTime);
+
+/// No secret has this hash. The group stays listed, and can be invited again.
+const CLOSED_INVITE: GroupInvite = GroupInvite {
+    secret_hash: [0; 32],
+    count: u8::MAX,
+    until: ClusterTime::ZERO,
+};
+
+impl Directory {
+    /// Whether a restore must know of other groups.
+    pub fn depends_on_other_groups(&self) -> bool {
+        !self.is_home() || !self.owners.is_empty() || self.running_move().is_some()
+    }
+
+    /// Ends a running move whose source is lost, unless its target may have started.
+    fn abort_move_from(&mut self, lost: ServerGroupId) -> Result<(), ChangeConflict> {
+        let Some(running) = self.running_move().filter(|it| it.source == lost) else {
+            return Ok(());
+        };
+        let has_begun = !matches!(running.stage, MoveStage::Planned { .. });
+        if has_begun && self.stage_of(running.plan.target) != GroupStage::Forgotten {
+            return Err(ChangeConflict::MoveUndecided);
+        }
+        self.end_move(MoveOutcome::SourceLost);
+        Ok(())
+    }
+
+    fn mark_forgotten(&mut self, id: ServerGroupId) -> Result<(), ChangeConflict> {
+        let first_heir = self.next_group_id()?;
+        let group = self.group_mut(id)?;
+        group.first_heir.get_or_insert(first_heir);
+        (group.invite, group.servers) = (None, Vec::new());
+        Ok(())
+    }
+
+    pub(super) fn forget_group(&mut self, id: ServerGroupId) -> Result<(), ChangeConflict> {
+        self.abort_move_from(id)?;
+        self.mark_forgotten(id)
+    }
+
+    pub(super) fn replace_cluster(
+        &mut self,
+        id: ServerGroupId,
+        (cluster, server): (ClusterId, &Member),
+    ) -> Result<(), ChangeConflict> {
+        if !matches!(
+            self.stage_of(id),
+            GroupStage::Started | GroupStage::Forgotten
+        ) {
+            return Err(ChangeConflict::GroupIncomplete);
+        }
+        self.abort_move_from(id)?;
+        let group = self.group_mut(id)?;
+        (group.cluster, group.servers) = (cluster, vec![server.clone()]);
+        group.first_heir = None;
+        Ok(())
+    }
+}
+
+impl SharedConfig {
+    /// The configuration of a backup, for a cluster that owns all zones.
+    pub(crate) fn without_groups(&self) -> Self {
+        Self {
+            directory: Directory::default(),
+            ..self.clone()
+        }
+    }
+
+    /// The configuration of the backup of another group than home, for its new `cluster`.
+    #[must_use]
+    pub fn for_restored_group(&self, cluster: ClusterId) -> Self {
+        let mut restored = self.clone();
+        let directory = &mut restored.directory;
+        (directory.copying, directory.copied) = Default::default();
+        // A pause in the backup must not time out: the move may have been committed.
+        directory.last_move = None;
+        if let Some(own) = directory.groups.get_mut(&directory.own) {
+            own.cluster = cluster;
+        }
+        restored
+    }
+
+    /// The newest change of home of which this has anything, and whether it has all of it.
+    fn knowledge_of_home(&self) -> (ChangeId, bool) {
+        let directory = &self.directory;
+        match directory.is_home() {
+            true => (self.version().change, true),
+            false => (directory.copying, directory.copying == directory.copied),
+        }
+    }
+}
+
+/// What a restore of home has learned.
+#[derive(Debug)]
+pub struct HomeRestore {
+    backup: ConfigAt,
+    answers: BTreeMap<ServerGroupId, ConfigAt>,
+    /// The names of groups whose servers are stopped for good.
+    forgotten: Vec<String>,
+}
+
+impl HomeRestore {
+    /// Begins with the configuration of the backup. The groups with the names `forgotten` are not asked.
+    pub const fn new(backup: ConfigAt, forgotten: Vec<String>) -> Self {
+        Self {
+            backup,
+            answers: BTreeMap::new(),
+            forgotten,
+        }
+    }
+
+    /// Adds the current configuration of a group. Returns false if that has another home.
+    pub fn add_answer(&mut self, answer: ConfigAt) -> bool {
+        let directory = &answer.0.directory;
+        let fits = !directory.is_home() && answer.0.home_cluster() == self.backup.0.home_cluster();
+        if fits {
+            self.answers.insert(directory.own, answer);
+        }
+        fits
+    }
+
+    /// The groups that must still answer, each with the servers that any group knows.
+    pub fn unanswered_groups(&self) -> Vec<ServerGroup> {
+        let directory = self.merged_directory();
+        let undecided = directory.running_move().filter(|it| {
+            it.source == ServerGroupId::HOME
+                || directory.stage_of(it.source) == GroupStage::Forgotten
+        });
+        let must_answer = |id: &ServerGroupId| match directory.stage_of(*id) {
+            GroupStage::Founding | GroupStage::Started => true,
+            GroupStage::Receiving => undecided.is_some(),
+            GroupStage::Invited | GroupStage::Waiting | GroupStage::Forgotten => false,
+        };
+        let mut groups = directory.groups.clone();
+        groups.retain(|id, _| must_answer(id) && !self.answers.contains_key(id));
+        groups.into_values().collect()
+    }
+
+    /// The configuration for the restored home. `None` while a group must still answer.
+    pub fn finish(&self) -> Option<SharedConfig> {
+        if !self.unanswered_groups().is_empty() {
+            return None;
+        }
+        let (newest, its_time) = self.newest();
+        let mut restored = self.backup.0.with_users_and_zones_of(newest);
+        restored.retention = self.backup.0.retention;
+        restored.rights.shift_key_expiries(*its_time, self.backup.1);
+        for (known, _) in self.all() {
+            for (id, zone) in &known.zones {
+                restored.zones.entry(*id).or_insert_with(|| zone.clone());
+            }
+        }
+        let mut directory = self.merged_directory();
+        let is_lost = |it: &ZoneMove| !self.answers.contains_key(&it.source);
+        match directory.running_move() {
+            Some(running) if is_lost(running) => directory.end_move(MoveOutcome::SourceLost),
+            Some(running) if running.stage != MoveStage::Begun => {
+                directory.end_move(MoveOutcome::GroupUnreachable);
+            }
+            Some(_) | None => {}
+        }
+        restored.directory = directory;
+        Some(restored)
+    }
+
+    fn all(&self) -> impl Iterator<Item = &ConfigAt> {
+        core::iter::once(&self.backup).chain(self.answers.values())
+    }
+
+    fn newest(&self) -> &ConfigAt {
+        let newest = self.all().max_by_key(|(it, _)| it.knowledge_of_home());
+        newest.unwrap_or(&self.backup)
+    }
+
+    fn merged_directory(&self) -> Directory {
+        let mut merged = Directory {
+            first_home: Some(self.backup.0.home_cluster()),
+            ..Directory::default()
+        };
+        let mut all = Vec::from_iter(self.all().map(|(it, _)| it));
+        all.sort_by_key(|it| it.knowledge_of_home());
+        for known in all.iter().map(|it| it.directory_for_other_groups()) {
+            merged.merge_newer(known);
+        }
+        for (id, (answer, _)) in &self.answers {
+            if let Some(group) = merged.groups.get_mut(id) {
+                (group.cluster, group.servers) = (answer.cluster, answer.servers_for_clients());
+            }
+        }
+        // An older directory may have the target of an aborted move.
+        let newest = self.newest().0.directory_for_other_groups();
+        let target = merged.running_move().map(|it| it.plan.target);
+        let owners = BTreeSet::from_iter(merged.owners.values().map(|it| it.group));
+        merged.groups.retain(|id, group| {
+            let has_started = owners.contains(id) || self.answers.contains_key(id);
+            let was_target = newest
+                .running_move()
+                .is_some_and(|it| it.plan.target == *id);
+            if Some(*id) == target && !has_started && group.first_heir.is_none() {
+                group.invite = Some(CLOSED_INVITE);
+            }
+            has_started || Some(*id) == target || newest.groups.contains_key(id) && !was_target
+        });
+        for name in &self.forgotten {
+            let silent = merged.group_named(name);
+            let silent = silent.filter(|id| !self.answers.contains_key(id));
+            // It fails only for home.
+            silent.and_then(|id| merged.mark_forgotten(id).ok());
+        }
+        merged
+    }
+}
+
+impl Directory {
+    /// Adds what another group knows, whose copy of home is not older than any before.
+    fn merge_newer(&mut self, other: Self) {
+        for (id, group) in other.groups {
+            if id != ServerGroupId::HOME {
+                self.set_group(id, group);
+            }
+        }
+        for (zone, owner) in other.owners {
+            self.raise_owner(zone, owner);
+        }
+        let moves = self.last_move.take().into_iter().chain(other.last_move);
+        self.last_move = moves.max_by_key(ZoneMove::progress);
+    }
+}

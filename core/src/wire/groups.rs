@@ -1,0 +1,97 @@
+//! The requests between the servers of different groups, and their replies. They travel over HTTP, in
+//! postcard, and only between holders of the token key.
+
+use crate::base::ids::{ChangeId, ClusterId, ServerGroupId, SnapshotId};
+use crate::base::time::ClusterTime;
+use crate::config::{ConfigAt, Directory, GroupStatus, Member, MoveStep, SharedConfig};
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use serde::{Deserialize, Serialize};
+
+/// A request to a server of a group.
+#[derive(Clone, Debug, Eq, PartialEq, Serialize, Deserialize)]
+pub struct GroupRequest {
+    /// The ID by which all groups know home. An address may have gone to another cluster.
+    pub home: ClusterId,
+    /// What it asks for.
+    pub message: GroupMessage,
+}
+
+// The order of the variants is their number: add at the end only.
+/// What a server asks of another group.
+#[derive(Clone, Debug, Eq, PartialEq, Serialize, Deserialize)]
+pub enum GroupMessage {
+    /// From home: the status of the group with this cluster, after it has copied this configuration.
+    Sync(ClusterId, Option<EncodedConfig>),
+    /// From a founder: the directory, after the group has recorded this step of a move.
+    Founder(Option<(ChangeId, MoveStep)>),
+    /// From a founder: this snapshot. The reply is a backup.
+    Snapshot(SnapshotId),
+    /// From a server that restores a backup: the current configuration.
+    ReadConfig,
+    /// To home, from a server that restores another group.
+    Restore {
+        /// The group.
+        group: ServerGroupId,
+        /// Its status in the backup.
+        status: GroupStatus,
+        /// Its new cluster.
+        cluster: ClusterId,
+        /// The only server of that.
+        server: Member,
+    },
+}
+
+// The order of the variants is their number: add at the end only.
+/// The reply to a [`GroupMessage`].
+#[derive(Clone, Debug, Eq, PartialEq, Serialize, Deserialize)]
+pub enum GroupReply {
+    /// To `Sync`.
+    Status(GroupStatus),
+    /// To `Founder`.
+    Directory(Box<Directory>),
+    /// To `ReadConfig`.
+    Config(EncodedConfig),
+    /// To `Restore`.
+    Done,
+}
+
+/// A configuration in its stored form, and the agreed time at which it was current.
+#[derive(Clone, Debug, Eq, PartialEq, Serialize, Deserialize)]
+pub struct EncodedConfig(Vec<u8>, ClusterTime);
+
+impl EncodedConfig {
+    /// Encodes a configuration that was current at `time`.
+    pub fn new(shared: &SharedConfig, time: ClusterTime) -> Self {
+        Self(shared.encode().into(), time)
+    }
+
+    /// `None` if the bytes are damaged, or of a newer version.
+    pub fn parse(&self) -> Option<ConfigAt> {
+        Some((SharedConfig::parse(&self.0).ok()?, self.1))
+    }
+}
+
+impl GroupRequest {
+    /// The request as bytes.
+    pub fn encode(&self) -> Vec<u8> {
+        postcard::to_allocvec(self).unwrap_or_default()
+    }
+
+    /// Reads the result of [`Self::encode`].
+    pub fn parse(bytes: &[u8]) -> Option<Self> {
+        postcard::from_bytes(bytes).ok()
+    }
+}
+
+impl GroupReply {
+    /// The reply as bytes.
+    pub fn encode(&self) -> Vec<u8> {
+        postcard::to_allocvec(self).unwrap_or_default()
+    }
+
+    /// Reads the result of [`Self::encode`].
+    pub fn parse(bytes: &[u8]) -> Option<Self> {
+        postcard::from_bytes(bytes).ok()
+    }
+}

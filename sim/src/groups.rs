@@ -1,0 +1,145 @@
+//! Several groups of real nodes, between which operators move zones while clients use them.
+//!
+//! What the adapters do between groups is written as tasks here: they call the same functions of the core,
+//! over a network that loses and delays their requests. Disks are simpler than in [`crate::world`], which
+//! covers what happens within one group.
+
+mod checks;
+mod clients;
+mod founder;
+mod home_sync;
+mod memory_disk;
+mod nemesis;
+mod operator;
+mod restores;
+mod servers;
+mod tasks;
+
+use crate::Nanos;
+use crate::run::coverage::{Mark, Marks};
+use crate::run::trace::{Trace, Verbosity};
+use crate::scenario::{MS, SECOND};
+use crate::world::Outcome;
+use crate::{check::Violations, rand::Rand};
+use checks::Checks;
+use servers::Server;
+use std::collections::BTreeMap;
+use tasks::{Calls, Event, Simulation, Spawned};
+use tenure_core::base::ids::{ClusterId, NodeId, ZoneId};
+use tenure_core::machine;
+use tenure_core::node::NodeLimits;
+
+/// Faults, moves and losses of groups begin until then.
+const FAULTS_END: Nanos = 14 * SECOND;
+/// Clients begin requests until then.
+const LOAD_END: Nanos = FAULTS_END + 2 * SECOND;
+/// A run ends when all clients and operators are done, and fails if they are not by then.
+const RUN_END: Nanos = FAULTS_END + 45 * SECOND;
+/// The zones besides `default`.
+const ZONES: [ZoneId; 3] = [ZoneId::new(1), ZoneId::new(2), ZoneId::new(3)];
+
+/// All that the tasks share.
+struct GroupWorld {
+    now: Nanos,
+    rand: Rand,
+    events: BTreeMap<(Nanos, u64), Event>,
+    event_count: u64,
+    calls: Calls,
+    spawned: Vec<Spawned>,
+    /// The address of a server is its index.
+    servers: Vec<Server>,
+    members: BTreeMap<(ClusterId, NodeId), usize>,
+    home: ClusterId,
+    limits: NodeLimits,
+    loss_ppm: u64,
+    checks: Checks,
+    errors: Violations,
+    marks: Marks,
+    trace: Trace,
+}
+
+impl GroupWorld {
+    fn new(seed: u64, trace: Trace) -> Self {
+        let mut rand = Rand::stream(seed, "groups");
+        let machine = machine::Limits {
+            expiry_batch: rand.log_uniform(1, 64) as usize,
+            snapshot_bytes: rand.log_uniform(4 << 10, 1 << 20),
+            snapshot_entry_bytes_min: 0,
+            snapshot_chunk_bytes: 4 << 10,
+            ..machine::Limits::default()
+        };
+        Self {
+            now: 0,
+            events: BTreeMap::new(),
+            event_count: 0,
+            calls: Calls::default(),
+            spawned: Vec::new(),
+            servers: Vec::new(),
+            members: BTreeMap::new(),
+            home: ClusterId([1; 16]),
+            limits: NodeLimits {
+                machine,
+                ..NodeLimits::default()
+            },
+            loss_ppm: rand.log_uniform(100, 20_000),
+            checks: Checks::default(),
+            errors: Violations::default(),
+            marks: Marks::default(),
+            trace,
+            rand,
+        }
+    }
+
+    /// Adds an event to the trace.
+    fn record(&mut self, server: usize, event: impl FnOnce() -> String) {
+        self.trace.add_to_hash(&[self.now, server as u64]);
+        if self.trace.verbosity() != Verbosity::Silent {
+            println!("{:10.6} {server:2}  {}", self.now as f64 / 1e9, event());
+        }
+    }
+}
+
+/// Runs one seed, until all is done or the first violation.
+pub fn run(seed: u64, trace: Trace) -> Outcome {
+    let sim = Simulation::new(GroupWorld::new(seed, trace));
+    sim.world().found_home();
+    sim.spawn(nemesis::inject_faults(sim.clone()));
+    sim.spawn(home_sync::begin_moves(sim.clone()));
+    sim.spawn_awaited(run_until_settled(sim.clone()));
+    let is_done = sim.run_until_done(RUN_END);
+    let mut world = sim.world();
+    if world.errors.first().is_none() {
+        let property = "after healing, all moves, restores and requests end";
+        let reason = world.unsettled_reason().unwrap_or_default();
+        world.errors.check(is_done, property, || reason);
+        world.check_final_items();
+    }
+    world.marks.hit_if(is_done, Mark::FullyHealed);
+    Outcome {
+        violation: world.errors.first().cloned(),
+        acked: world.checks.answered,
+        sim: world.now,
+        elections: world.marks.count(Mark::Election),
+        events: world.event_count,
+        marks: world.marks.clone(),
+        trace_hash: world.trace.hash(),
+    }
+}
+
+async fn run_until_settled(sim: Simulation) {
+    operator::create_zones(&sim).await;
+    ZONES.iter().for_each(|it| clients::spawn_all(&sim, *it));
+    sim.spawn_awaited(operator::add_groups(sim.clone()));
+    if sim.chance(300_000) {
+        sim.spawn_awaited(operator::compete(sim.clone()));
+    }
+    while sim.chance(300_000) {
+        sim.spawn_awaited(restores::lose_and_restore_group(sim.clone()));
+    }
+    while sim.now() < LOAD_END
+        || sim.awaited_count() > 1
+        || sim.world().unsettled_reason().is_some()
+    {
+        sim.sleep(100 * MS).await;
+    }
+}

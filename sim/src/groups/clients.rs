@@ -1,0 +1,342 @@
+//! The clients of a zone. They reach it through any server's directory, and repeat requests under their keys.
+
+use super::LOAD_END;
+use super::checks::{Belief, Lock};
+use super::servers::address_of;
+use super::tasks::{Connection, Simulation, request};
+use crate::Nanos;
+use crate::scenario::{MS, SECOND};
+use bytes::Bytes;
+use tenure_core::base::ids::{Fence, RequestId, RequestSeq, SessionId, ZoneId};
+use tenure_core::node::input::{ClientRequest, Proof, Query};
+use tenure_core::node::output::Reply;
+use tenure_core::protocol::answer::{Answer, Grant, Refusal};
+use tenure_core::protocol::command::{Acquire, Lifetime, Mode, RetryIdentity};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::LockSet;
+use tenure_core::query::{ChannelOrder, Group};
+
+const LOCKS: [&str; 2] = ["a", "b"];
+const QUEUE: &str = "jobs";
+const WAIT_MS_MAX: u64 = 1_500;
+const TIMEOUT: Nanos = 2 * SECOND;
+const SESSION_TTL_MS: u64 = 8_000;
+const SESSION_GRACE_MS: u64 = 2_000;
+
+struct Client {
+    sim: Simulation,
+    zone: ZoneId,
+    /// The server that has answered last.
+    server: usize,
+}
+
+/// A reply, and when the attempt that got it was sent.
+struct Replied {
+    reply: Reply,
+    sent: Nanos,
+}
+
+impl Replied {
+    const fn answer(&self) -> Option<&Answer> {
+        match &self.reply {
+            Reply::Decided { answer, .. } => Some(answer),
+            _ => None,
+        }
+    }
+
+    fn grant(&self) -> Option<(&Grant, Proof)> {
+        let Reply::Decided {
+            answer: Answer::Granted(grant),
+            token: Some(token),
+            ..
+        } = &self.reply
+        else {
+            return None;
+        };
+        let proof = Proof {
+            key: grant.key().clone(),
+            fence: grant.fence,
+            session: grant.session,
+            token: *token,
+            bound: None,
+        };
+        Some((grant, proof))
+    }
+}
+
+fn lock_key(name: &str) -> Key {
+    Key::from_path(name).expect("a path is a key")
+}
+
+pub(super) fn spawn_all(sim: &Simulation, zone: ZoneId) {
+    for role in 0..6 {
+        let (sim, server) = (sim.clone(), 0);
+        let mut client = Client { sim, zone, server };
+        client.sim.clone().spawn_awaited(async move {
+            while client.sim.now() < LOAD_END {
+                client.sim.sleep(client.sim.draw(10 * MS, 400 * MS)).await;
+                match role {
+                    0 | 1 => client.hold_lease().await,
+                    2 => client.hold_in_session().await,
+                    3 => client.read_lock().await,
+                    4 => client.push_and_work().await,
+                    _ => client.leave_records().await,
+                };
+            }
+        });
+    }
+}
+
+impl Client {
+    /// The last server, or one to which any server would forward.
+    fn connect(&mut self) -> Connection {
+        if self.sim.chance(400_000) {
+            let mut world = self.sim.world();
+            let count = world.servers.len();
+            let first = world.rand.index(count);
+            let directory = world.servers[first]
+                .shared_config()
+                .map(|it| it.directory());
+            let foreign = directory.filter(|it| !it.owns(self.zone));
+            let owner = foreign.and_then(|it| it.groups().get(&it.owner_of(self.zone)));
+            let servers = Vec::from_iter(owner.iter().flat_map(|it| it.servers()).map(address_of));
+            drop(world);
+            self.server = self.sim.choose(&servers).unwrap_or(first);
+        }
+        self.sim.connect(self.server)
+    }
+
+    fn new_key(&self) -> RetryIdentity {
+        RetryIdentity::Key(RequestId::new(self.sim.world().next_number().into()))
+    }
+
+    async fn attempt(
+        &self,
+        connection: Connection,
+        client: RetryIdentity,
+        ask: ClientRequest,
+    ) -> Option<Replied> {
+        let sent = self.sim.now();
+        let reply = self
+            .sim
+            .call(connection, request(self.zone, client, ask), TIMEOUT)
+            .await;
+        let reply = reply.filter(|it| !matches!(it, Reply::Failed(_)))?;
+        self.sim.world().checks.answered += 1;
+        Some(Replied { reply, sent })
+    }
+
+    /// Repeats a request until it has an answer. After the loss of a group there may never be one.
+    async fn send(&mut self, client: RetryIdentity, ask: ClientRequest) -> Option<Replied> {
+        while self.sim.now() < LOAD_END || !self.sim.world().checks.has_losses() {
+            let connection = self.connect();
+            let replied = self.attempt(connection, client, ask.clone()).await;
+            self.sim.close(connection);
+            if replied.is_some() {
+                return replied;
+            }
+            self.sim.sleep(self.sim.draw(2 * MS, 100 * MS)).await;
+        }
+        None
+    }
+
+    fn any_lock(&self) -> Lock {
+        (self.zone, self.sim.choose(&LOCKS).expect("there are locks"))
+    }
+
+    /// Claims a lock under a name that no other claim has.
+    async fn acquire(
+        &mut self,
+        lock: Lock,
+        client: RetryIdentity,
+        life: Lifetime,
+    ) -> Option<Replied> {
+        let holder = Bytes::from(self.sim.world().next_number().to_string());
+        let claim = Acquire {
+            wait_ms: self.sim.draw(1, WAIT_MS_MAX),
+            holder: holder.clone(),
+            ..Acquire::of(LockSet::one(lock_key(lock.1), Mode::Exclusive), life)
+        };
+        let floor = self.sim.world().checks.highest_fence(lock);
+        let replied = self.send(client, ClientRequest::Acquire(claim)).await?;
+        match replied.answer()? {
+            Answer::Granted(grant) => self.sim.world().on_granted(lock, grant.fence, floor),
+            Answer::Refused(Refusal::WaitTimeout { .. }) => self.sim.world().on_refused(holder),
+            _ => {}
+        }
+        Some(replied)
+    }
+
+    async fn hold_lease(&mut self) -> Option<()> {
+        let (lock, ttl_ms) = (self.any_lock(), self.sim.draw(500, 4_000));
+        let replied = self
+            .acquire(lock, self.new_key(), Lifetime::Lease { ttl_ms })
+            .await?;
+        let (grant, proof) = replied.grant()?;
+        let (fence, mut until) = (grant.fence, replied.sent + grant.remaining_ms? * MS);
+        loop {
+            self.sim.world().believe(lock, Belief::lease(fence, until));
+            self.sim.sleep(self.sim.draw(5 * MS, ttl_ms * MS / 2)).await;
+            if self.sim.chance(300_000) {
+                break;
+            }
+            let (proof, ttl_ms) = (proof.clone(), None);
+            let replied = self
+                .send(RetryIdentity::None, ClientRequest::Renew { proof, ttl_ms })
+                .await?;
+            let Answer::Renewed { ttl_ms, .. } = replied.answer()? else {
+                return None;
+            };
+            until = replied.sent + ttl_ms * MS;
+            // A holder that goes on without renewing shows whether the last renewal counts.
+            if self.sim.chance(100_000) {
+                self.sim.world().believe(lock, Belief::lease(fence, until));
+                return None;
+            }
+        }
+        self.sim.world().checks.stop_believing(lock, fence);
+        self.send(self.new_key(), ClientRequest::release(proof))
+            .await
+            .map(drop)
+    }
+
+    /// Keeps a session alive on a new connection. Returns that, and until when it supports the session.
+    async fn keep_alive(&mut self, session: SessionId) -> Option<(Connection, Nanos)> {
+        let connection = self.connect();
+        let replied = self
+            .attempt(
+                connection,
+                RetryIdentity::None,
+                ClientRequest::KeepAlive { session },
+            )
+            .await;
+        match replied
+            .as_ref()
+            .and_then(|it| Some((it.sent, it.answer()?)))
+        {
+            Some((sent, Answer::KeptAlive { ttl_ms, .. })) => {
+                Some((connection, sent + ttl_ms * MS))
+            }
+            _ => {
+                self.sim.close(connection);
+                None
+            }
+        }
+    }
+
+    /// Relies on one connection, whose server answers pings whatever happens to the zone. Further
+    /// connections come and go.
+    async fn hold_in_session(&mut self) -> Option<()> {
+        let open = ClientRequest::OpenSession {
+            ttl_ms: SESSION_TTL_MS,
+            identifier: Bytes::new(),
+            threads: false,
+            grace_ms: Some(SESSION_GRACE_MS),
+        };
+        let opened = self.send(self.new_key(), open).await?;
+        let Answer::SessionOpened { session: id, .. } = *opened.answer()? else {
+            return None;
+        };
+        let ((connection, until), lock) = (self.keep_alive(id).await?, self.any_lock());
+        let (seq, done_through) = (RequestSeq::new(1), RequestSeq::default());
+        let client = RetryIdentity::Session {
+            id,
+            seq,
+            done_through,
+        };
+        let replied = self.acquire(lock, client, Lifetime::Session).await;
+        if let Some((grant, _)) = replied.as_ref().and_then(Replied::grant) {
+            let belief = Belief::connection(grant.fence, until, connection.process);
+            self.sim.world().believe(lock, belief);
+            while self.sim.now() < until && self.sim.chance(750_000) {
+                self.sim.sleep(self.sim.draw(200 * MS, 4 * SECOND)).await;
+                if let Some((further, _)) = self.keep_alive(id).await {
+                    self.sim.close(further);
+                }
+            }
+            self.sim.world().checks.stop_believing(lock, grant.fence);
+        }
+        self.sim.close(connection);
+        self.send(
+            RetryIdentity::None,
+            ClientRequest::CloseSession { session: id },
+        )
+        .await
+        .map(drop)
+    }
+
+    async fn read_lock(&mut self) -> Option<()> {
+        let lock = self.any_lock();
+        let query = Query::Inspect {
+            key: lock_key(lock.1),
+        };
+        let replied = self
+            .send(RetryIdentity::None, ClientRequest::Read(query))
+            .await?;
+        if let Reply::Lock { view, .. } = &replied.reply {
+            self.sim.world().check_read(lock, view, replied.sent);
+        }
+        None
+    }
+
+    async fn push_and_work(&mut self) -> Option<()> {
+        if self.sim.chance(600_000) {
+            let data = Bytes::from(self.sim.world().next_number().to_string());
+            let push = ClientRequest::Push {
+                channel: Key::channel(QUEUE, None).expect("this is a channel"),
+                data: data.clone(),
+                replace: false,
+                delay_ms: 0,
+                priority: 0,
+                attempts: 0,
+                retries_last: false,
+            };
+            let replied = self.send(self.new_key(), push).await?;
+            let is_pushed = matches!(replied.answer()?, Answer::Pushed { .. });
+            return is_pushed.then(|| self.sim.world().checks.on_pushed(self.zone, data));
+        }
+        let next = LockSet::next_item(QUEUE, None, ChannelOrder::Oldest).expect("this is a queue");
+        let claim = Acquire {
+            wait_ms: 200,
+            ..Acquire::of(next, Lifetime::Lease { ttl_ms: 1_500 })
+        };
+        let taken = self
+            .send(self.new_key(), ClientRequest::Acquire(claim))
+            .await?;
+        let (
+            (_, proof),
+            Reply::Decided {
+                item: Some(item), ..
+            },
+        ) = (taken.grant()?, &taken.reply)
+        else {
+            return None;
+        };
+        let done = self
+            .send(self.new_key(), ClientRequest::Complete { proof })
+            .await?;
+        let is_done = matches!(done.answer()?, Answer::Completed { .. });
+        is_done.then(|| self.sim.world().on_completed(self.zone, &item.data))
+    }
+
+    /// Makes the other kinds of records, which a move must copy and remove.
+    async fn leave_records(&mut self) -> Option<()> {
+        let number = self.sim.draw(1, 20);
+        let ask = match self.sim.draw(1, 4) {
+            1 => ClientRequest::SetLimit {
+                name: "per-queue".into(),
+                group: Group::from_text("_queue").expect("this is a group"),
+                max: Some(number as u32),
+            },
+            2 => ClientRequest::Pass {
+                key: lock_key(&format!("gate/{number}")),
+                fence: Some(Fence::new(number)),
+            },
+            _ => ClientRequest::Acquire(Acquire::of(
+                LockSet::one(lock_key(&format!("static/{number}")), Mode::Shared),
+                Lifetime::Static,
+            )),
+        };
+        self.send(self.new_key(), ask).await.map(drop)
+    }
+}

@@ -1,0 +1,153 @@
+//! A founder that waits for the zones of its group (`adapters/server/src/first_start/moved_zones.rs`),
+//! and what a server of the source does for it (`adapters/http/src/handlers/groups/zone_move.rs`).
+
+use super::memory_disk::{MemoryDisk, SnapshotFile};
+use super::operator::config_in;
+use super::servers::address_of;
+use super::tasks::Simulation;
+use crate::run::coverage::Mark;
+use crate::scenario::MS;
+use tenure_core::base::ids::{ChangeId, ServerGroupId, SnapshotId};
+use tenure_core::config::{
+    Change, Directory, Founder, FounderStep, GroupChange, MoveStep, SharedConfig, SnapshotOffer,
+};
+use tenure_core::node::input::{ClientRequest, Query};
+use tenure_core::node::output::Reply;
+
+pub(super) fn start_founders(sim: &Simulation, genesis: &SharedConfig) {
+    sim.world().assign_servers(genesis);
+    for server in genesis.members().iter().map(address_of) {
+        sim.world().servers[server].is_founder = true;
+        power_on(sim, server);
+    }
+}
+
+pub(super) fn power_on(sim: &Simulation, server: usize) {
+    sim.world().power_on(server);
+    if sim.world().servers[server].is_founder {
+        let process = sim.connect(server).process;
+        sim.spawn_in(process, wait_for_zones(sim.clone(), server));
+    }
+}
+
+async fn wait_for_zones(sim: Simulation, me: usize) {
+    let identity = sim.world().servers[me].identity.clone();
+    let (genesis, node) = identity.expect("it has joined");
+    let group = genesis.directory().own_group();
+    let mut source = Vec::new();
+    loop {
+        sim.sleep(sim.draw(2 * MS, 60 * MS)).await;
+        let Some((server, shared)) = ask_any_server(&sim, me, &source).await else {
+            continue;
+        };
+        let copy = sim.world().servers[me].copy.clone();
+        let founder = Founder {
+            group,
+            cluster: genesis.cluster(),
+            node,
+            copy: copy.as_ref().map(|(id, file)| (*id, file.id.hash)),
+        };
+        match shared.directory().next_founder_step(founder) {
+            FounderStep::Idle => source.clear(),
+            FounderStep::Ask(group) => source = addresses(shared.directory(), group),
+            FounderStep::Report(id, step) => report(&sim, server, id, step).await,
+            FounderStep::Copy(offer) => copy_zones(&sim, me, &genesis, offer).await,
+            FounderStep::Discard => {
+                sim.world().marks.hit(Mark::MoveCopyDiscarded);
+                sim.world().servers[me].copy = None;
+            }
+            FounderStep::Start => {
+                let (mut world, (_, file)) = (sim.world(), copy.expect("it has one"));
+                world.record(me, || "starts from its copy".into());
+                world.servers[me].disk = MemoryDisk::with_snapshot(file);
+                world.servers[me].is_founder = false;
+                return world.boot_node(me);
+            }
+        }
+    }
+}
+
+fn addresses(directory: &Directory, group: ServerGroupId) -> Vec<usize> {
+    let servers = directory.groups().get(&group).map(|it| it.servers());
+    servers.unwrap_or_default().iter().map(address_of).collect()
+}
+
+/// Gets the configuration that a server of the source or of home has applied.
+async fn ask_any_server(
+    sim: &Simulation,
+    me: usize,
+    source: &[usize],
+) -> Option<(usize, SharedConfig)> {
+    let home = sim.world().home;
+    let of_home = sim.world().servers_of(home);
+    let of_source = sim.choose(source).filter(|_| sim.chance(800_000));
+    let server = of_source.or_else(|| sim.choose(&of_home))?;
+    sim.world().link_delay(me, server)?;
+    let reply = sim.ask_server(server, ClientRequest::Stale(Query::Config));
+    let (shared, _) = config_in(reply.await?)?;
+    if let Some(id) = shared.directory().move_without_offer() {
+        sim.spawn(offer_snapshot(sim.clone(), server, id));
+    }
+    Some((server, shared))
+}
+
+pub(super) async fn make_snapshot(sim: &Simulation, server: usize) -> Option<SnapshotId> {
+    let reply = sim.ask_server(server, ClientRequest::Read(Query::Snapshot));
+    match reply.await? {
+        Reply::Snapshot { id } => Some(id),
+        _ => None,
+    }
+}
+
+async fn offer_snapshot(sim: Simulation, server: usize, move_id: ChangeId) {
+    if let Some(id) = make_snapshot(&sim, server).await {
+        let http = server.to_string();
+        report(
+            &sim,
+            server,
+            move_id,
+            MoveStep::Offer(SnapshotOffer { id, http }),
+        )
+        .await;
+    }
+}
+
+/// The server makes the step in its present configuration, however late the report is.
+async fn report(sim: &Simulation, server: usize, id: ChangeId, step: MoveStep) {
+    let record = |sim: Simulation, delay| async move {
+        sim.sleep(delay).await;
+        if let Some((shared, _)) = sim.read_config(server).await {
+            let change = Change::Group(GroupChange::Move(id, step));
+            sim.change(server, &shared, change).await;
+        }
+    };
+    let has_faults = sim.world().has_faults();
+    if has_faults && sim.chance(100_000) {
+        sim.spawn(record(sim.clone(), sim.draw(10 * MS, 3_000 * MS)));
+    } else {
+        record(sim.clone(), 0).await;
+    }
+}
+
+async fn copy_zones(sim: &Simulation, me: usize, genesis: &SharedConfig, offer: SnapshotOffer) {
+    let server = offer.http.parse().expect("an address is an index");
+    let (process, limits) = (sim.connect(server).process, sim.world().limits.machine);
+    let is_up = sim.world().is_serving(process);
+    let is_reached = is_up && sim.world().link_delay(me, server).is_some();
+    let file = sim.world().servers[server].disk.snapshot(offer.id);
+    let Some(file) = file.filter(|_| is_reached) else {
+        return;
+    };
+    sim.sleep(sim.draw(MS, 1_000 * MS)).await;
+    let moved = file.restore(limits).into_moved_group(genesis);
+    let mut moved = moved.expect("the snapshot is of the pause");
+    assert_eq!(moved.audit(), Ok(()));
+    let id = moved
+        .shared_config()
+        .directory()
+        .last_move()
+        .map(|it| it.id());
+    let mut world = sim.world();
+    world.record(me, || format!("stores a copy of {}", offer.id));
+    world.servers[me].copy = id.zip(Some(SnapshotFile::of(&mut moved)));
+}

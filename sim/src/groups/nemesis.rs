@@ -1,0 +1,54 @@
+//! Crashes servers, and cuts or slows their links. Some faults directly follow a step of a move.
+
+use super::founder;
+use super::tasks::Simulation;
+use crate::scenario::{MS, SECOND};
+
+pub(super) async fn inject_faults(sim: Simulation) {
+    let (random_ppm, aimed_ppm) = (sim.draw(300, 6_000), sim.draw(20_000, 400_000));
+    let mut steps = 0;
+    while sim.world().has_faults() {
+        sim.sleep(2 * MS).await;
+        let before = std::mem::replace(&mut steps, sim.world().checks.move_steps);
+        if sim.chance(if steps > before {
+            aimed_ppm
+        } else {
+            random_ppm
+        }) {
+            inject_fault(&sim);
+        }
+    }
+}
+
+fn inject_fault(sim: &Simulation) {
+    let servers = Vec::from_iter(sim.world().members.values().copied());
+    let (Some(server), length) = (sim.choose(&servers), sim.draw(10 * MS, 4 * SECOND)) else {
+        return;
+    };
+    let (until, whole_group) = (sim.now() + length, sim.chance(150_000));
+    let mut world = sim.world();
+    let cluster = world.servers[server].cluster().filter(|_| whole_group);
+    for server in cluster.map_or(vec![server], |it| world.servers_of(it)) {
+        match world.rand.below(3) {
+            0 => world.servers[server].cut_until = until,
+            1 => world.servers[server].slow_until = until,
+            _ => {
+                drop(world);
+                sim.spawn(restart(sim.clone(), server, length));
+                world = sim.world();
+            }
+        }
+    }
+}
+
+async fn restart(sim: Simulation, server: usize, downtime: u64) {
+    let process = sim.connect(server).process;
+    if !sim.world().is_running(process) {
+        return;
+    }
+    sim.world().crash(server);
+    sim.sleep(downtime).await;
+    if !sim.world().servers[server].is_stopped_for_good {
+        founder::power_on(&sim, server);
+    }
+}

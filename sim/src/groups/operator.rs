@@ -1,0 +1,175 @@
+//! Operators, who add groups and move zones to them.
+
+use super::tasks::{Simulation, request};
+use super::{ZONES, founder, home_sync};
+use crate::Nanos;
+use crate::scenario::{MS, SECOND};
+use tenure_core::base::ids::{ServerGroupId, ZoneId};
+use tenure_core::config::{
+    Change, ConfigAt, GroupChange, GroupStage, MovePlan, Quota, SharedConfig,
+};
+use tenure_core::node::input::{Admin, ClientRequest, Query};
+use tenure_core::node::output::Reply;
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::command::{Configure, RetryIdentity};
+
+const GROUPS: u8 = 3;
+const TIMEOUT: Nanos = 500 * MS;
+
+impl Simulation {
+    /// A request that concerns no zone.
+    pub(super) async fn ask_server(&self, server: usize, ask: ClientRequest) -> Option<Reply> {
+        let request = request(ZoneId::default(), RetryIdentity::None, ask);
+        self.call(self.connect(server), request, TIMEOUT).await
+    }
+
+    pub(super) async fn read_config(&self, server: usize) -> Option<ConfigAt> {
+        let reply = self.ask_server(server, ClientRequest::Read(Query::Config));
+        config_in(reply.await?)
+    }
+
+    /// Reads the configuration of home at any of its servers, which it returns too.
+    pub(super) async fn read_home(&self) -> (usize, ConfigAt) {
+        loop {
+            let home = self.world().home;
+            let servers = self.world().servers_of(home);
+            let server = self.choose(&servers).expect("home has servers");
+            if let Some(config) = self.read_config(server).await {
+                return (server, config);
+            }
+            self.sleep(20 * MS).await;
+        }
+    }
+
+    /// Asks for a change of `shared`. Returns whether it is known to be made.
+    pub(super) async fn change(
+        &self,
+        server: usize,
+        shared: &SharedConfig,
+        change: Change,
+    ) -> bool {
+        let (expect, by) = (shared.version().change, String::new());
+        let configure = Admin::Configure(Configure { expect, by, change });
+        let reply = self
+            .ask_server(server, ClientRequest::Admin(configure))
+            .await;
+        matches!(
+            reply,
+            Some(Reply::Decided {
+                answer: Answer::Configured { .. },
+                ..
+            })
+        )
+    }
+
+    /// Makes changes at home, until `next` has none. Returns the last configuration.
+    pub(super) async fn change_home(
+        &self,
+        mut next: impl FnMut(&SharedConfig) -> Option<Change>,
+    ) -> SharedConfig {
+        loop {
+            let (server, (shared, _)) = self.read_home().await;
+            let Some(change) = next(&shared) else {
+                return shared;
+            };
+            if !self.change(server, &shared, change).await {
+                self.sleep(20 * MS).await;
+            }
+        }
+    }
+}
+
+pub(super) fn config_in(reply: Reply) -> Option<ConfigAt> {
+    match reply {
+        Reply::Config { shared, stamp, .. } => Some((*shared, stamp)),
+        _ => None,
+    }
+}
+
+pub(super) async fn create_zones(sim: &Simulation) {
+    let next_zone = |shared: &SharedConfig| {
+        let (name, quota) = (format!("zone-{}", shared.zones().len()), Quota::default());
+        (shared.zones().len() <= ZONES.len()).then_some(Change::Zone { name, quota })
+    };
+    sim.change_home(next_zone).await;
+}
+
+/// Adds one group after another, and repeats each move until it succeeds.
+pub(super) async fn add_groups(sim: Simulation) {
+    for number in 1..=GROUPS {
+        sim.sleep(sim.draw(300 * MS, 3 * SECOND)).await;
+        let Some(target) = invite_group(&sim, number).await else {
+            return;
+        };
+        loop {
+            let (server, (shared, _)) = sim.read_home().await;
+            match shared.directory().stage_of(target) {
+                GroupStage::Waiting if sim.world().has_faults() => {
+                    plan_move(&sim, server, &shared, target).await;
+                }
+                GroupStage::Receiving => {}
+                _ => break,
+            }
+            sim.sleep(sim.draw(MS, 300 * MS)).await;
+        }
+    }
+}
+
+/// Plans moves to any group at any time.
+pub(super) async fn compete(sim: Simulation) {
+    while sim.world().has_faults() {
+        let (server, (shared, _)) = sim.read_home().await;
+        let groups = Vec::from_iter(shared.directory().groups().keys().copied());
+        if let Some(target) = sim.choose(&groups) {
+            plan_move(&sim, server, &shared, target).await;
+        }
+        sim.sleep(sim.draw(10 * MS, SECOND)).await;
+    }
+}
+
+/// Returns the number of the group. `None` if it is too late, or home was restored meanwhile.
+async fn invite_group(sim: &Simulation, number: u8) -> Option<ServerGroupId> {
+    let (name, secret_hash) = (format!("group-{number}"), [number + 1; 32]);
+    let count = if sim.chance(250_000) { 1 } else { 3 };
+    let founders = Vec::from_iter((1..=count).map(|it| sim.world().add_server(it)));
+    let next_change = |shared: &SharedConfig| {
+        let directory = shared.directory();
+        let change = match directory.invited_group(&secret_hash) {
+            _ if !sim.world().has_faults() => return None,
+            Some(id) => GroupChange::Join {
+                secret_hash,
+                member: founders
+                    .get(directory.groups()[&id].servers().len())?
+                    .clone(),
+            },
+            None if directory.group_named(&name).is_some() => return None,
+            None => GroupChange::Invite {
+                name: name.clone(),
+                secret_hash,
+                count: count as u8,
+                ttl_ms: 3_600_000,
+            },
+        };
+        Some(Change::Group(change))
+    };
+    let shared = sim.change_home(next_change).await;
+    let id = shared.directory().group_named(&name)?;
+    let genesis = shared.group_genesis(id).ok();
+    let genesis = genesis.filter(|it| it.members().len() == founders.len())?;
+    founder::start_founders(sim, &genesis);
+    sim.spawn(home_sync::keep_in_sync(sim.clone(), id));
+    Some(id)
+}
+
+async fn plan_move(sim: &Simulation, server: usize, shared: &SharedConfig, target: ServerGroupId) {
+    let owner_of = |zone: &ZoneId| shared.directory().owner_of(*zone);
+    let first = sim.choose(&ZONES).expect("there are zones");
+    let joins = |zone: &ZoneId| owner_of(zone) == owner_of(&first) && sim.chance(600_000);
+    let plan = MovePlan {
+        zones: ZONES.into_iter().filter(joins).chain([first]).collect(),
+        target,
+        max_pause_ms: sim.draw(30, 5_000),
+    };
+    let change = Change::Group(GroupChange::PlanMove(plan));
+    sim.change(server, shared, change).await;
+}

@@ -1,0 +1,235 @@
+//! The servers of all groups, and the links between them.
+
+use super::memory_disk::{MemoryDisk, SnapshotFile};
+use super::tasks::{Event, Process};
+use super::{FAULTS_END, GroupWorld};
+use crate::Nanos;
+use crate::run::coverage::Mark;
+use crate::run::transcript::describe_output;
+use crate::scenario::MS;
+use std::collections::VecDeque;
+use std::time::Duration;
+use tenure_core::base::ids::{Boot, ChangeId, ClusterId, Fence, NodeId, RecordNo, Seed};
+use tenure_core::base::time::HostTime;
+use tenure_core::config::{Config, Member, SharedConfig};
+use tenure_core::node::input::Input;
+use tenure_core::node::output::{OperatorEvent, Output};
+use tenure_core::node::{InitialState, Node, Secrets};
+
+/// The time since 1970 at the start of a run.
+const START_DATE: Duration = Duration::from_secs(1_800_000_000);
+/// A server is audited once in so many of its steps.
+const AUDIT_EVERY: u64 = 256;
+
+#[derive(Default)]
+pub(super) struct Server {
+    /// The first configuration of its group, and its number there.
+    pub(super) identity: Option<(SharedConfig, NodeId)>,
+    /// Whether it waits for the zones of its group, and is no member yet.
+    pub(super) is_founder: bool,
+    /// The copy of a founder, with its move.
+    pub(super) copy: Option<(ChangeId, SnapshotFile)>,
+    pub(super) disk: MemoryDisk,
+    pub(super) node: Option<Node>,
+    /// It changes with each start and each crash, and is odd in between.
+    pub(super) start: u64,
+    pub(super) is_stopped_for_good: bool,
+    pub(super) cut_until: Nanos,
+    pub(super) slow_until: Nanos,
+    tick_at: Option<Nanos>,
+}
+
+impl Server {
+    pub(super) fn cluster(&self) -> Option<ClusterId> {
+        self.identity.as_ref().map(|(it, _)| it.cluster())
+    }
+
+    pub(super) fn shared_config(&self) -> Option<&SharedConfig> {
+        Some(self.node.as_ref()?.view().machine.shared_config())
+    }
+}
+
+pub(super) fn address_of(member: &Member) -> usize {
+    member.http.parse().expect("an address is an index")
+}
+
+impl GroupWorld {
+    pub(super) const fn has_faults(&self) -> bool {
+        self.now < FAULTS_END
+    }
+
+    pub(super) fn date(&self) -> Duration {
+        START_DATE + Duration::from_nanos(self.now)
+    }
+
+    /// Adds a server that is off, and has no group.
+    pub(super) fn add_server(&mut self, node: u64) -> Member {
+        let address = self.servers.len().to_string();
+        self.servers.push(Server::default());
+        Member {
+            node: NodeId::new(node),
+            peer: address.clone(),
+            http: address,
+            ..Member::default()
+        }
+    }
+
+    /// Makes the servers of a first configuration know it.
+    pub(super) fn assign_servers(&mut self, genesis: &SharedConfig) {
+        for member in genesis.members() {
+            let server = address_of(member);
+            self.servers[server].identity = Some((genesis.clone(), member.node));
+            self.members
+                .insert((genesis.cluster(), member.node), server);
+        }
+    }
+
+    pub(super) fn found_home(&mut self) {
+        let members = Vec::from_iter((1..=3).map(|node| self.add_server(node)));
+        let genesis = SharedConfig::genesis(self.home, members);
+        self.assign_servers(&genesis.expect("three voters are a cluster"));
+        (0..3).for_each(|server| self.power_on(server));
+    }
+
+    pub(super) fn servers_of(&self, cluster: ClusterId) -> Vec<usize> {
+        let all = self.members.iter().filter(|((it, _), _)| *it == cluster);
+        all.map(|(_, server)| *server).collect()
+    }
+
+    pub(super) fn is_running(&self, (server, start): Process) -> bool {
+        self.servers[server].start == start && start % 2 == 1
+    }
+
+    pub(super) fn is_serving(&self, process: Process) -> bool {
+        self.is_running(process) && self.servers[process.0].node.is_some()
+    }
+
+    pub(super) fn power_on(&mut self, server: usize) {
+        self.servers[server].start += 1;
+        self.record(server, || "power on".into());
+        if !self.servers[server].is_founder {
+            self.boot_node(server);
+        }
+    }
+
+    pub(super) fn boot_node(&mut self, index: usize) {
+        let (date, seed) = (self.date(), Seed::new(self.rand.next_u64()));
+        let server = &mut self.servers[index];
+        let (genesis, me) = server.identity.clone().expect("it has a group");
+        let config = Config::with_membership(me, genesis.clone(), genesis.membership());
+        // Real hosts number their starts by the date, too.
+        let boot = Boot::new(date.as_micros() as u64);
+        let (recovered, snapshot) = server.disk.recover(boot, self.limits.machine);
+        let origin = InitialState::from_config(&config, Fence::floor_at(date));
+        let (secrets, now) = (Secrets::new([7; 32]), HostTime::from_nanos(self.now));
+        let node = Node::boot(&config, origin, recovered, snapshot, &secrets, seed, now);
+        (server.node, server.tick_at) = (Some(node.with_limits(self.limits)), None);
+        let process = (index, server.start);
+        self.step(process, Input::Tick);
+    }
+
+    pub(super) fn crash(&mut self, index: usize) {
+        let server = &mut self.servers[index];
+        server.start += server.start % 2;
+        server.node = None;
+        self.marks.hit(Mark::Crash);
+        self.record(index, || "crash".into());
+    }
+
+    /// How long a message takes. `None` if it is lost.
+    pub(super) fn link_delay(&mut self, from: usize, to: usize) -> Option<Nanos> {
+        let ends = [&self.servers[from], &self.servers[to]];
+        let is_cut = ends.iter().any(|it| self.now < it.cut_until);
+        let is_slow = ends.iter().any(|it| self.now < it.slow_until);
+        if self.has_faults() && (is_cut || self.rand.chance(self.loss_ppm)) {
+            return None;
+        }
+        let mean = if is_slow && self.has_faults() {
+            60 * MS
+        } else {
+            MS / 2
+        };
+        Some(self.rand.exponential(mean))
+    }
+
+    pub(super) fn tick(&mut self, process: Process) {
+        let now = self.now;
+        let is_due = |at: &mut Nanos| *at <= now;
+        if self.is_running(process) && self.servers[process.0].tick_at.take_if(is_due).is_some() {
+            self.step(process, Input::Tick);
+        }
+    }
+
+    pub(super) fn on_synced(&mut self, process: Process, through: RecordNo) {
+        if self.is_running(process) && self.servers[process.0].disk.sync(through) {
+            self.step(process, Input::Durable { through });
+        }
+    }
+
+    /// Runs a round of a server, and those that follow from its disk at once.
+    pub(super) fn step(&mut self, process: Process, input: Input) {
+        if !self.is_serving(process) {
+            return;
+        }
+        let (index, now) = (process.0, HostTime::from_nanos(self.now));
+        let mut inputs = VecDeque::from([input]);
+        while let Some((input, node)) = inputs.pop_front().zip(self.servers[index].node.as_mut()) {
+            let mut outputs = Vec::new();
+            node.step(now, input, &mut outputs);
+            node.step(now, Input::Flush, &mut outputs);
+            let sender = node.id_and_boot();
+            for output in outputs {
+                inputs.extend(self.handle_output(process, sender, output));
+            }
+        }
+        self.check_ownership(index);
+        let server = &mut self.servers[index];
+        let Some(node) = &server.node else { return };
+        if self.rand.below(AUDIT_EVERY) == 0
+            && let Err(violation) = node.audit()
+        {
+            self.errors
+                .record("servers pass their audit", violation.to_string());
+        }
+        let wake = node.wake_at().map(|it| it.as_nanos().max(self.now + 1000));
+        if let Some(at) = wake.filter(|at| server.tick_at.is_none_or(|planned| *at < planned)) {
+            server.tick_at = Some(at);
+            self.schedule(at - self.now, Event::Tick(process));
+        }
+    }
+
+    fn handle_output(
+        &mut self,
+        process: Process,
+        (from, boot): (NodeId, Boot),
+        output: Output,
+    ) -> Option<Input> {
+        let index = process.0;
+        match output {
+            Output::Send { to, message } => {
+                let to = self.members[&(self.servers[index].cluster()?, to)];
+                let (delay, receiver) = (self.link_delay(index, to)?, (to, self.servers[to].start));
+                let message = Input::Peer {
+                    from,
+                    boot,
+                    message,
+                };
+                self.schedule(delay, Event::Input(receiver, message));
+            }
+            Output::Reply { tag, ref reply } => {
+                self.record(index, || describe_output(&output).unwrap_or_default());
+                let delay = self.call_delay(index)?;
+                self.schedule(delay, Event::Reply(tag, Box::new(reply.clone())));
+            }
+            Output::Append { number, .. } => {
+                let delay = self.rand.exponential(MS / 2);
+                self.schedule(delay, Event::Synced(process, number));
+                return self.servers[index].disk.handle(output, self.limits.machine);
+            }
+            Output::Halt { reason } => self.errors.record("no server halts", format!("{reason:?}")),
+            Output::Event(OperatorEvent::Leading { .. }) => self.marks.hit(Mark::Election),
+            other => return self.servers[index].disk.handle(other, self.limits.machine),
+        }
+        None
+    }
+}

@@ -1,0 +1,156 @@
+//! Backups of groups are restored, and lost groups are forgotten.
+
+use super::*;
+
+impl Groups {
+    fn save_backup(&self, server: usize) -> PathBuf {
+        let file = self.folder.path().join(format!("backup-{server}"));
+        self.operate(server, &format!("snapshot save {}", file.display()));
+        file
+    }
+
+    /// Starts a server from a backup, at the address of `server` and with its emptied data directory.
+    fn restore(&self, server: usize, backup: &Path, flags: &str) -> Process {
+        let key = self.folder.path().join("token.key");
+        if !key.exists() {
+            std::fs::copy(self.data(HOME).join("token.key"), &key).expect("there is room");
+        }
+        drop(std::fs::remove_dir_all(self.data(server)));
+        std::fs::create_dir(self.data(server)).expect("there is room");
+        std::fs::copy(key, self.data(server).join("token.key")).expect("there is room");
+        let mut command = Command::new(tenure());
+        command
+            .args([
+                "serve",
+                "--listen",
+                &self.http(server).to_string(),
+                "--restore",
+            ])
+            .arg(backup);
+        Process::start(
+            command
+                .arg("--data")
+                .arg(self.data(server))
+                .args(flags.split_whitespace()),
+        )
+    }
+
+    fn fence_of_new_lock(&self, server: usize, zone: &str, lock: &str) -> u64 {
+        let fence = std::cell::Cell::new(None);
+        wait_until("the zone is served", || {
+            let answer = self.try_send(
+                server,
+                &format!("POST /v1/zones/{zone}/locks/{lock}?ttl=1h"),
+            );
+            fence.set(answer.and_then(|it| it.json()["fence"].as_u64()));
+            fence.get().is_some()
+        });
+        fence.get().expect("it was granted")
+    }
+
+    fn try_send(&self, server: usize, request: &str) -> Option<Response> {
+        let (method, target) = request.split_once(' ')?;
+        let mut http = Http::connect(self.http(server), PATIENCE).ok()?;
+        http.request(method, target, &[], PATIENCE).ok()
+    }
+
+    fn lock_names(&self, zone: &str) -> Vec<String> {
+        let list = self.operate(HOME, &format!("ls --zone {zone}")).0;
+        list.lines()
+            .skip(1)
+            .filter_map(|it| Some(it.split(' ').next()?.to_owned()))
+            .collect()
+    }
+}
+
+#[track_caller]
+fn assert_refused(mut server: Process, reason: &str) {
+    assert_eq!(
+        server.wait_for_exit(PATIENCE).code(),
+        Some(78),
+        "{}",
+        server.output()
+    );
+    assert!(server.output().contains(reason), "{}", server.output());
+}
+
+#[test]
+fn a_restored_group_serves_its_zones_except_those_that_have_moved_since() {
+    let mut groups = Groups::start(&[], 1);
+    groups.operate(HOME, "zone ci group=perth");
+    for zone in ["shop", "ci"] {
+        groups.fence_of_new_lock(HOME, zone, "saved");
+    }
+    let backup = groups.save_backup(1);
+    groups.add_group("oslo", 1);
+    groups.move_zones("ci", "oslo");
+    let lost = groups.fence_of_new_lock(HOME, "shop", "lost");
+    groups.fence_of_new_lock(HOME, "ci", "moved");
+    let join = format!("--join {}", groups.http(2));
+    assert_refused(groups.restore(9, &backup, ""), "add --join");
+    assert_refused(
+        groups.restore(9, &backup, &join),
+        "group perth is serving at",
+    );
+    groups.servers[1].kill();
+    let _restored = groups.restore(9, &backup, &join);
+    assert!(groups.fence_of_new_lock(HOME, "shop", "new") > lost);
+    assert_eq!(groups.lock_names("shop"), ["new", "saved"]);
+    groups.fence_of_new_lock(9, "ci", "through");
+    assert_eq!(groups.lock_names("ci"), ["moved", "saved", "through"]);
+}
+
+#[test]
+fn a_restored_home_learns_all_groups_and_users_since_its_backup() {
+    let mut groups = Groups::home_only(&[]);
+    groups.operate(HOME, "zone shop locks=1000");
+    groups.fence_of_new_lock(HOME, "shop", "saved");
+    let backup = groups.save_backup(HOME);
+    groups.add_group("perth", 1);
+    groups.move_zones("shop", "perth");
+    groups.add_group("oslo", 1);
+    groups.operate(HOME, "zone ci group=oslo");
+    groups.operate(HOME, "user add ann");
+    groups.fence_of_new_lock(HOME, "shop", "moved");
+    for server in [HOME, 2] {
+        groups.servers[server].kill();
+    }
+    let join = format!("--join {}", groups.http(1));
+    let waits = groups.restore(HOME, &backup, &join);
+    waits.wait_for_line(PATIENCE, "the silent group", |it| {
+        it.contains("waits for group oslo").then_some(())
+    });
+    drop(waits);
+    groups.servers[HOME] = groups.restore(HOME, &backup, &format!("{join} --forget oslo"));
+    groups.wait_until_ready(HOME);
+    assert_eq!(groups.lock_names("shop"), ["moved", "saved"]);
+    assert_eq!(groups.state_of("oslo"), "forgotten");
+    assert_eq!(groups.operate(1, "user rm ann").1, "");
+    // The line with which it has joined names an address of the restored home.
+    groups.disturb(1, true);
+    groups.fence_of_new_lock(1, "shop", "restarted");
+}
+
+#[test]
+fn the_zone_of_a_forgotten_group_is_created_anew_with_higher_fences_or_restored_alone() {
+    let mut groups = Groups::start(&[], 1);
+    let old = groups.fence_of_new_lock(HOME, "shop", "saved");
+    let backup = groups.save_backup(1);
+    let refusal = text(&groups.try_operate(HOME, "group forget perth").stderr);
+    assert!(refusal.contains("group perth is serving at"), "{refusal}");
+    groups.servers[1].kill();
+    groups.operate(HOME, "group forget perth");
+    assert!(
+        text(&groups.try_operate(HOME, "doctor").stdout)
+            .contains("no group serves these zones: shop")
+    );
+    groups.add_group("oslo", 1);
+    groups.operate(HOME, "zone shop group=oslo");
+    assert!(groups.fence_of_new_lock(HOME, "shop", "saved") > old);
+
+    groups.servers.iter_mut().for_each(Process::kill);
+    groups.servers[HOME] = groups.restore(HOME, &backup, "--alone");
+    groups.fence_of_new_lock(HOME, "default", "a");
+    assert_eq!(groups.lock_names("shop"), ["saved"]);
+    assert_eq!(groups.operate(HOME, "group ls").0.lines().count(), 2);
+}
