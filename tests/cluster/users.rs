@@ -372,7 +372,7 @@ fn a_server_that_restarts_alone_knows_the_last_change_of_users() {
     let [ann, bob] = ["ann", "bob"].map(|user| cluster.api_key(&["user", "add", user, "--admin"]));
     cluster.change(&["user", "rm", "ann"]);
     cluster.servers[0].wait_for_line(PATIENCE, "the removal", |line| {
-        line.contains("remove user ann").then_some(())
+        line.contains("ann was removed").then_some(())
     });
     // This needs both servers, so they have synced all that came before.
     cluster.change(&["acquire", "later"]);
