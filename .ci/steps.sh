@@ -3,7 +3,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 # The caller's settings must not choose other seeds or builds.
-unset RUSTFLAGS RUST_TEST_THREADS TENURE_SEED TENURE_SEEDS TENURE_RELEASES TENURE_TEST_PART ONLY FULL "${!PROPTEST_@}"
+unset RUSTFLAGS RUST_TEST_THREADS TENURE_SEED TENURE_SEEDS TENURE_MOVES TENURE_RELEASES TENURE_TEST_PART ONLY FULL "${!PROPTEST_@}"
 CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-${HOME:-/tmp}/.cache/tenure/ci-target}")
 export CARGO_TARGET_DIR
 export CARGO_TERM_COLOR=never

@@ -398,12 +398,7 @@ impl Plan {
         let mut plan = Self::without_faults(&mut rand);
         match scenario {
             Scenario::Calm => {}
-            Scenario::Groups => {
-                return Self {
-                    groups: true,
-                    ..plan
-                };
-            }
+            Scenario::Groups => return plan.with_groups(),
             Scenario::Work => return Self::with_limits_and_queues(seed),
             Scenario::History => return Self::with_history(seed),
             Scenario::Lite => plan.set_up_crashes_only(&mut rand),
@@ -430,18 +425,7 @@ impl Plan {
                 plan.nemesis.down_mean = 100 * MS;
                 plan.host.sync_mean = 5 * MS;
             }
-            Scenario::LaggingCandidate => {
-                let troubles = [
-                    (Fault::IsolateLeader, 3),
-                    (Fault::Isolate, 3),
-                    (Fault::Mend, 2),
-                ];
-                plan.set_faults(700 * MS, &troubles);
-                plan.use_frequent_snapshots();
-                plan.host.shuffle = true;
-                plan.host.limits.batch_bytes = rand.chance(500_000).then_some(1);
-                plan.net.drop_ppm = 20_000;
-            }
+            Scenario::LaggingCandidate => plan.set_up_lagging_candidate(&mut rand),
             Scenario::StaleLeader => {
                 plan.set_faults(800 * MS, &[(Fault::IsolateLeader, 4), (Fault::Mend, 3)]);
                 plan.load.read_ppm = 500_000;
@@ -469,6 +453,26 @@ impl Plan {
         plan.draw_processing_times(scenario, seed);
         plan.draw_faults_and_decisions(seed);
         plan
+    }
+
+    fn with_groups(self) -> Self {
+        Self {
+            groups: true,
+            ..self
+        }
+    }
+
+    fn set_up_lagging_candidate(&mut self, rand: &mut Rand) {
+        let troubles = [
+            (Fault::IsolateLeader, 3),
+            (Fault::Isolate, 3),
+            (Fault::Mend, 2),
+        ];
+        self.set_faults(700 * MS, &troubles);
+        self.use_frequent_snapshots();
+        self.host.shuffle = true;
+        self.host.limits.batch_bytes = rand.chance(500_000).then_some(1);
+        self.net.drop_ppm = 20_000;
     }
 
     fn set_faults(&mut self, every: Nanos, troubles: &[(Fault, u64)]) {

@@ -314,6 +314,64 @@ fn a_group_serves_without_home_and_home_names_a_group_that_lacks_a_change() {
 }
 
 #[test]
+fn the_locks_of_all_zones_come_in_one_order_also_across_a_move() {
+    let mut groups = Groups::start(&["--require-keys"], 1);
+    groups.operate(HOME, "zone ci locks=100");
+    for (zone, shard) in [
+        ("shop", 3),
+        ("ci", 2),
+        ("default", 4),
+        ("ci", 3),
+        ("shop", 1),
+    ] {
+        groups.operate(
+            HOME,
+            &format!("acquire {{shard={shard}u8}} --ttl 1h --zone {zone}"),
+        );
+    }
+    let key = groups.operate(HOME, "user add ann").0.trim().to_owned();
+    for zone in ["shop", "ci"] {
+        groups.operate(HOME, &format!("user allow ann read+* --zone {zone}"));
+    }
+    let bearer = format!("Bearer {key}");
+    let page = |groups: &Groups, server, cursor: &str| {
+        let request = format!("GET /v1/all-zones/locks?sort=-shard&limit=2{cursor}");
+        let page = groups
+            .send(server, &request, &[("Authorization", &bearer)])
+            .json();
+        let rows = page["locks"]
+            .as_array()
+            .unwrap_or_else(|| panic!("{page}"))
+            .iter();
+        let rows = Vec::from_iter(
+            rows.map(|it| format!("{} {}", it["zone"], it["lock"]).replace('"', "")),
+        );
+        (
+            rows.join(", "),
+            page["cursor"].as_str().map(|it| format!("&cursor={it}")),
+        )
+    };
+    let (first, cursor) = page(&groups, HOME, "");
+    assert_eq!(first, "ci {shard=3u8}, shop {shard=3u8}");
+    groups.add_group("oslo", 1);
+    groups.move_zones("ci", "oslo");
+    let second = page(&groups, HOME, &cursor.expect("there is more"));
+    assert_eq!(
+        second,
+        ("ci {shard=2u8}, shop {shard=1u8}".to_owned(), None)
+    );
+    let table = groups.operate(1, "ls --zone * --sort shard").0;
+    let zones = Vec::from_iter(table.lines().filter_map(|it| it.split(' ').next()));
+    assert_eq!(zones, ["ZONE", "shop", "ci", "ci", "shop", "default"]);
+    groups.servers[2].kill();
+    let failed = groups.try_operate(HOME, "ls --zone * --patience 1s");
+    assert!(
+        text(&failed.stderr).contains("group oslo can't be reached"),
+        "{failed:?}"
+    );
+}
+
+#[test]
 fn a_group_gets_changes_while_its_first_servers_are_silent() {
     let groups = Groups::start(&[], 5);
     (1..=2).for_each(|server| groups.servers[server].signal(Signal::STOP));

@@ -102,6 +102,8 @@ pub(crate) struct Context {
     /// The lock that the address names.
     key: Option<Key>,
     cursors: CursorCodec,
+    /// One of several zones that the request reads.
+    zone: Option<ZoneId>,
     /// Whether this server asks for itself, and not for the client.
     is_internal: bool,
     /// Whether the request is only to be explained.
@@ -135,6 +137,7 @@ impl Context {
             name,
             key,
             cursors: CursorCodec::default(),
+            zone: None,
             is_internal: false,
             is_dry_run: dry_run::take_explain_flag(&mut head.parts),
             claimant: None,
@@ -258,7 +261,7 @@ impl Context {
 
     pub(crate) fn zone(&self) -> ZoneId {
         match self.head.zone {
-            None => ZoneId::new(0),
+            None => self.zone.unwrap_or_default(),
             Some(RequestZone::Known(zone)) => zone,
             Some(RequestZone::Unknown(_)) => NO_ZONE,
         }
@@ -315,6 +318,14 @@ impl Context {
     pub(crate) fn for_internal_query(&self) -> Self {
         Self {
             is_internal: true,
+            ..self.clone()
+        }
+    }
+
+    /// The context for one zone of a request whose address names none.
+    pub(crate) fn in_zone(&self, zone: ZoneId) -> Self {
+        Self {
+            zone: Some(zone),
             ..self.clone()
         }
     }

@@ -97,8 +97,7 @@ impl Server {
         let secrets = token_key::load(&settings.token_key)?;
         let (listening, security) = listening.with_certificate(early, &secrets, settings)?;
 
-        let (sender, inbox) = NodeSender::new();
-        let genesis = stored_genesis(&disk, settings)?;
+        let ((sender, inbox), genesis) = (NodeSender::new(), stored_genesis(&disk, settings)?);
         let newest = members_file::load_config_if_newer(&settings.data, &genesis);
         let config = &startup_config(owner.node, &genesis, newest.as_ref(), &recovered);
         report.record_config_and_boot(config, &disk, recovered.boot);
@@ -116,13 +115,8 @@ impl Server {
             sender.clone(),
         );
         let finder = mesh.discovery_handle();
-        serve_native_clients(
-            listening.clients,
-            &published,
-            &sender,
-            for_natives,
-            &security,
-        );
+        let clients = listening.clients;
+        serve_native_clients(clients, &published, &sender, for_natives, &security);
         spawn_members_file_writer(settings, &published);
 
         let (history_thread, history) = history::open_history(&settings.data, config)?.unzip();

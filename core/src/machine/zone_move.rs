@@ -21,9 +21,13 @@ impl Machine {
     /// pause drives clients away, and must not shorten their sessions.
     pub(super) fn is_zone_open_for(&self, command: &Command, slot: Slot) -> bool {
         let directory = self.shared.directory();
-        let undoes_claim = || match command.operation {
-            Operation::Release { .. } => command.validity == Validity::ALWAYS,
-            ref other => matches!(other, Operation::CallerLeft { .. } | Operation::Unheard(_)),
+        let undoes_claim = || {
+            let operation = &command.operation;
+            matches!(
+                operation,
+                Operation::CallerLeft { .. } | Operation::Unheard(_)
+            ) || matches!(operation, Operation::Release { .. })
+                && command.validity == Validity::ALWAYS
         };
         directory.serves_at(command.zone, slot)
             || directory.is_paused(command.zone) && undoes_claim()

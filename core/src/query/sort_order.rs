@@ -127,6 +127,18 @@ impl Order {
         }
     }
 
+    /// Bytes that sort as the lock does in this order. They do not depend on its zone.
+    pub fn sort_key_of(&self, lock: &super::LockView) -> Vec<u8> {
+        let (mut rank, waiting) = (Vec::new(), u32::try_from(lock.waiting).unwrap_or(u32::MAX));
+        let waiting = if self.is_by_queue_length() {
+            waiting
+        } else {
+            0
+        };
+        self.write_sort_key(lock.key.as_bytes(), waiting, &mut rank);
+        rank
+    }
+
     /// How often [`Self::write_sort_key`] reads a key.
     pub(super) fn key_pass_count(&self) -> usize {
         match &self.by {

@@ -197,16 +197,15 @@ impl Simulation {
         timeout: Nanos,
     ) -> Option<Reply> {
         let (process, sent) = (connection.process, self.now());
+        if !self.world().is_serving(process) {
+            return self.wait_for(MS, |_| None).await;
+        }
         let (tag, delay) = {
             let mut world = self.world();
             let tag = Tag {
                 conn: connection.number,
                 request: world.next_number(),
             };
-            if !world.is_serving(process) {
-                drop(world);
-                return self.wait_for(MS, |_| None).await;
-            }
             let delay = world.call_delay(process.0);
             if let Some(delay) = delay {
                 world.schedule(delay, Event::Input(process, Input::request(tag, request)));

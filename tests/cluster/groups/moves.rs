@@ -39,49 +39,80 @@ fn run_under_lock(groups: &Groups, program: &Path, lock: &str, api_key: &str) ->
     process
 }
 
+/// An HTTP client of the zone `shop`, with an API key.
+struct ShopClient {
+    bearer: String,
+}
+
+impl ShopClient {
+    fn send(&self, groups: &Groups, server: usize, request: &str) -> Value {
+        self.send_with(groups, server, request, &[])
+    }
+
+    fn send_with(
+        &self,
+        groups: &Groups,
+        server: usize,
+        request: &str,
+        more: &[(&str, &str)],
+    ) -> Value {
+        let request = request.replacen(' ', " /v1/zones/shop/", 1);
+        let headers = [&[("Authorization", self.bearer.as_str())], more].concat();
+        groups.send(server, &request, &headers).json()
+    }
+
+    /// Creates one record of each kind but leases, and returns the session.
+    fn create_records(&self, groups: &Groups) -> Value {
+        self.send(groups, HOME, "POST locks/static?ttl=none&value=v");
+        self.send(groups, HOME, "PUT limits/per-repo?group=repo&max=2");
+        self.send(groups, HOME, "POST queues/jobs/items?data=one");
+        self.send(groups, HOME, "POST sessions?ttl=5m")
+    }
+
+    fn assert_records_exist(&self, groups: &Groups, session: &Value) {
+        let send = |request| self.send(groups, HOME, request);
+        let keepalive = format!("POST sessions/{}:keepalive", field(session, "session"));
+        let secret = [("Lock-Session", field(session, "secret"))];
+        let renewed = self.send_with(groups, HOME, &keepalive, &secret);
+        assert_eq!(renewed["ttl_ms"], 300_000);
+        assert_eq!(send("GET locks/static")["state"], "held");
+        assert_eq!(send("GET limits/per-repo")["max"], 2);
+        assert_eq!(send("POST queues/jobs:take")["item"]["data"], "one");
+    }
+
+    fn wait_until_home_has_no_locks(&self, groups: &Groups) {
+        wait_until("home has removed the records", || {
+            let bearer = [("Authorization", self.bearer.as_str())];
+            let config = groups.send(HOME, "GET /v1/config", &bearer).json();
+            let zones = config["zones"].as_array().expect("it has zones");
+            zones.iter().all(|it| it["used"]["locks"] == 0)
+        });
+    }
+}
+
+fn field<'a>(answer: &'a Value, name: &str) -> &'a str {
+    answer[name].as_str().expect(name)
+}
+
 #[test]
 fn all_that_clients_have_goes_on_after_two_moves() {
     let mut groups = Groups::home_only(&["--require-keys"]);
-    for words in [
-        "zone shop locks=1000",
-        "zone ci locks=1000",
-        "acquire stays --zone ci --ttl 1h",
-    ] {
-        groups.operate(HOME, words);
-    }
-    let key = groups
-        .operate(HOME, "user add ci --admin")
-        .0
-        .trim()
-        .to_owned();
-    let bearer = format!("Bearer {key}");
-    let send = |groups: &Groups, server, request: &str, more: &[(&str, &str)]| {
-        let request = request.replacen(' ', " /v1/zones/shop/", 1);
-        groups
-            .send(
-                server,
-                &request,
-                &[&[("Authorization", bearer.as_str())], more].concat(),
-            )
-            .json()
-    };
-    let lease = send(&groups, HOME, "POST locks/lease?ttl=5m", &[]);
-    let session = send(&groups, HOME, "POST sessions?ttl=5m", &[]);
-    send(&groups, HOME, "POST locks/static?ttl=none&value=v", &[]);
-    send(&groups, HOME, "PUT limits/per-repo?group=repo&max=2", &[]);
-    send(&groups, HOME, "POST queues/jobs/items?data=one", &[]);
+    groups.operate(HOME, "zone shop locks=1000");
+    groups.operate(HOME, "zone ci locks=1000");
+    groups.operate(HOME, "acquire stays --zone ci --ttl 1h");
+    let (key, _) = groups.operate(HOME, "user add ci --admin");
+    let (key, bearer) = (key.trim(), format!("Bearer {}", key.trim()));
+    let shop = ShopClient { bearer };
+    let lease = shop.send(&groups, HOME, "POST locks/lease?ttl=5m");
+    let session = shop.create_records(&groups);
     let programs = Vec::from_iter(Release::built().into_iter().map(Release::program));
-    let programs = programs
-        .iter()
-        .map(PathBuf::as_path)
-        .chain([tenure()])
-        .enumerate();
-    let mut holders =
-        Vec::from_iter(programs.map(|(n, it)| run_under_lock(&groups, it, &n.to_string(), &key)));
+    let programs = programs.iter().map(PathBuf::as_path).chain([tenure()]);
+    let hold = |(n, program): (usize, _)| run_under_lock(&groups, program, &n.to_string(), key);
+    let mut holders = Vec::from_iter(programs.enumerate().map(hold));
     let mut waiter = groups.command(tenure(), HOME, "acquire lease --zone shop --wait 5m");
-    let mut waiter = Process::start(waiter.env("TENURE_API_KEY", &key));
+    let mut waiter = Process::start(waiter.env("TENURE_API_KEY", key));
     wait_until("it waits", || {
-        send(&groups, HOME, "GET locks/lease", &[])["waiting"] == 1
+        shop.send(&groups, HOME, "GET locks/lease")["waiting"] == 1
     });
 
     groups.add_group("perth", 3);
@@ -89,69 +120,23 @@ fn all_that_clients_have_goes_on_after_two_moves() {
     let oslo = groups.add_group("oslo", 1).start;
     groups.move_zones("shop", "oslo");
 
-    let text = |answer: &Value, field: &str| answer[field].as_str().expect(field).to_owned();
-    let token = text(&lease, "token");
-    let renewed = send(
-        &groups,
-        oslo,
-        "PATCH locks/lease",
-        &[("Lock-Token", &token)],
-    );
+    let token = [("Lock-Token", field(&lease, "token"))];
+    let renewed = shop.send_with(&groups, oslo, "PATCH locks/lease", &token);
     assert_eq!(renewed["fence"], lease["fence"], "{renewed}");
-    let (path, secret) = (
-        format!("POST sessions/{}:keepalive", text(&session, "session")),
-        text(&session, "secret"),
-    );
-    assert_eq!(
-        send(&groups, HOME, &path, &[("Lock-Session", &secret)])["ttl_ms"],
-        300_000
-    );
-    assert_eq!(
-        send(&groups, HOME, "GET locks/static", &[])["state"],
-        "held"
-    );
-    assert_eq!(send(&groups, HOME, "GET limits/per-repo", &[])["max"], 2);
-    assert_eq!(
-        send(&groups, HOME, "POST queues/jobs:take", &[])["item"]["data"],
-        "one"
-    );
+    shop.assert_records_exist(&groups, &session);
     assert!(groups.operate(oslo, "ls --zone ci").0.contains("stays"));
-    send(
-        &groups,
-        HOME,
-        "DELETE locks/lease",
-        &[("Lock-Token", &token)],
-    );
-    assert!(
-        waiter.wait_for_exit(PATIENCE).success(),
-        "{}",
-        waiter.output()
-    );
-    assert!(
-        send(&groups, oslo, "GET locks/lease", &[])["holders"][0]["fence"].as_u64()
-            > lease["fence"].as_u64()
-    );
-    wait_until("home has removed the records", || {
-        let config = groups
-            .send(HOME, "GET /v1/config", &[("Authorization", &bearer)])
-            .json();
-        config["zones"]
-            .as_array()
-            .expect("it has zones")
-            .iter()
-            .all(|it| it["used"]["locks"] == 0)
-    });
+    shop.send_with(&groups, HOME, "DELETE locks/lease", &token);
+    let status = waiter.wait_for_exit(PATIENCE);
+    assert!(status.success(), "{}", waiter.output());
+    let next = shop.send(&groups, oslo, "GET locks/lease");
+    assert!(next["holders"][0]["fence"].as_u64() > lease["fence"].as_u64());
+    shop.wait_until_home_has_no_locks(&groups);
     std::fs::write(groups.folder.path().join("stop"), "").expect("there is room");
     for (number, holder) in holders.iter_mut().enumerate() {
-        assert!(
-            holder.wait_for_exit(PATIENCE).success(),
-            "{}",
-            holder.output()
-        );
-        assert_eq!(
-            send(&groups, oslo, &format!("GET locks/ci/{number}"), &[])["state"],
-            "free"
-        );
+        let status = holder.wait_for_exit(PATIENCE);
+        assert!(status.success(), "{}", holder.output());
+        let lock = shop.send(&groups, oslo, &format!("GET locks/ci/{number}"));
+        assert_eq!(lock["state"], "free");
     }
 }
 

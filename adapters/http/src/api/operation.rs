@@ -137,7 +137,8 @@ impl ApiOperation {
             bytes = read_body(body, self.body_bytes_max, BODY_TIMEOUT).await?;
         }
         // The answers to changes are small, and health checks and operators must not wait for room.
-        if self.method != "GET" || !is_zone_scoped(self.path) {
+        let reads_zones = is_zone_scoped(self.path) || self.path.starts_with("/v1/all-zones/");
+        if self.method != "GET" || !reads_zones {
             return (self.handler)(context, bytes).await;
         }
         let build = |is_repeated| (self.handler)(context.for_attempt(is_repeated), bytes.clone());

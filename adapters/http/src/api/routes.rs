@@ -20,6 +20,7 @@ use crate::handlers::limits::{self, LimitsBody, OneLimitBody, RemovedLimitBody};
 use crate::handlers::lock_bodies::{
     ConvertedBody, GrantBody, LockBody, LocksBody, ReleasedBody, RenewedBody, WrittenBody,
 };
+use crate::handlers::locks::all_zones::AllZonesBody;
 use crate::handlers::locks::capacity::{self, ResizedBody};
 use crate::handlers::locks::gate::{self, PassedBody};
 use crate::handlers::locks::metadata;
@@ -106,6 +107,9 @@ operations! {
         "Find locks",
         "Locks that have holders, waiting claims or data, sorted by name.",
         is_basic: true, in_example: &["prefix", "limit"];
+    GET "/v1/all-zones/locks" listLocksOfAllZones, locks::all_zones::list => Json(schema_for::<AllZonesBody>),
+        "Find locks in all zones", "The locks of all zones that the client may read, also of other groups, sorted by name and zone.",
+        in_example: &["prefix", "limit"];
     POST "/v1/locks" acquireLocks, locks::acquire_many => JsonOrTicket(schema_for::<GrantBody>),
         "Take a lock on pairs, several locks, or permits of limits",
         "Takes the lock on `key_values`; or `all` of several locks, or none; or, with `any`, one of those that are named or found. `limits`, alone or with locks, takes permits of the limits that apply.",

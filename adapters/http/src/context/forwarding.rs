@@ -105,6 +105,12 @@ impl Context {
         }
     }
 
+    /// Like [`Self::forward`], for a request without a zone and without a body.
+    pub(crate) async fn forward_query(&self, group: ServerGroupId) -> HandlerResult {
+        self.forward(group, &self.head.parts.uri, Bytes::new())
+            .await
+    }
+
     fn forwarded_request(&self, uri: &Uri, body: Bytes) -> Result<Request, Problem> {
         let mut headers = self.headers().clone();
         for name in NOT_FORWARDED {

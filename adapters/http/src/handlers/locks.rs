@@ -23,6 +23,7 @@ use tenure_core::protocol::key::{Key, encode_path_prefix};
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::Listing;
 
+pub(crate) mod all_zones;
 pub(crate) mod capacity;
 pub(crate) mod gate;
 pub(crate) mod metadata;
@@ -218,8 +219,7 @@ pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> HandlerResul
     }
 }
 
-pub(crate) async fn list(context: Context, fields: Box<LocksParams>) -> HandlerResult {
-    let is_stale = fields.stale.unwrap_or_default();
+fn read_listing(context: &Context, fields: LocksParams) -> Result<Listing, Problem> {
     let prefix = fields.prefix.as_deref();
     let mut listing = Listing {
         prefix: prefix.map_or_else(Bytes::new, encode_path_prefix),
@@ -234,7 +234,13 @@ pub(crate) async fn list(context: Context, fields: Box<LocksParams>) -> HandlerR
     if let Some(last) = cursors.decode(fields.cursor.as_deref(), LockCursor::parse)? {
         last.apply_to_listing(&mut listing);
     }
-    let order = listing.order.clone();
+    Ok(listing)
+}
+
+pub(crate) async fn list(context: Context, fields: Box<LocksParams>) -> HandlerResult {
+    let is_stale = fields.stale.unwrap_or_default();
+    let listing = read_listing(&context, *fields)?;
+    let (order, cursors) = (listing.order.clone(), context.cursors());
     match context
         .query_node(Query::List(listing).into_request(is_stale))
         .await?

@@ -257,6 +257,7 @@ impl World {
             wait_margin,
             liveness: LivenessProbe::new(wait_margin),
             connections_max: 100,
+            is_offering_snapshot: false.into(),
         };
         Self {
             sender,

@@ -115,7 +115,7 @@ fn zones_take_turns_if_they_are_more_than_the_budget() {
         Event::Lost { zone, .. } => zone,
         other => panic!("{other:?}"),
     });
-    assert_eq!(zones.collect::<alloc::collections::BTreeSet<_>>().len(), 16);
+    assert_eq!(zones.collect::<BTreeSet<_>>().len(), 16);
 }
 
 #[test]

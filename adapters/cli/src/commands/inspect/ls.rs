@@ -12,7 +12,12 @@ use tenure_core::base::limits::PAGE_MAX;
 use tenure_core::protocol::key::encode_path_prefix;
 use tenure_core::query::selector_including_reserved;
 
+mod all_zones;
+
 pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
+    if ls.view.service.zone == "*" {
+        return all_zones::list_locks(ls).await;
+    }
     let client = connect_client(&ls.view.service)?;
     let mut table = TablePrinter::new(["LOCK", "MODE", "LEFT", "WAITING", "HOLDER"]);
     let mut listing = Listing {

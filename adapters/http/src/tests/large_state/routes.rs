@@ -48,6 +48,7 @@ const CALLS: &[(Cost, &str)] = &[
         "POST /v1/locks?any=first&prefix=new/1/&tolerates=frozen%3D1u8&ttl=1h",
     ),
     (Sliced, "GET /v1/locks?sort=waiting()&limit=1000"),
+    (Sliced, "GET /v1/all-zones/locks?limit=1000"),
     (Sliced, "GET /v1/limits?limit=1000"),
     (Sliced, "PUT /v1/limits/http?group=http&max=1"),
     (

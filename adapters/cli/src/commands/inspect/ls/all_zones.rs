@@ -1,0 +1,71 @@
+//! `ls --zone '*'`. It uses HTTP, since a native connection belongs to one group.
+
+use crate::args::LsArgs;
+use crate::connect::http::{self, percent_encode};
+use crate::output::duration::format_optional_duration;
+use crate::output::exit::Exit;
+use crate::output::lock_fields::format_json_lock_name;
+use crate::output::print::{self, OutputFormat};
+use crate::output::response_reader::{array_or_empty, safe_json_text};
+use crate::output::table::TablePrinter;
+use crate::output::text::join_with;
+use serde_json::Value;
+use tenure_core::base::limits::PAGE_MAX;
+
+pub(super) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
+    let mut table = TablePrinter::new(["ZONE", "LOCK", "MODE", "LEFT", "WAITING", "HOLDER"]);
+    let shows_reserved = ls.kinds.reserved || ls.view.output == OutputFormat::Table;
+    let mut fields = [
+        ("cursor", None),
+        ("prefix", ls.prefix.clone()),
+        ("selector", ls.selector.as_ref().map(ToString::to_string)),
+        ("labels", ls.labels.as_ref().map(ToString::to_string)),
+        ("tolerates", ls.tolerates.as_ref().map(ToString::to_string)),
+        ("sort", ls.sort.as_ref().map(ToString::to_string)),
+        ("reserved", Some(shows_reserved.to_string())),
+        ("stale", Some(ls.freshness.stale.to_string())),
+        ("limit", Some(PAGE_MAX.to_string())),
+    ];
+    loop {
+        let given = fields
+            .iter()
+            .filter_map(|(name, value)| Some((name, value.as_ref()?)));
+        let query = join_with(
+            given.map(|(name, it)| format!("{name}={}", percent_encode(it))),
+            "&",
+        );
+        let page = http::get(&ls.view.service, &format!("/v1/all-zones/locks?{query}")).await?;
+        let locks = array_or_empty(&page["locks"]);
+        match ls.view.output {
+            OutputFormat::Table => table.print_page(locks.iter().map(lock_row))?,
+            OutputFormat::Json => print::print_lines(locks)?,
+        }
+        let Some(cursor) = page["cursor"].as_str() else {
+            return Ok(());
+        };
+        fields[0].1 = Some(cursor.to_owned());
+    }
+}
+
+fn lock_row(lock: &Value) -> [String; 6] {
+    let (first, others) = (
+        &lock["holders"][0],
+        array_or_empty(&lock["holders"]).len().saturating_sub(1),
+    );
+    let mut holder = safe_json_text(&first["holder"]);
+    if others > 0 {
+        holder += &format!(" and {others} more");
+    }
+    [
+        safe_json_text(&lock["zone"]),
+        format_json_lock_name(&lock["lock"]),
+        safe_json_text(if first.is_null() {
+            &lock["state"]
+        } else {
+            &first["mode"]
+        }),
+        format_optional_duration(first["remaining_ms"].as_u64()),
+        lock["waiting"].to_string(),
+        holder,
+    ]
+}

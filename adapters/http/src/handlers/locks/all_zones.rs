@@ -1,0 +1,257 @@
+//! Lists the locks of all zones, of all groups, in one order.
+//!
+//! The server gets a page of each of its own zones and one of each other group, and merges them. The rows of
+//! one lock stay on one page. So the cursor is that of any list of locks, and survives moves.
+
+use super::{LocksParams, read_listing};
+use crate::context::{Context, reply_to_problem};
+use crate::handlers::lock_bodies::LockBody;
+use crate::request::cursor::LockCursor;
+use crate::response::json_document::{add_header_if_stale, documents, json_ok_without_slot};
+use crate::response::problem::{HandlerResult, Problem, reject_field_if};
+use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
+use http_body_util::BodyExt as _;
+use serde::{Deserialize, Serialize};
+use serde_json::value::{RawValue, to_raw_value};
+use std::collections::BTreeSet;
+use tenure_core::base::ids::{ServerGroupId, ZoneId};
+use tenure_core::config::GroupStage;
+use tenure_core::node::input::Query;
+use tenure_core::node::output::Reply;
+use tenure_core::query::{Listing, LockView, Order};
+use tenure_core::wire::codes;
+use tenure_rt::spawn;
+
+/// A page ends after so many bytes, as that of one zone does.
+const PAGE_BYTES: usize = 512 << 10;
+
+/// A page of the locks of all zones.
+#[derive(schemars::JsonSchema, Serialize)]
+pub(crate) struct AllZonesBody<'a> {
+    #[schemars(with = "Vec<ZoneLockBody<'static>>")]
+    locks: Vec<&'a RawValue>,
+    /// The cursor of the next page, if there is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cursor: Option<String>,
+}
+
+documents! {
+    /// The state of a lock, with its zone.
+    struct ZoneLockBody<'a> of(zone: &'a str, view: &'a LockView) {
+        zone: &'a str = zone,
+        #[serde(flatten)]
+        lock: LockBody<'a> = LockBody::of(view),
+    }
+}
+
+/// The first rows of some zones. A group answers another one with this.
+#[derive(Default, Deserialize, Serialize)]
+struct MergedPage {
+    zones: Vec<ZoneId>,
+    rows: Vec<Row>,
+    has_more: bool,
+}
+
+#[derive(Deserialize, Serialize)]
+struct Row {
+    /// Equal in the rows of one lock.
+    sort_key: Vec<u8>,
+    zone: String,
+    cursor: String,
+    document: Box<RawValue>,
+}
+
+impl Row {
+    fn new(zone: &str, view: &LockView, order: &Order) -> Self {
+        Self {
+            sort_key: order.sort_key_of(view),
+            zone: zone.to_owned(),
+            cursor: LockCursor::from_view(view, order).to_string(),
+            document: to_raw_value(&ZoneLockBody::of(zone, view)).expect("a document is JSON"),
+        }
+    }
+}
+
+impl MergedPage {
+    /// The sort key up to which the page has all rows of its zones. `None` if it has all.
+    fn end(&self) -> Option<Vec<u8>> {
+        let last = self.rows.last().filter(|_| self.has_more);
+        last.map(|row| row.sort_key.clone())
+    }
+
+    /// Adds the page of other zones, and keeps at most `limit` rows, unless one lock has more.
+    fn merge(&mut self, other: Self, limit: usize) {
+        let end = self.end().into_iter().chain(other.end()).min();
+        self.zones.extend(other.zones);
+        self.rows.extend(other.rows);
+        self.rows
+            .sort_by(|a, b| (&a.sort_key, &a.zone).cmp(&(&b.sort_key, &b.zone)));
+        let (mut kept, mut bytes) = (0, 0);
+        for lock in self.rows.chunk_by(|a, b| a.sort_key == b.sort_key) {
+            let is_full = kept > 0 && (kept + lock.len() > limit || bytes >= PAGE_BYTES);
+            if is_full || end.as_ref().is_some_and(|end| lock[0].sort_key > *end) {
+                break;
+            }
+            kept += lock.len();
+            bytes += lock
+                .iter()
+                .map(|row| row.document.get().len())
+                .sum::<usize>();
+        }
+        self.has_more = end.is_some() || kept < self.rows.len();
+        self.rows.truncate(kept);
+    }
+}
+
+pub(crate) async fn list(context: Context, fields: Box<LocksParams>) -> HandlerResult {
+    let (headers, is_stale) = (context.headers(), fields.stale.unwrap_or_default());
+    let has_body = headers.get(CONTENT_LENGTH).is_some_and(|it| it != "0")
+        || headers.contains_key(TRANSFER_ENCODING);
+    reject_field_if(
+        has_body,
+        "body",
+        "put the fields of this request into its address",
+    )?;
+    let listing = read_listing(&context, *fields)?;
+    if context.is_forwarded() {
+        return Ok(json_ok_without_slot(
+            &read_own_zones(&context, &listing, is_stale).await?,
+        ));
+    }
+    let config = context.config();
+    let (zones, directory) = (config.shared().zones().keys(), config.shared().directory());
+    let is_served =
+        |zone: &&ZoneId| directory.stage_of(directory.owner_of(**zone)) != GroupStage::Forgotten;
+    let wanted = BTreeSet::from_iter(zones.filter(is_served).copied());
+    let others = wanted.iter().filter(|it| !directory.owns(**it));
+    let others = BTreeSet::from_iter(others.map(|it| directory.owner_of(*it))).into_iter();
+    let others = Vec::from_iter(others.map(|group| spawn(read_group(context.clone(), group))));
+    let mut page = read_own_zones(&context, &listing, is_stale).await?;
+    for task in others {
+        page.merge(task.await.map_err(|_| zones_are_moving())??, listing.limit);
+    }
+    let listed = BTreeSet::from_iter(page.zones.iter().copied());
+    if listed.len() != page.zones.len() || !listed.is_superset(&wanted) {
+        return Err(zones_are_moving());
+    }
+    let body = AllZonesBody {
+        locks: page.rows.iter().map(|row| &*row.document).collect(),
+        cursor: context
+            .cursors()
+            .encode_next_cursor(&page.rows, page.has_more, |row| row.cursor.clone()),
+    };
+    Ok(add_header_if_stale(json_ok_without_slot(&body), is_stale))
+}
+
+fn zones_are_moving() -> Problem {
+    Problem::new(
+        codes::NOT_READY,
+        "a zone has just moved to another group: try again",
+    )
+}
+
+/// The first rows of the zones of this group, as far as the client may read them.
+async fn read_own_zones(
+    context: &Context,
+    listing: &Listing,
+    mut is_stale: bool,
+) -> Result<MergedPage, Problem> {
+    let (config, mut merged) = (context.config(), MergedPage::default());
+    let (zones, directory) = (config.shared().zones().iter(), config.shared().directory());
+    for (id, zone) in zones.filter(|(id, _)| directory.owns(**id)) {
+        let mut page = MergedPage::default();
+        page.zones.push(*id);
+        let request = Query::List(listing.clone()).into_request(is_stale);
+        match context.in_zone(*id).query_node(request).await {
+            Ok(Reply::Locks { page: found, .. }) => {
+                page.rows.extend(
+                    found
+                        .locks
+                        .iter()
+                        .map(|it| Row::new(&zone.name, it, &listing.order)),
+                );
+                // From here on, this server has all that was answered before the request.
+                (page.has_more, is_stale) = (found.more, true);
+            }
+            Ok(reply) => return Err(reply_to_problem(reply)),
+            Err(problem) if problem.has_code(codes::FORBIDDEN) => {}
+            Err(problem) => return Err(problem),
+        }
+        merged.merge(page, listing.limit);
+    }
+    Ok(merged)
+}
+
+async fn read_group(context: Context, group: ServerGroupId) -> Result<MergedPage, Problem> {
+    let answer = context.forward_query(group).await?;
+    let body = answer
+        .into_body()
+        .collect()
+        .await
+        .map(|it| it.to_bytes())
+        .unwrap_or_default();
+    serde_json::from_slice(&body).map_err(|_| {
+        let (config, problem) = (
+            context.config(),
+            serde_json::from_slice::<serde_json::Value>(&body),
+        );
+        let (name, problem) = (
+            config.shared().directory().name_of(group),
+            problem.unwrap_or_default(),
+        );
+        let reason = problem["detail"]
+            .as_str()
+            .unwrap_or("its answer is cut off");
+        Problem::new(
+            codes::NOT_READY,
+            format!("group {name} gives no list: {reason}"),
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    /// At most `limit` of the locks of a zone that follow `after`.
+    fn zone_page(zone: usize, locks: &BTreeSet<u8>, after: Option<u8>, limit: usize) -> MergedPage {
+        let row = |lock: &u8| Row {
+            sort_key: vec![*lock],
+            zone: zone.to_string(),
+            cursor: String::new(),
+            document: RawValue::NULL.to_owned(),
+        };
+        let mut later = locks.iter().filter(|it| Some(**it) > after).map(row);
+        let rows = later.by_ref().take(limit).collect();
+        let (zones, has_more) = (Vec::new(), later.next().is_some());
+        MergedPage {
+            zones,
+            rows,
+            has_more,
+        }
+    }
+
+    proptest! {
+        /// A zone's page may end early, after its bytes.
+        #[test]
+        fn the_pages_have_every_row_once_and_in_order(
+            zones in prop::collection::vec((prop::collection::btree_set(0..12_u8, 0..8), 1..6_usize), 1..5),
+            limit in 1..6_usize,
+        ) {
+            let (mut listed, mut after) = (Vec::new(), None);
+            loop {
+                let mut page = MergedPage::default();
+                for (zone, (locks, most)) in zones.iter().enumerate() {
+                    page.merge(zone_page(zone, locks, after, limit.min(*most)), limit);
+                }
+                prop_assert!(page.rows.len() <= limit.max(zones.len()));
+                listed.extend(page.rows.iter().map(|row| (row.sort_key[0], row.zone.clone())));
+                let Some(end) = page.end() else { break };
+                after = Some(end[0]);
+            }
+            let all = zones.iter().enumerate().flat_map(|(zone, (locks, _))| locks.iter().map(move |it| (*it, zone.to_string())));
+            prop_assert_eq!(listed, Vec::from_iter(BTreeSet::from_iter(all)));
+        }
+    }
+}
