@@ -74,7 +74,6 @@ pub mod snapshot;
 pub(crate) mod store;
 mod view;
 pub mod work_queue;
-mod zone_move;
 
 pub use execute::dry_run::DryRun;
 pub use integrity::audit::Violation;

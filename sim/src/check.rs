@@ -5,6 +5,7 @@
 //! the votes on the disk images, and what the log means from a machine of their own.
 
 pub mod call_history;
+pub mod checkers;
 pub mod chosen_values;
 pub mod dedup;
 pub mod delivered_grants;

@@ -18,9 +18,7 @@
     reason = "a world that goes wrong should stop at once"
 )]
 
-pub mod arguments;
 pub mod check;
-pub mod checkers;
 pub mod exhaustive_search;
 pub mod groups;
 pub mod hardware;

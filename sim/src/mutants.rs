@@ -11,7 +11,7 @@ mod runner;
 
 pub use hunt_results::{Verdict, read_results, write_results};
 
-use crate::arguments::parse_seconds;
+use crate::run::arguments::parse_seconds;
 use crate::run::report::source_commit;
 use runner::MutantRunner;
 use std::fs;

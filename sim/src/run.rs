@@ -1,6 +1,7 @@
 //! What surrounds a run: its start, trace and coverage, the totals and report of many runs, and how
 //! a failure is replayed and reduced.
 
+pub mod arguments;
 pub mod case_file;
 pub mod coverage;
 pub mod report;

@@ -23,7 +23,7 @@ mod zone_closures;
 
 use crate::Nanos;
 use crate::check::Violation;
-use crate::checkers::Checkers;
+use crate::check::checkers::Checkers;
 use crate::hardware::clock::{Clock, DRIFT_PPM_MAX};
 use crate::hardware::disk::CrashMode;
 use crate::hardware::net::Net;

@@ -61,6 +61,7 @@ const HISTORY: Layers = Layers {
 const HTTP: Layers = Layers {
     folder: "adapters/http/src",
     order: &[
+        "hex",
         "client",
         "metrics",
         "transport",

@@ -5,7 +5,6 @@ pub(crate) mod backup;
 pub(crate) mod cluster;
 pub(crate) mod config;
 pub(crate) mod events;
-pub(crate) mod force_unlock;
 pub(crate) mod groups;
 pub(crate) mod health;
 pub(crate) mod limits;

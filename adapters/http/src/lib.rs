@@ -17,6 +17,7 @@ mod api;
 pub mod client;
 mod context;
 mod handlers;
+mod hex;
 mod metrics;
 mod request;
 mod response;

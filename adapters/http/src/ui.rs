@@ -4,8 +4,8 @@
 //! The files are plain ES modules with Preact and `htm`, so there is no build step. Names are
 //! inserted as text, never as markup.
 
+use crate::hex::to_hex;
 use crate::request::head::check_size_and_path;
-use crate::request::lock_keys::to_hex;
 use crate::response::json_document::response_with_headers;
 use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::{Body, Response};

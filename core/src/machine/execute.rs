@@ -18,6 +18,7 @@ pub(super) mod cost_estimate;
 pub(super) mod dry_run;
 pub(super) mod indirect_claims;
 pub(super) mod level_upgrade;
+mod zone_move;
 
 impl Machine {
     /// Applies a command. The outcome is what retries are answered from, if that is more than the

@@ -6,7 +6,7 @@ use super::snapshots::StoredSnapshots;
 use super::{CLUSTER, DataLoss, Server, ServerState, node_id};
 use crate::Nanos;
 use crate::check::Violations;
-use crate::checkers::Checkers;
+use crate::check::checkers::Checkers;
 use crate::hardware::disk::{PendingSync, SUPERBLOCK};
 use crate::run::coverage::{Mark, Marks};
 use crate::scenario::MS;

@@ -5,8 +5,8 @@
 use super::log_storage::{DiskDone, ScheduledDiskOp};
 use super::{CLUSTER, Server};
 use crate::Nanos;
+use crate::check::checkers::Checkers;
 use crate::check::disk_usage;
-use crate::checkers::Checkers;
 use crate::hardware::disk::{Disk, FolderSync, PendingSync};
 use crate::run::coverage::{Mark, Marks};
 use crate::scenario::MS;

@@ -1,8 +1,8 @@
 //! Shows the state and outputs of a server to the checkers, after each of its rounds.
 
 use super::{Phase, World};
+use crate::check::checkers::Checkers;
 use crate::check::promises::PromisePart;
-use crate::checkers::Checkers;
 use crate::run::coverage::{Mark, Marks};
 use crate::server::{Server, index_of, node_id};
 use std::time::Duration;

@@ -12,7 +12,6 @@ use crate::handlers::events::history::grants::{self, PastGrantsBody};
 use crate::handlers::events::history::statistics::{self, StatisticsBody};
 use crate::handlers::events::history::{self, PastEventsBody, extract};
 use crate::handlers::events::{EventsBody, stream};
-use crate::handlers::force_unlock::{self, ForcedBody, KilledBody};
 use crate::handlers::groups::peer_requests::{self, MESSAGE_BYTES_MAX};
 use crate::handlers::groups::{self, GroupsBody};
 use crate::handlers::health::{self, HealthBody};
@@ -22,6 +21,7 @@ use crate::handlers::lock_bodies::{
 };
 use crate::handlers::locks::all_zones::AllZonesBody;
 use crate::handlers::locks::capacity::{self, ResizedBody};
+use crate::handlers::locks::force_unlock::{self, ForcedBody, KilledBody};
 use crate::handlers::locks::gate::{self, PassedBody};
 use crate::handlers::locks::metadata;
 use crate::handlers::locks::transfer::{self, TransferredBody};

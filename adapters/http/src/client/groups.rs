@@ -1,7 +1,7 @@
 //! Sends the requests of [`tenure_core::wire::groups`].
 
 use super::{Download, HttpRequest};
-use crate::request::lock_keys::to_hex;
+use crate::hex::to_hex;
 use std::time::Duration;
 use tenure_core::wire::groups::{GroupReply, GroupRequest};
 use tenure_rt::clock;

@@ -5,7 +5,7 @@ use crate::handlers::config::change::{
     format_config_hash, reject_other_fields, response_with_version_etag,
 };
 use crate::handlers::users::{RightBody, RuleBody};
-use crate::request::lock_keys::to_hex;
+use crate::hex::to_hex;
 use crate::request::params::{Inspect, requests};
 use crate::response::json_document::{add_header_if_stale, documents};
 use crate::response::problem::{HandlerResult, Problem};

@@ -1,7 +1,7 @@
 //! Turns the node's replies about locks into documents.
 
+use crate::hex::to_hex;
 use crate::request::cursor::{CursorCodec, LockCursor};
-use crate::request::lock_keys::to_hex;
 use crate::response::json_document::{
     AsText, BlockerBody, JSON, ModeBody, documents, json_ok_at_slot, json_response, nonzero_fence,
     to_strings, utf8_lossy, with_etag,

@@ -25,6 +25,7 @@ use tenure_core::query::Listing;
 
 pub(crate) mod all_zones;
 pub(crate) mod capacity;
+pub(crate) mod force_unlock;
 pub(crate) mod gate;
 pub(crate) mod metadata;
 pub(crate) mod transfer;

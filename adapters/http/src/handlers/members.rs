@@ -5,7 +5,7 @@
 
 use crate::context::{Context, answer_to_problem};
 use crate::handlers::config::change::{format_config_hash, response_with_version_etag};
-use crate::request::lock_keys::to_hex;
+use crate::hex::to_hex;
 use crate::request::params::{ChangeParams, ROLES, requests};
 use crate::response::json_document::{documents, json_ok_at_slot};
 use crate::response::problem::{HandlerResult, Problem};

@@ -2,8 +2,8 @@
 
 use crate::context::{Context, reply_to_problem};
 use crate::handlers::config::change::{format_config_hash, response_with_version_etag};
+use crate::hex::to_hex;
 use crate::request::credentials::KEY_PREFIX;
-use crate::request::lock_keys::to_hex;
 use crate::request::params::{ChangeParams, Inspect, requests};
 use crate::response::json_document::{add_header_if_stale, documents, json_ok_at_slot};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};

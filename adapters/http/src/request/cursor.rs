@@ -1,5 +1,6 @@
 //! Cursors, which mark where the next page of a list begins.
 
+use crate::hex;
 use crate::request::{field_reader, lock_keys};
 use crate::response::problem::{Problem, reject_field_if};
 use http::request::Parts;
@@ -54,7 +55,7 @@ impl CursorCodec {
         key: fn(&T) -> Key,
     ) -> Option<String> {
         self.encode_next_cursor(&page.rows, page.more, |last| {
-            lock_keys::to_hex(key(last).as_bytes())
+            hex::to_hex(key(last).as_bytes())
         })
     }
 
@@ -128,6 +129,6 @@ impl Display for LockCursor {
         if let Some(waiting) = self.waiting {
             write!(f, "{waiting}.")?;
         }
-        f.write_str(&lock_keys::to_hex(self.key.as_bytes()))
+        f.write_str(&hex::to_hex(self.key.as_bytes()))
     }
 }

@@ -1,10 +1,10 @@
 //! Keys in addresses, in JSON and in cursors.
 
+use crate::hex::from_hex;
 use crate::request::field_reader::{JsonMembers, unescape};
 use crate::response::problem::Problem;
 use bytes::Bytes;
 use serde_json::value::RawValue;
-use std::fmt::Write;
 use tenure_core::protocol::key::{Key, KeyError, Value};
 use tenure_core::query::Group;
 
@@ -100,26 +100,7 @@ fn parse_optional_value(pair: &RawValue) -> Result<Option<Value>, String> {
     })
 }
 
-/// Two hex digits for each byte.
-pub(crate) fn to_hex(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(2 * bytes.len());
-    for byte in bytes {
-        write!(text, "{byte:02x}").expect("a string takes everything");
-    }
-    text
-}
-
 /// The key whose canonical bytes are given in hex digits.
 pub(crate) fn parse_hex_key(text: &str) -> Option<Key> {
     Key::parse(Bytes::from(from_hex(text)?)).ok()
-}
-
-/// The bytes that two hex digits each stand for.
-pub(crate) fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let is_hex = text.bytes().all(|byte| byte.is_ascii_hexdigit());
-    if !is_hex || !text.len().is_multiple_of(2) {
-        return None;
-    }
-    let byte = |at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok();
-    (0..text.len()).step_by(2).map(byte).collect()
 }

@@ -1,7 +1,7 @@
 //! Checks the `OpenAPI` document: its fields with each operation, its paths with the router, and
 //! its schemas with every response in any test.
 
-use super::test_server::{TestResponse, World, test};
+use super::test_server::{TestResponse, World, group_restore_message, test};
 use crate::api::openapi::DOCUMENT;
 use crate::api::operation::ApiOperation;
 use crate::api::route_lookup::find_operation;
@@ -166,6 +166,34 @@ async fn world_of_examples() -> (World, BTreeMap<&'static str, String>) {
     (world, values.into())
 }
 
+/// Brings the group `perth` into the state that an operation needs.
+async fn prepare_group(world: &World, operation: &str) {
+    let invited = world.post("/v1/groups/perth:invite?count=1").await;
+    let secret = invited.str("secret");
+    let steps = [
+        (Method::PUT, "/v1/zones/builds".to_owned()),
+        (Method::PUT, "/v1/zones/ci".to_owned()),
+        (
+            Method::POST,
+            format!("/v1/members:join?secret={secret}&peer=127.0.0.1:7652&level=255"),
+        ),
+        (Method::POST, "/v1/groups/perth:forget".to_owned()),
+        (
+            Method::POST,
+            format!("/v1/groups:sync?message={}", group_restore_message(1)),
+        ),
+    ];
+    let needed = match operation {
+        "setGroupAddress" => 5,
+        "syncGroup" => 4,
+        _ => 3,
+    };
+    for (method, address) in steps.into_iter().take(needed) {
+        let got = world.request(method, &address, &[], "").await;
+        assert!(got.status.is_success(), "{address}: {}", got.text);
+    }
+}
+
 #[test]
 fn every_example_does_what_it_says() {
     test(async {
@@ -184,6 +212,10 @@ fn every_example_does_what_it_says() {
                     let taken = world.post("/v1/queues/deploys:take").await;
                     values.insert("lock", percent_encode(&taken.str("lock")));
                     values.insert("Lock-Token", taken.str("token"));
+                }
+                "moveZones" | "forgetGroup" | "syncGroup" | "setGroupAddress" => {
+                    values.insert("message", group_restore_message(1));
+                    prepare_group(&world, operation.id).await;
                 }
                 _ => {}
             }

@@ -4,6 +4,7 @@ use super::openapi::assert_documented;
 use crate::api::router::Router;
 use crate::context::{AppState, WAIT_MARGIN};
 use crate::handlers::backup::BINARY;
+use crate::hex::to_hex;
 use crate::metrics::HttpMetrics;
 use crate::request::trace_id::TraceIdGenerator;
 use crate::response::memory_limit::ResponseMemoryLimit;
@@ -23,6 +24,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+use tenure_core::base::ids::ServerGroupId;
 use tenure_core::base::ids::{Ballot, Boot, ClusterId, Fence, NodeId, RecordNo, Seed, Slot};
 use tenure_core::base::time::HostTime;
 use tenure_core::config::{Config, Member, Membership};
@@ -32,6 +34,7 @@ use tenure_core::node::output::{Output, Reply};
 use tenure_core::node::{InitialState, Node, Secrets};
 use tenure_core::replica::durable_state::{Record, RecoveredState};
 use tenure_core::replica::message::Message;
+use tenure_core::wire::groups::{GroupMessage, GroupRequest};
 use tenure_history::{HistoryThread, MemoryFiles, Store};
 use tenure_host::{
     Appended, DiskJob, Host, HostOptions, Log, NodeInterface, NodeSender, Peers, SealedGroup,
@@ -364,4 +367,17 @@ pub(super) fn test(body: impl Future<Output = ()>) {
 /// The keyring of a server with these secrets.
 pub(super) fn keyring(secrets: &Secrets, cluster: Option<ClusterTlsInfo>) -> SharedKeyring {
     Keyring::new(secrets, "20cd".repeat(8).into(), cluster).into()
+}
+
+/// The `message` that makes a forgotten group one that has started.
+pub(super) fn group_restore_message(group: u32) -> String {
+    let home = config(1);
+    let message = GroupMessage::Restore {
+        group: ServerGroupId::new(group),
+        status: home.shared().group_status(),
+        cluster: ClusterId([8; 16]),
+        server: Member::default(),
+    };
+    let home = home.cluster();
+    to_hex(&GroupRequest { home, message }.encode())
 }

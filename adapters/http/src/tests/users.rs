@@ -271,6 +271,8 @@ fn allowed(operation: &str) -> [bool; 4] {
         }
         "listLimits" | "showLimit" | "showOverride" | "listQueues" | "listItems" => [true; 4],
         "listHistory" | "listPastGrants" | "showStatistics" => [true; 4],
+        "listLocksOfAllZones" | "listGroups" => [true; 4],
+        "setGroupAddress" | "moveZones" | "forgetGroup" => [false, false, false, true],
         "pushItem" | "takeItem" => [false, true, false, true],
         "putLimit" | "removeLimit" | "putOverride" | "removeOverride" => {
             [false, false, false, true]
@@ -285,7 +287,8 @@ fn allowed(operation: &str) -> [bool; 4] {
         | "changeRole" | "drainMember" | "undrainMember" | "uninviteMember" | "addUser"
         | "removeUser" | "giveKey" | "allowUser" | "disallowUser" => [false, false, false, true],
         // Only a client with the cluster's secret may let a server in.
-        "addMember" | "replaceMember" | "approveMember" | "inviteMember" => [false; 4],
+        "addMember" | "replaceMember" | "approveMember" | "inviteMember" | "inviteGroup"
+        | "syncGroup" => [false; 4],
         other => panic!("add the right that {other} needs here"),
     }
 }

@@ -1,5 +1,5 @@
 //! Keeps this server from telling clients anything about a zone that its group does not serve. The
-//! adapters forward such requests, and the log refuses their commands (`machine/zone_move.rs`).
+//! adapters forward such requests, and the log refuses their commands (`machine/execute/zone_move.rs`).
 
 use crate::base::ids::{Slot, ZoneId};
 use crate::config::Principal;

@@ -4,7 +4,7 @@ use super::sync::require_silence;
 use crate::context::{Context, reply_to_problem};
 use crate::handlers::backup::{BINARY, snapshot_response};
 use crate::handlers::members::{JOIN_TRIES, has_token_key};
-use crate::request::lock_keys::from_hex;
+use crate::hex::from_hex;
 use crate::request::params::requests;
 use crate::response::json_document::response_with_content_type;
 use crate::response::problem::{HandlerResult, Problem};

@@ -1,6 +1,7 @@
 //! Reads the values of single fields, each with its limits.
 
 use super::field_spec::FieldSpec;
+use crate::hex;
 use crate::request::field_reader::{JsonMembers, RawField};
 use crate::request::{lock_keys, willow_rule_compat};
 use crate::response::problem::Problem;
@@ -59,7 +60,7 @@ pub(super) fn parse_limit_maximum(text: &str) -> Result<Option<u32>, String> {
 /// The data of an item in hex digits, which may be in several lines.
 pub(super) fn parse_hex(text: &str) -> Result<Vec<u8>, String> {
     let digits: String = trim_pasted_value(text).split_whitespace().collect();
-    match lock_keys::from_hex(&digits).ok_or("expected two hex digits for each byte")? {
+    match hex::from_hex(&digits).ok_or("expected two hex digits for each byte")? {
         bytes if bytes.len() <= ITEM_BYTES_MAX => Ok(bytes),
         bytes => Err(format!(
             "it has {} bytes; the maximum is {ITEM_BYTES_MAX}",

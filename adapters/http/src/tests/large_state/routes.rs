@@ -6,19 +6,16 @@ use super::state::{LONG_MS, LargeState, claim, ticket};
 use crate::api::route_lookup::find_operation;
 use crate::api::routes::OPERATIONS;
 use crate::context::WAIT_MARGIN;
-use crate::request::lock_keys::to_hex;
+use crate::tests::test_server::group_restore_message;
 use crate::tests::test_server::{World, config, test};
 use http::Method;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
-use tenure_core::base::ids::{ClusterId, ServerGroupId};
 use tenure_core::base::time::HostTime;
-use tenure_core::config::Member;
 use tenure_core::node::input::{Input, Request};
 use tenure_core::node::output::Output;
 use tenure_core::protocol::command::Mode;
-use tenure_core::wire::groups::{GroupMessage, GroupRequest};
 use tenure_host::NodeInterface;
 use tenure_rt::lock;
 
@@ -140,7 +137,7 @@ const CALLS: &[(Cost, &str)] = &[
     (Point, "POST /v1/groups/oslo:invite"),
     (Point, "POST /v1/groups/oslo:forget"),
     (Point, "POST /v1/groups:sync?message=<restore>"),
-    (Point, "PATCH /v1/groups/oslo?http=127.0.0.1:0"),
+    (Point, "PATCH /v1/groups/oslo?http=127.0.0.1:7630"),
 ];
 
 /// Answers the requests of a host from the large state, and records them.
@@ -212,19 +209,6 @@ async fn call(world: &World, known: &mut Placeholders, line: &str) -> Result<&'s
     Ok(operation.id)
 }
 
-/// Makes the second group one that has started.
-fn restore_message() -> String {
-    let home = config(1);
-    let message = GroupMessage::Restore {
-        group: ServerGroupId::new(2),
-        status: home.shared().group_status(),
-        cluster: ClusterId([8; 16]),
-        server: Member::default(),
-    };
-    let home = home.cluster();
-    to_hex(&GroupRequest { home, message }.encode())
-}
-
 pub(super) fn send_all(large: &Arc<Mutex<LargeState>>) {
     let requests = Arc::<Mutex<Vec<Request>>>::default();
     let relay = Relay {
@@ -235,7 +219,7 @@ pub(super) fn send_all(large: &Arc<Mutex<LargeState>>) {
     known
         .0
         .insert("last".into(), lock(large).ticket.to_string());
-    known.0.insert("restore".into(), restore_message());
+    known.0.insert("restore".into(), group_restore_message(2));
     test(async {
         let world = World::start(relay, config(1), WAIT_MARGIN).await;
         for &(cost, line) in CALLS {

@@ -3,13 +3,13 @@
 //!
 //! The timers of a paused zone run on, so an abort has nothing to undo.
 
-use super::Machine;
-use super::execute::level_upgrade::UpgradeProgress;
-use super::store::records::{LockMetadata, SessionEnding};
+use super::level_upgrade::UpgradeProgress;
 use crate::base::ids::{Slot, ZoneId};
 use crate::base::time::ClusterTime;
 use crate::config::SharedConfig;
 use crate::entry::LeadershipStart;
+use crate::machine::Machine;
+use crate::machine::store::records::{LockMetadata, SessionEnding};
 use crate::protocol::answer::{Event, Refusal};
 use crate::protocol::command::{Command, Operation, Validity};
 use alloc::vec::Vec;
@@ -19,7 +19,7 @@ impl Machine {
     /// Whether a command in the entry of `slot` may change its zone. In a pause, servers still report
     /// callers that have left, which matters after an abort. They do not report closed connections: the
     /// pause drives clients away, and must not shorten their sessions.
-    pub(super) fn is_zone_open_for(&self, command: &Command, slot: Slot) -> bool {
+    pub(in crate::machine) fn is_zone_open_for(&self, command: &Command, slot: Slot) -> bool {
         let directory = self.shared.directory();
         let undoes_claim = || {
             let operation = &command.operation;
@@ -35,20 +35,24 @@ impl Machine {
 
     /// Aborts a move whose time is over at `clock`, before the commands of the entry in `slot`. So no
     /// commit can follow.
-    pub(super) fn abort_overdue_move(&mut self, slot: Slot, clock: ClusterTime) {
+    pub(in crate::machine) fn abort_overdue_move(&mut self, slot: Slot, clock: ClusterTime) {
         if let Some(next) = self.shared.after_move_timeout(slot, clock) {
             self.install_config(next, clock);
         }
     }
 
     /// Finds the zones of other groups that have records here.
-    pub(super) fn find_departed_zones(&mut self) {
+    pub(in crate::machine) fn find_departed_zones(&mut self) {
         let (zones, directory) = (self.zones.keys(), self.shared.directory());
         self.departed = zones.filter(|it| !directory.owns(**it)).copied().collect();
     }
 
     /// Removes records of a departed zone, as far as the budget allows.
-    pub(super) fn remove_departed_records(&mut self, zone: ZoneId, events: &mut Vec<Event>) {
+    pub(in crate::machine) fn remove_departed_records(
+        &mut self,
+        zone: ZoneId,
+        events: &mut Vec<Event>,
+    ) {
         while !self.budget.is_used_up() {
             let Some(keys) = self.remove_next_record(zone, events) else {
                 self.zones.remove(&zone);
@@ -103,7 +107,7 @@ impl Machine {
     }
 
     /// Removes all records of the zones that other groups own. This takes time in proportion to them.
-    pub(super) fn remove_all_departed_zones(&mut self) {
+    pub(in crate::machine) fn remove_all_departed_zones(&mut self) {
         self.find_departed_zones();
         while let Some(zone) = self.departed.first().copied() {
             self.reset_entry_budget();
@@ -115,7 +119,7 @@ impl Machine {
 
     /// Forgets the ballots and servers of the cluster that has made this state, since those of the next
     /// one are numbered anew.
-    pub(super) fn forget_servers(&mut self) {
+    pub(in crate::machine) fn forget_servers(&mut self) {
         self.leader_start = LeadershipStart::default();
         self.applied_commands.clear();
         self.upgrade = UpgradeProgress::default();
