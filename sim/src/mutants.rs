@@ -186,7 +186,7 @@ impl Mutant {
     ///
     /// | key | value |
     /// |---|---|
-    /// | `group` | what it breaks: A acceptor, ballots; B leader, commit; C catch-up, snapshots; D elections, reads; E epochs, members; F sessions, locks, time; G log, disk; H host |
+    /// | `group` | what it breaks: A acceptor, ballots; B leader, commit; C catch-up, snapshots; D elections, reads; E epochs, members; F sessions, locks, time; G log, disk; H host; I server groups |
     /// | `scenario` | the scenario that it is hunted in, because the general hunt finds it too rarely |
     /// | `why` | a note for readers, such as what else it stands for |
     fn patch_header_value(&self, word: &str) -> Option<&str> {
