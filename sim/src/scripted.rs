@@ -9,7 +9,7 @@ mod server_outputs;
 mod tests;
 
 use crate::Nanos;
-use crate::check::checkers::Checkers;
+use crate::check::Checkers;
 use crate::hardware::clock::Clock;
 use crate::hardware::disk::CrashMode;
 use crate::rand::Rand;

@@ -23,7 +23,7 @@ mod transfer;
 mod watch;
 
 use crate::Nanos;
-use crate::check::checkers::Checkers;
+use crate::check::Checkers;
 use crate::hardware::clock::Clock;
 use crate::rand::Rand;
 use crate::run::coverage::{Mark, Marks};

@@ -22,8 +22,8 @@ mod waiter_liveness;
 mod zone_closures;
 
 use crate::Nanos;
+use crate::check::Checkers;
 use crate::check::Violation;
-use crate::check::checkers::Checkers;
 use crate::hardware::clock::{Clock, DRIFT_PPM_MAX};
 use crate::hardware::disk::CrashMode;
 use crate::hardware::net::Net;

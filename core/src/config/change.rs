@@ -309,7 +309,9 @@ pub enum ChangeConflict {
     #[error("a move is running: wait until `tenure group ls` shows its end")]
     MoveRunning,
     /// The group has served zones, or is older than the loss of the zone.
-    #[error("this needs a new group: invite one with `tenure group invite`, and start its servers")]
+    #[error(
+        "this needs a new group: run `tenure group invite` with a new name, and start its servers"
+    )]
     GroupNotNew,
     /// The zones of a move have several owners, or one that does not run.
     #[error("the zones of a move must belong to one group that has started: see `tenure group ls`")]
@@ -319,7 +321,7 @@ pub enum ChangeConflict {
     OutdatedMoveStep,
     /// The source of a move is lost, and its target may have started.
     #[error(
-        "zones were being moved from this group, and their new group may have them: start its servers, or run `tenure group forget` for it"
+        "zones were being moved from this group, and their new group may have them: start its servers, or stop them for good and run `tenure group forget` for it"
     )]
     MoveUndecided,
 }

@@ -23,7 +23,7 @@ pub struct GroupRequest {
 pub enum GroupMessage {
     /// From home: the status of the group with this cluster, after it has copied this configuration.
     Sync(ClusterId, Option<EncodedConfig>),
-    /// From a founder: the directory, after the group has recorded this step of a move.
+    /// The directory that the server knows, after its group has recorded this step of a founder.
     Founder(Option<(ChangeId, MoveStep)>),
     /// From a founder: this snapshot. The reply is a backup.
     Snapshot(SnapshotId),
@@ -33,8 +33,8 @@ pub enum GroupMessage {
     Restore {
         /// The group.
         group: ServerGroupId,
-        /// Its status in the backup.
-        status: GroupStatus,
+        /// Its configuration in the backup.
+        backup: EncodedConfig,
         /// Its new cluster.
         cluster: ClusterId,
         /// The only server of that.

@@ -59,7 +59,7 @@ pub(super) async fn lose_and_restore_group(sim: Simulation) {
     let shared = backup.machine.shared_config();
     let is_home = shared.directory().is_home();
     let has_other_group = !sim.world().servers_of_other_groups().is_empty();
-    let can_join = has_other_group && shared.directory().depends_on_other_groups();
+    let can_join = has_other_group && !shared.directory().is_empty();
     if sim.world().checks.is_lost(shared.cluster()) || is_home && !can_join {
         return;
     }
@@ -169,6 +169,9 @@ async fn register_at_home(
         let forget = undecided.and_then(|it| forget_group(sim, home, it.plan().target));
         let restore = GroupChange::Restore(id, cluster, genesis.members()[0].clone());
         let change = home.move_end_in(&backup.group_status()).or(forget);
+        if change.is_none() {
+            assert_eq!(home.zone_newer_in(backup), None, "home refuses the backup");
+        }
         Some(Change::Group(change.unwrap_or(restore)))
     };
     sim.change_home(next_change).await;

@@ -3,7 +3,7 @@
 use super::snapshots::recurs_too_soon;
 use super::{Process, Server};
 use crate::Nanos;
-use crate::check::checkers::Checkers;
+use crate::check::Checkers;
 use crate::hardware::disk::{Disk, PendingSync, SUPERBLOCK};
 use crate::run::coverage::{Mark, Marks};
 use std::collections::VecDeque;

@@ -5,7 +5,7 @@
 use super::log_storage::{DiskDone, ScheduledDiskOp};
 use super::{CLUSTER, Server};
 use crate::Nanos;
-use crate::check::checkers::Checkers;
+use crate::check::Checkers;
 use crate::check::disk_usage;
 use crate::hardware::disk::{Disk, FolderSync, PendingSync};
 use crate::run::coverage::{Mark, Marks};

@@ -3,7 +3,7 @@
 
 use super::event_queue::Event;
 use super::{AUDIT_EVERY, Phase, World};
-use crate::check::checkers::Checkers;
+use crate::check::Checkers;
 use crate::hardware::net::Frame;
 use crate::run::coverage::Mark;
 use crate::scenario::{MS, SECOND};

@@ -1,7 +1,7 @@
 //! Shows the state and outputs of a server to the checkers, after each of its rounds.
 
 use super::{Phase, World};
-use crate::check::checkers::Checkers;
+use crate::check::Checkers;
 use crate::check::promises::PromisePart;
 use crate::run::coverage::{Mark, Marks};
 use crate::server::{Server, index_of, node_id};

@@ -90,7 +90,7 @@ fn a_restored_group_serves_its_zones_except_those_that_have_moved_since() {
     assert_refused(groups.restore(9, &backup, ""), "add --join");
     assert_refused(
         groups.restore(9, &backup, &join),
-        "group perth is serving at",
+        "a server of group perth runs at",
     );
     groups.servers[1].kill();
     let _restored = groups.restore(9, &backup, &join);
@@ -112,10 +112,20 @@ fn a_restored_home_learns_all_groups_and_users_since_its_backup() {
     groups.operate(HOME, "zone ci group=oslo");
     groups.operate(HOME, "user add ann");
     groups.fence_of_new_lock(HOME, "shop", "moved");
-    for server in [HOME, 2] {
-        groups.servers[server].kill();
-    }
     let join = format!("--join {}", groups.http(1));
+    assert_refused(
+        groups.restore(9, &backup, &join),
+        "a server of group home runs at",
+    );
+    groups.servers[HOME].kill();
+    for (name, reason) in [
+        ("oslo", "a server of group oslo runs at"),
+        ("olso", "a group \"olso\""),
+    ] {
+        let flags = format!("{join} --forget {name}");
+        assert_refused(groups.restore(HOME, &backup, &flags), reason);
+    }
+    groups.servers[2].kill();
     let waits = groups.restore(HOME, &backup, &join);
     waits.wait_for_line(PATIENCE, "the silent group", |it| {
         it.contains("waits for group oslo").then_some(())
@@ -137,7 +147,10 @@ fn the_zone_of_a_forgotten_group_is_created_anew_with_higher_fences_or_restored_
     let old = groups.fence_of_new_lock(HOME, "shop", "saved");
     let backup = groups.save_backup(1);
     let refusal = text(&groups.try_operate(HOME, "group forget perth").stderr);
-    assert!(refusal.contains("group perth is serving at"), "{refusal}");
+    assert!(
+        refusal.contains("a server of group perth runs at"),
+        "{refusal}"
+    );
     groups.servers[1].kill();
     groups.operate(HOME, "group forget perth");
     assert!(
@@ -153,4 +166,63 @@ fn the_zone_of_a_forgotten_group_is_created_anew_with_higher_fences_or_restored_
     groups.fence_of_new_lock(HOME, "default", "a");
     assert_eq!(groups.lock_names("shop"), ["saved"]);
     assert_eq!(groups.operate(HOME, "group ls").0.lines().count(), 2);
+}
+
+#[test]
+fn a_backup_from_before_the_first_move_needs_a_flag() {
+    let mut groups = Groups::home_only(&[]);
+    groups.add_group("perth", 1);
+    let backup = groups.save_backup(HOME);
+    assert_refused(groups.restore(9, &backup, ""), "add --join");
+}
+
+#[test]
+fn all_groups_are_restored_unless_a_backup_knows_more_zones_than_that_of_home() {
+    let mut groups = Groups::start(&[], 1);
+    groups.fence_of_new_lock(HOME, "shop", "saved");
+    let (perth, home) = (groups.save_backup(1), groups.save_backup(HOME));
+    let older = perth.with_extension("older");
+    std::fs::rename(perth, &older).expect("it exists");
+    groups.operate(HOME, "zone late group=perth");
+    let newer = groups.save_backup(1);
+    groups.servers.iter_mut().for_each(Process::kill);
+
+    assert_refused(
+        groups.restore(1, &older, "--forget perth"),
+        "a backup of home",
+    );
+    groups.servers[HOME] = groups.restore(HOME, &home, "--forget perth");
+    groups.wait_until_ready(HOME);
+    let join = format!("--join {}", groups.http(HOME));
+    assert_refused(groups.restore(1, &newer, &join), "before the zone late");
+    groups.servers[1] = groups.restore(1, &older, &join);
+    groups.fence_of_new_lock(HOME, "shop", "new");
+    assert_eq!(groups.lock_names("shop"), ["new", "saved"]);
+}
+
+#[test]
+fn no_group_is_forgotten_while_a_server_runs_without_a_majority_or_waits_for_zones() {
+    let mut groups = Groups::start(&["--require-keys"], 2);
+    let founders = groups.add_group("oslo", 1);
+    groups.servers[2].kill();
+    let path = "POST /v1/groups/oslo:move?zones=shop";
+    let bearer = format!(
+        "Bearer {}",
+        groups.operate(HOME, "user add ann --admin").0.trim()
+    );
+    assert_eq!(
+        groups
+            .send(HOME, path, &[("Authorization", &bearer)])
+            .status,
+        200
+    );
+    for (name, server) in [("oslo", founders.start), ("perth", 1)] {
+        let refusal = text(
+            &groups
+                .try_operate(HOME, &format!("group forget {name}"))
+                .stderr,
+        );
+        let reason = format!("a server of group {name} runs at {}", groups.http(server));
+        assert!(refusal.contains(&reason), "{refusal}");
+    }
 }

@@ -44,7 +44,7 @@ pub(crate) struct ServeArgs {
     #[arg(long, requires = "restore", conflicts_with_all = ["dev", "bootstrap", "join", "invite", "token_file", "location"], hide_short_help = true)]
     pub(crate) alone: bool,
     /// While the group home is restored: do not wait for these groups, whose servers are stopped for good.
-    #[arg(long, value_name = "GROUP,…", value_delimiter = ',', requires_all = ["restore", "join"],
+    #[arg(long, value_name = "GROUP,…", value_delimiter = ',', requires = "restore",
           conflicts_with_all = ["dev", "bootstrap", "alone", "invite", "token_file", "location"], hide_short_help = true)]
     pub(crate) forget: Vec<String>,
     /// Address for HTTP clients, if there is no configuration file. Native clients use the next port, other servers the one after that.

@@ -21,7 +21,7 @@ const GROUPS: [(&str, &str); 8] = [
     ("Users", "login logout whoami user"),
     (
         "Run a cluster",
-        "serve doctor member config zone snapshot token-key bench",
+        "serve doctor member config zone group snapshot token-key bench",
     ),
     ("Shell", "completion man"),
 ];

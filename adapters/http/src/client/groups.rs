@@ -1,11 +1,13 @@
 //! Sends the requests of [`tenure_core::wire::groups`].
 
-use super::{Download, HttpRequest};
+use super::{Download, HttpRequest, send_to_host};
 use crate::hex::to_hex;
 use std::time::Duration;
-use tenure_core::wire::groups::{GroupReply, GroupRequest};
-use tenure_rt::clock;
+use tenure_core::base::ids::{ClusterId, ServerGroupId};
+use tenure_core::config::{Directory, GroupStage};
+use tenure_core::wire::groups::{GroupMessage, GroupReply, GroupRequest};
 use tenure_rt::net::Dialer;
+use tenure_rt::{clock, spawn};
 
 /// How long a server may take to answer, or to send the next part of a snapshot.
 pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -78,4 +80,65 @@ pub async fn call(
     let body = clock::timeout(ANSWER_TIMEOUT, answer.read_to_end()).await;
     let reply = body.and_then(|body| GroupReply::parse(&body.ok()?));
     reply.ok_or_else(|| GroupCallError::at(http, "invalid answer"))
+}
+
+/// Refuses to give up the group `id` while any of its servers answers, even one without a majority or one
+/// that waits for its zones. Each of those could serve later.
+///
+/// # Errors
+///
+/// A server answers. The text says what to do.
+pub async fn require_stopped(
+    dialer: &Dialer,
+    (home, directory): (ClusterId, &Directory),
+    id: ServerGroupId,
+) -> Result<(), String> {
+    let has_founders = match directory.stage_of(id) {
+        GroupStage::Invited | GroupStage::Waiting | GroupStage::Forgotten => return Ok(()),
+        GroupStage::Receiving | GroupStage::Founding => true,
+        GroupStage::Started => false,
+    };
+    let servers = directory.groups().get(&id).map(|it| it.servers());
+    let probes = servers.unwrap_or_default().iter().map(|server| {
+        let (dialer, http) = (dialer.clone(), server.http.clone());
+        spawn(async move {
+            let runs = match has_founders {
+                true => is_alive(&dialer, &http).await,
+                // Its address may have gone to the server that restores it.
+                false => group_at(&dialer, &http, home).await == Some(id),
+            };
+            runs.then_some(http)
+        })
+    });
+    for probe in Vec::from_iter(probes) {
+        if let Ok(Some(http)) = probe.await {
+            let name = directory.name_of(id);
+            return Err(format!(
+                "a server of group {name} runs at {http}: stop all its servers for good first"
+            ));
+        }
+    }
+    Ok(())
+}
+
+async fn is_alive(dialer: &Dialer, http: &str) -> bool {
+    let request = HttpRequest::get("/healthz");
+    let answer = clock::timeout(ANSWER_TIMEOUT, send_to_host(dialer, http, &request)).await;
+    matches!(answer, Some(Ok(_)))
+}
+
+/// The group of the server at `http`. The answer needs no majority.
+async fn group_at(dialer: &Dialer, http: &str, home: ClusterId) -> Option<ServerGroupId> {
+    let message = GroupMessage::Founder(None);
+    match call(
+        dialer,
+        http,
+        &GroupRequest { home, message },
+        ANSWER_TIMEOUT,
+    )
+    .await
+    {
+        Ok(GroupReply::Directory(directory)) => Some(directory.own_group()),
+        _ => None,
+    }
 }

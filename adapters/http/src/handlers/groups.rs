@@ -161,8 +161,8 @@ pub(crate) async fn move_zones(context: Context, fields: Box<GroupMoveParams>) -
         .ok_or_else(|| Problem::missing_field("zones", detail))?;
     let plan = |shared: &SharedConfig| {
         let zone_named = |name: &str| {
-            let unknown =
-                || Problem::bad_value("zones", "one of them does not exist: see `tenure zone ls`");
+            let detail = || format!("there is no zone {name:?}: see `tenure zone ls`");
+            let unknown = || Problem::bad_value("zones", detail());
             shared.zone_named(name.trim()).ok_or_else(unknown)
         };
         Ok(Change::Group(GroupChange::PlanMove(MovePlan {

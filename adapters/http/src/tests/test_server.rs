@@ -34,7 +34,7 @@ use tenure_core::node::output::{Output, Reply};
 use tenure_core::node::{InitialState, Node, Secrets};
 use tenure_core::replica::durable_state::{Record, RecoveredState};
 use tenure_core::replica::message::Message;
-use tenure_core::wire::groups::{GroupMessage, GroupRequest};
+use tenure_core::wire::groups::{EncodedConfig, GroupMessage, GroupRequest};
 use tenure_history::{HistoryThread, MemoryFiles, Store};
 use tenure_host::{
     Appended, DiskJob, Host, HostOptions, Log, NodeInterface, NodeSender, Peers, SealedGroup,
@@ -374,7 +374,7 @@ pub(super) fn group_restore_message(group: u32) -> String {
     let home = config(1);
     let message = GroupMessage::Restore {
         group: ServerGroupId::new(group),
-        status: home.shared().group_status(),
+        backup: EncodedConfig::new(home.shared(), Default::default()),
         cluster: ClusterId([8; 16]),
         server: Member::default(),
     };

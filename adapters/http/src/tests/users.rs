@@ -271,8 +271,10 @@ fn allowed(operation: &str) -> [bool; 4] {
         }
         "listLimits" | "showLimit" | "showOverride" | "listQueues" | "listItems" => [true; 4],
         "listHistory" | "listPastGrants" | "showStatistics" => [true; 4],
-        "listLocksOfAllZones" | "listGroups" => [true; 4],
-        "setGroupAddress" | "moveZones" | "forgetGroup" => [false, false, false, true],
+        "listLocksOfAllZones" => [true; 4],
+        "listGroups" | "setGroupAddress" | "moveZones" | "forgetGroup" => {
+            [false, false, false, true]
+        }
         "pushItem" | "takeItem" => [false, true, false, true],
         "putLimit" | "removeLimit" | "putOverride" | "removeOverride" => {
             [false, false, false, true]

@@ -76,7 +76,7 @@ impl Backup {
             ));
         }
         let directory = machine.shared_config().directory();
-        if directory.depends_on_other_groups() {
+        if !directory.is_empty() {
             let name = directory.name_of(directory.own_group());
             losses.push(format!("Only the zones of group {name} are back. Those of other groups are in their own backups."));
         }

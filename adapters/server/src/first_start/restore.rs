@@ -8,9 +8,9 @@ use crate::server::StartError;
 use crate::settings::{Restore, Settings};
 use std::time::Duration;
 use tenure_core::base::ids::{ClusterId, ServerGroupId};
-use tenure_core::config::{ConfigAt, HomeRestore, Member, SharedConfig};
+use tenure_core::config::{ConfigAt, HOME_NAME, HomeRestore, Member, SharedConfig};
 use tenure_core::machine::Machine;
-use tenure_core::wire::groups::{GroupMessage, GroupReply, GroupRequest};
+use tenure_core::wire::groups::{EncodedConfig, GroupMessage, GroupReply, GroupRequest};
 use tenure_http::client::groups::{self, ANSWER_TIMEOUT, GroupCallError};
 use tenure_rt::clock;
 use tenure_rt::net::Dialer;
@@ -41,10 +41,10 @@ pub(super) async fn restore_from_backup(
     let cluster = backup.header().cluster.successor(random_bytes()?);
     let genesis = single_member_config(cluster, &settings.member)?;
     let (saved, time) = backup.config();
-    if how.join.is_empty() {
-        if saved.directory().depends_on_other_groups() && !how.is_alone {
+    if how.join.is_empty() && how.forget.is_empty() {
+        if !saved.directory().is_empty() && !how.is_alone {
             return Err(StartError::RestoreAmongGroups(format!(
-                "{} is the backup of group {}: add --join with a server of a group that runs, or --alone if none does",
+                "{} is the backup of group {}: add --join with a server of a group that runs, or, if none does, --forget or --alone (docs/GROUPS.md)",
                 how.file.display(),
                 saved.directory().name_of(saved.directory().own_group())
             )));
@@ -57,16 +57,23 @@ pub(super) async fn restore_from_backup(
         home: saved.home_cluster(),
         wait_reason,
     };
-    let joined = others.wait_for_config(&how.join).await?;
     if saved.directory().is_home() {
         let restore = HomeRestore::new((saved, time), how.forget.clone());
-        let shared = others.ask_all(restore, joined).await?;
+        let shared = others.ask_all(restore, how).await?;
         let state = backup.into_restored_machine(&genesis, Some(shared), &secrets)?;
         return Ok((genesis, state));
     }
+    if !how.forget.is_empty() {
+        let reason =
+            "--forget is for a backup of home: restore that first, and then this one with --join";
+        return Err(StartError::RestoreAmongGroups(reason.to_owned()));
+    }
+    let joined = others.wait_for_config(&how.join).await?;
     let shared = saved.for_restored_group(cluster);
     let state = backup.into_restored_machine(&genesis, Some(shared), &secrets)?;
-    others.register_at_home(&saved, &genesis, &joined.0).await?;
+    others
+        .register_at_home(&(saved, time), &genesis, &joined.0)
+        .await?;
     Ok((genesis, state))
 }
 
@@ -138,9 +145,9 @@ impl OtherGroups<'_> {
     async fn ask_all(
         &self,
         mut restore: HomeRestore,
-        joined: ConfigAt,
+        how: &Restore,
     ) -> Result<SharedConfig, StartError> {
-        if !restore.add_answer(joined) {
+        if !how.join.is_empty() && !restore.add_answer(self.wait_for_config(&how.join).await?) {
             let reason = "--join names a server of home: stop all of them for good, and name one of another group";
             return Err(StartError::RestoreAmongGroups(reason.to_owned()));
         }
@@ -155,6 +162,7 @@ impl OtherGroups<'_> {
                 }
             }
             if let Some(shared) = restore.finish() {
+                self.require_stopped(&restore, &how.forget).await?;
                 return Ok(shared);
             }
             if let Some((group, error)) = silent {
@@ -167,10 +175,29 @@ impl OtherGroups<'_> {
         }
     }
 
+    /// Refuses the restore of home while a server of it, or of a group that is to be forgotten, answers.
+    async fn require_stopped(
+        &self,
+        restore: &HomeRestore,
+        forgotten: &[String],
+    ) -> Result<(), StartError> {
+        let known = restore.known_groups();
+        for name in forgotten.iter().map(String::as_str).chain([HOME_NAME]) {
+            let stopped = match known.group_named(name) {
+                Some(id) => groups::require_stopped(&self.dialer, (self.home, &known), id).await,
+                None => Err(format!(
+                    "neither the backup nor a group that runs knows of zones in a group {name:?}: remove it from --forget"
+                )),
+            };
+            stopped.map_err(StartError::RestoreAmongGroups)?;
+        }
+        Ok(())
+    }
+
     /// For another group: makes home send its clients and its copies to this server.
     async fn register_at_home(
         &self,
-        saved: &SharedConfig,
+        (saved, time): &ConfigAt,
         genesis: &SharedConfig,
         joined: &SharedConfig,
     ) -> Result<(), StartError> {
@@ -178,7 +205,7 @@ impl OtherGroups<'_> {
         let home = home.map_or_else(|| joined.servers_for_clients(), |it| it.servers().to_vec());
         let message = GroupMessage::Restore {
             group: saved.directory().own_group(),
-            status: saved.group_status(),
+            backup: EncodedConfig::new(saved, *time),
             cluster: genesis.cluster(),
             server: genesis.members()[0].clone(),
         };

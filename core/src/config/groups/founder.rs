@@ -42,6 +42,12 @@ impl Directory {
     pub fn next_founder_step(&self, founder: Founder) -> FounderStep {
         let group = self.groups.get(&founder.group);
         let group = group.filter(|it| it.cluster == founder.cluster);
+        if group.is_some_and(|it| it.first_heir.is_some()) {
+            // The group is forgotten, so another one may have its zones.
+            return founder
+                .copy
+                .map_or(FounderStep::Idle, |_| FounderStep::Discard);
+        }
         let Some((copied, hash)) = founder.copy else {
             let running = self.running_move().filter(|_| group.is_some());
             let running = running.filter(|it| it.plan.target == founder.group);

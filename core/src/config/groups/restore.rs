@@ -26,11 +26,6 @@ const CLOSED_INVITE: GroupInvite = GroupInvite {
 };
 
 impl Directory {
-    /// Whether a restore must know of other groups.
-    pub fn depends_on_other_groups(&self) -> bool {
-        !self.is_home() || !self.owners.is_empty() || self.running_move().is_some()
-    }
-
     /// Ends a running move whose source is lost, unless its target may have started.
     fn abort_move_from(&mut self, lost: ServerGroupId) -> Result<(), ChangeConflict> {
         let Some(running) = self.running_move().filter(|it| it.source == lost) else {
@@ -99,6 +94,16 @@ impl SharedConfig {
         restored
     }
 
+    /// At home: the name of a zone whose creation or move the `backup` of another group knows, and home does
+    /// not, because it was itself restored from an older one. Both groups might serve that zone.
+    pub fn zone_newer_in<'a>(&self, backup: &'a Self) -> Option<&'a str> {
+        let newer = backup.zones.iter().find(|(id, zone)| {
+            self.zones.get(id).is_none_or(|own| own.name != zone.name)
+                || backup.directory.owner_record(**id) > self.directory.owner_record(**id)
+        });
+        newer.map(|(_, zone)| zone.name.as_str())
+    }
+
     /// The newest change of home of which this has anything, and whether it has all of it.
     fn knowledge_of_home(&self) -> (ChangeId, bool) {
         let directory = &self.directory;
@@ -155,6 +160,16 @@ impl HomeRestore {
         groups.into_values().collect()
     }
 
+    /// What is known of all groups, with home and with the servers of those that are to be forgotten.
+    pub fn known_groups(&self) -> Directory {
+        let mut known = self.directory_before_forgetting();
+        let mut newest = self.newest().0.directory_for_other_groups();
+        known
+            .groups
+            .extend(newest.groups.remove_entry(&ServerGroupId::HOME));
+        known
+    }
+
     /// The configuration for the restored home. `None` while a group must still answer.
     pub fn finish(&self) -> Option<SharedConfig> {
         if !self.unanswered_groups().is_empty() {
@@ -192,6 +207,17 @@ impl HomeRestore {
     }
 
     fn merged_directory(&self) -> Directory {
+        let mut merged = self.directory_before_forgetting();
+        for name in &self.forgotten {
+            let silent = merged.group_named(name);
+            let silent = silent.filter(|id| !self.answers.contains_key(id));
+            // It fails only for home.
+            silent.and_then(|id| merged.mark_forgotten(id).ok());
+        }
+        merged
+    }
+
+    fn directory_before_forgetting(&self) -> Directory {
         let mut merged = Directory {
             first_home: Some(self.backup.0.home_cluster()),
             ..Directory::default()
@@ -220,12 +246,6 @@ impl HomeRestore {
             }
             has_started || Some(*id) == target || newest.groups.contains_key(id) && !was_target
         });
-        for name in &self.forgotten {
-            let silent = merged.group_named(name);
-            let silent = silent.filter(|id| !self.answers.contains_key(id));
-            // It fails only for home.
-            silent.and_then(|id| merged.mark_forgotten(id).ok());
-        }
         merged
     }
 }

@@ -25,7 +25,7 @@ use tenure_core::wire::groups::{EncodedConfig, GroupMessage, GroupReply, GroupRe
 use tenure_rt::{clock, spawn};
 
 /// The maximum size of a request: a configuration in hex digits, and a few short fields.
-pub(crate) const MESSAGE_BYTES_MAX: usize = 2 * CONFIG_BYTES_MAX + 1024;
+pub(crate) const MESSAGE_BYTES_MAX: usize = 2 * CONFIG_BYTES_MAX + 8192;
 /// How long a group copies before it answers. A large copy takes several requests.
 const COPY_SLICE: Duration = Duration::from_millis(500);
 
@@ -72,11 +72,12 @@ pub(crate) async fn answer(context: Context, fields: Box<GroupMessageParams>) ->
         }
         GroupMessage::Restore {
             group,
-            status,
+            backup,
             cluster,
             server,
         } => {
-            record_restore(&context, (group, &status), (cluster, server)).await?;
+            let (backup, _) = backup.parse().ok_or_else(unreadable)?;
+            record_restore(&context, (group, &backup), (cluster, server)).await?;
             GroupReply::Done
         }
     };
@@ -178,7 +179,7 @@ async fn record_move_step(context: &Context, id: ChangeId, step: &MoveStep) -> R
 /// At home: replaces the cluster of a group by one that is restored from its backup.
 async fn record_restore(
     context: &Context,
-    (id, status): (ServerGroupId, &GroupStatus),
+    (id, backup): (ServerGroupId, &SharedConfig),
     (cluster, server): (ClusterId, Member),
 ) -> Result<(), Problem> {
     let is_recorded = |shared: &SharedConfig| {
@@ -191,8 +192,19 @@ async fn record_restore(
             return Ok(());
         }
         require_silence(context, &shared, id).await?;
-        let restore = || GroupChange::Restore(id, cluster, server.clone());
-        let change = shared.move_end_in(status).unwrap_or_else(restore);
+        let change = match (
+            shared.move_end_in(&backup.group_status()),
+            shared.zone_newer_in(backup),
+        ) {
+            (Some(end), _) => end,
+            (None, None) => GroupChange::Restore(id, cluster, server.clone()),
+            (None, Some(zone)) => {
+                let detail = format!(
+                    "home was restored from before the zone {zone} was created or moved: use an older backup of this group, or restore home from a newer one"
+                );
+                return Err(Problem::new(codes::CONFIG_UNFIT, detail));
+            }
+        };
         context.try_group_change(&shared, "restore", change).await?;
     }
     Err(Problem::from_failure(&Failure::Busy))

@@ -4,7 +4,7 @@
 //! Home sends, and the groups do not fetch. So a new group needs no address of home, and the server
 //! that has changed a user can tell its client which groups lack the change.
 
-use crate::client::groups::{ANSWER_TIMEOUT, call};
+use crate::client::groups::{ANSWER_TIMEOUT, call, require_stopped};
 use crate::context::{AppState, Context};
 use crate::response::problem::Problem;
 use std::collections::BTreeMap;
@@ -29,6 +29,7 @@ const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// The pause before a group that is being founded, or whose zones are moving, is asked again.
 const SHORT_PAUSE: Duration = Duration::from_millis(50);
+const FOLLOWS_RESTORED_HOME: &str = "it follows a restored copy of home: stop this home for good";
 
 /// Asks a server of a group for its status, after it has made the `copy`.
 async fn ask_server(
@@ -89,18 +90,15 @@ async fn find_server(
     Err(last)
 }
 
-/// Refuses to give up a group that still serves.
+/// Refuses to give up a group that still runs.
 pub(super) async fn require_silence(
     context: &Context,
     shared: &SharedConfig,
     id: ServerGroupId,
 ) -> Result<(), Problem> {
-    let Ok((http, _)) = find_server(context, shared, id).await else {
-        return Ok(());
-    };
-    let name = shared.directory().name_of(id);
-    let detail = format!("group {name} is serving at {http}: stop all its servers for good first");
-    Err(Problem::new(codes::CONFIG_UNFIT, detail))
+    let groups = (shared.home_cluster(), shared.directory());
+    let stopped = require_stopped(&context.state().dialer, groups, id).await;
+    stopped.map_err(|detail| Problem::new(codes::CONFIG_UNFIT, detail))
 }
 
 /// Brings a group up to date, and records its start and its servers. Returns the reason if it fails.
@@ -115,6 +113,13 @@ async fn sync_group(context: &Context, id: ServerGroupId) -> Result<(), String> 
             }
             found => found?,
         };
+        if status.copied > shared.version().change {
+            // Unless another server of home has just sent a later change, this is not its home any more.
+            let (current, ..) = context.read_config(false).await.map_err(reason)?;
+            if status.copied > current.version().change {
+                return Err(FOLLOWS_RESTORED_HOME.to_owned());
+            }
+        }
         if let Some(change) = shared.next_change_for_group(id, &status) {
             let changed = context.try_group_change(&shared, HOME_NAME, change).await;
             changed.map_err(reason)?;

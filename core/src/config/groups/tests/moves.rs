@@ -135,6 +135,37 @@ fn the_source_of_an_undecided_move_is_given_up_only_after_its_target() {
 }
 
 #[test]
+fn a_founder_of_a_forgotten_group_does_not_start() {
+    let (mut home, mut perth) = paused();
+    commit(&mut perth);
+    let end = home.move_end_in(&perth.group_status()).unwrap();
+    change_group(&mut home, end).unwrap();
+    let founder = Founder {
+        group: OSLO,
+        cluster: home.directory.groups[&OSLO].cluster,
+        node: FOUNDERS[0],
+        copy: Some((home.directory.last_move().unwrap().id, 7)),
+    };
+    assert_eq!(
+        home.directory.next_founder_step(founder),
+        FounderStep::Start
+    );
+    change_group(&mut home, GroupChange::Forget(OSLO)).unwrap();
+    assert_eq!(
+        home.directory.next_founder_step(founder),
+        FounderStep::Discard
+    );
+}
+
+#[test]
+fn home_finds_a_move_that_only_the_backup_of_a_group_knows() {
+    let (home, mut perth) = paused();
+    assert_eq!(home.zone_newer_in(&perth), None);
+    commit(&mut perth);
+    assert_eq!(home.zone_newer_in(&perth), Some("shop"));
+}
+
+#[test]
 fn only_a_later_group_creates_the_zone_of_a_forgotten_one_anew() {
     let (mut home, _) = started();
     let lima = ServerGroupId::new(3);

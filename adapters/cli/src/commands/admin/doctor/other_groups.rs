@@ -23,11 +23,25 @@ pub(super) async fn check_other_groups(service: &ServiceArgs) -> Vec<Check> {
     if tasks.is_empty() {
         return Vec::new();
     }
-    let mut problems = Vec::new();
+    let mut problems = Vec::from_iter(check_move(&answer["last_move"]));
     for task in tasks {
         problems.extend(task.await.ok().flatten());
     }
     Check::good(GROUP, "the other groups serve their zones").or_problems(problems)
+}
+
+fn check_move(last: &Value) -> Option<Check> {
+    (last["state"] == "running").then(|| {
+        let zones = join_with(
+            array_or_empty(&last["zones"]).iter().map(safe_json_text),
+            ", ",
+        );
+        Check::warning(
+            GROUP,
+            format!("these zones are being moved, and may be paused: {zones}"),
+        )
+        .with_fix("wait for the move; if it does not end, start the servers of both groups")
+    })
 }
 
 async fn check_group(group: Value) -> Option<Check> {

@@ -1,16 +1,20 @@
 //! `ls --zone '*'`. It uses HTTP, since a native connection belongs to one group.
 
-use crate::args::LsArgs;
+use crate::args::{LsArgs, ServiceArgs};
 use crate::connect::http::{self, percent_encode};
 use crate::output::duration::format_optional_duration;
-use crate::output::exit::Exit;
+use crate::output::exit::{Code, Exit};
 use crate::output::lock_fields::format_json_lock_name;
 use crate::output::print::{self, OutputFormat};
 use crate::output::response_reader::{array_or_empty, safe_json_text};
 use crate::output::table::TablePrinter;
 use crate::output::text::join_with;
 use serde_json::Value;
+use std::time::Duration;
 use tenure_core::base::limits::PAGE_MAX;
+use tenure_rt::clock;
+
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 pub(super) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
     let mut table = TablePrinter::new(["ZONE", "LOCK", "MODE", "LEFT", "WAITING", "HOLDER"]);
@@ -34,7 +38,7 @@ pub(super) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
             given.map(|(name, it)| format!("{name}={}", percent_encode(it))),
             "&",
         );
-        let page = http::get(&ls.view.service, &format!("/v1/all-zones/locks?{query}")).await?;
+        let page = read_page(&ls.view.service, &format!("/v1/all-zones/locks?{query}")).await?;
         let locks = array_or_empty(&page["locks"]);
         match ls.view.output {
             OutputFormat::Table => table.print_page(locks.iter().map(lock_row))?,
@@ -44,6 +48,19 @@ pub(super) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
             return Ok(());
         };
         fields[0].1 = Some(cursor.to_owned());
+    }
+}
+
+/// Asks again within the patience, since no server has the page while zones are paused for a move.
+async fn read_page(service: &ServiceArgs, path: &str) -> Result<Value, Exit> {
+    let until = clock::now().plus(service.timeout());
+    loop {
+        match http::get(service, path).await {
+            Err(exit) if exit.code == Code::NoService && clock::now().plus(RETRY_DELAY) < until => {
+                clock::sleep(RETRY_DELAY).await;
+            }
+            result => return result,
+        }
     }
 }
 
