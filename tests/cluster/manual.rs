@@ -198,7 +198,7 @@ impl Shell {
 fn every_example_with_the_command_line_runs() {
     in_network_namespace("manual::every_example_with_the_command_line_runs", || {
         let addresses =
-            "ip link set lo up && for n in 1 2 3; do ip addr add 10.0.0.$n/24 dev lo; done";
+            "ip link set lo up && for n in 1 2 3 4; do ip addr add 10.0.0.$n/24 dev lo; done";
         Shell::new().run(addresses, "");
         let mut ran = BTreeSet::from([Shell::new().run_block("ci$ tenure login")]);
         // `operating` is last, because its servers are children of a process and end after it.
@@ -207,6 +207,7 @@ fn every_example_with_the_command_line_runs() {
             loopback_keys,
             rotation,
             backup,
+            groups,
             growing,
             limits,
             queues,
@@ -324,6 +325,30 @@ fn backup(shell: &mut Shell) -> Vec<String> {
         "",
     );
     vec![saved, recovered, restored]
+}
+
+/// A lock survives the move of its zone, and the restore of its new group.
+fn groups(shell: &mut Shell) -> Vec<String> {
+    shell.serve("tenure serve --bootstrap --listen 10.0.0.1:7600 --data data");
+    for words in [
+        "zone shop locks=10",
+        "zone ci locks=10",
+        "acquire kept --zone ci --ttl 1h",
+    ] {
+        shell.run(&format!("tenure {words} --root data"), "");
+    }
+    let moved = ["tenure group invite perth", "tenure group move shop ci"];
+    let mut ran = moved.map(|with| shell.run_block(with)).to_vec();
+    shell.run(
+        "tenure snapshot save perth.backup --root data --endpoints 10.0.0.2:7601",
+        "",
+    );
+    shell.servers.truncate(1);
+    shell.run("install -D -m 600 data/token.key restored/token.key", "");
+    shell.set("10.8.0.1", "10.0.0.2");
+    ran.push(shell.run_block("--restore perth.backup"));
+    shell.run("tenure ls --zone ci --root data | grep kept", "");
+    ran
 }
 
 fn limits(shell: &mut Shell) -> Vec<String> {
