@@ -1,5 +1,5 @@
 //! A founder that waits for the zones of its group (`adapters/server/src/first_start/moved_zones.rs`),
-//! and what a server of the source does for it (`adapters/http/src/handlers/groups/zone_move.rs`).
+//! and what a server of the source does for it (`adapters/http/src/handlers/groups/peer_requests.rs`).
 
 use super::memory_disk::{MemoryDisk, SnapshotFile};
 use super::operator::config_in;
@@ -7,7 +7,7 @@ use super::servers::address_of;
 use super::tasks::Simulation;
 use crate::run::coverage::Mark;
 use crate::scenario::MS;
-use tenure_core::base::ids::{ChangeId, ServerGroupId, SnapshotId};
+use tenure_core::base::ids::{ChangeId, ClusterId, ServerGroupId, SnapshotId};
 use tenure_core::config::{
     Change, Directory, Founder, FounderStep, GroupChange, MoveStep, SharedConfig, SnapshotOffer,
 };
@@ -37,7 +37,8 @@ async fn wait_for_zones(sim: Simulation, me: usize) {
     let mut source = Vec::new();
     loop {
         sim.sleep(sim.draw(2 * MS, 60 * MS)).await;
-        let Some((server, shared)) = ask_any_server(&sim, me, &source).await else {
+        let Some((server, shared)) = ask_any_server(&sim, (me, genesis.cluster()), &source).await
+        else {
             continue;
         };
         let copy = sim.world().servers[me].copy.clone();
@@ -72,16 +73,17 @@ fn addresses(directory: &Directory, group: ServerGroupId) -> Vec<usize> {
     servers.unwrap_or_default().iter().map(address_of).collect()
 }
 
-/// Gets the configuration that a server of the source or of home has applied.
+/// Gets the configuration that a server of the source, of home or of the founder's `own` cluster has applied.
 async fn ask_any_server(
     sim: &Simulation,
-    me: usize,
+    (me, own): (usize, ClusterId),
     source: &[usize],
 ) -> Option<(usize, SharedConfig)> {
     let home = sim.world().home;
-    let of_home = sim.world().servers_of(home);
+    let cluster = if sim.chance(100_000) { own } else { home };
+    let others = sim.world().servers_of(cluster);
     let of_source = sim.choose(source).filter(|_| sim.chance(800_000));
-    let server = of_source.or_else(|| sim.choose(&of_home))?;
+    let server = of_source.or_else(|| sim.choose(&others))?;
     sim.world().link_delay(me, server)?;
     let reply = sim.ask_server(server, ClientRequest::Stale(Query::Config));
     let (shared, _) = config_in(reply.await?)?;

@@ -127,7 +127,7 @@ impl Receiver<'_> {
     }
 
     /// Prefers the servers of `group`, and among them the next one, since any may be cut off. Those of home
-    /// know the outcome, too.
+    /// know the outcome, too. If the source is lost after its commit, only another founder may know it.
     fn ask_first(&mut self, directory: &Directory, group: ServerGroupId) {
         let servers_of = |id| directory.groups().get(&id).map(|it| it.servers());
         let servers = [group, ServerGroupId::HOME]
@@ -137,6 +137,12 @@ impl Receiver<'_> {
         if let ClusterSource::Join(how) = &self.settings.origin {
             wanted.extend(how.addresses.iter().cloned());
         }
+        let founders = self
+            .known
+            .members()
+            .iter()
+            .filter(|it| it.node != self.node);
+        wanted.extend(founders.map(|it| it.http.clone()));
         let known = std::mem::take(&mut self.addresses);
         let count = servers_of(group).map_or(wanted.len(), <[_]>::len).max(1);
         self.turn += 1;
