@@ -150,7 +150,10 @@ impl MemoryDisk {
             }
             Output::Load { from: first, upto } => {
                 let entries = self.written.entries.range(first..=upto).take(LOAD_MAX);
-                let entries = entries.map(|(_, it)| it.entry.clone()).collect();
+                let consecutive = (first.get()..).zip(entries);
+                let consecutive =
+                    consecutive.take_while(|(wanted, (slot, _))| slot.get() == *wanted);
+                let entries = consecutive.map(|(_, (_, it))| it.entry.clone()).collect();
                 Some(Input::Loaded { first, entries })
             }
             Output::Truncate { upto, .. } => {
