@@ -461,10 +461,10 @@ fn every_cut_and_every_addition_is_refused() {
         SharedConfig::parse(&longer),
         Err(FormError::Trailing { extra: 1 })
     );
-    let later = [&[6], &bytes[1..]].concat();
+    let later = [&[7], &bytes[1..]].concat();
     assert_eq!(
         SharedConfig::parse(&later),
-        Err(FormError::Version { found: 6 })
+        Err(FormError::Version { found: 7 })
     );
 }
 
