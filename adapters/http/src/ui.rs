@@ -81,6 +81,7 @@ const FILES: &[Asset] = files![
     "vendor/uplot.css"
     "vendor/uplot.js"
     "views.css"
+    "views/cluster/groups.js"
     "views/limits/limit.js"
     "views/limits/usage.js"
     "views/locks/actions.js"

@@ -13,6 +13,7 @@ import { Login, useMe, User } from "./login.js";
 import { remember } from "./memory.js";
 import { Sessions } from "./sessions.js";
 import { render, useEffect, useState } from "./vendor/preact.js";
+import { ofGroup, otherOwner, severalGroups } from "./views/cluster/groups.js";
 import { Limit } from "./views/limits/limit.js";
 import { Locks } from "./views/locks/list.js";
 import { Overview } from "./views/overview/overview.js";
@@ -65,6 +66,8 @@ function Frame() {
   const { view, name, params } = usePlace();
   const { goneSince } = useLive();
   const servers = useAsk("/v1/servers", view === "cluster" || view === "overview" ? 3 : 15, false);
+  const groupList = useAsk("/v1/groups?stale=true", 5, false).body;
+  const groups = severalGroups(groupList);
   const me = useMe();
   const View = name ? DETAILS[view] : VIEWS[view];
   const hasAny = { limits: useHasAny("limits"), queues: useHasAny("queues"), cluster: !isHidden(servers) };
@@ -81,14 +84,14 @@ function Frame() {
         ${offered.map(([name, title]) => html`
           <a href="#/${name}" aria-current=${name === view ? "page" : undefined}>${title}</a>`)}
       </nav>
-      <${Zones} me=${me} />
+      <${Zones} me=${me} groupList=${groupList} />
       <${User} name=${me?.user} />
       <${Pulse} />
       <${Colours} />
     </header>
-    ${goneSince && html`<${Gone} since=${goneSince} servers=${servers.body?.servers ?? []} />`}
+    ${goneSince && html`<${Gone} since=${goneSince} servers=${servers.body?.servers ?? []} groups=${groups} />`}
     <main id="main" tabindex="-1" class=${goneSince ? "old" : ""}>
-      <${View} key=${name} name=${name} params=${params} servers=${servers} />
+      <${View} key=${name} name=${name} params=${params} servers=${servers} groups=${groups} />
     </main>`;
 }
 
@@ -106,16 +109,16 @@ function skip(event) {
   document.getElementById("main").focus();
 }
 
-/// The choice of the zone, if there is more than one. A user who may not see all zones gets those
-/// of the user's own rights.
-function Zones({ me }) {
-  const { body } = useAsk("/v1/config", 60, false);
-  const known = body?.zones.map(({ name }) => name) ?? [zone, ...(me?.rights ?? []).map((right) => right.zone)];
+/// The choice of the zone, if there is more than one, with the group of each if there are several.
+/// A user who may not see all zones gets those of the user's own rights.
+function Zones({ me, groupList }) {
+  const known = groupList?.groups.flatMap(({ zones }) => zones) ?? [zone, ...(me?.rights ?? []).map((right) => right.zone)];
   const names = [...new Set(known)].filter((name) => name !== "*");
   if (names.length < 2) return null;
   const go = (event) => (location.search = new URLSearchParams({ zone: event.target.value }));
+  const groupOf = (name) => severalGroups(groupList)?.all.find(({ zones }) => zones.includes(name));
   return html`<select aria-label="Zone" value=${zone} onChange=${go}>
-    ${names.map((name) => html`<option value=${name}>${name}</option>`)}
+    ${names.map((name) => html`<option value=${name}>${name}${groupOf(name) && ` (${groupOf(name).name})`}</option>`)}
   </select>`;
 }
 
@@ -126,13 +129,15 @@ function Pulse() {
   return html`<span class="pulse ${kind}" role="status" title=${location.host}><i></i>${text}</span>`;
 }
 
-function Gone({ since, servers }) {
-  const others = servers.filter((server) => server.http !== location.host);
+/// Offers the other servers of the same group, and those of the zone's group.
+function Gone({ since, servers, groups }) {
+  const owner = otherOwner(groups);
+  const linkIn = (group) => (server) => html` <a href="${location.protocol}//${server.http}/ui${location.search}${location.hash}">server ${server.id}${ofGroup(group)}</a>`;
+  const others = [...(owner?.servers ?? []).map(linkIn(owner)), ...servers.filter((server) => server.http !== location.host).map(linkIn(groups?.own))];
   return html`<aside class="gone" role="alert">
     <strong>The server at ${location.host} has not answered since ${time(since)}.</strong>
     ${" "}This page shows the state of that time, and tries again until the server answers.
-    ${others.length > 0 && html`<span> Other servers:
-      ${others.map((server) => html` <a href="${location.protocol}//${server.http}/ui${location.search}${location.hash}">server ${server.id}</a>`)}</span>`}
+    ${others.length > 0 && html`<span> Other servers:${others}</span>`}
   </aside>`;
 }
 

@@ -5,6 +5,7 @@ import { Figures } from "./common/widgets.js";
 import { about, bytes, count, number } from "./format.js";
 import { useLive } from "./live.js";
 import { State, Table, Trouble } from "./parts.js";
+import { GroupTable, ofGroup } from "./views/cluster/groups.js";
 
 /// How many entries of the log a server may lag without a warning. Some are always on their way.
 const BEHIND = 1000;
@@ -16,12 +17,12 @@ const FREE_BYTES = 2e9;
 
 const STATES = { leader: "leads", follower: "follows", candidate: "election" };
 
-export function Cluster({ servers: told }) {
+export function Cluster({ servers: told, groups }) {
   useLive();
   if (!told.body) return html`<h1>Cluster</h1><${Trouble} told=${told} />`;
   const { servers, leader, best, wrong } = assess(told.body);
   const columns = [
-    ["Server", (server) => html`<a class="name" href="//${server.http}/ui">${server.id}</a> <span class="soft">${server.location || server.http}</span>`, "main"],
+    ["Server", (server) => html`<a class="name" href="//${server.http}/ui${location.search}">${server.id}</a> <span class="soft">${server.location || server.http}</span>`, "main"],
     ["State", stateOf, "bare"],
     ["Behind", ({ status }) => amount(status.applied, () => behind(status, best)), "num"],
     ["Configuration", ({ status }) => amount(status.change, number), "num"],
@@ -35,12 +36,14 @@ export function Cluster({ servers: told }) {
   ];
   return html`
     <h1>Cluster</h1>
+    ${groups && html`<p class="soft">This server is in group <strong>${groups.own.name}</strong>. The problems and figures concern only that group.</p>`}
     <${Verdict} wrong=${wrong} leader=${leader} servers=${servers} />
     <${Totals} status=${best} />
     <section>
-      <h2>Servers</h2>
+      <h2>Servers${ofGroup(groups?.own)}</h2>
       <${Table} label="Servers" columns=${columns} rows=${servers} keyOf=${(server) => server.id} />
-    </section>`;
+    </section>
+    ${groups && html`<${GroupTable} groups=${groups} />`}`;
 }
 
 /// The problems of the servers and the state of each, without their numbers.

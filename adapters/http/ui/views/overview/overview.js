@@ -9,17 +9,19 @@ import { emphasized, firstNames, WaitTarget } from "../../common/widgets.js";
 import { about, count, number } from "../../format.js";
 import { HistorySection } from "../../history/views.js";
 import { Empty, Table, Trouble } from "../../parts.js";
+import { ofGroup, OwnerNote } from "../cluster/groups.js";
 import { isFull, UsageTable, useUsage } from "../limits/usage.js";
 import { describeFailure } from "../queues/items.js";
 import { findLongWaits, LONG_WAIT_MS, readFailingQueues, ROWS_SHOWN } from "./findings.js";
 
 /**
  * @import { Answer, Column, Params, Ticket, TicketPage } from "../../common/api.js"
+ * @import { Groups } from "../cluster/groups.js"
  * @import { FailingQueue, LongWait } from "./findings.js"
  */
 
-/** @param {{ servers: Answer<unknown>, params: Params }} props */
-export function Overview({ servers, params }) {
+/** @param {{ servers: Answer<unknown>, groups?: Groups, params: Params }} props */
+export function Overview({ servers, groups, params }) {
   /** @type {Answer<TicketPage>} */
   const tickets = useAnswer(`/v1/tickets?limit=${PAGE_MAX}`);
   const usage = useUsage("_limit = any");
@@ -42,7 +44,7 @@ export function Overview({ servers, params }) {
       <${Tile} title="Long waits" value=${waits.length} tone="warning" href="#/waits">${claims.length ? `${count(claims.length, "claim waits", "claims wait")} in all` : "no claim waits"}<//>
       <${Tile} title="Full limits" value=${full.length} tone="warning" href="#/limits">${jobs ? count(jobs, "job waits", "jobs wait") : "no job waits"}<//>
       <${Tile} title="Failed items" value=${failed} tone="danger" href="#/queues">in ${failed ? count(queues.length, "queue") : "any queue"}<//>
-      ${health && html`<${Tile} title="Server problems" value=${health.wrong.length} tone="danger" href="#/cluster">among ${count(health.servers.length, "server")}<//>`}
+      ${health && html`<${Tile} title="Server problems" value=${health.wrong.length} tone="danger" href="#/cluster">among ${count(health.servers.length, "server")}${ofGroup(groups?.own)}<//>`}
     </dl>`}
     ${isPartial && html`<p class="notice">There may be more. This page reads at most ${number(PAGE_MAX)} waiting claims, limits, values of limits and queues.</p>`}
     <${Section} title="Long waits" rows=${waits} href="#/waits" note="A claim has waited for ${about(LONG_WAIT_MS)} or more.">
@@ -55,8 +57,9 @@ export function Overview({ servers, params }) {
       <${FailedItems} queues=${queues.slice(0, ROWS_SHOWN)} />
     <//>
     ${!isHidden(servers) && html`<section>
-      <h2>Servers</h2>
+      <h2>Servers${ofGroup(groups?.own)}</h2>
       <${ServerHealth} told=${servers} />
+      <${OwnerNote} groups=${groups} />
     </section>`}
     ${!isHidden(tickets) && html`<${HistorySection} title="Activity" scope=${{ prefix: "" }} params=${params} />`}`;
 }
