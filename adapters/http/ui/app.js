@@ -64,7 +64,7 @@ const Mark = () => html`<a class="mark" href="#/overview"><img src="/ui/mark.svg
 
 function Frame() {
   const { view, name, params } = usePlace();
-  const { goneSince } = useLive();
+  const { goneSince, outage } = useLive();
   const servers = useAsk("/v1/servers", view === "cluster" || view === "overview" ? 3 : 15, false);
   const groupList = useAsk("/v1/groups?stale=true", 5, false).body;
   const groups = severalGroups(groupList);
@@ -90,7 +90,8 @@ function Frame() {
       <${Colours} />
     </header>
     ${goneSince && html`<${Gone} since=${goneSince} servers=${servers.body?.servers ?? []} groups=${groups} />`}
-    <main id="main" tabindex="-1" class=${goneSince ? "old" : ""}>
+    ${outage && !goneSince && html`<${Outage} ...${outage} />`}
+    <main id="main" tabindex="-1" class=${goneSince || (outage && view !== "cluster") ? "old" : ""}>
       <${View} key=${name} name=${name} params=${params} servers=${servers} groups=${groups} />
     </main>`;
 }
@@ -140,6 +141,11 @@ function Gone({ since, servers, groups }) {
     ${others.length > 0 && html`<span> Other servers:${others}</span>`}
   </aside>`;
 }
+
+const Outage = ({ since, why }) => html`<aside class="gone" role="alert">
+  <strong>The zone ${zone} has not been available since ${time(since)}.</strong>
+  ${" "}This page shows its state of that time, and tries again. Reason: ${why}
+</aside>`;
 
 function Colours() {
   const root = document.documentElement;

@@ -11,7 +11,7 @@ import { useState } from "./vendor/preact.js";
 const SHOWN = 200;
 
 export function Events({ params }) {
-  const { events, listeningSince } = useLive();
+  const { events, hasGap, listeningSince } = useLive();
   const [stopped, stop] = useState(null);
   const wanted = params.with ?? "";
   const all = stopped ?? events;
@@ -27,6 +27,7 @@ export function Events({ params }) {
         ${stopped ? `Continue${later > 0 ? ` (${later} new)` : ""}` : "Pause"}
       </button>
     </search>
+    ${hasGap && html`<p class="notice">This list may lack some events, because the server no longer had them. See <a href="#/history">History</a>.</p>`}
     ${meant.length ? html`<${EventTable} label="Events" events=${meant.slice(0, SHOWN)} />` : html`<${Empty}>No events since the dashboard was opened.<//>`}
     ${listeningSince && html`<section>
       <h2>Before the dashboard was opened</h2>

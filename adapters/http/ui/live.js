@@ -3,6 +3,7 @@
 //
 //   events, or time ──> wake() ──> useAsk() asks again ──> its view is drawn anew
 //   no answer ──> gone: views keep what they have ──> /healthz until it answers ──> wake()
+//   the zone is not served ──> outage: its views keep what they have ──> recall() succeeds ──> wake()
 //   an unknown user ──> stranger: nothing is asked ──> logIn() ──> enter()
 
 import { ask, hasKey, send, Silence, useKey, whenUnknown, withParams } from "./ask.js";
@@ -33,6 +34,9 @@ const SILENT_MS = 30_000;
 export const live = {
   /// Since when the server has not answered.
   goneSince: null,
+  /// Set while the server answers, but can't read the zone, as during a move or without the zone's
+  /// group. It contains `since` and `why`.
+  outage: null,
   /// Set while the server does not know the user. It contains the reason, if an API key or a
   /// certificate was sent.
   stranger: null,
@@ -42,6 +46,8 @@ export const live = {
   hears: false,
   /// The latest events, the newest first.
   events: [],
+  /// Whether `events` may lack some, because the server no longer had them.
+  hasGap: false,
   /// When the page began to collect events. Earlier ones are in the history.
   listeningSince: null,
 };
@@ -53,8 +59,8 @@ const wake = (byEvents) => asking.forEach((hears, again) => (hears || !byEvents)
 const draw = () => drawn.forEach((again) => again());
 
 /// The latest time at which the shown data can have been true. It stops while the server does not
-/// answer.
-export const now = () => live.goneSince ?? Date.now();
+/// answer, or can't read the zone.
+export const now = () => live.outage?.since ?? live.goneSince ?? Date.now();
 
 /// Draws a view again when `live` changes, and every second, since ages grow.
 export function useLive() {
@@ -81,7 +87,7 @@ function keepAsking(path, seconds, byEvents, read, tell) {
   async function again() {
     clearTimeout(timer);
     isDue = isAsking;
-    if (isAsking || isOver || document.hidden || live.goneSince || live.stranger) return;
+    if (isAsking || isOver || document.hidden || live.goneSince || live.stranger || (byEvents && live.outage)) return;
     const early = earliest - performance.now();
     if (early > 0) {
       timer = setTimeout(again, early);
@@ -92,11 +98,14 @@ function keepAsking(path, seconds, byEvents, read, tell) {
     const news = await answerOf(path, byEvents, read);
     isAsking = false;
     if (isOver) return;
-    if (news) tell(news);
+    if (byEvents && isNotReady(news?.problem)) beginOutage(news.problem.message);
+    else if (news) tell(news);
     const took = performance.now() - begun;
     // The audit log has each refusal, so events do not trigger another attempt.
     const isForbidden = news?.problem?.code === "forbidden";
-    const pause = isForbidden ? FORBIDDEN_MS : Math.max(PAUSE_MS, SPARING * (took - CHEAP_MS));
+    // The wait for a group that does not answer is no work for the server.
+    const work = live.outage ? 0 : took;
+    const pause = isForbidden ? FORBIDDEN_MS : Math.max(PAUSE_MS, SPARING * (work - CHEAP_MS));
     earliest = begun + took + pause;
     const usual = live.hears || !byEvents ? seconds * 1000 : RETRY_MS;
     timer = setTimeout(again, isDue || isForbidden ? 0 : usual);
@@ -133,6 +142,23 @@ async function askOfLocks(path, hasMajority) {
     }
   }
   return ask(`${path}${path.includes("?") ? "&" : "?"}stale=true`);
+}
+
+const isNotReady = (problem) => problem?.code === "not-ready";
+
+/// Not even an old state of the zone can be read. Only `listen` tries again, because such requests may
+/// take seconds, and a browser sends only a few at once.
+function beginOutage(why) {
+  live.outage = { since: now(), why };
+  if (stream) miss(RETRY_MS);
+  draw();
+}
+
+function endOutage() {
+  if (!live.outage) return;
+  live.outage = null;
+  draw();
+  wake(false);
 }
 
 /// The server does not answer. Tries again until it does.
@@ -176,7 +202,7 @@ async function listen() {
 
 function heard({ id, event, data }) {
   goOn({ id });
-  if (event === "cut") soon();
+  if (event === "cut") noteGap();
   else if (data && event !== "heartbeat") note(JSON.parse(data));
 }
 
@@ -184,9 +210,16 @@ function heard({ id, event, data }) {
 /// their ages, which the stream does not have for old events.
 async function recall(own) {
   const path = withParams("/v1/events", { since, reserved: true, limit: since === undefined ? 1 : PAST_MAX });
-  const past = await askOfLocks(path, true).catch(() => undefined);
-  if (!past || stream !== own) return;
-  if (since !== undefined) past.events.forEach(note);
+  const { past, problem } = await askOfLocks(path, true).then((past) => ({ past }), (problem) => ({ problem }));
+  if (stream !== own) return;
+  if (problem instanceof Silence) return beginOutage("no answer in time");
+  if (isNotReady(problem)) return beginOutage(problem.message);
+  endOutage();
+  if (!past) return;
+  if (since !== undefined) {
+    past.events.forEach(note);
+    if (past.cut) noteGap();
+  }
   since = past.since;
 }
 
@@ -222,6 +255,11 @@ function note(event) {
   soon();
 }
 
+function noteGap() {
+  live.hasGap = true;
+  soon();
+}
+
 whenUnknown((problem) => {
   // Without a key or a certificate there is nothing to explain.
   const why = hasKey() || !problem.message.startsWith("not authenticated") ? problem.message : "";
@@ -253,7 +291,7 @@ export function logOut() {
 /// Starts again as another user.
 function enter() {
   hush();
-  Object.assign(live, { stranger: null, visit: live.visit + 1, events: [], listeningSince: null });
+  Object.assign(live, { stranger: null, visit: live.visit + 1, events: [], hasGap: false, listeningSince: null });
   since = undefined;
   draw();
   listen();

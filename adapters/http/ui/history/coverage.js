@@ -31,7 +31,7 @@ export function IncompleteNote({ answer: { complete, coverage }, from, children 
   const gaps = coverage.gaps.filter(({ to }) => Date.parse(to) >= from);
   const date = (/** @type {string} */ text) => formatDateTime(Date.parse(text));
   const reasons = [
-    coverage.from && Date.parse(coverage.from) > from && `At this server it begins at ${date(coverage.from)}.`,
+    coverage.from && Date.parse(coverage.from) > from && `It begins at ${date(coverage.from)}.`,
     gaps.length > 0 && `It has ${gaps.length === 1 ? "a gap" : `${count(gaps.length, "gap")}, the first`} from ${date(gaps[0].from)} to ${date(gaps[0].to)}.`,
     ...(coverage.unreliable ?? []).map((it) => `A clock was set back, so holders from ${date(it.from)} to ${date(it.to)} may be wrong.`),
   ].filter(Boolean);

@@ -77,7 +77,7 @@ function repeat(request, scope, { isLive, pauseMs = DEFAULT_PAUSE_MS }, onResult
   let [earliest, latest, isStopped] = [0, 0, false];
   let knownEvent = newestEvent(scope);
   async function check() {
-    if (document.hidden || live.goneSince || live.stranger || performance.now() < earliest) return;
+    if (document.hidden || live.goneSince || live.outage || live.stranger || performance.now() < earliest) return;
     if (performance.now() < latest && newestEvent(scope) === knownEvent) return;
     knownEvent = newestEvent(scope);
     earliest = Infinity;
@@ -86,7 +86,8 @@ function repeat(request, scope, { isLive, pauseMs = DEFAULT_PAUSE_MS }, onResult
     if (isStopped) return;
     onResult(result);
     const ended = performance.now();
-    const pause = result.problem?.code === "forbidden" ? FORBIDDEN_MS : Math.min(PAUSE_MAX_MS, PAUSE_FACTOR * (ended - began));
+    const work = live.outage ? 0 : ended - began;
+    const pause = result.problem?.code === "forbidden" ? FORBIDDEN_MS : Math.min(PAUSE_MAX_MS, PAUSE_FACTOR * work);
     earliest = result.body && !isLive ? Infinity : ended + Math.max(pauseMs, pause);
     latest = result.body ? ended + IDLE_MS : earliest;
   }

@@ -46,7 +46,7 @@ export const otherOwner = (groups) => (groups?.owner?.own ? undefined : groups?.
 export function OwnerNote({ groups }) {
   const owner = otherOwner(groups);
   if (!owner) return null;
-  return html`<p class="soft">The zone ${zone} belongs to group ${owner.name}. <a href="#/cluster">Cluster</a> lists its servers.</p>`;
+  return html`<p class="footnote">The zone ${zone} belongs to group ${owner.name}. <a href="#/cluster">Cluster</a> lists its servers.</p>`;
 }
 
 /** @param {{ groups: Groups }} props */
@@ -62,7 +62,7 @@ export function GroupTable({ groups }) {
     <h2>Groups</h2>
     <${MoveNote} groups=${groups} />
     <${Table} label="Groups" columns=${columns} rows=${groups.all} keyOf=${(/** @type {Group} */ { id }) => id} />
-    <p class="footnote soft">The state does not tell whether a group answers. Open one of its servers, or run <code>tenure doctor</code>.</p>
+    <p class="footnote">The state does not tell whether a group answers. Open one of its servers, or run <code>tenure doctor</code>.</p>
   </section>`;
 }
 
