@@ -22,12 +22,22 @@ export class Server {
     const args = ["serve", "--dev", "--port", this.port, "--data", this.data, "--servers", this.servers];
     if (member) args.push("--member", member);
     if (this.tls) args.push("--tls");
+    return this.run(args).ready();
+  }
+
+  /// Starts the program with these arguments, and does not wait for it.
+  run(args) {
     const started = spawn(process.env.TENURE, args, { stdio: ["ignore", "pipe", "inherit"] });
     createInterface(started.stdout).on("line", (line) => {
       const [, id, pid] = line.match(/^ +server (\d+) +pid (\d+)/) ?? [];
       if (id) this.pids[id] = Number(pid);
     });
     this.started = [...(this.started ?? []), started];
+    return this;
+  }
+
+  async ready() {
+    const started = this.started.at(-1);
     await until(async () => {
       if (started.exitCode !== null) throw new Error(`the server ended with ${started.exitCode}`);
       return (await fetch(`${this.base}/readyz`).catch(() => ({}))).ok;
