@@ -21,10 +21,13 @@ const DRAIN_TICKS: usize = 4;
 pub struct ArrivalClock(Arc<Mutex<PauseDetector>>);
 
 impl ArrivalClock {
-    /// Starts a task on the current thread that detects its pauses, until the clock is dropped.
+    /// Starts a task on the current thread that detects its pauses, until the clock is dropped. The time
+    /// since `unread_since` counts as a pause, too.
     #[must_use]
-    pub fn start() -> Self {
-        let ticks = Arc::new(Mutex::new(PauseDetector::new(clock::now())));
+    pub fn start(unread_since: HostTime) -> Self {
+        let mut detector = PauseDetector::new(unread_since);
+        detector.tick(clock::now());
+        let ticks = Arc::new(Mutex::new(detector));
         drop(spawn(run_pause_detector(Arc::downgrade(&ticks))));
         Self(ticks)
     }

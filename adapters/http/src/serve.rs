@@ -122,7 +122,7 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
     if !listener.has_tls() {
         require_loopback_address(listener.local_addr()?)?;
     }
-    let (gateway, mut node_ends) = Gateway::open(&sender).await?;
+    let (gateway, mut node_ends) = Gateway::open(&sender, listener.oldest_arrival()).await?;
     let refused = sender.refused_connections_metric().clone();
     // Otherwise the listener would keep the host's inbox open.
     drop(sender);
@@ -239,7 +239,7 @@ pub async fn serve_not_ready(
     let router = Router::Waiting(waits);
     let limit = ConnectionLimit::for_one_protocol(BRIEF_CONNECTIONS_MAX);
     loop {
-        let connected = listener.accept().await;
+        let connected = listener.accept_while_starting().await;
         answer_once_and_close(connected, &router, limit.try_acquire());
     }
 }

@@ -1,17 +1,19 @@
 //! TCP connections. No other module uses a socket of the runtime.
 
-use crate::clock;
 use crate::tls::{
     AuthenticatedUser, AuthorityId, Connector, PeerIdentity, TlsAcceptor, TlsStream,
     is_peer_without_tls,
 };
+use crate::{clock, lock};
 use bytes::{Buf, BytesMut};
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::{Pin, pin};
+use std::sync::Mutex;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
+use tenure_core::base::time::HostTime;
 use tenure_core::base::value_parsers::Address;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
@@ -26,6 +28,9 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// The pause after a connection could not be accepted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(20);
+
+/// How often a server that is starting notes that no connection waits.
+const EMPTY_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A connection is closed when the other machine has acknowledged nothing for this time
 /// (`TCP_USER_TIMEOUT`). A machine that loses its power or its network does not close its
@@ -45,6 +50,7 @@ pub struct Listener {
     inner: TcpListener,
     /// Makes the TLS handshake with clients. None if this port has no TLS.
     tls: Option<TlsAcceptor>,
+    last_empty: Mutex<HostTime>,
 }
 
 /// An accepted connection before the handshake.
@@ -115,7 +121,12 @@ impl Listener {
     /// The address is in use, or does not belong to this machine.
     pub async fn bind(address: SocketAddr) -> io::Result<Self> {
         let inner = TcpListener::bind(address).await?;
-        Ok(Self { inner, tls: None })
+        let last_empty = Mutex::new(clock::now());
+        Ok(Self {
+            inner,
+            tls: None,
+            last_empty,
+        })
     }
 
     /// Uses TLS at this port from now on.
@@ -142,6 +153,30 @@ impl Listener {
                 }
             }
         }
+    }
+
+    /// Like [`Self::accept`], for a server that only turns clients away. It keeps
+    /// [`Self::oldest_arrival`] current.
+    pub async fn accept_while_starting(&self) -> (Incoming, SocketAddr) {
+        let mut accept = pin!(self.accept());
+        loop {
+            let poll = poll_fn(|context| {
+                let polled = accept.as_mut().poll(context);
+                if polled.is_pending() {
+                    *lock(&self.last_empty) = clock::now();
+                }
+                polled
+            });
+            if let Some(accepted) = clock::timeout(EMPTY_CHECK_INTERVAL, poll).await {
+                return accepted;
+            }
+        }
+    }
+
+    /// No connection that waits to be accepted is older than this. The kernel takes connections and their
+    /// requests also while a server loads its data.
+    pub fn oldest_arrival(&self) -> HostTime {
+        *lock(&self.last_empty)
     }
 
     /// Whether this port uses TLS.

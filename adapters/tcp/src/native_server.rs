@@ -67,7 +67,8 @@ pub(crate) async fn serve_with_auth_timeout(
     dialer: Dialer,
     timeout: Duration,
 ) {
-    let (arrivals, groups) = (ArrivalClock::start(), GroupDialer::new(dialer, &limit));
+    let arrivals = ArrivalClock::start(listener.oldest_arrival());
+    let groups = GroupDialer::new(dialer, &limit);
     loop {
         let (incoming, from) = listener.accept().await;
         if !config.current().takes_clients() {
@@ -127,7 +128,7 @@ pub async fn reject_while_not_ready(
         std::future::pending::<()>().await;
     }
     loop {
-        let (_, from) = listener.accept().await;
+        let (_, from) = listener.accept_while_starting().await;
         tracing::debug!(%from, "this server accepts no clients yet");
     }
 }

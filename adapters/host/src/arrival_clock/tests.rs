@@ -1,6 +1,7 @@
-use super::{DRAIN_TICKS, PauseDetector};
+use super::{ArrivalClock, DRAIN_TICKS, PAUSE_MIN, PauseDetector};
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
+use tenure_rt::clock;
 
 fn at(ms: u64) -> HostTime {
     HostTime::ZERO.plus(Duration::from_millis(ms))
@@ -42,4 +43,15 @@ fn an_overloaded_thread_dates_requests_back_by_one_gap() {
     let mut ticks = PauseDetector::new(at(0));
     (1..=30).for_each(|number| ticks.tick(at(number * 2_000)));
     assert_eq!(ticks.earliest_arrival(at(60_000)), at(58_000));
+}
+
+#[test]
+fn requests_that_waited_for_a_slow_start_are_as_old_as_the_start() {
+    let checked = tenure_rt::block_on(async {
+        let bound = clock::now();
+        clock::sleep(2 * PAUSE_MIN).await;
+        let arrived = ArrivalClock::start(bound).earliest_arrival();
+        assert!(clock::now().since(arrived) >= 2 * PAUSE_MIN);
+    });
+    checked.expect("the runtime starts");
 }

@@ -126,8 +126,12 @@ impl ReplySlot {
 pub(crate) struct NoAnswer;
 
 impl Gateway {
-    /// Connects to the node behind `sender`, and starts a task that ends when the node stops.
-    pub(crate) async fn open(sender: &NodeSender) -> Result<(Arc<Self>, JoinHandle<()>), Stopped> {
+    /// Connects to the node behind `sender`, and starts a task that ends when the node stops. The first
+    /// requests may have waited since `unread_since`.
+    pub(crate) async fn open(
+        sender: &NodeSender,
+        unread_since: HostTime,
+    ) -> Result<(Arc<Self>, JoinHandle<()>), Stopped> {
         let shared = Arc::<GatewayState>::default();
         let mail = MailboxSender {
             shared: Arc::clone(&shared),
@@ -135,7 +139,7 @@ impl Gateway {
             is_congested: false,
         };
         let conn = sender.open_connection(Box::new(mail)).await?;
-        let arrivals = ArrivalClock::start();
+        let arrivals = ArrivalClock::start(unread_since);
         let gateway = Arc::new(Self {
             conn,
             arrivals,

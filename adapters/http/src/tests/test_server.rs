@@ -236,7 +236,9 @@ impl World {
         let history = Some(thread.history().clone());
         let host = host.with_publisher(publisher).with_history(Some(thread));
         drop(spawn(host.run()));
-        let (gateway, _) = Gateway::open(&sender).await.expect("the host runs");
+        let (gateway, _) = Gateway::open(&sender, clock::now())
+            .await
+            .expect("the host runs");
         let state = AppState {
             snapshot_path: Box::new(|_| SNAPSHOT.into()),
             history,
