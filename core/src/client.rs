@@ -227,6 +227,9 @@ pub enum Input {
         /// The round trip to each server, by its index. `None` if the probe had no result.
         round_trips: Vec<Option<Duration>>,
     },
+    /// A [`Client::new_probe`] had a result at one of the [`Client::take_owner_addresses`]. That server
+    /// gets the index after those of the settings, in place of an earlier one, and the client moves there.
+    OwnerReached,
 }
 
 /// An action that the client asks its caller for.
@@ -448,6 +451,7 @@ impl Client {
             Input::Forget { fence } => drop(self.take_grant_for_release(fence)),
             Input::NoServer => self.fail_unsent_calls(),
             Input::Measured { round_trips } => self.on_round_trips_measured(&round_trips),
+            Input::OwnerReached => self.on_owner_reached(),
             Input::Connected { link } => self.on_connected(link),
             Input::Received { link, bytes } => self.on_bytes_received(link, &bytes),
             Input::Down { link } => {

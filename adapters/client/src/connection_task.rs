@@ -5,6 +5,7 @@ use crate::error::Error;
 use crate::latency_probe::LatencyMonitor;
 use crate::no_server_detection::UnreachableDetector;
 use crate::options::{Endpoints, Options};
+use crate::owner_search::OwnerSearch;
 use bytes::BytesMut;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -170,6 +171,7 @@ struct Driver {
     api_key_file: Option<ApiKeyFile>,
     dialer: Dialer,
     latency: LatencyMonitor,
+    owner_search: OwnerSearch,
     inbox: mpsc::Receiver<DriverMessage>,
     handles: mpsc::Receiver<Infallible>,
     /// Whether the program waits for the client to end.
@@ -256,6 +258,7 @@ pub(crate) fn start(
             .map(|path| ApiKeyFile::new(path, options.key_poll_interval)),
         dialer: options.dialer,
         latency: LatencyMonitor::new(options.measure_every),
+        owner_search: OwnerSearch::default(),
         inbox,
         handles,
         is_finishing: false,
@@ -299,10 +302,18 @@ impl Driver {
                 },
                 () = wait_until_replaced(&mut self.api_key_file) => self.reconnect(),
                 measured = self.latency.next_measurement(&mut self.client, way) => self.step_core(measured),
+                address = self.owner_search.next_address() => self.on_owner_found(address),
                 _ = self.handles.recv(), if is_unused => inbox.close(),
             }
         }
         self.shut_down().await;
+    }
+
+    fn on_owner_found(&mut self, address: String) {
+        tracing::debug!(%address, "found a server of the group that owns the zone");
+        self.endpoints.set_owner(address);
+        self.latency.restart();
+        self.step_core(Input::OwnerReached);
     }
 
     /// Whether no guard is left, and no call but those that wait for events.
@@ -474,6 +485,10 @@ impl Driver {
                 self.unreachable.on_server_answered();
                 let bytes = self.io.input.split().freeze();
                 self.step_core(Input::Received { link, bytes });
+                if self.latency.is_enabled() {
+                    self.owner_search
+                        .start_if_forwarded(&mut self.client, &self.dialer);
+                }
             }
             Ok(Exchange::Written) => {}
             Ok(Exchange::Ended) | Err(_) => {

@@ -12,7 +12,7 @@ use tenure_rt::{clock, spawn};
 /// How long the measurement of one server may take.
 const TIMEOUT: Duration = CONNECT_TIMEOUT.saturating_mul(2);
 
-type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+pub(crate) type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// The measurements of one client.
 pub(crate) struct LatencyMonitor {
@@ -34,6 +34,16 @@ impl LatencyMonitor {
             max_interval: every,
             phase: step,
         }
+    }
+
+    /// Whether the client may leave a server that works.
+    pub(crate) const fn is_enabled(&self) -> bool {
+        self.max_interval.is_some()
+    }
+
+    /// Drops a measurement of endpoints that have changed.
+    pub(crate) fn restart(&mut self) {
+        self.phase = MeasurementPhase::Done;
     }
 
     /// Waits for the next measurement of all endpoints. Dropping the future loses nothing.
@@ -72,24 +82,32 @@ fn measure_all_endpoints(
     (dialer, endpoints): (&Dialer, &[String]),
 ) -> BoxFuture<Vec<Option<Duration>>> {
     let start = |endpoint: &String| {
-        let measure = measure_round_trip(client.new_probe(), dialer.clone(), endpoint.clone());
-        spawn(clock::timeout(TIMEOUT, measure))
+        spawn(measure_round_trip(
+            client.new_probe(),
+            dialer.clone(),
+            endpoint.clone(),
+        ))
     };
     let tasks: Vec<_> = endpoints.iter().map(start).collect();
     Box::pin(async move {
         let mut round_trips = Vec::with_capacity(tasks.len());
         for task in tasks {
-            round_trips.push(task.await.ok().flatten().flatten());
+            round_trips.push(task.await.ok().flatten());
         }
         round_trips
     })
 }
 
-async fn measure_round_trip(
-    mut probe: LatencyProbe,
+/// `None` if the server does not answer in time, or cannot serve the client.
+pub(crate) async fn measure_round_trip(
+    probe: LatencyProbe,
     dialer: Dialer,
     endpoint: String,
 ) -> Option<Duration> {
+    clock::timeout(TIMEOUT, run_probe(probe, dialer, endpoint)).await?
+}
+
+async fn run_probe(mut probe: LatencyProbe, dialer: Dialer, endpoint: String) -> Option<Duration> {
     let mut stream = dialer.dial(&endpoint, CONNECT_TIMEOUT).await.ok()?;
     let (mut input, mut output) = (BytesMut::new(), BytesMut::new());
     while stream.read(&mut input).await.ok()? > 0 {

@@ -35,6 +35,7 @@ mod limits;
 mod lock_request;
 mod no_server_detection;
 mod options;
+mod owner_search;
 mod queries;
 mod renewal;
 mod resume_session;

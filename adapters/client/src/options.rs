@@ -127,8 +127,8 @@ impl Options {
 
     /// The longest time between two measurements of all endpoints, at least 100 ms. The default is
     /// 5 min. The client moves to a server that answers clearly faster than its own, at a moment
-    /// when that can cost no lock and no position in a queue. With `None`, or with one endpoint, it
-    /// measures nothing and stays with its server until that fails.
+    /// when that can cost no lock and no position in a queue. With `None` it measures nothing,
+    /// and stays with its server until that fails, even if that forwards to another group.
     #[must_use]
     pub fn measure_every(mut self, longest: Option<Duration>) -> Self {
         self.measure_every = longest.map(|longest| longest.max(MEASURE_EVERY_MIN));

@@ -54,8 +54,7 @@ impl GroupDialer {
         let permit = self.forwarded.try_acquire().zip(self.all.try_acquire());
         let full = || io::Error::other("this server forwards the maximum number of connections");
         let permit = permit.ok_or_else(full)?;
-        let group = config.shared().directory().groups().get(&group);
-        let servers = group.map_or(&[][..], |group| group.servers());
+        let servers = config.shared().directory().servers_of(group);
         let first = self.turn.fetch_add(1, Ordering::Relaxed) % servers.len().max(1);
         let mut last = io::Error::other("none of its servers is known");
         for server in servers[first..].iter().chain(&servers[..first]) {

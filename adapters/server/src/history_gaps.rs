@@ -1,16 +1,19 @@
 //! Copies what this server's history lacks from the other servers, in the background.
 //!
-//! It uses their HTTP ports, so that the copy never competes with the messages of consensus.
+//! It uses their HTTP ports, so that the copy never competes with the messages of consensus. The events
+//! from before a move come from the servers of its source.
 
 use prometheus::{IntGaugeVec, Opts, Registry};
 use std::collections::BTreeSet;
 use std::time::Duration;
-use tenure_core::base::ids::ZoneId;
-use tenure_core::config::{Config, Role};
-use tenure_core::protocol::history_record::LogSpan;
+use tenure_core::base::ids::{Slot, ZoneId};
+use tenure_core::config::{Config, Role, SharedConfig};
+use tenure_core::protocol::history_record::{LogPoint, LogSpan};
+use tenure_core::wire::groups::{GroupMessage, GroupRequest};
 use tenure_history::{Extract, History, Unavailable};
 use tenure_host::PublishedConfig;
 use tenure_host::metrics::{VALID, register};
+use tenure_http::client::groups::start_call;
 use tenure_http::client::{Download, HttpRequest};
 use tenure_rt::net::Dialer;
 use tenure_rt::{clock, select};
@@ -38,6 +41,50 @@ enum CopyOutcome {
     Unanswered,
     /// At least a part was copied.
     Copied,
+}
+
+/// A server that may have missing events.
+#[derive(Clone, Copy)]
+enum Donor<'a> {
+    Member {
+        http: &'a str,
+    },
+    /// A server of the group from which the zones have moved. Its log is another one after `last_shared`.
+    Source {
+        http: &'a str,
+        last_shared: Slot,
+    },
+}
+
+impl<'a> Donor<'a> {
+    fn list(config: &'a Config) -> Vec<Self> {
+        let (shared, directory) = (config.shared(), config.shared().directory());
+        let members = shared.members().iter().chain(shared.leaving_members());
+        let members = members.filter(|it| it.node != config.me() && it.role != Role::QuorumOnly);
+        let mut donors = Vec::from_iter(members.map(|it| Self::Member { http: &it.http }));
+        if let Some((source, last_shared)) = directory.origin() {
+            let servers = directory.servers_of(source).iter();
+            donors.extend(servers.map(|it| Self::Source {
+                http: &it.http,
+                last_shared,
+            }));
+        }
+        donors
+    }
+
+    /// The entries of `gap` that this server may be asked for, if there are any.
+    fn part_of(self, mut gap: LogSpan) -> Option<LogSpan> {
+        if let Self::Source { last_shared, .. } = self
+            && gap.through.slot > last_shared
+        {
+            // The time of that entry is unknown. An earlier one makes the rest of the gap look longer.
+            gap.through = LogPoint {
+                slot: last_shared,
+                time: gap.after.time,
+            };
+        }
+        (gap.after.slot < gap.through.slot).then_some(gap)
+    }
 }
 
 impl GapFiller {
@@ -121,14 +168,10 @@ impl GapFiller {
         (zone, mut gap): (ZoneId, LogSpan),
     ) -> Result<CopyOutcome, Unavailable> {
         let (shared, mut outcome) = (config.shared(), CopyOutcome::Lost);
-        let name = shared.zones().get(&zone).map_or("", |zone| &zone.name);
-        let members = shared.members().iter().chain(shared.leaving_members());
-        for member in members.filter(|it| it.node != config.me() && it.role != Role::QuorumOnly) {
-            while !gap.is_empty() {
-                let path = tenure_http::extract_path(name, gap);
-                let answer =
-                    clock::timeout(REQUEST_TIMEOUT, self.fetch_extract(&member.http, &path)).await;
-                let Some(extract) = answer.flatten() else {
+        for donor in Donor::list(config) {
+            while let Some(wanted) = donor.part_of(gap) {
+                let fetch = self.fetch_extract(shared, donor, (zone, wanted));
+                let Some(extract) = clock::timeout(REQUEST_TIMEOUT, fetch).await.flatten() else {
                     outcome = outcome.max(CopyOutcome::Unanswered);
                     break;
                 };
@@ -144,10 +187,27 @@ impl GapFiller {
     }
 
     /// `None` if the server gives no answer, and `Some(None)` if it has nothing.
-    async fn fetch_extract(&self, http: &str, path: &str) -> Option<Option<Extract>> {
-        let mut answer = Download::start(&self.dialer, http, &HttpRequest::get(path))
-            .await
-            .ok()?;
+    async fn fetch_extract(
+        &self,
+        shared: &SharedConfig,
+        donor: Donor<'_>,
+        (zone, wanted): (ZoneId, LogSpan),
+    ) -> Option<Option<Extract>> {
+        let mut answer = match donor {
+            Donor::Member { http } => {
+                let name = shared.zones().get(&zone).map_or("", |zone| &zone.name);
+                let path = tenure_http::extract_path(name, wanted);
+                let request = HttpRequest::get(&path);
+                Download::start(&self.dialer, http, &request).await.ok()?
+            }
+            Donor::Source { http, .. } => {
+                let message = GroupMessage::History(zone, wanted);
+                let request = GroupRequest::new(shared.home_cluster(), message);
+                start_call(&self.dialer, http, &request, REQUEST_TIMEOUT)
+                    .await
+                    .ok()?
+            }
+        };
         match answer.status() {
             200 => Some(Extract::decode(&answer.read_to_end().await.ok()?)),
             404 => Some(None), // an earlier version, or one that has not learned of the zone
@@ -161,5 +221,30 @@ impl GapFiller {
                 .with_label_values(&[state])
                 .set(count.try_into().unwrap_or(i64::MAX));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_source_of_a_move_is_asked_only_for_the_entries_that_both_logs_share() {
+        let source = Donor::Source {
+            http: "",
+            last_shared: Slot::new(50),
+        };
+        let asked = |after, through| {
+            let [after, through] = [after, through].map(|slot| LogPoint {
+                slot: Slot::new(slot),
+                ..LogPoint::default()
+            });
+            let part = source.part_of(LogSpan { after, through })?;
+            Some((part.after.slot.get(), part.through.slot.get()))
+        };
+        assert_eq!(asked(0, 40), Some((0, 40)));
+        assert_eq!(asked(10, 90), Some((10, 50)));
+        assert_eq!(asked(50, 90), None);
+        assert_eq!(asked(60, 90), None);
     }
 }

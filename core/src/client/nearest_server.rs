@@ -5,11 +5,16 @@
 //!
 //! A move closes one connection and makes another. So it waits for a moment in which no request is
 //! open, and in which the session and every grant would outlast a move that fails.
+//!
+//! A client whose connection is forwarded moves to a server of the group that owns its zone. It learns only
+//! one, so addresses that stop working delay a failover by one attempt at most. That move does not wait for
+//! requests that can be repeated: a client that is never idle is the one that should leave the forwarder.
 
 use super::link::LinkPhase;
 use super::{CONNECT_TIMEOUT, Client, LatencyProbe};
 use crate::base::ids::ClusterId;
 use crate::base::time::HostTime;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -48,11 +53,20 @@ pub(super) struct NearestServer {
     previous: Option<usize>,
     /// When the client returns, unless the new server is ready for requests by then.
     return_at: Option<HostTime>,
+    /// The index of the owner's server, if the client has learned one.
+    owner: Option<usize>,
+    /// Whether the client has yet to move there.
+    is_owner_new: bool,
 }
 
 impl NearestServer {
     pub(super) const fn set_cluster(&mut self, cluster: ClusterId) {
         self.cluster = Some(cluster);
+    }
+
+    /// The cluster that a server must have, if its address is not one of the caller's.
+    pub(super) fn cluster_required_of(&self, server: usize) -> Option<ClusterId> {
+        self.cluster.filter(|_| self.owner == Some(server))
     }
 
     pub(super) const fn confirm_move(&mut self) {
@@ -63,7 +77,7 @@ impl NearestServer {
     /// back to, if that connection was a move that failed.
     pub(super) fn on_link_down(&mut self) -> Option<usize> {
         self.wins.fill(0);
-        (self.target, self.return_at) = (None, None);
+        (self.target, self.return_at, self.is_owner_new) = (None, None, false);
         self.previous.take()
     }
 
@@ -106,6 +120,16 @@ impl Client {
         LatencyProbe::new(&self.settings, self.nearest.cluster)
     }
 
+    /// The addresses of the group that owns the zone, once after each connection that is forwarded there.
+    pub fn take_owner_addresses(&mut self) -> Option<Vec<String>> {
+        self.connection.take_owner_addresses()
+    }
+
+    pub(super) fn on_owner_reached(&mut self) {
+        let owner = *self.nearest.owner.get_or_insert(self.settings.servers);
+        (self.settings.servers, self.nearest.is_owner_new) = (owner + 1, true);
+    }
+
     pub(super) fn on_round_trips_measured(&mut self, round_trips: &[Option<Duration>]) {
         assert!(
             round_trips.len() == self.settings.servers,
@@ -125,13 +149,16 @@ impl Client {
             };
         }
         self.nearest.return_at = None;
-        let Some(target) = self.nearest.target else {
+        let owner = self.nearest.owner.filter(|_| self.nearest.is_owner_new);
+        let nearer = self.nearest.target.filter(|_| self.pending.is_empty());
+        let Some(target) = owner
+            .or(nearer)
+            .filter(|_| self.now >= self.nearest.poll_at)
+        else {
             return;
         };
-        if !self.pending.is_empty() || self.now < self.nearest.poll_at {
-            return;
-        }
-        if !self.can_skip_renewals_until(self.now.plus(SLACK)) {
+        let is_waiting = self.pending.values().any(|it| it.is_queued);
+        if is_waiting || !self.can_skip_renewals_until(self.now.plus(SLACK)) {
             self.nearest.poll_at = self.now.plus(MOVE_POLL_INTERVAL);
             return;
         }

@@ -46,6 +46,8 @@ pub struct Directory {
     last_move: Option<ZoneMove>,
     /// At a restored home: the ID by which the groups and their clients know home.
     first_home: Option<ClusterId>,
+    /// In a group that a move has founded: the source, and the last entry of its log that both share.
+    origin: Option<(ServerGroupId, Slot)>,
 }
 
 /// The group that owns a zone. Of two records, the one with the later change is right.
@@ -195,6 +197,16 @@ impl Directory {
         self.groups.get(&group).map_or(HOME_NAME, |it| &it.name)
     }
 
+    /// The servers of another group that take clients.
+    pub fn servers_of(&self, group: ServerGroupId) -> &[Member] {
+        self.groups.get(&group).map_or(&[], ServerGroup::servers)
+    }
+
+    /// If a move has founded this group: its source, and the last entry of that log which it continues.
+    pub const fn origin(&self) -> Option<(ServerGroupId, Slot)> {
+        self.origin
+    }
+
     /// The group that is invited with this secret, and has not started.
     pub fn invited_group(&self, secret_hash: &[u8; 32]) -> Option<ServerGroupId> {
         let has_secret =
@@ -325,6 +337,7 @@ impl SharedConfig {
         let mut shared = Directory {
             last_move: own.last_move().map(ZoneMove::for_other_groups),
             first_home: None,
+            origin: None,
             ..own.clone()
         };
         if own.is_home() {

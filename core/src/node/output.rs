@@ -571,7 +571,7 @@ pub enum NotReady {
     OnlyVotes,
     /// The zone of the request belongs to another group, or this group has not adopted it.
     #[error(
-        "its group does not serve this zone, and the request can't be forwarded: open another connection, or see `tenure group ls`"
+        "the request can't be forwarded to the group of its zone, which may be down or moving the zone: try a new connection, or see `tenure group ls`"
     )]
     OtherGroup,
     /// The zone of the request is paused for a move.

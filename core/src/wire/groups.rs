@@ -1,9 +1,10 @@
 //! The requests between the servers of different groups, and their replies. They travel over HTTP, in
 //! postcard, and only between holders of the token key.
 
-use crate::base::ids::{ChangeId, ClusterId, ServerGroupId, SnapshotId};
+use crate::base::ids::{ChangeId, ClusterId, ServerGroupId, SnapshotId, ZoneId};
 use crate::base::time::ClusterTime;
 use crate::config::{ConfigAt, Directory, GroupStatus, Member, MoveStep, SharedConfig};
+use crate::protocol::history_record::LogSpan;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
@@ -40,6 +41,8 @@ pub enum GroupMessage {
         /// The only server of that.
         server: Member,
     },
+    /// To the source of a move: the history of a zone in these entries. The reply is an extract, or empty.
+    History(ZoneId, LogSpan),
 }
 
 // The order of the variants is their number: add at the end only.
@@ -73,6 +76,11 @@ impl EncodedConfig {
 }
 
 impl GroupRequest {
+    /// A request among the groups of `home`.
+    pub const fn new(home: ClusterId, message: GroupMessage) -> Self {
+        Self { home, message }
+    }
+
     /// The request as bytes.
     pub fn encode(&self) -> Vec<u8> {
         postcard::to_allocvec(self).unwrap_or_default()

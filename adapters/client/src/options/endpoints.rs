@@ -63,6 +63,8 @@ pub(crate) struct Endpoints {
     is_final: Vec<bool>,
     /// The index of the address that was dialed last.
     dialed: usize,
+    /// How many addresses the user has given. One of the zone's owner may follow.
+    configured: usize,
 }
 
 impl Endpoints {
@@ -71,6 +73,7 @@ impl Endpoints {
         let parsed = |text: String| Options::parse_endpoint(&text).map_or(text, String::from);
         Self {
             is_final: vec![false; addresses.len()],
+            configured: addresses.len(),
             addresses: addresses.into_iter().map(parsed).collect(),
             dialed: 0,
         }
@@ -78,6 +81,13 @@ impl Endpoints {
 
     pub(crate) fn addresses(&self) -> Arc<[String]> {
         Arc::clone(&self.addresses)
+    }
+
+    /// Adds a server of the group that owns the zone, in place of an earlier one.
+    pub(crate) fn set_owner(&mut self, address: String) {
+        let configured = self.addresses.iter().take(self.configured).cloned();
+        self.addresses = configured.chain([address]).collect();
+        self.is_final.resize(self.addresses.len(), true);
     }
 
     pub(crate) fn dial(&mut self, dialer: &Dialer, server: usize) -> BoxFuture<io::Result<Stream>> {

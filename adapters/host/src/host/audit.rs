@@ -38,9 +38,14 @@ impl AuditLog {
     }
 
     /// Tells of the changes of users since the last time.
-    pub(super) fn log_user_changes(&mut self, shared: &SharedConfig) {
+    pub(super) fn log_changes(&mut self, shared: &SharedConfig) {
         for past in self.take_unlogged_changes(shared) {
             log_user_change(shared, past);
+            if let Change::Group(step @ (GroupChange::PlanMove(_) | GroupChange::Move(..))) =
+                &past.change
+            {
+                tracing::info!(step = step.summary(), "a move of zones has made a step");
+            }
         }
     }
 

@@ -19,7 +19,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         let mark = shared.version();
         let by = shared.history().next_back().map_or("", |past| &past.by);
         tracing::info!(%mark, by, "the shared configuration changed");
-        self.audit.log_user_changes(shared);
+        self.audit.log_changes(shared);
         if let Some(publisher) = &self.publisher {
             publisher.publish(config);
         }

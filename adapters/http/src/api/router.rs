@@ -4,7 +4,9 @@
 use crate::api::operation::ApiOperation;
 use crate::api::route_lookup::find_operation;
 use crate::api::{csrf, field_warnings, openapi, openapi_viewer};
-use crate::context::forwarding::{is_home_scoped, original_source, other_group_for};
+use crate::context::forwarding::{
+    add_owner_headers, is_home_scoped, original_source, other_group_for,
+};
 use crate::context::{AppState, Context};
 use crate::handlers::groups::sync::lagging_group_warnings;
 use crate::handlers::health::healthy_response;
@@ -24,6 +26,7 @@ use http::{Method, Uri};
 use hyper::body::Body as _;
 use std::sync::Arc;
 use tenure_core::base::ids::{ServerGroupId, TraceId};
+use tenure_core::node::output::{Failure, NotReady};
 use tenure_core::wire::codes;
 use tenure_rt::select;
 use tenure_rt::sync::watch;
@@ -55,10 +58,24 @@ enum GroupRoute {
     /// This is home, and the other groups copy the change.
     CopyToGroups,
     /// That group answers. The address is the original one.
-    Forward(ServerGroupId, Box<Uri>),
+    Forward {
+        group: ServerGroupId,
+        uri: Box<Uri>,
+        is_of_zone: bool,
+    },
 }
 
 impl GroupRoute {
+    /// The other group that owns the zone of the request.
+    fn other_owner(&self) -> Option<ServerGroupId> {
+        match self {
+            Self::Forward {
+                group, is_of_zone, ..
+            } => is_of_zone.then_some(*group),
+            Self::Here | Self::CopyToGroups => None,
+        }
+    }
+
     async fn answer(self, operation: &ApiOperation, context: Context, body: Body) -> HandlerResult {
         match self {
             Self::Here => operation.handle_request(context, body).await,
@@ -67,7 +84,7 @@ impl GroupRoute {
                 let warnings = Box::pin(lagging_group_warnings(&context)).await;
                 field_warnings::add_warnings(Ok(response), warnings).await
             }
-            Self::Forward(group, uri) => {
+            Self::Forward { group, uri, .. } => {
                 let body = read_body(body, operation.body_bytes_max, BODY_TIMEOUT).await?;
                 Box::pin(context.forward(group, &uri, body)).await
             }
@@ -88,9 +105,11 @@ impl Router {
             Self::Full(_) | Self::Waiting(_) => None,
         };
         let trace = traced.as_ref().map(TracedRequest::id).unwrap_or_default();
+        let mut owner = None;
         let answered = match self.route(request, source, trace) {
             Ok(RouteOutcome::Operation(operation, context, body, groups)) => {
                 let certificate = context.client_certificate();
+                owner = groups.other_owner();
                 select! { biased;
                     answered = groups.answer(operation, context, body) => answered,
                     problem = certificate.wait_until_invalid() => Err(problem),
@@ -99,10 +118,13 @@ impl Router {
             Ok(RouteOutcome::Page(page)) => Ok(page),
             Err(problem) => Err(problem),
         };
-        let response = match traced {
+        let mut response = match traced {
             Some(traced) => traced.record_and_respond(answered),
             None => answered.unwrap_or_else(Problem::into_response),
         };
+        if let (Some(owner), Self::Ready(state)) = (owner, &self) {
+            add_owner_headers(&mut response, state.config.current().shared(), owner);
+        }
         strip_head_response_body(response, is_head)
     }
 
@@ -204,7 +226,15 @@ fn route_to_operation(
     let groups = match directory.is_empty() {
         true => GroupRoute::Here,
         false => match other_group_for(directory, &head)? {
-            Some(group) => GroupRoute::Forward(group, Box::new(original)),
+            Some(_) if is_zone_scoped(path) && config.shared().is_draining(config.me()) => {
+                let reason = NotReady::Drained { node: config.me() };
+                return Err(Problem::from_failure(&Failure::NotReady(reason)));
+            }
+            Some(group) => GroupRoute::Forward {
+                group,
+                uri: Box::new(original),
+                is_of_zone: is_zone_scoped(path),
+            },
             None if operation.method != "GET" && is_shared() => GroupRoute::CopyToGroups,
             None => GroupRoute::Here,
         },

@@ -98,8 +98,7 @@ pub async fn require_stopped(
         GroupStage::Receiving | GroupStage::Founding => true,
         GroupStage::Started => false,
     };
-    let servers = directory.groups().get(&id).map(|it| it.servers());
-    let probes = servers.unwrap_or_default().iter().map(|server| {
+    let probes = directory.servers_of(id).iter().map(|server| {
         let (dialer, http) = (dialer.clone(), server.http.clone());
         spawn(async move {
             let runs = match has_founders {
@@ -129,15 +128,8 @@ async fn is_alive(dialer: &Dialer, http: &str) -> bool {
 
 /// The group of the server at `http`. The answer needs no majority.
 async fn group_at(dialer: &Dialer, http: &str, home: ClusterId) -> Option<ServerGroupId> {
-    let message = GroupMessage::Founder(None);
-    match call(
-        dialer,
-        http,
-        &GroupRequest { home, message },
-        ANSWER_TIMEOUT,
-    )
-    .await
-    {
+    let request = GroupRequest::new(home, GroupMessage::Founder(None));
+    match call(dialer, http, &request, ANSWER_TIMEOUT).await {
         Ok(GroupReply::Directory(directory)) => Some(directory.own_group()),
         _ => None,
     }

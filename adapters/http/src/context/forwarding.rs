@@ -6,20 +6,24 @@ use crate::request::head::{RequestHead, RequestZone};
 use crate::request::path::is_zone_scoped;
 use crate::request::trace_id::TRACEPARENT;
 use crate::response::problem::{HandlerResult, Problem};
-use crate::transport::body::{Body, Request};
+use crate::transport::body::{Body, Request, Response};
 use crate::transport::connection_info::Source;
 use bytes::Bytes;
 use http::header::{ACCEPT_LANGUAGE, CONTENT_LENGTH, EXPECT, HOST, ORIGIN, TE};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, Uri, Version};
 use std::net::Ipv4Addr;
 use tenure_core::base::ids::{ServerGroupId, ZoneId};
-use tenure_core::config::Directory;
+use tenure_core::config::{Directory, GroupStage, SharedConfig};
 use tenure_core::node::output::{Failure, NotReady};
 use tenure_core::wire::codes;
 use tenure_rt::tls::ForwardedClient;
 
 /// The header that describes the client of a forwarded request.
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("tenure-forwarded-for");
+/// The HTTP addresses of the group that owns the zone of a forwarded request.
+const OWNER: HeaderName = HeaderName::from_static("tenure-owner");
+/// The ID of that group. In the answer of `/readyz` it is that of the answering server's group.
+const GROUP: HeaderName = HeaderName::from_static("tenure-group");
 /// These concern the client's connection, or the check for other websites, which has passed.
 const NOT_FORWARDED: [HeaderName; 6] = [ACCEPT_LANGUAGE, CONTENT_LENGTH, EXPECT, HOST, ORIGIN, TE];
 
@@ -63,6 +67,34 @@ pub(crate) fn other_group_for(
     Ok(group.filter(|group| *group != directory.own_group()))
 }
 
+/// Lets a client check that an address from [`OWNER`] means the same server in its own network.
+pub(crate) fn add_group_header(
+    response: &mut Response,
+    shared: &SharedConfig,
+    group: ServerGroupId,
+) {
+    let listed = shared.directory().groups().get(&group);
+    let cluster = listed.map_or_else(|| shared.home_cluster(), |it| it.cluster());
+    let id = HeaderValue::try_from(cluster.to_string()).expect("digits are a header");
+    response.headers_mut().insert(GROUP, id);
+}
+
+/// Names the servers to which the client can send the requests of a zone without a detour.
+pub(crate) fn add_owner_headers(
+    response: &mut Response,
+    shared: &SharedConfig,
+    owner: ServerGroupId,
+) {
+    let servers = shared.directory().servers_of(owner).iter();
+    let addresses = Vec::from_iter(servers.map(|it| it.http.as_str())).join(", ");
+    let is_refused = [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&response.status());
+    let addresses = HeaderValue::try_from(addresses).ok();
+    if let Some(addresses) = addresses.filter(|it| !it.is_empty() && !is_refused) {
+        response.headers_mut().insert(OWNER, addresses);
+        add_group_header(response, shared, owner);
+    }
+}
+
 impl Context {
     /// Whether a server of another group has sent the request for its client.
     pub(crate) fn is_forwarded(&self) -> bool {
@@ -79,9 +111,15 @@ impl Context {
         let (config, upstreams) = (self.config(), self.head.source.upstreams());
         let name = config.shared().directory().name_of(group);
         let unreachable = |error: &dyn std::fmt::Display| {
-            let detail = format!("group {name} can't be reached, and nothing was changed: {error}");
+            let detail = format!("group {name} can't be reached: {error}");
             Problem::new(codes::NOT_READY, detail)
         };
+        if config.shared().directory().stage_of(group) == GroupStage::Forgotten {
+            let detail = format!(
+                "group {name} is forgotten, so its zones are closed: restore it, or create them in a new group"
+            );
+            return Err(Problem::new(codes::NOT_READY, detail));
+        }
         let request = self.forwarded_request(uri, body)?;
         let _waiting = self.count_as_waiting();
         let connected = upstreams.connect(&self.state.group_dialer, &config, group);
@@ -99,7 +137,7 @@ impl Context {
                 Ok(response.map(Body::new))
             }
             Err(error) if error.message().is_some() || self.head.parts.method.is_safe() => {
-                Err(unreachable(error.error()))
+                Err(unreachable(&"its server has stopped answering"))
             }
             Err(_) => Err(Problem::from_failure(&Failure::Unknown)),
         }

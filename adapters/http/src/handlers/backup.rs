@@ -3,7 +3,7 @@
 use crate::context::{Context, reply_to_problem};
 use crate::response::json_document::response_with_content_type;
 use crate::response::problem::{HandlerResult, Problem};
-use crate::transport::body::Body;
+use crate::transport::body::{Body, Response};
 use bytes::Bytes;
 use http::{HeaderValue, StatusCode};
 use hyper::body::{Body as HttpBody, Frame, SizeHint};
@@ -66,6 +66,15 @@ pub(super) fn snapshot_response(
         Some(id.slot),
         body,
     ))
+}
+
+/// An answer for another server, in a binary format.
+pub(crate) fn binary_response(bytes: Vec<u8>) -> Response {
+    let (kind, body) = (
+        HeaderValue::from_static(BINARY),
+        Body::from(Bytes::from(bytes)),
+    );
+    response_with_content_type(StatusCode::OK, kind, None, body)
 }
 
 /// The header and the snapshot's file. An open file stays readable when a newer one replaces it.

@@ -2,9 +2,7 @@
 
 use crate::context::{Context, answer_to_problem};
 use crate::handlers::config::change::response_with_version_etag;
-use crate::handlers::members::{
-    INVITE_MS, InvitedBody, JOIN_TRIES, generate_invite_secret, hash_invite_secret,
-};
+use crate::handlers::members::{INVITE_MS, JOIN_TRIES, create_invitation};
 use crate::request::params::{ChangeParams, Inspect, requests};
 use crate::response::json_document::{add_header_if_stale, documents};
 use crate::response::problem::{HandlerResult, Problem};
@@ -56,8 +54,9 @@ documents! {
         state: &'static str = last.stage().name(),
         /// How it has ended, and what to do after an abort.
         detail?: Option<&'static str> = last.outcome().map(MoveOutcome::describe),
-        /// The time from the pause to the commit.
-        pause_ms?: Option<u64> = last.outcome().and_then(MoveOutcome::pause_ms),
+        /// The time from the pause to the commit. The new group does not know it.
+        pause_ms?: Option<u64> = last.outcome().and_then(MoveOutcome::pause_ms)
+            .filter(|_| last.plan().target != shared.directory().own_group()),
     }
 
     /// A group of servers.
@@ -107,19 +106,16 @@ pub(crate) async fn list(context: Context, fields: Box<Inspect>) -> HandlerResul
 
 /// Creates the secret with which the founders of a group join.
 pub(crate) async fn invite(context: Context, fields: Box<GroupInviteParams>) -> HandlerResult {
-    let secret = generate_invite_secret(context.state().keyring.current().cluster)?;
-    let change = Change::Group(GroupChange::Invite {
-        name: context.path_name()?,
-        secret_hash: hash_invite_secret(&secret),
-        count: fields.count.unwrap_or(FOUNDERS),
-        ttl_ms: fields.invite_ttl.map_or(INVITE_MS, ParsedDuration::as_ms),
-    });
-    let (mark, slot) = context.change_config(fields.by, |_| Ok(change)).await?;
-    Ok(response_with_version_etag(
-        mark,
-        slot,
-        &InvitedBody::of(mark, secret),
-    ))
+    let name = context.path_name()?;
+    let change = |secret_hash| {
+        Change::Group(GroupChange::Invite {
+            name,
+            secret_hash,
+            count: fields.count.unwrap_or(FOUNDERS),
+            ttl_ms: fields.invite_ttl.map_or(INVITE_MS, ParsedDuration::as_ms),
+        })
+    };
+    create_invitation(&context, fields.by.clone(), change).await
 }
 
 /// Tells home an address of a group whose servers have all moved. It learns the others there.
@@ -145,11 +141,15 @@ pub(crate) async fn set_address(
 }
 
 fn other_group_named(shared: &SharedConfig, name: &str) -> Result<ServerGroupId, Problem> {
-    let found = shared.directory().group_named(name);
-    let other = found.filter(|id| *id != ServerGroupId::HOME);
-    other.ok_or_else(|| {
-        Problem::not_found("home has no other group with this name: see `tenure group ls`")
-    })
+    match shared.directory().group_named(name) {
+        Some(ServerGroupId::HOME) => Err(Problem::not_found(
+            "home takes no moved zones, and cannot be changed or forgotten: name another group",
+        )),
+        Some(id) => Ok(id),
+        None => Err(Problem::not_found(
+            "there is no group with this name: see `tenure group ls`",
+        )),
+    }
 }
 
 /// Plans a move of zones to a new group. The servers do the rest.

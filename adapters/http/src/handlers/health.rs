@@ -1,5 +1,6 @@
 //! The health of this server, for supervisors and load balancers.
 
+use crate::context::forwarding::add_group_header;
 use crate::context::{Context, reply_to_problem};
 use crate::request::params::IgnoredParams;
 use crate::response::json_document::{documents, json_ok_at_slot, json_ok_without_slot};
@@ -55,11 +56,15 @@ pub(crate) async fn healthz(context: Context, _: Box<IgnoredParams>) -> HandlerR
 /// then refuses new locks itself, but its clients must still renew theirs here.
 pub(crate) async fn readyz(context: Context, _: Box<IgnoredParams>) -> HandlerResult {
     let slot = check_readiness(&context).await?;
-    Ok(match context.config().shared().directory().is_empty() {
-        true => ready_response(slot),
-        // Clients would name this index in requests to the log of another group.
-        false => json_ok_without_slot(&HealthBody { status: "ready" }),
-    })
+    let config = context.config();
+    let directory = config.shared().directory();
+    if directory.is_empty() {
+        return Ok(ready_response(slot));
+    }
+    // Clients would name an index in requests to the log of another group.
+    let mut response = json_ok_without_slot(&HealthBody { status: "ready" });
+    add_group_header(&mut response, config.shared(), directory.own_group());
+    Ok(response)
 }
 
 /// The check of [`readyz`]: the slot that this server has applied, or why it is not ready.

@@ -144,19 +144,26 @@ pub(crate) async fn change_addresses(
 
 /// Creates a secret with which one server may join.
 pub(crate) async fn invite(context: Context, fields: Box<InviteParams>) -> HandlerResult {
-    let secret = generate_invite_secret(context.state().keyring.current().cluster)?;
-    let change = Change::Invite {
-        secret_hash: hash_invite_secret(&secret),
+    let change = |secret_hash| Change::Invite {
+        secret_hash,
         role: fields.role.unwrap_or_default(),
         approve: fields.approve.unwrap_or_default(),
         ttl_ms: fields.invite_ttl.map_or(INVITE_MS, ParsedDuration::as_ms),
     };
-    let (mark, slot) = context.change_config(fields.by, |_| Ok(change)).await?;
-    Ok(response_with_version_etag(
-        mark,
-        slot,
-        &InvitedBody::of(mark, secret),
-    ))
+    create_invitation(&context, fields.by.clone(), change).await
+}
+
+/// Makes the `change` with the hash of a new secret, and answers with that secret.
+pub(crate) async fn create_invitation(
+    context: &Context,
+    by: Option<String>,
+    change: impl FnOnce([u8; 32]) -> Change,
+) -> HandlerResult {
+    let secret = generate_invite_secret(context.state().keyring.current().cluster)?;
+    let change = change(hash_invite_secret(&secret));
+    let (mark, slot) = context.change_config(by, |_| Ok(change)).await?;
+    let body = InvitedBody::of(mark, secret);
+    Ok(response_with_version_etag(mark, slot, &body))
 }
 
 pub(crate) async fn withdraw_invitation(context: Context, fields: Box<Uninvite>) -> HandlerResult {
@@ -429,7 +436,7 @@ pub(super) fn hash_invite_secret(secret: &str) -> [u8; 32] {
 
 /// Draws a secret of 64 hex digits. In a cluster with TLS the second half is the ID of the
 /// authority, by which a server that joins recognizes the others.
-pub(super) fn generate_invite_secret(cluster: Option<ClusterTlsInfo>) -> Result<String, Problem> {
+fn generate_invite_secret(cluster: Option<ClusterTlsInfo>) -> Result<String, Problem> {
     let mut secret = [0; 32];
     getrandom::fill(&mut secret).map_err(|error| {
         tracing::error!(%error, "the system has no random numbers for a secret");

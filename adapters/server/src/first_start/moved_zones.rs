@@ -157,8 +157,7 @@ impl Receiver<'_> {
     }
 
     fn request(&self, message: GroupMessage) -> GroupRequest {
-        let home = self.known.home_cluster();
-        GroupRequest { home, message }
+        GroupRequest::new(self.known.home_cluster(), message)
     }
 
     /// The directory of the first server that answers, after it has recorded the `report`.

@@ -16,7 +16,7 @@ use tenure_rt::write_through_socket::ReadEnd;
 /// A connection to the owner, which has the client's registers.
 pub(super) struct Tunnel {
     owner: Stream,
-    /// What the owner has sent for the client.
+    /// What the client gets first.
     received: BytesMut,
     _permit: ForwardingPermit,
 }
@@ -29,11 +29,18 @@ impl Tunnel {
         handover: &Handover,
         from: IpAddr,
     ) -> io::Result<Self> {
+        if config.shared().is_draining(config.me()) {
+            return Err(io::Error::other("this server is drained"));
+        }
         let client = ForwardedClient::describe(from, handover.principal());
-        let group = config.shared().directory().owner_of(handover.zone());
+        let directory = config.shared().directory();
+        let group = directory.owner_of(handover.zone());
         let begin = |stream| send_prologue(stream, handover, &client);
         let connected = groups.connect((config, group), |it| &it.client, begin);
-        let ((owner, received), permit) = connected.await?;
+        let ((owner, answers), permit) = connected.await?;
+        let mut received = BytesMut::new();
+        Handover::write_owner_addresses(directory.servers_of(group), &mut received);
+        received.unsplit(answers);
         Ok(Self {
             owner,
             received,

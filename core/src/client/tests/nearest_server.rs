@@ -193,3 +193,46 @@ fn a_probe_gives_the_fastest_ping_of_a_server_that_serves_this_cluster() {
     let foreign = Config::new(ClusterId([8; 16]), NodeId::new(1), members).unwrap();
     assert_eq!(probe_latency(&foreign, &served, takes_ms), None);
 }
+
+#[test]
+fn a_forwarded_client_learns_the_addresses_of_the_owner_once() {
+    let mut world = World::without_session();
+    let servers = ["a:1", "b:2"].map(|client| Member {
+        client: client.into(),
+        ..Member::default()
+    });
+    let mut bytes = BytesMut::new();
+    crate::wire::client::Handover::write_owner_addresses(&servers, &mut bytes);
+    world.call(acquire(LEASE, 0));
+    let (link, bytes) = (world.connection.as_ref().unwrap().0, bytes.freeze());
+    world.step(Input::Received { link, bytes });
+    world.answer(&granted(LEASE));
+    assert_eq!(world.client.take_owner_addresses().unwrap(), ["a:1", "b:2"]);
+    assert_eq!(world.client.take_owner_addresses(), None);
+}
+
+#[test]
+fn it_moves_to_the_owner_with_open_requests_but_not_while_a_claim_waits() {
+    let mut world = World::new(1, None);
+    world.call(acquire(LEASE, 60_000));
+    world.step(Input::OwnerReached);
+    assert_eq!(world.servers, [0, 1]);
+    let number = world.requests.remove(0).number;
+    world.reply(number, &queued());
+    world.step(Input::OwnerReached);
+    assert_eq!(world.servers, [0, 1]);
+    world.reply(number, &granted(LEASE));
+    world.advance(1_000);
+    assert_eq!(world.servers, [0, 1, 1]);
+}
+
+#[test]
+fn a_learned_address_must_have_the_cluster_of_the_configured_ones() {
+    let mut world = World::from_settings(Settings {
+        cluster: None,
+        ..settings(1, None)
+    });
+    world.client.nearest.set_cluster(ClusterId([8; 16]));
+    world.step(Input::OwnerReached);
+    assert_eq!(world.servers, [0, 1, 0]);
+}

@@ -14,6 +14,7 @@ use super::{
     requests,
 };
 use crate::base::ids::{ChangeId, ClusterId, NodeId, RequestId, SessionId, Slot, TraceId};
+use crate::base::limits::MEMBERS_MAX;
 use crate::base::time::ClusterTime;
 use crate::base::token::{ApiKey, PrivateKey};
 use crate::config::ConfigVersion;
@@ -29,7 +30,7 @@ use crate::wire::codes::{self, Outcome};
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
-use bytes::{Buf, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 
 /// What would become of a request that is only explained.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -258,6 +259,7 @@ pub struct ClientConnection {
     row_error: Option<(u16, RegisterError)>,
     config_version: Option<ConfigVersion>,
     log_index: Option<Slot>,
+    owner_addresses: Option<Bytes>,
 }
 
 impl ClientConnection {
@@ -347,6 +349,13 @@ impl ClientConnection {
         self.log_index
     }
 
+    /// The addresses of the zone's group, once after the server has said that it forwards the connection.
+    pub fn take_owner_addresses(&mut self) -> Option<Vec<String>> {
+        let bytes = self.owner_addresses.take()?;
+        let addresses = str::from_utf8(&bytes).ok()?.split_terminator(',');
+        Some(addresses.take(MEMBERS_MAX).map(String::from).collect())
+    }
+
     /// Takes the next complete answer from the front of `bytes`. It may be called again after an
     /// [`AnswerError::Answer`].
     pub fn read_response(&mut self, bytes: &mut BytesMut) -> Result<Option<Response>, AnswerError> {
@@ -385,6 +394,9 @@ impl ClientConnection {
         // These may come from a group that only forwards the zone's requests, and has another log.
         let is_of_zone = !matches!(end, n::AUTHENTICATE | n::SERVERS);
         self.log_index = log_index.filter(|_| is_of_zone).or(self.log_index);
+        if let Some(addresses) = self.registers.text(n::OWNER_ADDRESSES) {
+            self.owner_addresses = Some(addresses.clone());
+        }
         // A refusal is usable without its rows, which name only some of the holders.
         let is_refusal = matches!(end, n::REJECTED | n::LOCK_FAILED);
         let message = match self.row_error {

@@ -9,7 +9,8 @@ use super::{
     Command, Param, StreamError, opcodes as n, parse_next_command, put_execute, put_int, put_text,
 };
 use crate::base::ids::ZoneId;
-use crate::config::Principal;
+use crate::config::{Member, Principal};
+use alloc::vec::Vec;
 use bytes::{Buf, BufMut, BytesMut};
 use core::task::Poll;
 
@@ -73,6 +74,12 @@ impl Handover {
         put_execute(out, n::PING);
         out.put_slice(&self.prologue.commands);
         self.prologue.answers + [n::HELLO, n::PONG].len()
+    }
+
+    /// Writes what the client gets before the owner's first answer: where it can connect without a detour.
+    pub fn write_owner_addresses(servers: &[Member], out: &mut BytesMut) {
+        let addresses = Vec::from_iter(servers.iter().map(|it| it.client.as_str()));
+        put_text(out, n::OWNER_ADDRESSES, addresses.join(",").as_bytes());
     }
 
     /// Removes up to `count` answers from the front of `bytes`. Returns how many are still to come.

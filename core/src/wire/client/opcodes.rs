@@ -380,6 +380,8 @@ schema! { numbers [commands!] {
     GROUP = 0xa00e Register,
     /// Only limits that apply to these pairs, in canonical bytes.
     LIMIT_PAIRS = 0xa00f Register,
+    /// Once, before an answer of a forwarded connection: the native addresses of the zone's group, separated by commas.
+    OWNER_ADDRESSES = 0xa010 Register,
 
     /// The claim waits. Its end comes later under the same `REQUEST_ID`.
     ACCEPTED = 0xc000 Answer,

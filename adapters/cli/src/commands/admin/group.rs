@@ -19,6 +19,8 @@ use tenure_rt::clock;
 
 /// How often `group move` asks for the state of its move.
 const WATCH_INTERVAL: Duration = Duration::from_millis(100);
+/// How long it waits before it says so.
+const NOTE_AFTER: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum GroupCommand {
@@ -141,6 +143,7 @@ async fn move_zones(
     form.extend(max_pause.as_deref().map(|it| ("max_pause", it)));
     let path = format!("/v1/groups/{}:move", percent_encode(to));
     let planned = send_config_change("POST", &path, form, None, service).await?;
+    let mut note_at = Some(clock::now().plus(NOTE_AFTER));
     let last = loop {
         let mut answer = http::get(service, "/v1/groups").await.inspect_err(|_| {
             eprintln!("tenure: the move goes on: `tenure group ls` shows how it ends");
@@ -153,6 +156,11 @@ async fn move_zones(
         }
         if last["id"] == planned["change"] && last["detail"].is_string() {
             break last;
+        }
+        if note_at.take_if(|at| clock::now() >= *at).is_some() {
+            eprintln!(
+                "tenure: waiting; after Ctrl-C the move goes on, and `tenure group ls` shows how it ends"
+            );
         }
         clock::sleep(WATCH_INTERVAL).await;
     };

@@ -46,11 +46,22 @@ pub(crate) async fn run_zone_command(zone: &ZoneArgs) -> Result<(), Exit> {
 }
 
 pub(super) fn print_zones(config: &Value) -> Result<(), Exit> {
-    let zones = array_or_empty(&config["zones"]).iter().map(zone_row);
-    TablePrinter::new(["ZONE", "LOCKS", "TICKETS", "SESSIONS", "STATE", "RATE"]).print_page(zones)
+    const COLUMNS: [&str; 7] = [
+        "ZONE", "LOCKS", "TICKETS", "SESSIONS", "STATE", "RATE", "GROUP",
+    ];
+    let zones = array_or_empty(&config["zones"]);
+    let rows = zones.iter().map(zone_row);
+    match zones.iter().any(|zone| zone["group"].is_string()) {
+        true => TablePrinter::new(COLUMNS).print_page(rows),
+        false => TablePrinter::new(without_group(COLUMNS)).print_page(rows.map(without_group)),
+    }
 }
 
-fn zone_row(zone: &Value) -> [String; 6] {
+fn without_group<T>([name, locks, tickets, sessions, state, rate, _]: [T; 7]) -> [T; 6] {
+    [name, locks, tickets, sessions, state, rate]
+}
+
+fn zone_row(zone: &Value) -> [String; 7] {
     let bound = |name: &str| {
         let bound = zone[name].as_u64();
         bound.map_or_else(|| "none".to_owned(), |bound| bound.to_string())
@@ -64,5 +75,6 @@ fn zone_row(zone: &Value) -> [String; 6] {
         sessions,
         state,
         rate,
+        safe_json_text(&zone["group"]),
     ]
 }

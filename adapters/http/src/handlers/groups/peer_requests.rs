@@ -2,24 +2,21 @@
 
 use super::sync::require_silence;
 use crate::context::{Context, reply_to_problem};
-use crate::handlers::backup::{BINARY, snapshot_response};
+use crate::handlers::backup::{binary_response, snapshot_response};
 use crate::handlers::members::{JOIN_TRIES, has_token_key};
 use crate::hex::from_hex;
 use crate::request::params::requests;
-use crate::response::json_document::response_with_content_type;
 use crate::response::problem::{HandlerResult, Problem};
-use crate::transport::body::Body;
-use bytes::Bytes;
-use http::{HeaderValue, StatusCode};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use tenure_core::base::ids::{ChangeId, ClusterId, ServerGroupId};
+use tenure_core::base::ids::{ChangeId, ClusterId, ServerGroupId, ZoneId};
 use tenure_core::base::limits::CONFIG_BYTES_MAX;
 use tenure_core::config::{
     ConfigAt, GroupChange, GroupStatus, HOME_NAME, Member, MoveStep, SharedConfig, SnapshotOffer,
 };
 use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::{Failure, Reply};
+use tenure_core::protocol::history_record::LogSpan;
 use tenure_core::wire::codes;
 use tenure_core::wire::groups::{EncodedConfig, GroupMessage, GroupReply, GroupRequest};
 use tenure_rt::{clock, spawn};
@@ -66,6 +63,11 @@ pub(crate) async fn answer(context: Context, fields: Box<GroupMessageParams>) ->
         }
         GroupMessage::Founder(step) => answer_founder(&context, step).await?,
         GroupMessage::Snapshot(id) => return snapshot_response(&context, id, clock::since_1970()),
+        GroupMessage::History(zone, entries) => {
+            return read_history(&context, zone, entries)
+                .await
+                .map(binary_response);
+        }
         GroupMessage::ReadConfig => {
             let (shared, _, time) = context.read_config(false).await?;
             GroupReply::Config(EncodedConfig::new(&shared, time))
@@ -81,11 +83,25 @@ pub(crate) async fn answer(context: Context, fields: Box<GroupMessageParams>) ->
             GroupReply::Done
         }
     };
-    let (kind, body) = (
-        HeaderValue::from_static(BINARY),
-        Body::from(Bytes::from(reply.encode())),
-    );
-    Ok(response_with_content_type(StatusCode::OK, kind, None, body))
+    Ok(binary_response(reply.encode()))
+}
+
+/// What this server has of a zone's history. The zone may have moved away, so the node is not asked.
+async fn read_history(
+    context: &Context,
+    zone: ZoneId,
+    entries: LogSpan,
+) -> Result<Vec<u8>, Problem> {
+    let Some(history) = &context.state().history else {
+        return Ok(Vec::new());
+    };
+    let search = history.search(zone, move |view| {
+        view.extract(entries).map(|it| it.encode())
+    });
+    let extract = search
+        .await
+        .map_err(|_| Problem::from_failure(&Failure::Busy))?;
+    Ok(extract.unwrap_or_default())
 }
 
 fn other_cluster() -> Problem {

@@ -38,15 +38,8 @@ async fn ask_server(
     http: &str,
     copy: Option<EncodedConfig>,
 ) -> Result<GroupStatus, String> {
-    let message = GroupMessage::Sync(cluster, copy);
-    match call(
-        dialer,
-        http,
-        &GroupRequest { home, message },
-        ANSWER_TIMEOUT,
-    )
-    .await
-    {
+    let request = GroupRequest::new(home, GroupMessage::Sync(cluster, copy));
+    match call(dialer, http, &request, ANSWER_TIMEOUT).await {
         Ok(GroupReply::Status(status)) => Ok(status),
         Ok(_) => Err(format!("{http}: invalid answer")),
         Err(error) => Err(error.to_string()),

@@ -12,6 +12,8 @@ const QUORUM_ONLY: &str = "this is a quorum-only server, which serves no clients
 #[derive(Debug, Eq, PartialEq, Serialize)]
 pub(super) struct WebhookBody {
     cluster: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    group: Option<String>,
     member: u64,
     addresses: Addresses,
     location: String,
@@ -35,6 +37,8 @@ struct Addresses {
 struct Zone {
     name: String,
     state: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    group: Option<String>,
 }
 
 #[derive(Serialize)]
@@ -55,12 +59,16 @@ impl WebhookBody {
             true => state.unready_reason(),
             false => Some(QUORUM_ONLY),
         };
+        let directory = shared.directory();
+        let name_of = |group| (!directory.is_empty()).then(|| directory.name_of(group).to_owned());
         let zones = shared.zones().iter().map(|(id, zone)| Zone {
             name: zone.name.clone(),
             state: shared.access(*id).name(),
+            group: name_of(directory.owner_of(*id)),
         });
         Some(Self {
             cluster: config.cluster().to_string(),
+            group: name_of(directory.own_group()),
             member: config.me().get(),
             addresses: Addresses {
                 http: member.http.clone(),

@@ -3,14 +3,10 @@
 use super::reader::HistoryReader;
 use crate::client::percent_encode;
 use crate::context::Context;
-use crate::handlers::backup::BINARY;
+use crate::handlers::backup::binary_response;
 use crate::handlers::events::parse_lock_scope;
 use crate::request::params::requests;
-use crate::response::json_document::response_with_content_type;
 use crate::response::problem::{HandlerResult, Problem};
-use crate::transport::body::Body;
-use bytes::Bytes;
-use http::{HeaderValue, StatusCode};
 use tenure_core::base::ids::Slot;
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::protocol::history_record::{LogPoint, LogSpan};
@@ -57,7 +53,5 @@ pub(crate) async fn send_extract(context: Context, fields: Box<ExtractParams>) -
     let (bytes, _) = reader
         .search(move |view| view.extract(wanted).map(|it| it.encode()))
         .await?;
-    let body = Body::from(Bytes::from(bytes.unwrap_or_default()));
-    let kind = HeaderValue::from_static(BINARY);
-    Ok(response_with_content_type(StatusCode::OK, kind, None, body))
+    Ok(binary_response(bytes.unwrap_or_default()))
 }
