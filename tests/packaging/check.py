@@ -52,6 +52,12 @@ def manifests():
     return list(yaml.safe_load_all((results() / "kubernetes.yaml").read_text()))
 
 
+def group_manifests() -> list[dict]:
+    """What the manual applies for a further group."""
+    command = in_manual(r"^\$ (sed .*) \| kubectl apply -f -$").replace("target/dist", str(results()))
+    return list(yaml.safe_load_all(run("sh", "-c", command)))
+
+
 def in_manual(pattern):
     [found] = re.findall(pattern, MANUAL, re.MULTILINE)
     return found
@@ -114,7 +120,7 @@ install -D "$0.out" "$CARGO_TARGET_DIR/$2/release/tenure"
 
 
 def test_the_manifests_fit_the_schemas_of_kubernetes():
-    for each in manifests() + in_results("target/dist/kubernetes-restored.yaml"):
+    for each in manifests() + in_results("target/dist/kubernetes-restored.yaml") + group_manifests():
         kubernetes_validate.validate(each, kubernetes_validate.latest_version(), strict=True)
 
 
@@ -125,14 +131,14 @@ def test_kubernetes_replaces_no_pod_beyond_the_disruption_budget():
     assert objects["PodDisruptionBudget"]["selector"] == objects["StatefulSet"]["selector"]
 
 
-def roll_out(unready):
+def roll_out(unready, **variables):
     """Runs the script while these pods are not ready. Returns its result, and the pods that it evicted."""
     tools = folder()
     (tools / "kubectl").symlink_to(Path("tests/packaging/kubectl").resolve())
     (tools / "evicted").touch()
     for name in unready:
         (tools / name).write_text("0 2")
-    env = dict(os.environ, PATH=f"{tools}:{os.environ['PATH']}")
+    env = dict(os.environ, PATH=f"{tools}:{os.environ['PATH']}", **variables)
     done = subprocess.run([results() / "kubernetes-rollout"], env=env, timeout=PATIENCE_S, capture_output=True, text=True)
     return done, (tools / "evicted").read_text().split()
 
@@ -140,6 +146,11 @@ def roll_out(unready):
 def test_the_rollout_evicts_an_unready_pod_first_and_then_one_at_a_time():
     done, evicted = roll_out(unready=["tenure-1"])
     assert (done.returncode, evicted) == (0, ["tenure-1", "tenure-2", "tenure-0"]), done
+
+
+def test_the_rollout_takes_the_namespace_of_another_group() -> None:
+    done, evicted = roll_out(unready=[], NAMESPACE="perth")
+    assert (done.returncode, evicted) == (0, PODS[::-1]), done
 
 
 def test_the_rollout_says_what_to_do_if_several_pods_are_not_ready():
@@ -199,6 +210,37 @@ def test_pods_form_a_cluster_that_users_reach_by_its_service():
     key = client.ask(in_manual(r"exec tenure-0 -- (tenure user add .*)$"))
     endpoints = in_manual(r"`(TENURE_ENDPOINTS=\S+)`")
     client.ask(f"{endpoints} TENURE_API_KEY={key} tenure acquire deploy/prod")
+
+
+def test_pods_of_another_namespace_get_a_zone_and_keep_it_through_a_rollout() -> None:
+    home, here = new_cluster(), folder()
+    [[_, invite, create_secret, _], [move]] = manual_steps("Add a group")
+    home.pods[PODS[0]].ask(f"tenure zone shop locks=none {ROOT}")
+    key = home.pods[PODS[0]].ask(f"tenure user add ci --admin {ROOT}")
+
+    def as_client(namespace: str) -> str:
+        return f"TENURE_ENDPOINTS=tenure.{namespace}.svc:7601 TENURE_API_KEY={key} TENURE_ZONE=shop tenure"
+
+    token = home.pods[PODS[0]].ask(f"{as_client('tenure')} acquire kept --ttl 10m")
+    run(*with_kubectl(home, invite), cwd=here)
+    (here / "token.key").write_text(home.secret("token-key")["token.key"])
+    files = {name: (here / name).read_text() for name in re.findall(r"--from-file[= ](\S+)", create_secret)}
+    group = Kubernetes(image(), network(), group_manifests(), {"token-key": files}, beside=home)
+    for name in PODS:
+        group.start(name)
+        group.await_probe(name, "startupProbe")
+        group.await_probe(name, "readinessProbe", 503)
+    group.publish()
+    run(*with_kubectl(home, move))
+    settle(group)
+    for name in reversed(PODS):
+        restart(group, [name], signal.SIGTERM)
+    home.pods[PODS[0]].ask(f"{as_client('tenure')} renew kept --token {token}")
+    for pod in home.pods.values():
+        pod.stop(signal.SIGKILL)
+    group.pods[PODS[0]].ask(f"{as_client('perth')} release kept --token {token}")
+    for pod in group.pods.values():
+        pod.stop(signal.SIGKILL)
 
 
 def without_tls(pod: Container, *paths: str) -> tuple[int, str]:

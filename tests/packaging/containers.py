@@ -166,13 +166,15 @@ class Container:
 class Kubernetes:
     """Runs the pods of the one StatefulSet among the manifests."""
 
-    def __init__(self, image, network, manifests, secrets):
+    def __init__(self, image, network, manifests, secrets, beside: "Kubernetes | None" = None):
+        """With `beside`, the pods of both namespaces resolve each other's names."""
         self._image, self._network, self._secrets = image, network, secrets
         self.objects = {}
         self.apply(manifests)
         self.pods, self.claims, self._ready = {}, {}, set()
-        self._hosts = folder() / "hosts"
+        self._hosts = beside._hosts if beside else folder() / "hosts"
         self._hosts.touch()
+        self._published = beside._published if beside else {}
 
     def apply(self, manifests):
         """Takes these objects for the pods that start from now on."""
@@ -203,6 +205,10 @@ class Kubernetes:
         command = self._container["command"]
         self.pods[name] = Container(self._image, self._network.attach(), args, mounts, user, command)
         return self.pods[name]
+
+    def secret(self, name: str) -> dict[str, str]:
+        """The files of a secret."""
+        return self._secrets[name]
 
     def _volume(self, pod, name):
         group = self._pod["securityContext"]["fsGroup"]
@@ -238,7 +244,8 @@ class Kubernetes:
             for name, pod in self.pods.items():
                 if each["spec"].get("publishNotReadyAddresses") or name in self._ready:
                     lines.append(f"{pod.address} {name}.{domain}\n" if is_own else f"{pod.address} {domain}\n")
-        self._hosts.write_text("".join(lines))
+        self._published[self.set["metadata"]["namespace"]] = "".join(lines)
+        self._hosts.write_text("".join(self._published.values()))
 
     def _probe(self, name, kind):
         get, pod = self._container[kind]["httpGet"], self.pods[name]
