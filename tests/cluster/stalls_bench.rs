@@ -13,8 +13,8 @@ fn each_part_gives_a_figure_for_each_goal() {
     let mut lines = Vec::new();
     stalls::run(&options, &mut |line| lines.push(line));
     let report = lines.join("\n");
-    let goals = ["5:", "0:", "100:", "3:", "2:"];
+    let goals = ["5:", "0:", "100:", "3:", "2:", "2000:", "1.5:"];
     let counts = goals.map(|goal| report.matches(&format!("at most {goal}")).count());
-    assert_eq!(counts, [4, 1, 1, 4, 8], "{report}");
+    assert_eq!(counts, [4, 1, 1, 4, 8, 2, 1], "{report}");
     assert!(!report.contains("NaN"), "{report}");
 }

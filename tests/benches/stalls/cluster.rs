@@ -6,16 +6,21 @@ use std::net::SocketAddr;
 use std::process::{self, Command};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
+use tenure_tests::binary::tenure;
 use tenure_tests::http::Http;
+use tenure_tests::loopback::free_ports;
 use tenure_tests::members::Members;
+use tenure_tests::process::Process;
 
 /// The pause between two questions for a server's status.
 const POLL_PAUSE: Duration = Duration::from_millis(20);
 
 pub(super) struct Cluster {
     servers: Vec<Server>,
+    /// The only servers of further groups.
+    other_groups: Vec<Process>,
     /// Dropping it ends the processes.
-    _members: Members,
+    members: Members,
 }
 
 pub(super) struct Server {
@@ -36,7 +41,8 @@ impl Cluster {
         });
         let cluster = Self {
             servers: servers.collect(),
-            _members: members,
+            other_groups: Vec::new(),
+            members,
         };
         if is_pinned {
             cluster.servers.iter().for_each(|it| pin(it.process, "0"));
@@ -46,6 +52,42 @@ impl Cluster {
             status["level"].is_u64() && status["level"] == status["program_level"]
         });
         cluster
+    }
+
+    /// Starts a group of one server, which waits for a zone. Returns its native address.
+    pub(super) fn add_group(&mut self, name: &str) -> SocketAddr {
+        let invited = self
+            .leader()
+            .change("POST", &format!("/v1/groups/{name}:invite?count=1"));
+        let (folder, port) = (self.members.path(), free_ports());
+        let mut serve = Command::new(tenure());
+        serve.args([
+            "serve",
+            "--join",
+            &self.leader().http.to_string(),
+            "--invite",
+        ]);
+        serve.args([
+            invited["secret"].as_str().expect("it has one"),
+            "--listen",
+            &format!("127.0.0.1:{port}"),
+        ]);
+        serve
+            .arg("--data")
+            .arg(folder.join(name))
+            .arg("--token-key")
+            .arg(folder.join("token.key"));
+        self.other_groups.push(Process::start(&mut serve));
+        poll("the new group", || {
+            let group = self.leader().get("/v1/groups")["groups"][self.other_groups.len()].take();
+            (group["state"] == "waiting").then_some(([127, 0, 0, 1], port + 1).into())
+        })
+    }
+
+    /// Binds these servers to core 0, and the other groups to core 1.
+    pub(super) fn pin_groups(&self) {
+        self.servers.iter().for_each(|it| pin(it.process, "0"));
+        self.other_groups.iter().for_each(|it| pin(it.id(), "1"));
     }
 
     pub(super) fn servers(&self) -> &[Server] {
@@ -84,10 +126,27 @@ impl Server {
         Http::connect(self.http, TIMEOUT).expect("it listens")
     }
 
+    pub(super) const fn native(&self) -> SocketAddr {
+        self.native
+    }
+
+    /// Changes the configuration, and returns the answer.
+    pub(super) fn change(&self, method: &str, target: &str) -> Value {
+        let answer = self.connect_http().request(method, target, &[], TIMEOUT);
+        let answer = answer.expect("it answers");
+        assert!(matches!(answer.status, 200 | 201), "{answer:?}");
+        answer.json()
+    }
+
     /// The answer to `GET /v1/server`, or null while the server starts.
     pub(super) fn status(&self) -> Value {
+        self.get("/v1/server")
+    }
+
+    /// A document, or null if the server can't give it.
+    pub(super) fn get(&self, path: &str) -> Value {
         let http = Http::connect(self.http, TIMEOUT);
-        let answer = http.and_then(|mut http| http.request("GET", "/v1/server", &[], TIMEOUT));
+        let answer = http.and_then(|mut http| http.request("GET", path, &[], TIMEOUT));
         let answer = answer.ok().filter(|answer| answer.status == 200);
         answer.map_or(Value::Null, |answer| answer.json())
     }
@@ -135,8 +194,18 @@ fn poll<T>(label: &str, find: impl Fn() -> Option<T>) -> T {
 
 /// Binds all threads of a process to one core.
 fn pin(process: u32, core: &str) {
-    let mut taskset = Command::new("taskset");
-    let output = taskset.args(["-acp", core, &process.to_string()]).output();
+    run_taskset(["-acp", core, &process.to_string()]);
+}
+
+/// Binds this thread to one core, with the threads that it starts afterwards.
+pub(super) fn pin_this_thread(core: &str) {
+    let path = fs::read_link("/proc/thread-self").expect("it is Linux");
+    let thread = path.file_name().expect("it ends with a number");
+    run_taskset(["-cp", core, &thread.to_string_lossy()]);
+}
+
+fn run_taskset(arguments: [&str; 3]) {
+    let output = Command::new("taskset").args(arguments).output();
     let output = output.expect("taskset is installed");
     assert!(output.status.success(), "{output:?}");
 }

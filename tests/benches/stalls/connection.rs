@@ -76,6 +76,27 @@ impl Connection {
         }
     }
 
+    /// Sends all requests at once, repeats each until the server serves it, and returns the answers.
+    pub(super) fn call_all(
+        &mut self,
+        requests: impl Iterator<Item = ClientRequest>,
+    ) -> Vec<ServerMessage> {
+        let (mut open, mut answers) = (
+            BTreeMap::from_iter(self.send(requests.map(plain))),
+            Vec::new(),
+        );
+        let until = Instant::now() + TIMEOUT;
+        while !open.is_empty() {
+            let received = self.native.receive(until).expect("it serves requests");
+            let request = open.remove(&received.id).expect("no claim waits");
+            match is_served(&received.message) {
+                true => answers.push(received.message),
+                false => open.extend(self.send([request])),
+            }
+        }
+        answers
+    }
+
     /// Sends all requests at once, and disconnects when all have ended or the time is over. Returns
     /// how many the server has served.
     pub(super) fn burst(

@@ -3,6 +3,7 @@
 
 mod cluster;
 mod connection;
+mod groups;
 mod growth;
 mod longest_round;
 mod neighbours;
@@ -27,6 +28,8 @@ enum Part {
     Neighbours,
     /// Processor time of a request in a small and in a large state
     Growth,
+    /// A move of a tenth of the locks to a second group, and what that group gives
+    Groups,
 }
 
 /// Measures whether a request or a tenant can stall real servers
@@ -37,15 +40,15 @@ enum Part {
 #[command(name = "cargo stalls")]
 pub(crate) struct Options {
     /// The parts to run
-    #[arg(value_enum, default_values = ["rounds", "neighbours", "growth"])]
+    #[arg(value_enum, default_values = ["rounds", "neighbours", "growth", "groups"])]
     parts: Vec<Part>,
     /// Held locks. All other sizes of the state are in proportion
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(100..=1_000_000))]
     locks: u32,
-    /// Servers, except for the part `growth`, which has one for each size
+    /// Servers, except for the parts `growth` and `groups`, which have single servers
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
     servers: u8,
-    /// Run the servers on core 0 and the load on core 1. This needs `taskset`
+    /// Run the servers on core 0 and the load on core 1; in the part `groups`, each group on its own core. This needs `taskset`
     #[arg(long)]
     pin: bool,
     /// Requests that are sent at once
@@ -54,7 +57,7 @@ pub(crate) struct Options {
     /// How long one load lasts
     #[arg(long, default_value_t = 1_000)]
     load_ms: u64,
-    /// How often the parts `neighbours` and `growth` measure each case
+    /// How often all parts but `rounds` measure each case
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
     turns: u32,
     /// The pause after filling. After 120 s the servers have forgotten its rounds
@@ -98,6 +101,9 @@ pub(crate) fn run(options: &Options, print: Print<'_>) {
     }
     if has(Part::Growth) {
         growth::run(options, print);
+    }
+    if has(Part::Groups) {
+        groups::run(options, print);
     }
 }
 

@@ -1,7 +1,6 @@
 //! The answer times of a quiet client, alone and beside hostile neighbours in another zone.
 
 use super::cluster::Cluster;
-use super::connection::TIMEOUT;
 use super::populate::{self, LIMITED, State, set_tenant_limit};
 use super::probe::LoadEnd;
 use super::requests::{claim, key, lease, proof_of, push, sort_locks, take};
@@ -13,7 +12,7 @@ use tenure_core::base::limits::PAGE_MAX;
 use tenure_core::node::input::ClientRequest;
 
 const RATIO_MAX: f64 = 3.0;
-const QUIET_ZONE: &str = "quiet";
+pub(super) const QUIET_ZONE: &str = "quiet";
 /// The time from one request of the quiet client to its next.
 const INTERVAL: Duration = Duration::from_millis(2);
 /// It outlasts a stall between a claim and its release, and ends a grant whose answer was lost.
@@ -48,10 +47,9 @@ const NEIGHBOURS: [Neighbour; 5] = [
 ];
 
 pub(super) fn run(cluster: &Cluster, state: &State, options: &Options, print: Print<'_>) {
-    let mut http = cluster.leader().connect_http();
-    let made = http.request("PUT", &format!("/v1/zones/{QUIET_ZONE}"), &[], TIMEOUT);
-    let made = made.expect("it answers");
-    assert!(matches!(made.status, 200 | 201), "{made:?}");
+    cluster
+        .leader()
+        .change("PUT", &format!("/v1/zones/{QUIET_ZONE}"));
     let mut results = NEIGHBOURS.map(|_| (Vec::<Duration>::new(), 0));
     for _ in 0..options.turns {
         for ((_, measure), (times, elections)) in NEIGHBOURS.iter().zip(&mut results) {
@@ -115,7 +113,7 @@ fn backlog(cluster: &Cluster, _: &State, options: &Options) -> Vec<Duration> {
 }
 
 /// The times of the quiet client's requests while `neighbour` runs.
-fn measure_beside(cluster: &Cluster, neighbour: impl FnOnce()) -> Vec<Duration> {
+pub(super) fn measure_beside(cluster: &Cluster, neighbour: impl FnOnce()) -> Vec<Duration> {
     let mut connection = cluster.leader().connect_to_zone(QUIET_ZONE);
     let end = &LoadEnd::default();
     let quiet_client = move || {
