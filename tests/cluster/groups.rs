@@ -13,26 +13,32 @@ use tenure_core::wire::client::ServerMessage;
 use tenure_core::wire::codes;
 use tenure_tests::binary::tenure;
 use tenure_tests::http::{Http, Response};
-use tenure_tests::loopback::free_ports;
 use tenure_tests::members::wait_until;
 use tenure_tests::native::{self, Native};
 use tenure_tests::process::Process;
 use tenure_tests::release::Release;
 
+mod faults;
+mod features;
+mod machines;
 mod moves;
 mod restores;
 
+use machines::Machines;
+
 const PATIENCE: Duration = Duration::from_secs(30);
-/// The only server of home. Those of the group `perth` follow.
+/// The first server of home. The others have their indexes in the order of their invitations.
 const HOME: usize = 0;
-const SERVERS_PER_BLOCK: usize = 10;
 
 /// Home with the zone `default`, and the group `perth` with the zone `shop`.
 struct Groups {
     folder: tempfile::TempDir,
-    /// The first port of each block for ten servers.
-    first_ports: Vec<u16>,
-    /// For each server, the line that `tenure group invite` has printed.
+    machines: Machines,
+    /// The program with which servers are started.
+    program: PathBuf,
+    /// The flags with which the first server of home restarts.
+    home_flags: &'static [&'static str],
+    /// For each server, the line that its invitation has printed.
     join_lines: Vec<String>,
     servers: Vec<Process>,
 }
@@ -43,34 +49,70 @@ fn text(bytes: &[u8]) -> String {
 
 impl Groups {
     /// `flags` are those of home's server.
-    fn home_only(flags: &[&str]) -> Self {
+    fn home_only(flags: &'static [&'static str]) -> Self {
+        Self::home_on(Machines::Loopback(Vec::new()), tenure(), flags)
+    }
+
+    fn home_on(mut machines: Machines, program: &Path, flags: &'static [&'static str]) -> Self {
+        machines.reserve(1);
         let mut groups = Self {
             folder: tempfile::tempdir().expect("there is room"),
-            first_ports: vec![free_ports()],
+            machines,
+            program: program.to_owned(),
+            home_flags: flags,
             join_lines: vec![String::new()],
             servers: Vec::new(),
         };
-        groups
-            .servers
-            .push(groups.run_home(&[&["--bootstrap"], flags].concat()));
+        let home = groups.run_home(&[&["--bootstrap"], flags].concat());
+        groups.servers.push(home);
         groups.wait_until_ready(HOME);
         groups
     }
 
-    /// Invites a group, and starts its founders. Returns their indexes.
-    fn add_group(&mut self, name: &str, founders: usize) -> Range<usize> {
-        let (lines, _) = self.operate(HOME, &format!("group invite {name} --count {founders}"));
-        assert_eq!(lines.lines().count(), founders);
-        let servers = self.servers.len()..self.servers.len() + founders;
-        while self.first_ports.len() * SERVERS_PER_BLOCK < servers.end {
-            self.first_ports.push(free_ports());
-        }
+    /// Runs a command that prints join lines, and starts a server for each. Returns their indexes.
+    fn start_invited(&mut self, invite: &str, flags: &str) -> Range<usize> {
+        let (lines, _) = self.operate(HOME, invite);
+        let servers = self.servers.len()..self.servers.len() + lines.lines().count();
+        self.machines.reserve(servers.end);
         for (server, line) in servers.clone().zip(lines.lines()) {
-            self.join_lines.push(line.to_owned());
+            // Without TLS, `member invite` prints only the secret.
+            self.join_lines.push(match line.starts_with("tenure ") {
+                true => format!("{line}{flags}"),
+                false => format!(
+                    "tenure serve --join {} --invite {line} --data DIR --listen HOST:7600 --token-key FILE",
+                    self.http(HOME)
+                ),
+            });
             self.servers.push(self.run_join_line(server));
         }
+        servers
+    }
+
+    /// Makes home a cluster of three.
+    fn add_two_home_servers(&mut self) {
+        self.start_invited("member invite --count 2", "");
+        wait_until("all three vote", || {
+            let list = self.operate(HOME, "member ls").0;
+            let votes = |row: &&str| row.split_whitespace().nth(2) == Some("voter");
+            list.lines().filter(votes).count() == 3
+        });
+    }
+
+    /// Invites a group, and starts its founders. Returns their indexes.
+    fn add_group(&mut self, name: &str, founders: usize) -> Range<usize> {
+        let servers = self.start_invited(&format!("group invite {name} --count {founders}"), "");
+        assert_eq!(servers.len(), founders);
         wait_until("all have joined", || self.state_of(name) == "waiting");
         servers
+    }
+
+    /// Kills a server, and starts it again.
+    fn restart(&mut self, server: usize) {
+        self.servers[server].kill();
+        self.servers[server] = match server {
+            HOME => self.run_home(self.home_flags),
+            _ => self.run_join_line(server),
+        };
     }
 
     fn state_of(&self, group: &str) -> String {
@@ -81,7 +123,7 @@ impl Groups {
     }
 
     /// Follows the manual. `flags` are those of home's server.
-    fn start(flags: &[&str], founders: usize) -> Self {
+    fn start(flags: &'static [&'static str], founders: usize) -> Self {
         let mut groups = Self::home_only(flags);
         groups.add_group("perth", founders);
         groups.operate(HOME, "zone shop group=perth");
@@ -101,20 +143,15 @@ impl Groups {
     }
 
     fn http(&self, server: usize) -> SocketAddr {
-        let first = self.first_ports[server / SERVERS_PER_BLOCK];
-        (
-            [127, 0, 0, 1],
-            first + 3 * (server % SERVERS_PER_BLOCK) as u16,
-        )
-            .into()
+        self.machines.http(server)
     }
 
     fn client(&self, server: usize) -> SocketAddr {
-        ([127, 0, 0, 1], self.http(server).port() + 1).into()
+        (self.http(server).ip(), self.http(server).port() + 1).into()
     }
 
     fn run_home(&self, flags: &[&str]) -> Process {
-        let mut command = Command::new(tenure());
+        let mut command = self.machines.server_command(HOME, &self.program);
         command.args(["serve", "--listen", &self.http(HOME).to_string(), "--data"]);
         Process::start(command.arg(self.data(HOME)).args(flags))
     }
@@ -129,20 +166,23 @@ impl Groups {
                 "FILE" => self.data(HOME).join("token.key").display().to_string(),
                 word => word.to_owned(),
             });
-        Process::start(Command::new(tenure()).args(words))
+        Process::start(
+            self.machines
+                .server_command(server, &self.program)
+                .args(words),
+        )
     }
 
     fn wait_until_ready(&self, server: usize) {
         wait_until("it is ready", || {
-            let http = Http::connect(self.http(server), PATIENCE);
-            let answer = http.and_then(|mut it| it.request("GET", "/readyz", &[], PATIENCE));
-            answer.is_ok_and(|it| it.status == 200)
+            let answer = self.try_send(server, "GET /readyz", &[]);
+            answer.is_some_and(|it| it.status == 200)
         });
     }
 
     /// A `+` stands for a space within an argument.
     fn command(&self, program: &Path, server: usize, words: &str) -> Command {
-        let mut command = Command::new(program);
+        let mut command = self.machines.client_command(program);
         command.env("TENURE_ENDPOINTS", self.client(server).to_string());
         command
             .env("HOME", self.folder.path())
@@ -172,10 +212,48 @@ impl Groups {
     }
 
     fn send(&self, server: usize, request: &str, headers: &[(&str, &str)]) -> Response {
+        self.try_send(server, request, headers).expect("it answers")
+    }
+
+    fn try_send(&self, server: usize, request: &str, headers: &[(&str, &str)]) -> Option<Response> {
         let (method, target) = request.split_once(' ').expect("it has both");
-        let mut http = Http::connect(self.http(server), PATIENCE).expect("it listens");
-        http.request(method, target, headers, PATIENCE)
-            .expect("it answers")
+        if matches!(self.machines, Machines::Secure(_)) {
+            return self.send_with_curl(server, (method, target), headers);
+        }
+        let mut http = Http::connect(self.http(server), PATIENCE).ok()?;
+        http.request(method, target, headers, PATIENCE).ok()
+    }
+
+    /// Trusts the authority of home, whichever server is asked.
+    fn send_with_curl(
+        &self,
+        server: usize,
+        (method, target): (&str, &str),
+        headers: &[(&str, &str)],
+    ) -> Option<Response> {
+        let curl = || self.machines.client_command(Path::new("curl"));
+        let authority = self.folder.path().join("ca.crt");
+        if !authority.exists() {
+            let url = format!("https://{}/ca.crt", self.http(HOME));
+            curl()
+                .args(["-sfk", &url, "-o"])
+                .arg(&authority)
+                .status()
+                .ok()?;
+        }
+        let mut curl = curl();
+        curl.args(["-si", "-X", method, "--cacert"]).arg(authority);
+        for (name, value) in headers {
+            curl.args(["-H", &format!("{name}: {value}")]);
+        }
+        let url = format!("https://{}{target}", self.http(server));
+        let answer = text(&curl.arg(url).output().ok()?.stdout);
+        let (head, body) = answer.split_once("\r\n\r\n")?;
+        Some(Response {
+            status: head.split(' ').nth(1)?.parse().ok()?,
+            head: head.to_owned(),
+            body: body.to_owned(),
+        })
     }
 
     fn connect_native(&self, server: usize, zone: &str) -> Native {
@@ -442,8 +520,7 @@ fn a_rotation_of_the_token_key_waits_for_all_groups_and_doctor_works_in_each() {
     let [home_key, perth_key] = [HOME, 1].map(|it| groups.data(it).join("token.key"));
     groups.operate(HOME, &format!("token-key --add {}", home_key.display()));
     let restart_home = |groups: &mut Groups| {
-        groups.servers[HOME].kill();
-        groups.servers[HOME] = groups.run_home(&["--require-keys"]);
+        groups.restart(HOME);
         groups.wait_until_ready(HOME);
     };
     restart_home(&mut groups);

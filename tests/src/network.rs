@@ -35,6 +35,15 @@ pub struct Network {
 /// The test fails in the namespace, or the machine allows no such namespaces and the test is not
 /// skipped.
 pub fn in_network_namespace(name: &str, body: impl FnOnce()) {
+    in_network_namespace_within(name, TIMEOUT * 5, body);
+}
+
+/// Like [`in_network_namespace`], for a test that may take as long as `timeout`.
+///
+/// # Panics
+///
+/// As that function.
+pub fn in_network_namespace_within(name: &str, timeout: Duration, body: impl FnOnce()) {
     if std::env::var_os(INSIDE).is_some() {
         return body();
     }
@@ -56,7 +65,7 @@ pub fn in_network_namespace(name: &str, body: impl FnOnce()) {
         .arg(test)
         .args(["--exact", name, "--nocapture"]);
     let mut again = Process::start(command.env(INSIDE, "yes"));
-    let passed = again.wait_for_exit(TIMEOUT * 5).success();
+    let passed = again.wait_for_exit(timeout).success();
     let output = again.output();
     println!("{output}");
     assert!(

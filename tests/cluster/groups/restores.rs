@@ -41,17 +41,12 @@ impl Groups {
             let answer = self.try_send(
                 server,
                 &format!("POST /v1/zones/{zone}/locks/{lock}?ttl=1h"),
+                &[],
             );
             fence.set(answer.and_then(|it| it.json()["fence"].as_u64()));
             fence.get().is_some()
         });
         fence.get().expect("it was granted")
-    }
-
-    fn try_send(&self, server: usize, request: &str) -> Option<Response> {
-        let (method, target) = request.split_once(' ')?;
-        let mut http = Http::connect(self.http(server), PATIENCE).ok()?;
-        http.request(method, target, &[], PATIENCE).ok()
     }
 
     fn lock_names(&self, zone: &str) -> Vec<String> {
@@ -137,7 +132,7 @@ fn a_restored_home_learns_all_groups_and_users_since_its_backup() {
     assert_eq!(groups.state_of("oslo"), "forgotten");
     assert_eq!(groups.operate(1, "user rm ann").1, "");
     // The line with which it has joined names an address of the restored home.
-    groups.disturb(1, true);
+    groups.restart(1);
     groups.fence_of_new_lock(1, "shop", "restarted");
 }
 
