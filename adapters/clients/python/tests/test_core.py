@@ -61,7 +61,9 @@ class Core(unittest.TestCase):
             self.time if threading.current_thread() is thread else real(kind)
         )
 
-    def spawn(self, steps: Steps[None], *, is_cleanup: bool = False) -> None:
+    def spawn(
+        self, steps: Steps[None], *, is_cleanup: bool = False, is_optional: bool = False
+    ) -> None:
         """Runs a check at once, but not in the time of its caller. Other jobs are only noted."""
         if "check" in repr(steps):
             began = self.time
@@ -121,6 +123,8 @@ class Core(unittest.TestCase):
         sent = (each for each in self.attempts if each.send.target != "/readyz")
         return [(int(each.at + 0.01), each.send.url[-1]) for each in sent]
 
+
+class Rules(Core):
     def test_each_attempt_has_the_key_the_trace_and_the_last_index(self) -> None:
         self.client = tenure.Client(["http://a", "http://b"], traceparent=lambda: "00-1")
         self.script(answer(412, 41, code="late"), answer(412, 41, code="late"), answer(index=42))

@@ -29,7 +29,9 @@ _TIMEOUT_SLACK = 0.01
 _NETWORK_ERRORS = (ConnectionError, socket.gaierror, ssl.SSLError)
 _SOCKET_MODULES = ("socket", "ssl", "gevent", "eventlet")
 _TIMED_OUT = re.compile(r"(.*The \w+ operation )?timed out")
-_HEADERS = re.compile(rb"\r\n(lock-index|content-length|transfer-encoding|connection): *([^\r]*)")
+_HEADERS = re.compile(
+    rb"\r\n(lock-index|content-length|transfer-encoding|connection|tenure-group): *([^\r]*)"
+)
 
 
 class _Writer(http.client.HTTPConnection):
@@ -179,9 +181,7 @@ class Exchange:
                 reader: Any = _Reader(first, connection)
                 with http.client.HTTPResponse(reader, method=self._method) as parsed:
                     parsed.begin()
-                    response = Response(
-                        parsed.status, parsed.getheader("Lock-Index"), parsed.read()
-                    )
+                    response = Response.of(parsed.status, parsed.getheader, parsed.read())
                 is_reusable = not parsed.will_close
         except (OSError, http.client.HTTPException) as error:
             raise _failure(error) from None

@@ -116,7 +116,9 @@ class Loop:
             await asyncio.wait([step.job], timeout=step.seconds)
         return None
 
-    def spawn(self, steps: Steps[None], *, is_cleanup: bool = False) -> asyncio.Task[None] | None:
+    def spawn(
+        self, steps: Steps[None], *, is_cleanup: bool = False, is_optional: bool = False
+    ) -> asyncio.Task[None] | None:
         """Runs an operation in a task, unless the loop has ended."""
         if self.loop.is_closed():
             return None
@@ -196,7 +198,7 @@ async def _exchange(session: aiohttp.ClientSession, send: Send) -> Response | Ex
             ssl=tls_context(send.authorities) if send.authorities else True,
         ) as response:
             content = await response.read()
-            return Response(response.status, response.headers.get("Lock-Index"), content)
+            return Response.of(response.status, response.headers.get, content)
     except aiohttp.ClientConnectorCertificateError as error:
         return untrusted(error.certificate_error)
     except aiohttp.ClientResponseError:

@@ -49,6 +49,8 @@ class Request:
     """For a long poll: how long the server may stay silent."""
     overlaps: bool = False
     """For a renewal: an attempt that has timed out stays open beside the next."""
+    is_raw: bool = False
+    """The program wrote it. It may concern another zone, or the group that the client names."""
 
     def encode(self) -> tuple[str, bytes | None]:
         """The target and the body of the next attempt."""

@@ -128,7 +128,7 @@ def request(
         raw = change(method, path, fields, token)
     if fields.get("seq") is not None:  # in a session, that number takes the place of the key
         raw.key = None
-    raw.headers = headers or {}
+    raw.headers, raw.is_raw = headers or {}, True
     wait, wait_ms = fields.get("wait"), fields.get("wait_ms")
     if isinstance(wait, int | float):  # the servers read a bare number as milliseconds
         wait_ms = wait

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from ._errors import Unavailable, refusal
 from ._messages import FIRST_TIMEOUT, Answer, Request, decode
+from ._owner import follow_hint, note_failure
 from ._servers import TIMEOUT_MAX, Check, Server, Servers
 from ._settings import Address
 from ._steps import Exchange, Failed, Receive, Response, Send, Sleep, Spawner, Steps, log
@@ -72,19 +73,24 @@ class _Attempts:
     def _rounds(self) -> Steps[Answer]:
         servers, request = self._servers, self._request
         turn, tried, pause, retry_after = servers.preferred, 0, _PAUSE_MIN, 0.0
+        learned = self._learned_server()
         # The index is read before the clock: one from after a long pause would let a copy pass.
         while (index := servers.index) and self._left() > 0 and now() < request.last_attempt:
-            server, authorities = servers.all[turn], servers.authorities
+            server, authorities = learned or servers.all[turn], servers.authorities
             try:
                 return (yield from self._at_either_port(server, index))
             except Failed as failure:
                 _forget_frames(failure)
                 if failure.kind == "late" and servers.index != index:
                     continue
-                if failure.kind == "rejected" and servers.reload_authorities() != authorities:
+                is_rejected = failure.kind == "rejected" and not learned
+                if is_rejected and servers.reload_authorities() != authorities:
                     continue
                 self._on_failure(server, failure)
                 retry_after = max(retry_after, failure.retry_after)
+            if learned:  # the configured servers get at least every second attempt
+                learned = None
+                continue
             following = (turn + 1) % len(servers.all)
             if servers.preferred == turn:
                 servers.preferred = following
@@ -102,17 +108,25 @@ class _Attempts:
                 elif answer := (yield from self._late_answer(seconds)):
                     return answer
                 pause, retry_after = min(2 * pause, _PAUSE_MAX), 0
+            learned = self._learned_server()
         what = _NO_SERVER if self._all_failed("refused") else "no server served the request"
         why = (f"{at.address.url}: {self._failures.get(at, 'not asked')}" for at in servers.all)
         raise Unavailable("unavailable", f"{what}: {'; '.join(why)}")
 
+    def _learned_server(self) -> Server | None:
+        owner = self._servers.owner
+        return owner.server if owner and not self._request.is_raw else None
+
     def _on_failure(self, server: Server, failure: Failed) -> None:
         request = self._request
         log.info("%s %s%s failed: %s", request.method, server.address.url, request.path, failure)
+        self._needs_new_connection = True
+        note_failure(self._servers, server, self._spawner)
+        if server.is_learned:  # only the configured servers decide how a request fails
+            return
         # An attempt that the end of the patience cuts short says less than the one before it.
         if failure.kind != "timeout" or self._left() > 0 or server not in self._failures:
             self._failures[server] = failure
-        self._needs_new_connection = True
         if failure.kind == "timeout":
             self._timeout = min(2 * self._timeout, TIMEOUT_MAX)
 
@@ -192,10 +206,13 @@ class _Attempts:
             server.answered = now()
         if request.waits_until is None and not request.poll:
             servers.round_trip = now() - sent
+        if not request.is_raw:
+            follow_hint(servers, url, response, self._spawner)
         body = decode(request, response)
-        if response.status == 401 and servers.api_key:  # a server that lags may not know a new key
+        # A server that lags may not know a new key, and a configured one may need none.
+        if response.status == 401 and (servers.api_key or server.is_learned):
             raise Failed(f"{body['detail']} ({body['code']})", "rejected", problem=body)
-        servers.preferred = servers.all.index(server)
+        servers.note_served(server)
         if response.status >= 400:
             raise refusal(body)
         return Answer(response.status, body, response.index, sent)

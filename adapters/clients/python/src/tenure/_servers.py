@@ -31,6 +31,24 @@ class Server:
     address: Address
     answered: float = -math.inf
     check: Check = field(default_factory=lambda: Check(-math.inf, True))
+    is_learned: bool = False
+    """Whether it comes from a hint, and not from the settings."""
+
+
+@dataclass(slots=True)
+class Owner:
+    """The group that a forwarded answer has named as the owner of the client's zone."""
+
+    group: str
+    urls: list[str]
+    is_tentative: bool
+    """The hint came with a status from 500, so the group may not have started yet."""
+    has_served: bool
+    """A server of the group has served a request of this client."""
+    checked: float = -math.inf
+    """When the last check began."""
+    server: Server | None = None
+    """The first server that passed its check, unless it has failed since."""
 
 
 class Servers:
@@ -57,8 +75,7 @@ class Servers:
         self._ca = ca
         self.authorities = read_authorities(ca) if ca else None
         self.patience = patience
-        # How much of the patience a silent server may use up, if there is another to try.
-        self.silence_max = patience / 3 if len(self.all) > 1 else math.inf
+        self.owner: Owner | None = None
         self.traceparent = traceparent
         # The position in `all` of the server that gets the next request.
         self.preferred = 0
@@ -68,6 +85,18 @@ class Servers:
         self.round_trip = 0.0
         # When waiting claims last began to replace their connections.
         self.reconnects = deque([-math.inf] * _RECONNECTS_MAX, maxlen=_RECONNECTS_MAX)
+
+    @property
+    def silence_max(self) -> float:
+        """How much of the patience a silent server may use up, if there is another to try."""
+        return self.patience / 3 if len(self.all) > 1 or self.owner else math.inf
+
+    def note_served(self, server: Server) -> None:
+        """Takes note of the server that told the outcome of a request."""
+        if not server.is_learned:
+            self.preferred = self.all.index(server)
+        elif (owner := self.owner) and owner.server is server:
+            owner.has_served = True
 
     def reload_authorities(self) -> str | None:
         """Reads the file of the `ca` again. While it is being replaced, the one before stays."""

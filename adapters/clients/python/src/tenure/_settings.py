@@ -63,7 +63,7 @@ def _address(address: str, has_ca: bool, is_native: bool) -> Address:
         raise ValueError(f"{address!r} is not the address of a server: {error}") from None
     if has_ca and parts.scheme == "http":
         raise ValueError(f"{address!r} has no TLS, but a `ca` is given: write https://")
-    scheme = parts.scheme or ("http" if _is_loopback(host) and not has_ca else "https")
+    scheme = parts.scheme or ("http" if is_loopback(host) and not has_ca else "https")
 
     def at(port: int) -> str:
         return f"{scheme}://{f'[{host}]' if ':' in host else host}:{port}{parts.path.rstrip('/')}"
@@ -76,7 +76,7 @@ def _address(address: str, has_ca: bool, is_native: bool) -> Address:
     return Address(url, at(port - 1))
 
 
-def _is_loopback(host: str) -> bool:
+def is_loopback(host: str) -> bool:
     try:
         return ipaddress.ip_address(host).is_loopback
     except ValueError:

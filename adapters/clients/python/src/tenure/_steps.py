@@ -5,7 +5,7 @@ performs each step, and sends its result or throws its exception into the genera
 """
 
 import logging
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from dataclasses import dataclass
 from typing import Any, Literal, Protocol, TypeVar
 
@@ -72,6 +72,16 @@ class Response:
     status: int
     index: str | None
     content: bytes
+    owner: str | None = None
+    """The header `Tenure-Owner`."""
+    group: str | None = None
+    """The header `Tenure-Group`."""
+
+    @classmethod
+    def of(cls, status: int, header: Callable[[str], str | None], content: bytes) -> "Response":
+        """`header` returns the value of the header with a given name."""
+        owner, group = header("Tenure-Owner"), header("Tenure-Group")
+        return cls(status, header("Lock-Index"), content, owner, group)
 
 
 class Failed(Exception):
@@ -115,5 +125,10 @@ Steps = Generator[Step, Any, Result]
 class Spawner(Protocol):
     """Runs operations in the background."""
 
-    def spawn(self, steps: Steps[None], *, is_cleanup: bool = False) -> object:
-        """Starts a job. A client that closes waits for one that `is_cleanup`."""
+    def spawn(
+        self, steps: Steps[None], *, is_cleanup: bool = False, is_optional: bool = False
+    ) -> object:
+        """Starts a job. A client that closes waits for one that `is_cleanup`.
+
+        One that `is_optional` is dropped if it cannot run in the background.
+        """

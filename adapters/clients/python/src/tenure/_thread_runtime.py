@@ -134,7 +134,9 @@ class Threads:
         else:
             self.run(steps)
 
-    def spawn(self, steps: Steps[None], *, is_cleanup: bool = False) -> Flag:
+    def spawn(
+        self, steps: Steps[None], *, is_cleanup: bool = False, is_optional: bool = False
+    ) -> Flag:
         """Runs an operation in a new thread. Without one, it gets a moment in this thread."""
         ended = Flag()
 
@@ -152,7 +154,7 @@ class Threads:
 
         if is_cleanup:
             self._cleanups.add(ended)
-        if not start_thread(work, "tenure"):
+        if not start_thread(work, "tenure") and not is_optional:
             work(now() + CLEANUP_WAIT)
         return ended
 

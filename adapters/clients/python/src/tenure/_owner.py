@@ -1,0 +1,92 @@
+"""Finds a server of the group that owns the client's zone.
+
+A forwarded answer names that group and its servers. In the client's network their addresses may be
+unreachable, or belong to another cluster, which would grant the same lock a second time. So a
+server gets requests, and the API key, only after it has named the same group.
+"""
+
+import ipaddress
+import re
+
+from ._servers import Owner, Server, Servers
+from ._settings import Address, is_loopback
+from ._steps import Exchange, Failed, Receive, Response, Send, Spawner, Steps, log
+from ._time import now
+
+_SERVERS_MAX = 9
+_GROUP_MAX = 256
+_ADDRESS = re.compile(r"(\[[\da-fA-F:.]{2,45}\]|(?:[\w-]{1,63}\.)*[\w-]{1,63}\.?):(\d+)", re.ASCII)
+_ADDRESS_MAX = 260
+_CHECK_TIMEOUT = 5.0
+# The least time between two checks. The short one applies after a failure, if the owner has served.
+_CHECK_INTERVAL, _RECOVERY_INTERVAL = 60.0, 1.0
+
+
+def follow_hint(servers: Servers, url: str, response: Response, spawner: Spawner) -> None:
+    """Takes note of the owner that the response from `url` names, if any."""
+    if not response.owner or not response.group or len(response.group) > _GROUP_MAX:
+        return
+    is_tentative, has_served = response.status >= 500, False
+    if (known := servers.owner) and known.group == response.group:
+        is_due = now() >= known.checked + _CHECK_INTERVAL
+        if known.server or not (is_due or (known.is_tentative and not is_tentative)):
+            return
+        has_served = known.has_served
+    urls = _urls(response.owner, url.partition(":")[0])
+    if urls is not None:
+        servers.owner = owner = Owner(response.group, urls, is_tentative, has_served)
+        _check_all(servers, owner, spawner)
+
+
+def note_failure(servers: Servers, server: Server, spawner: Spawner) -> None:
+    """Stops using the owner's server if that has failed, and looks for one if there is none."""
+    if owner := servers.owner:
+        if owner.server is server:
+            owner.server = None
+        interval = _RECOVERY_INTERVAL if owner.has_served else _CHECK_INTERVAL
+        if not owner.server and now() >= owner.checked + interval:
+            _check_all(servers, owner, spawner)
+
+
+def _urls(hint: str, scheme: str) -> list[str] | None:
+    """The URLs that may get an API key, or `None` if the hint is malformed."""
+    words, urls = [word.strip() for word in hint.split(",")], []
+    if len(words) > _SERVERS_MAX:
+        return None
+    for word in words:
+        match = _ADDRESS.fullmatch(word) if len(word) <= _ADDRESS_MAX else None
+        if not match or not 0 < int(match[2]) < 2**16:
+            return None
+        if match[1].startswith("[") and not _is_ipv6(match[1][1:-1]):
+            return None
+        if scheme == "https" or is_loopback(match[1].strip("[]")):
+            urls.append(f"{scheme}://{word}")
+    return urls
+
+
+def _is_ipv6(host: str) -> bool:
+    try:
+        return bool(ipaddress.IPv6Address(host))
+    except ValueError:
+        return False
+
+
+def _check_all(servers: Servers, owner: Owner, spawner: Spawner) -> None:
+    owner.checked = now()
+    for url in owner.urls:
+        spawner.spawn(_check(owner, url, servers.authorities), is_optional=True)
+
+
+def _check(owner: Owner, url: str, authorities: str | None) -> Steps[None]:
+    send = Send(url, authorities, "GET", "/readyz", {}, None, _CHECK_TIMEOUT, True)
+    try:
+        exchange: Exchange = yield send
+        try:
+            response: Response | None = yield Receive(exchange, _CHECK_TIMEOUT)
+        finally:
+            exchange.close()
+        if not response or response.status != 200 or response.group != owner.group:
+            raise Failed("it is not a ready server of the zone's group")
+        owner.server = owner.server or Server(Address(url), is_learned=True)
+    except Failed as failure:
+        log.info("GET %s/readyz failed: %s", url, failure)

@@ -1,0 +1,181 @@
+"""How a client finds and leaves the servers of the group that owns its zone."""
+
+import dataclasses
+import unittest
+
+import tenure
+from support import WithClient
+from tenure import _requests
+from tenure._connections import _plain
+from tenure._steps import Failed, Response, Send
+from test_core import Core, Outcome, answer
+
+HOME, ONE, TWO = "https://home", "https://10.8.0.1:7600", "https://[fd00::2]:7600"
+BOTH = "10.8.0.1:7600, [fd00::2]:7600"
+REFUSED = Failed("refused", "refused")
+
+
+def forwarded(owner: str = BOTH, group: str = "Perth", status: int = 200) -> Response:
+    return dataclasses.replace(answer(status, code="not-ready"), owner=owner, group=group)
+
+
+def ready(group: str | None = "Perth", status: int = 200) -> Response:
+    return Response(status, None, b"{}", group=group)
+
+
+class Hints(Core):
+    """`answers` and `checks` have each server's outcome of a request and of `GET /readyz`."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.connect()
+
+    def connect(self, url: str = HOME, patience: str = "30s") -> None:
+        self.client = tenure.Client(url, api_key="tnr_key", patience=patience)
+        self.answers: dict[str, Outcome] = {url: forwarded(), ONE: answer(), TWO: answer()}
+        self.checks: dict[str, Outcome] = {ONE: ready(), TWO: ready()}
+        self.serve = self.outcome
+        self.attempts.clear()
+
+    def outcome(self, send: Send) -> Outcome:
+        return (self.checks if send.target == "/readyz" else self.answers).get(send.url, REFUSED)
+
+    def sent(self, is_check: bool = False) -> list[str]:
+        sends = (attempt.send for attempt in self.attempts)
+        return [send.url for send in sends if (send.target == "/readyz") == is_check]
+
+    def pushed(self) -> list[str]:
+        """The servers that the attempts of one more request go to."""
+        self.attempts.clear()
+        self.push()
+        return self.sent()
+
+    def test_without_a_hint_there_is_no_check(self) -> None:
+        self.answers[HOME] = answer()
+        self.assertEqual((self.pushed(), self.sent(is_check=True)), ([HOME], []))
+
+    def test_the_owner_gets_the_key_only_after_its_check(self) -> None:
+        self.client._servers.authorities = "the authorities"
+        self.push()
+        self.push()
+        self.assertEqual([each.send.url for each in self.attempts], [HOME, ONE, TWO, ONE])
+        key = "Bearer tnr_key"
+        self.assertEqual(self.headers("Authorization"), [key, None, None, key])
+        self.assertEqual({each.send.authorities for each in self.attempts}, {"the authorities"})
+        self.assertEqual(self.client.urls, (HOME,))
+
+    def test_a_server_that_fails_its_check_is_asked_again_after_a_minute(self) -> None:
+        for outcome in (ready("perth"), ready(None), ready(status=503), REFUSED, None):
+            self.connect()
+            self.checks = {ONE: outcome, TWO: outcome}
+            self.push()
+            self.checks[TWO] = ready()
+            self.time += 59
+            self.assertEqual((self.pushed(), self.sent(is_check=True)), ([HOME], []))
+            self.time += 2
+            self.assertEqual([self.pushed(), self.pushed()], [[HOME], [TWO]])
+
+    def test_a_group_that_was_starting_is_checked_again_when_it_serves(self) -> None:
+        self.connect(patience="5s")
+        self.answers[HOME], self.checks = forwarded(status=503), {}
+        self.assertRaises(tenure.Unavailable, self.push)
+        self.assertEqual(self.sent(is_check=True), [ONE, TWO])
+        self.answers[HOME], self.checks = forwarded(), {ONE: ready()}
+        self.assertEqual([self.pushed(), self.pushed()], [[HOME], [ONE]])
+
+    def test_without_tls_only_loopback_is_checked(self) -> None:
+        self.connect("http://home")
+        self.answers["http://home"] = forwarded(f"{BOTH}, 127.0.0.1:1, [::1]:2, 127.0.0.1.x:3")
+        self.push()
+        self.assertEqual(self.sent(is_check=True), ["http://127.0.0.1:1", "http://[::1]:2"])
+
+    def test_a_malformed_hint_is_ignored(self) -> None:
+        self.push()
+        words = ["", "a", "a:0", "a:65536", "a:1/b", "u@a:1", "http://a:1", "a..b:1", "[1:2]:1"]
+        words += ["::1:1", "a." * 130 + "a:1", ",".join(["a:1"] * 9)]
+        hints = [forwarded(f"b:1, {word}", "Oslo") for word in words]
+        for hint in (*hints, forwarded(group=""), forwarded(group="g" * 257)):
+            self.answers[ONE] = hint
+            self.assertEqual((self.pushed(), self.sent(is_check=True)), ([ONE], []), hint)
+
+    def test_a_server_that_failed_is_checked_before_its_next_request(self) -> None:
+        for outcome in (REFUSED, None, answer(503, code="not-ready"), answer(401, code="x")):
+            self.connect()
+            self.client._servers.api_key = None
+            self.assertEqual([self.pushed(), self.pushed()], [[HOME], [ONE]])
+            self.time += 1
+            self.answers[ONE], self.checks[ONE] = outcome, ready("Another")
+            self.assertEqual([self.pushed(), self.pushed()], [[ONE, HOME], [TWO]])
+
+    def test_the_owner_is_found_again_while_the_configured_server_is_down(self) -> None:
+        self.push()
+        self.push()
+        self.answers, self.checks = {}, {}
+        self.assertRaises(tenure.Unavailable, self.push)
+        self.assertLessEqual(self.sent(is_check=True).count(TWO), 31)
+        self.answers, self.checks = {TWO: answer()}, {TWO: ready()}
+        self.assertEqual(self.pushed()[-1], TWO)
+
+    def test_a_silent_owner_leaves_time_for_a_renewal(self) -> None:
+        self.answers[HOME] = dataclasses.replace(answer(ttl_ms=6000), owner=BOTH, group="Perth")
+        self.answers[ONE] = answer(ttl_ms=6000)
+        lease = self.lease(ttl="6s")
+        self.push()
+        self.answers[ONE] = self.answers[TWO] = None
+        self.time += 2
+        self.attempts.clear()
+        self.perform(lease.renew())
+        self.assertEqual((self.sent(), lease.loss()), ([ONE, HOME], None))
+
+    def test_a_silent_owner_leaves_enough_of_a_short_patience(self) -> None:
+        self.connect(patience="1s")
+        self.push()
+        self.answers[ONE] = None
+        self.assertEqual(self.pushed(), [ONE, HOME])
+
+    def test_a_second_move_is_followed(self) -> None:
+        self.push()
+        self.answers[ONE] = forwarded("[fd00::2]:7600", "Oslo")
+        self.checks[TWO] = ready("Oslo")
+        self.assertEqual([self.pushed(), self.pushed()], [[ONE], [TWO]])
+
+    def test_a_raw_request_neither_gives_nor_follows_a_hint(self) -> None:
+        self.push()
+        self.answers[HOME] = forwarded(group="Oslo")
+        self.attempts.clear()
+        self.perform(_requests.request(self.client._servers, self, "GET", "/v1/zones/other/locks"))
+        self.assertEqual([self.sent(), self.pushed()], [[HOME], [ONE]])
+
+
+class Reading(unittest.TestCase):
+    def test_the_fast_reader_leaves_a_hint_to_the_full_one(self) -> None:
+        head = b"HTTP/1.1 200 OK\r\nLock-Index: 1\r\nContent-Length: 2\r\n"
+        self.assertIsNotNone(_plain(head + b"\r\n{}"))
+        self.assertIsNone(_plain(head + b"Tenure-Group: Perth\r\n\r\n{}"))
+
+
+class Checks(WithClient):
+    def test_a_check_delays_neither_a_request_nor_the_exit(self) -> None:
+        self.ends_silently("""
+            import asyncio, dataclasses, select, socket
+            from unittest import mock
+            from tenure import _owner, _retries
+            silent = socket.create_server(("127.0.0.1", 0))
+            hint = {"owner": f"127.0.0.1:{silent.getsockname()[1]}", "group": "Perth"}
+            _owner._CHECK_TIMEOUT = 3600
+            _retries.follow_hint = lambda servers, url, response, spawner: _owner.follow_hint(
+                servers, url, dataclasses.replace(response, **hint), spawner
+            )
+            with mock.patch("threading.Thread.start", side_effect=RuntimeError):
+                tenure.Client().inspect(name)
+            assert not select.select([silent], [], [], 0)[0], "it checked without a thread"
+            tenure.Client().inspect(name)
+            kept = silent.accept()
+            async def main():
+                async with tenure.AsyncClient() as client:
+                    await client.inspect(name)
+                    check, _ = await asyncio.to_thread(silent.accept)
+                with check:
+                    while await asyncio.to_thread(check.recv, 1000): pass
+            asyncio.run(main())
+        """)
