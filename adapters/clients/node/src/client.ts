@@ -209,7 +209,7 @@ export class Client implements AsyncDisposable {
         const silence = millis("wait", wait);
         // A change that waits is a claim, whose key does not expire.
         const key = method === "GET" ? undefined : newKey(silence > 0 ? Infinity : undefined);
-        const request = { method, path, body, token, headers, signal, key, silence };
+        const request = { method, path, body, token, headers, signal, key, silence, isRaw: true };
         const accepted = { acceptsTicket: isAsync, acceptsBytes: method === "GET" };
         return (await this.#transport.send<Body>({ ...request, ...accepted })).body;
     }

@@ -43,9 +43,14 @@ export class Schedule {
         this.#end = this.#limits.deadline;
     }
 
+    /** A failure starts the patience of a request that has waited. */
+    startPatience(): void {
+        this.#end = Math.min(this.#end, now() + this.#limits.patience);
+    }
+
     /** Returns the pause before the next attempt. It is 0 except after a round through all servers. */
     onFailure(failure: Failure): number {
-        this.#end = Math.min(this.#end, now() + this.#limits.patience);
+        this.startPatience();
         if (failure.kind === "timeout") this.#timeout = Math.min(this.#timeout * 2, TIMEOUT_MS.most);
         if (this.#round.push(failure) < this.#limits.servers) return 0;
         const requested = Math.max(...this.#round.map(({ retryAfter = 0 }) => retryAfter));

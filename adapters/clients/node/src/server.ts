@@ -30,6 +30,7 @@ export interface Exchange {
     answer: Promise<Incoming>;
     /** Resolves when the request has been written, or has failed. */
     written: Promise<void>;
+    isConnecting(): boolean;
     /** Closes the connection, unless the answer is complete. */
     close(): void;
 }
@@ -74,7 +75,7 @@ export class Server {
             isAbandoned = true;
             current.close();
         };
-        return { answer, written: current.written, close };
+        return { answer, written: current.written, isConnecting: () => current.isConnecting(), close };
     }
 
     #sendTo(url: URL, { method, path, headers, body, background, needsNewConnection = false }: Outgoing): Exchange {
@@ -102,7 +103,8 @@ export class Server {
             if (incoming.headers["lock-index"] !== undefined) this.#known = url;
             return incoming;
         });
-        return { answer, written, close: () => void (isComplete || request.destroy()) };
+        const isConnecting = () => request.socket?.connecting ?? false;
+        return { answer, written, isConnecting, close: () => void (isComplete || request.destroy()) };
     }
 }
 

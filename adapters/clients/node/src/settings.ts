@@ -95,10 +95,13 @@ function urlOf(address: string, hasAuthority: boolean, isNative: boolean): Addre
         url.fallback = url.isLowered ? Number(port) : Number(port) - 1;
     }
     if (hasScheme) return url;
-    const isLoopback = /^(localhost|127(\.\d+){3}|\[::1\])$/.test(url.hostname);
-    if (isLoopback && !hasAuthority) url.protocol = "http:";
+    if (isLoopback(url) && !hasAuthority) url.protocol = "http:";
     url.port = String(port === undefined ? HTTP_PORT : Number(port) - Number(isNative));
     return url;
+}
+
+export function isLoopback(url: URL): boolean {
+    return /^(localhost|127(\.\d+){3}|\[::1\])$/.test(url.hostname);
 }
 
 function authorityOf(ca: string | Uint8Array | undefined): () => string | undefined {

@@ -6,6 +6,7 @@ import type { Log } from "./log.js";
 import type { Accepted, Answer, Attempt, Failure, Final, Outcome } from "./outcome.js";
 import { TIMEOUT, failureOf, isFinal, outcomeOf } from "./outcome.js";
 import { Overdue } from "./overdue.js";
+import { Owner } from "./owner.js";
 import { Schedule, TIMEOUT_MS } from "./schedule.js";
 import { type Exchange, type Outgoing, Server } from "./server.js";
 import type { Settings } from "./settings.js";
@@ -51,6 +52,8 @@ export interface Request extends Accepted {
     isCleanup?: boolean;
     /** The request keeps no process alive, and belongs to no trace. */
     background?: boolean;
+    /** The program wrote it. It may concern another zone, or the group that the client names. */
+    isRaw?: boolean;
 }
 
 /** What the attempts of one request share. */
@@ -64,6 +67,7 @@ interface Progress {
 export class Transport {
     readonly #settings: Settings;
     readonly #servers: Server[];
+    readonly #owner: Owner;
     readonly #closer = new AbortController();
     /** The checks that are under way. All waiting claims share them. */
     readonly #checks = new Map<Server, Promise<Failure | undefined>>();
@@ -78,6 +82,7 @@ export class Transport {
         this.#settings = settings;
         this.#servers = settings.urls.map((url) => new Server(url, settings.ca));
         this.#preferred = this.#servers[0]!;
+        this.#owner = new Owner(settings, this.closed);
     }
 
     get patience(): number {
@@ -100,6 +105,7 @@ export class Transport {
 
     closeIdleConnections(): void {
         for (const server of this.#servers) server.closeIdleConnections();
+        this.#owner.closeIdleConnections();
     }
 
     async send<Body>(request: Request): Promise<Answer<Body>> {
@@ -115,8 +121,10 @@ export class Transport {
         const options = this.#waitOptions(request);
         const schedule = this.#schedule(request);
         const failures = new Map<Server, Failure>();
-        let server = this.#preferred;
+        const learnedServer = () => (request.isRaw ? undefined : this.#owner.server);
+        let [configured, learned] = [this.#preferred, learnedServer()];
         for (;;) {
+            const server = learned ?? configured;
             throwIfAborted(options);
             const index = this.#index; // before the clock: one from after a long pause would let a late copy pass
             if (schedule.left <= 0) throw this.#unavailable(failures);
@@ -125,21 +133,29 @@ export class Transport {
             const outcome = await this.#try(server, request, index, { schedule, options, overdue });
             if (isFinal(outcome)) return outcome;
             // An attempt that the end of the patience cuts short says less about the server than the one before it.
-            if (outcome.kind !== "timeout" || !isCutShort || !failures.has(server)) failures.set(server, outcome);
+            const saysLess = outcome.kind === "timeout" && isCutShort && failures.has(server);
+            // Only the configured servers decide how a request fails.
+            if (!learned && !saysLess) failures.set(server, outcome);
             if (outcome.kind === "late" && this.#index !== index) continue;
 
             this.log.write("debug", `${request.method} ${request.path} failed at ${server.origin}: ${outcome.message}`);
+            // A proxy that has lost one connection may have lost all.
+            if (outcome.kind === "timeout") server.closeIdleConnections();
+            this.#owner.onFailure(server);
+            if (learned) {
+                learned = undefined; // the configured servers get at least every second attempt
+                schedule.startPatience();
+                continue;
+            }
             const problem = [...failures.values()].find((each) => each.problem)?.problem;
             if (problem && (failures.size === this.#servers.length || !this.#settings.apiKey()))
                 return { kind: "refusal", problem };
             if (this.#servers.every((each) => failures.get(each)?.kind === "rejected"))
                 throw this.#unavailable(failures);
-            // A proxy that has lost one connection may have lost all.
-            if (outcome.kind === "timeout") server.closeIdleConnections();
             const pause = schedule.onFailure(outcome);
             const answer = pause > 0 ? await within(pause, overdue.answers, options) : undefined;
             if (answer) return answer;
-            server = this.#moveOnFrom(server);
+            [configured, learned] = [this.#moveOnFrom(server), learnedServer()];
         }
     }
 
@@ -176,7 +192,7 @@ export class Transport {
 
     #firstTimeout(patience: number, wanted = Infinity): number {
         // A silent server must leave time for the next.
-        const share = this.#servers.length > 1 ? patience / 3 : Infinity;
+        const share = this.#servers.length > 1 || this.#owner.isKnown ? patience / 3 : Infinity;
         return Math.min(Math.max(Math.min(wanted, share, TIMEOUT_MS.first), 2 * this.#latency), TIMEOUT_MS.most);
     }
 
@@ -223,7 +239,10 @@ export class Transport {
         const outcome = exchange.answer.then((incoming): Outcome => {
             if (!request.wait && !request.silence) this.#latency = now() - sent;
             const outcome = outcomeOf(incoming, sent, request);
-            if (isFinal(outcome)) this.#preferred = server;
+            if (!request.isRaw) this.#owner.followHint(server, incoming);
+            if (!isFinal(outcome)) return outcome;
+            if (this.#servers.includes(server)) this.#preferred = server;
+            else this.#owner.onServed(server);
             return outcome;
         }, failureOf);
         return { outcome, written: exchange.written, close: () => exchange.close() };

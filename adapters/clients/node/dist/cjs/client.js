@@ -172,7 +172,7 @@ class Client {
         const silence = (0, time_js_1.millis)("wait", wait);
         // A change that waits is a claim, whose key does not expire.
         const key = method === "GET" ? undefined : (0, transport_js_1.newKey)(silence > 0 ? Infinity : undefined);
-        const request = { method, path, body, token, headers, signal, key, silence };
+        const request = { method, path, body, token, headers, signal, key, silence, isRaw: true };
         const accepted = { acceptsTicket: isAsync, acceptsBytes: method === "GET" };
         return (await this.#transport.send({ ...request, ...accepted })).body;
     }

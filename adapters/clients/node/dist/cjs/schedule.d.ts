@@ -21,6 +21,8 @@ export declare class Schedule {
     get left(): number;
     /** A server has the waiting claim, so earlier failures use up no patience. */
     onServerHealthy(): void;
+    /** A failure starts the patience of a request that has waited. */
+    startPatience(): void;
     /** Returns the pause before the next attempt. It is 0 except after a round through all servers. */
     onFailure(failure: Failure): number;
 }

@@ -27,9 +27,13 @@ class Schedule {
     onServerHealthy() {
         this.#end = this.#limits.deadline;
     }
+    /** A failure starts the patience of a request that has waited. */
+    startPatience() {
+        this.#end = Math.min(this.#end, (0, time_js_1.now)() + this.#limits.patience);
+    }
     /** Returns the pause before the next attempt. It is 0 except after a round through all servers. */
     onFailure(failure) {
-        this.#end = Math.min(this.#end, (0, time_js_1.now)() + this.#limits.patience);
+        this.startPatience();
         if (failure.kind === "timeout")
             this.#timeout = Math.min(this.#timeout * 2, exports.TIMEOUT_MS.most);
         if (this.#round.push(failure) < this.#limits.servers)

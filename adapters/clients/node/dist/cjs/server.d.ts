@@ -22,6 +22,7 @@ export interface Exchange {
     answer: Promise<Incoming>;
     /** Resolves when the request has been written, or has failed. */
     written: Promise<void>;
+    isConnecting(): boolean;
     /** Closes the connection, unless the answer is complete. */
     close(): void;
 }

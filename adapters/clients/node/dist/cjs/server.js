@@ -48,7 +48,7 @@ class Server {
             isAbandoned = true;
             current.close();
         };
-        return { answer, written: current.written, close };
+        return { answer, written: current.written, isConnecting: () => current.isConnecting(), close };
     }
     #sendTo(url, { method, path, headers, body, background, needsNewConnection = false }) {
         // With all these options, Node.js 20.5 would take them for a URL, and ignore the path.
@@ -77,7 +77,8 @@ class Server {
                 this.#known = url;
             return incoming;
         });
-        return { answer, written, close: () => void (isComplete || request.destroy()) };
+        const isConnecting = () => request.socket?.connecting ?? false;
+        return { answer, written, isConnecting, close: () => void (isComplete || request.destroy()) };
     }
 }
 exports.Server = Server;

@@ -40,3 +40,4 @@ export interface Settings {
     traceparent: () => string | undefined;
 }
 export declare function settingsOf(options: ClientOptions, env: Record<string, string | undefined>): Settings;
+export declare function isLoopback(url: URL): boolean;

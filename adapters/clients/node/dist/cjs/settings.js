@@ -2,6 +2,7 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Address = void 0;
 exports.settingsOf = settingsOf;
+exports.isLoopback = isLoopback;
 const node_fs_1 = require("node:fs");
 const node_os_1 = require("node:os");
 const log_js_1 = require("./log.js");
@@ -61,11 +62,13 @@ function urlOf(address, hasAuthority, isNative) {
     }
     if (hasScheme)
         return url;
-    const isLoopback = /^(localhost|127(\.\d+){3}|\[::1\])$/.test(url.hostname);
-    if (isLoopback && !hasAuthority)
+    if (isLoopback(url) && !hasAuthority)
         url.protocol = "http:";
     url.port = String(port === undefined ? HTTP_PORT : Number(port) - Number(isNative));
     return url;
+}
+function isLoopback(url) {
+    return /^(localhost|127(\.\d+){3}|\[::1\])$/.test(url.hostname);
 }
 function authorityOf(ca) {
     if (ca === undefined)

@@ -32,6 +32,8 @@ export interface Request extends Accepted {
     isCleanup?: boolean;
     /** The request keeps no process alive, and belongs to no trace. */
     background?: boolean;
+    /** The program wrote it. It may concern another zone, or the group that the client names. */
+    isRaw?: boolean;
 }
 /** Sends a request to one server after another, until one knows its outcome. */
 export declare class Transport {

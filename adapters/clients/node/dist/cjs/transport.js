@@ -8,6 +8,7 @@ const abort_js_1 = require("./abort.js");
 const errors_js_1 = require("./errors.js");
 const outcome_js_1 = require("./outcome.js");
 const overdue_js_1 = require("./overdue.js");
+const owner_js_1 = require("./owner.js");
 const schedule_js_1 = require("./schedule.js");
 const server_js_1 = require("./server.js");
 const time_js_1 = require("./time.js");
@@ -22,6 +23,7 @@ function newKey(lifetime = KEY_MS) {
 class Transport {
     #settings;
     #servers;
+    #owner;
     #closer = new AbortController();
     /** The checks that are under way. All waiting claims share them. */
     #checks = new Map();
@@ -35,6 +37,7 @@ class Transport {
         this.#settings = settings;
         this.#servers = settings.urls.map((url) => new server_js_1.Server(url, settings.ca));
         this.#preferred = this.#servers[0];
+        this.#owner = new owner_js_1.Owner(settings, this.closed);
     }
     get patience() {
         return this.#settings.patience;
@@ -53,6 +56,7 @@ class Transport {
     closeIdleConnections() {
         for (const server of this.#servers)
             server.closeIdleConnections();
+        this.#owner.closeIdleConnections();
     }
     async send(request) {
         const overdue = new overdue_js_1.Overdue();
@@ -67,8 +71,10 @@ class Transport {
         const options = this.#waitOptions(request);
         const schedule = this.#schedule(request);
         const failures = new Map();
-        let server = this.#preferred;
+        const learnedServer = () => (request.isRaw ? undefined : this.#owner.server);
+        let [configured, learned] = [this.#preferred, learnedServer()];
         for (;;) {
+            const server = learned ?? configured;
             (0, abort_js_1.throwIfAborted)(options);
             const index = this.#index; // before the clock: one from after a long pause would let a late copy pass
             if (schedule.left <= 0)
@@ -78,24 +84,32 @@ class Transport {
             if ((0, outcome_js_1.isFinal)(outcome))
                 return outcome;
             // An attempt that the end of the patience cuts short says less about the server than the one before it.
-            if (outcome.kind !== "timeout" || !isCutShort || !failures.has(server))
+            const saysLess = outcome.kind === "timeout" && isCutShort && failures.has(server);
+            // Only the configured servers decide how a request fails.
+            if (!learned && !saysLess)
                 failures.set(server, outcome);
             if (outcome.kind === "late" && this.#index !== index)
                 continue;
             this.log.write("debug", `${request.method} ${request.path} failed at ${server.origin}: ${outcome.message}`);
+            // A proxy that has lost one connection may have lost all.
+            if (outcome.kind === "timeout")
+                server.closeIdleConnections();
+            this.#owner.onFailure(server);
+            if (learned) {
+                learned = undefined; // the configured servers get at least every second attempt
+                schedule.startPatience();
+                continue;
+            }
             const problem = [...failures.values()].find((each) => each.problem)?.problem;
             if (problem && (failures.size === this.#servers.length || !this.#settings.apiKey()))
                 return { kind: "refusal", problem };
             if (this.#servers.every((each) => failures.get(each)?.kind === "rejected"))
                 throw this.#unavailable(failures);
-            // A proxy that has lost one connection may have lost all.
-            if (outcome.kind === "timeout")
-                server.closeIdleConnections();
             const pause = schedule.onFailure(outcome);
             const answer = pause > 0 ? await (0, abort_js_1.within)(pause, overdue.answers, options) : undefined;
             if (answer)
                 return answer;
-            server = this.#moveOnFrom(server);
+            [configured, learned] = [this.#moveOnFrom(server), learnedServer()];
         }
     }
     /** Returns the next server. Later requests avoid the failed one too, since this one may have no time left. */
@@ -129,7 +143,7 @@ class Transport {
     }
     #firstTimeout(patience, wanted = Infinity) {
         // A silent server must leave time for the next.
-        const share = this.#servers.length > 1 ? patience / 3 : Infinity;
+        const share = this.#servers.length > 1 || this.#owner.isKnown ? patience / 3 : Infinity;
         return Math.min(Math.max(Math.min(wanted, share, schedule_js_1.TIMEOUT_MS.first), 2 * this.#latency), schedule_js_1.TIMEOUT_MS.most);
     }
     /** Makes one attempt. Its connection is free or closed afterwards, unless it is overdue. */
@@ -178,8 +192,14 @@ class Transport {
             if (!request.wait && !request.silence)
                 this.#latency = (0, time_js_1.now)() - sent;
             const outcome = (0, outcome_js_1.outcomeOf)(incoming, sent, request);
-            if ((0, outcome_js_1.isFinal)(outcome))
+            if (!request.isRaw)
+                this.#owner.followHint(server, incoming);
+            if (!(0, outcome_js_1.isFinal)(outcome))
+                return outcome;
+            if (this.#servers.includes(server))
                 this.#preferred = server;
+            else
+                this.#owner.onServed(server);
             return outcome;
         }, outcome_js_1.failureOf);
         return { outcome, written: exchange.written, close: () => exchange.close() };

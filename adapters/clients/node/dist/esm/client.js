@@ -140,7 +140,7 @@ export class Client {
         const isAsync = /[?&]async=true\b/i.test(path) || body?.async === true;
         const silence = millis("wait", wait);
         const key = method === "GET" ? undefined : newKey(silence > 0 ? Infinity : undefined);
-        const request = { method, path, body, token, headers, signal, key, silence };
+        const request = { method, path, body, token, headers, signal, key, silence, isRaw: true };
         const accepted = { acceptsTicket: isAsync, acceptsBytes: method === "GET" };
         return (await this.#transport.send({ ...request, ...accepted })).body;
     }

@@ -21,8 +21,11 @@ export class Schedule {
     onServerHealthy() {
         this.#end = this.#limits.deadline;
     }
-    onFailure(failure) {
+    startPatience() {
         this.#end = Math.min(this.#end, now() + this.#limits.patience);
+    }
+    onFailure(failure) {
+        this.startPatience();
         if (failure.kind === "timeout")
             this.#timeout = Math.min(this.#timeout * 2, TIMEOUT_MS.most);
         if (this.#round.push(failure) < this.#limits.servers)

@@ -38,7 +38,7 @@ export class Server {
             isAbandoned = true;
             current.close();
         };
-        return { answer, written: current.written, close };
+        return { answer, written: current.written, isConnecting: () => current.isConnecting(), close };
     }
     #sendTo(url, { method, path, headers, body, background, needsNewConnection = false }) {
         const { protocol, hostname, port, auth } = urlToHttpOptions(url);
@@ -65,7 +65,8 @@ export class Server {
                 this.#known = url;
             return incoming;
         });
-        return { answer, written, close: () => void (isComplete || request.destroy()) };
+        const isConnecting = () => request.socket?.connecting ?? false;
+        return { answer, written, isConnecting, close: () => void (isComplete || request.destroy()) };
     }
 }
 function answerTo(request) {

@@ -52,11 +52,13 @@ function urlOf(address, hasAuthority, isNative) {
     }
     if (hasScheme)
         return url;
-    const isLoopback = /^(localhost|127(\.\d+){3}|\[::1\])$/.test(url.hostname);
-    if (isLoopback && !hasAuthority)
+    if (isLoopback(url) && !hasAuthority)
         url.protocol = "http:";
     url.port = String(port === undefined ? HTTP_PORT : Number(port) - Number(isNative));
     return url;
+}
+export function isLoopback(url) {
+    return /^(localhost|127(\.\d+){3}|\[::1\])$/.test(url.hostname);
 }
 function authorityOf(ca) {
     if (ca === undefined)

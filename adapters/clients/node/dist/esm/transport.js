@@ -3,6 +3,7 @@ import { throwIfAborted, within } from "./abort.js";
 import { TenureError, Unavailable, refusal } from "./errors.js";
 import { TIMEOUT, failureOf, isFinal, outcomeOf } from "./outcome.js";
 import { Overdue } from "./overdue.js";
+import { Owner } from "./owner.js";
 import { Schedule, TIMEOUT_MS } from "./schedule.js";
 import { Server } from "./server.js";
 import { now } from "./time.js";
@@ -15,6 +16,7 @@ export function newKey(lifetime = KEY_MS) {
 export class Transport {
     #settings;
     #servers;
+    #owner;
     #closer = new AbortController();
     #checks = new Map();
     #preferred;
@@ -24,6 +26,7 @@ export class Transport {
         this.#settings = settings;
         this.#servers = settings.urls.map((url) => new Server(url, settings.ca));
         this.#preferred = this.#servers[0];
+        this.#owner = new Owner(settings, this.closed);
     }
     get patience() {
         return this.#settings.patience;
@@ -40,6 +43,7 @@ export class Transport {
     closeIdleConnections() {
         for (const server of this.#servers)
             server.closeIdleConnections();
+        this.#owner.closeIdleConnections();
     }
     async send(request) {
         const overdue = new Overdue();
@@ -54,8 +58,10 @@ export class Transport {
         const options = this.#waitOptions(request);
         const schedule = this.#schedule(request);
         const failures = new Map();
-        let server = this.#preferred;
+        const learnedServer = () => (request.isRaw ? undefined : this.#owner.server);
+        let [configured, learned] = [this.#preferred, learnedServer()];
         for (;;) {
+            const server = learned ?? configured;
             throwIfAborted(options);
             const index = this.#index;
             if (schedule.left <= 0)
@@ -64,23 +70,30 @@ export class Transport {
             const outcome = await this.#try(server, request, index, { schedule, options, overdue });
             if (isFinal(outcome))
                 return outcome;
-            if (outcome.kind !== "timeout" || !isCutShort || !failures.has(server))
+            const saysLess = outcome.kind === "timeout" && isCutShort && failures.has(server);
+            if (!learned && !saysLess)
                 failures.set(server, outcome);
             if (outcome.kind === "late" && this.#index !== index)
                 continue;
             this.log.write("debug", `${request.method} ${request.path} failed at ${server.origin}: ${outcome.message}`);
+            if (outcome.kind === "timeout")
+                server.closeIdleConnections();
+            this.#owner.onFailure(server);
+            if (learned) {
+                learned = undefined;
+                schedule.startPatience();
+                continue;
+            }
             const problem = [...failures.values()].find((each) => each.problem)?.problem;
             if (problem && (failures.size === this.#servers.length || !this.#settings.apiKey()))
                 return { kind: "refusal", problem };
             if (this.#servers.every((each) => failures.get(each)?.kind === "rejected"))
                 throw this.#unavailable(failures);
-            if (outcome.kind === "timeout")
-                server.closeIdleConnections();
             const pause = schedule.onFailure(outcome);
             const answer = pause > 0 ? await within(pause, overdue.answers, options) : undefined;
             if (answer)
                 return answer;
-            server = this.#moveOnFrom(server);
+            [configured, learned] = [this.#moveOnFrom(server), learnedServer()];
         }
     }
     #moveOnFrom(failed) {
@@ -112,7 +125,7 @@ export class Transport {
         });
     }
     #firstTimeout(patience, wanted = Infinity) {
-        const share = this.#servers.length > 1 ? patience / 3 : Infinity;
+        const share = this.#servers.length > 1 || this.#owner.isKnown ? patience / 3 : Infinity;
         return Math.min(Math.max(Math.min(wanted, share, TIMEOUT_MS.first), 2 * this.#latency), TIMEOUT_MS.most);
     }
     async #try(server, request, index, { schedule, options, overdue }) {
@@ -160,8 +173,14 @@ export class Transport {
             if (!request.wait && !request.silence)
                 this.#latency = now() - sent;
             const outcome = outcomeOf(incoming, sent, request);
-            if (isFinal(outcome))
+            if (!request.isRaw)
+                this.#owner.followHint(server, incoming);
+            if (!isFinal(outcome))
+                return outcome;
+            if (this.#servers.includes(server))
                 this.#preferred = server;
+            else
+                this.#owner.onServed(server);
             return outcome;
         }, failureOf);
         return { outcome, written: exchange.written, close: () => exchange.close() };
