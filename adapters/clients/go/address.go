@@ -39,8 +39,7 @@ func parseAddress(text string, hasCA, isNative bool) (address, error) {
 		return address{}, fmt.Errorf("%q has no TLS, but a CA is given: write https://", text)
 	}
 	a := address{scheme: u.Scheme, host: u.Hostname(), prefix: strings.TrimRight(u.EscapedPath(), "/")}
-	isLoopback := strings.EqualFold(a.host, "localhost") || net.ParseIP(a.host).IsLoopback()
-	if !hasScheme && !hasCA && isLoopback {
+	if !hasScheme && !hasCA && isLoopback(a.host) {
 		a.scheme = "http"
 	}
 	switch port, err := strconv.Atoi(u.Port()); {
@@ -58,6 +57,10 @@ func parseAddress(text string, hasCA, isNative bool) (address, error) {
 		a.port, a.fallback = port, port-1
 	}
 	return a, nil
+}
+
+func isLoopback(host string) bool {
+	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
 }
 
 func (a address) hostPort(port int) string {

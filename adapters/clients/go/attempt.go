@@ -42,8 +42,7 @@ func (a foreignAnswer) Error() string {
 }
 
 // attempt sends the request once. A refusal has both an answer and an error.
-func (c *call) attempt(ctx context.Context, at int, index uint64) (*answer, error) {
-	s := c.t.servers[at]
+func (c *call) attempt(ctx context.Context, s *server, index uint64) (*answer, error) {
 	e, err := c.exchange(ctx, index)
 	if err != nil {
 		return nil, invalidRequest{fmt.Errorf("tenure: encoding the request: %w", err)}
@@ -61,7 +60,14 @@ func (c *call) attempt(ctx context.Context, at int, index uint64) (*answer, erro
 	if res.status < 500 {
 		s.answered.Store(int64(c.t.now()))
 	}
-	return c.read(ctx, res, sent)
+	if !c.r.isRaw {
+		c.t.owner.followHint(s, res)
+	}
+	a, err := c.read(ctx, res, sent)
+	if s.isLearned && isUnauthenticated(err) { // not final: a configured server may need no API key
+		return a, errors.New(err.Error())
+	}
+	return a, err
 }
 
 func (c *call) exchange(ctx context.Context, index uint64) (e exchange, err error) {

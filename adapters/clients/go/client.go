@@ -72,7 +72,11 @@ func (c *Client) Request(ctx context.Context, method, path string, body, result 
 	if !strings.HasPrefix(path, "/") || strings.ContainsAny(path, " #") {
 		return fmt.Errorf("tenure: the path %q must begin with a slash and be escaped, like /v1/locks?prefix=a%%20b", path)
 	}
-	r := &request{method: strings.ToUpper(method), path: path, body: body, acceptsTicket: true}
+	return c.call(ctx, &request{method: strings.ToUpper(method), path: path, body: body, acceptsTicket: true, isRaw: true}, result)
+}
+
+// call sends a request that does not wait. It gives a change its key.
+func (c *Client) call(ctx context.Context, r *request, result any) error {
 	if r.method != "GET" {
 		r.key = c.newKey()
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"time"
 )
 
@@ -14,7 +15,10 @@ const (
 	maxIdleTime = 50 * time.Second // a server closes a connection after 60 s
 )
 
-var errNotHTTP = errors.New("its answer is not HTTP: check the port")
+var (
+	errNotHTTP = errors.New("its answer is not HTTP: check the port")
+	errBroken  = errors.New("the connection was closed")
+)
 
 // newPool returns a pool of HTTP/1.1 connections, which uses no proxy.
 //
@@ -34,6 +38,20 @@ func newPool(config func() *tls.Config) *http.Transport {
 		IdleConnTimeout:     maxIdleTime,
 		DisableCompression:  true,
 	}
+}
+
+// withoutRepetition returns a context that ends before a pool repeats its request
+// on another connection. Another server may have the address by then.
+func withoutRepetition(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	isRepeated := false
+	trace := &httptrace.ClientTrace{GetConn: func(string) {
+		if isRepeated {
+			cancel(errBroken)
+		}
+		isRepeated = true
+	}}
+	return httptrace.WithClientTrace(ctx, trace), func() { cancel(nil) }
 }
 
 // An httpConn fails if its first byte cannot begin a response. A server's native

@@ -20,3 +20,6 @@ func Renew(l *Lock, timeout time.Duration) error {
 	l.lease.mu.Unlock()
 	return l.lease.renew(l.Context(), 50*timeout)
 }
+
+// ParseHint returns the addresses of a hint that the client would check.
+var ParseHint = parseHint

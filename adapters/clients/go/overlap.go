@@ -34,16 +34,16 @@ func (c *call) runOverlapping(ctx context.Context) (*answer, error) {
 	}
 }
 
-func (o *overlap) attempt(ctx context.Context, at int, index uint64) (*answer, error) {
+func (o *overlap) attempt(ctx context.Context, s *server, index uint64) (*answer, error) {
 	ctx, hangUp := context.WithCancel(ctx)
 	own := make(chan verdict, 1)
 	go func() {
 		defer hangUp()
-		a, err := o.call.attempt(ctx, at, index)
+		a, err := o.call.attempt(ctx, s, index)
 		if err == nil || o.isFinal(err) {
 			select {
 			case o.first <- verdict{a, err}:
-				o.t.preferred.Store(int64(at))
+				o.t.noteServed(s)
 				o.interrupt()
 			default:
 			}
@@ -56,7 +56,7 @@ func (o *overlap) attempt(ctx context.Context, at int, index uint64) (*answer, e
 	case <-time.After(min(o.timeout, o.deadline-o.t.now())):
 		o.closeOldest()
 		o.closeOldest = hangUp
-		o.t.servers[at].hasFailed.Store(true)
+		s.hasFailed.Store(true)
 		return nil, errTimeout
 	}
 }

@@ -66,7 +66,7 @@ func (c *Client) Push(ctx context.Context, queue string, data []byte, options ..
 		option(fields)
 	}
 	var pushed struct{ Item string }
-	err := c.Request(ctx, "POST", c.queuePath(queue)+"/items", fields, &pushed)
+	err := c.call(ctx, &request{method: "POST", path: c.queuePath(queue) + "/items", body: fields}, &pushed)
 	return pushed.Item, err
 }
 

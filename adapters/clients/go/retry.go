@@ -55,17 +55,19 @@ func (c *call) do(ctx context.Context) (*answer, error) {
 
 func (c *call) firstTimeout() time.Duration {
 	usual := min(cmp.Or(c.r.timeout, firstTimeout), firstTimeout)
-	if len(c.t.servers) > 1 { // a silent one must leave time for the next
+	if len(c.t.servers) > 1 || c.t.owner.isKnown() { // a silent one must leave time for the next
 		usual = min(usual, c.patience/3)
 	}
 	return min(max(usual, 2*time.Duration(c.t.latency.Load())), maxTimeout)
 }
 
-func (c *call) run(ctx context.Context, attempt func(ctx context.Context, at int, index uint64) (*answer, error)) (*answer, error) {
+func (c *call) run(ctx context.Context, attempt func(ctx context.Context, s *server, index uint64) (*answer, error)) (*answer, error) {
 	count := len(c.t.servers)
 	first := int(c.t.preferred.Load())
+	learned := c.learnedServer()
 	for turn := 0; ; {
 		at := (first + turn) % count
+		s := cmp.Or(learned, c.t.servers[at])
 		// Before the clock: an index from after a long pause would let a late copy pass.
 		index := c.t.index.Load()
 		if ctx.Err() != nil {
@@ -74,20 +76,25 @@ func (c *call) run(ctx context.Context, attempt func(ctx context.Context, at int
 		if c.isOver() {
 			return nil, c.unavailable()
 		}
-		a, err := attempt(ctx, at, index)
+		a, err := attempt(ctx, s, index)
 		switch {
 		case err == nil || c.isFinal(err):
-			c.t.preferred.Store(int64(at))
+			c.t.noteServed(s)
 			return a, err
 		case ctx.Err() != nil, err == errReplace, hasCode(err, "late") && c.t.index.Load() != index:
 			continue
-		case err == errTimeout:
+		case err == errTimeout && learned == nil:
 			c.timeout = min(2*c.timeout, maxTimeout)
 		case a != nil:
 			c.asked = max(c.asked, a.retryAfter)
 		}
 		c.log(ctx, slog.LevelDebug, "tenure: attempt failed",
-			"server", c.t.servers[at].String(), "method", c.r.method, "path", c.r.path, "error", err)
+			"server", s.String(), "method", c.r.method, "path", c.r.path, "error", err)
+		c.t.owner.noteFailure(s)
+		if learned != nil { // the configured servers get at least every second attempt, and decide how the call fails
+			learned = nil
+			continue
+		}
 		// An attempt that the end of the patience cuts short says less about the server than the one before it.
 		if err != errTimeout || !c.isOver() || c.failures[at] == nil {
 			c.failures[at] = err
@@ -102,7 +109,15 @@ func (c *call) run(ctx context.Context, attempt func(ctx context.Context, at int
 		if turn++; turn%count == 0 {
 			c.rest(ctx)
 		}
+		learned = c.learnedServer()
 	}
+}
+
+func (c *call) learnedServer() *server {
+	if c.r.isRaw {
+		return nil
+	}
+	return c.t.owner.server()
 }
 
 func (c *call) log(ctx context.Context, level slog.Level, message string, args ...any) {

@@ -25,6 +25,7 @@ type server struct {
 	answered  atomic.Int64    // the time of the last sign of health
 	hasFailed atomic.Bool     // a connection broke or timed out, and none has answered since
 	isClosed  atomic.Bool
+	isLearned bool // it comes from a hint, and not from the configuration
 
 	mu    sync.Mutex
 	probe *probe // the check that is running
@@ -78,6 +79,11 @@ func (s *server) roundTripAt(ctx context.Context, port int, e exchange) (_ *resp
 	if e.onSend != nil {
 		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { e.onSend() }})
 	}
+	if s.isLearned {
+		var cancel context.CancelFunc
+		ctx, cancel = withoutRepetition(ctx)
+		defer cancel()
+	}
 	req, err := http.NewRequestWithContext(ctx, e.method, s.scheme+"://"+s.hostPort(port)+s.prefix+e.path, bytes.NewReader(e.body))
 	if err != nil {
 		return nil, invalidRequest{err}
@@ -89,7 +95,7 @@ func (s *server) roundTripAt(ctx context.Context, port int, e exchange) (_ *resp
 		s.pool.CloseIdleConnections()
 	}
 	defer func() {
-		if err == nil || ctx.Err() != context.Canceled {
+		if err == nil || ctx.Err() != context.Canceled || context.Cause(ctx) == errBroken {
 			s.hasFailed.Store(err != nil)
 		}
 		if s.isClosed.Load() {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -26,7 +27,8 @@ const (
 
 // A transport has what all requests of a client share.
 type transport struct {
-	servers     []*server
+	servers     []*server // the configured ones
+	owner       *owner
 	apiKey      func() string
 	patience    time.Duration
 	log         *slog.Logger
@@ -55,6 +57,7 @@ type request struct {
 	poll          time.Duration // how long a server may hold a long poll
 	acceptsTicket bool          // 202 is an answer
 	isRenewal     bool
+	isRaw         bool // the program wrote it, so it may concern another zone, or the group that the client names
 	outlivesClose bool // it goes on after the client is closed
 
 	wasSent atomic.Bool // a server may have received an attempt
@@ -84,6 +87,7 @@ func newTransport(config Config) (*transport, error) {
 		now:         uptime,
 		warned:      map[string]bool{},
 	}
+	t.owner = &owner{t: t, tlsConfig: tlsConfig}
 	if t.apiKey, err = newAPIKey(config.APIKey); err != nil {
 		return nil, err
 	}
@@ -102,6 +106,16 @@ func (t *transport) close() {
 	t.endLife()
 	for _, s := range t.servers {
 		s.close()
+	}
+	t.owner.close()
+}
+
+// noteServed takes note of the server that told the outcome of a request.
+func (t *transport) noteServed(s *server) {
+	if s.isLearned {
+		t.owner.noteServed(s)
+	} else {
+		t.preferred.Store(int64(slices.Index(t.servers, s)))
 	}
 }
 
