@@ -5,6 +5,7 @@ import contextlib
 import json
 import os
 import random
+import signal
 import socket
 import ssl
 import subprocess
@@ -60,12 +61,16 @@ class Cluster:
         self._tls: ssl.SSLContext | None = None
         self._killing = asyncio.Lock()
         self._begun = 0
+        self._groups: list[Cluster] = []
 
     def _serve(self, server: int) -> None:
         words = ["serve", "--dev", "--port", str(self.ports[0]), "--data", str(self._folder / "d")]
         if len(self.ports) > 1:
             words += ["--servers", str(len(self.ports)), "--member", str(server + 1)]
         words += ["--tls"] if self.ca else []
+        self._run(server, words)
+
+    def _run(self, server: int, words: list[str]) -> None:
         with open(self._folder / f"{server + 1}.log", "ab") as log:
             self._servers[server] = subprocess.Popen(
                 [os.environ["TENURE"], *words], stdout=log, stderr=log, env=ENVIRONMENT
@@ -80,8 +85,7 @@ class Cluster:
         for server in range(len(self.ports)):
             self._serve(server)
             await self._answers(server, "/healthz")
-        for server in range(len(self.ports)):
-            await self._answers(server, "/readyz")
+        await self.is_ready()
         if self.ca:
             self.ca.write_bytes(await self._answers(0, "/ca.crt"))
             self._tls = ssl.create_default_context(cafile=self.ca)
@@ -90,11 +94,47 @@ class Cluster:
             for server in range(len(self.ports)):  # until it knows the users
                 await self._answers(server, "/v1/cluster")
 
+    async def is_ready(self) -> None:
+        for server in range(len(self.ports)):
+            await self._answers(server, "/readyz")
+
     async def _add_user(self, *words: str) -> str:
+        return await self._operate("user", "add", *words)
+
+    async def _operate(self, *words: str) -> str:
         place = ["--root", str(self._folder / "d"), "--endpoints", f"127.0.0.1:{self.ports[0] + 1}"]
-        return (await _tenure("user", "add", *words, *place)).strip()
+        return (await _tenure(*words, *place)).strip()
+
+    async def add_group(self, name: str) -> "Cluster":
+        """Returns a further group of one server, which waits for zones."""
+        group = Cluster(self._folder / name, 1, tls=bool(self.ca))
+        group.ca, group._tls, group.admin_key = self.ca, self._tls, self.admin_key
+        group._folder.mkdir()
+        self._groups.append(group)
+        listen = f"127.0.0.1:{group.ports[0]}"
+        blanks = {"DIR": str(group._folder / "d"), "FILE": str(self._folder / "d/token.key")}
+        blanks |= {"127.0.0.1:PORT": listen, "HOST:7600": listen}
+        line = await self._operate("group", "invite", name, "--count", "1")
+        group._run(0, [blanks.get(word, word) for word in line.split()[1:]])
+
+        async def is_waiting() -> bool:
+            groups = (await self.ask("GET /v1/groups"))["groups"]
+            return any(each["name"] == name and each["state"] == "waiting" for each in groups)
+
+        await until(is_waiting)
+        return group
+
+    async def move(self, zone: str, group: str) -> None:
+        await self._operate("group", "move", zone, "--to", group)
+
+    def freeze(self) -> None:
+        """Pauses the servers of this group for good."""
+        for server in self._servers.values():
+            server.send_signal(signal.SIGSTOP)
 
     def stop(self) -> None:
+        for group in self._groups:
+            group.stop()
         for server in self._servers.values():
             server.kill()
             server.wait()
@@ -149,8 +189,7 @@ class Cluster:
         async with self._killing:
             if self._begun > begun:
                 return
-            for server in range(len(self.ports)):
-                await self._answers(server, "/readyz")
+            await self.is_ready()
 
             async def leader() -> int | None:
                 return (await self.ask("GET /v1/cluster")).get("leader")

@@ -18,7 +18,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 from pathlib import Path
 
-from cases import CASES, TIMED, TLS_ONLY, Case, check_loss
+from cases import CASES, HTTP_ONLY, TIMED, TLS_ONLY, Case, check_loss
 from cluster import ENVIRONMENT, Cluster
 from scene import Clusters, Driver, Refused, Scene, Unsafe
 
@@ -47,6 +47,8 @@ class Again(Exception):
 
 def tls_choices(driver: str, case: Case) -> list[bool]:
     """Half of the plays use TLS, chosen by their names alone. `FULL` plays each case both ways."""
+    if case in HTTP_ONLY and driver == "rust":
+        return []
     if case in TLS_ONLY:
         return [True]
     if os.environ.get("FULL"):

@@ -4,11 +4,13 @@ import asyncio
 import contextlib
 import itertools
 import json
+import tempfile
 import time
 import uuid
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Generator
 from dataclasses import dataclass
+from pathlib import Path
 from urllib.parse import quote
 
 from cluster import ENVIRONMENT, Cluster, Json, until
@@ -185,10 +187,19 @@ class Scene:
         self._driver = driver
         self._networks: list[Network] = []
         self._processes: list[Driver] = []
+        self._own = contextlib.ExitStack()
 
     def avoid_kills(self) -> None:
         """Moves the case to a single server that is never killed. Clients get three ways to it."""
         self.cluster = self.clusters.calm_secure if self.cluster.ca else self.clusters.calm
+
+    async def own_cluster(self) -> Cluster:
+        """Moves the case to a single server that no other case uses."""
+        folder = self._own.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm"))
+        self.cluster = Cluster(Path(folder), 1, tls=bool(self.cluster.ca))
+        self._own.callback(self.cluster.stop)
+        await self.cluster.start()
+        return self.cluster
 
     async def client(self, own_process: bool = False, **fields: object) -> Client:
         driver = self._driver
@@ -242,6 +253,7 @@ class Scene:
 
     async def close(self) -> None:
         """Ends the case. Its ports stay open, since its clients live on in the shared driver."""
+        self._own.close()
         for network in self._networks:
             network.mend()
         for driver in self._processes:

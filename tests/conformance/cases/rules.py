@@ -8,6 +8,7 @@ from scene import Call, Scene, Unsafe, safe
 
 Case = Callable[[Scene], Awaitable[None]]
 CASES: list[Case] = []
+HTTP_ONLY: list[Case] = []
 TIMED: list[Case] = []
 TLS_ONLY: list[Case] = []
 # A holder that has not reported its loss for so long never will.
@@ -28,6 +29,12 @@ def timed(function: Case) -> Case:
 def tls_only(function: Case) -> Case:
     TLS_ONLY.append(function)
     return case(function)
+
+
+def http_only(function: Case) -> Case:
+    """Keeps a case, which needs another mark too, from the driver of the native protocol."""
+    HTTP_ONLY.append(function)
+    return function
 
 
 async def loss_of(lock: Call) -> Json:
