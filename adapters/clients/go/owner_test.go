@@ -185,9 +185,10 @@ func TestAMalformedHintIsIgnored(t *testing.T) {
 
 func TestAServerThatFailedIsCheckedBeforeItsNextRequest(t *testing.T) {
 	t.Parallel()
-	for _, fault := range []http.HandlerFunc{refuse(503, "not-ready"), refuse(401, "unauthenticated"), hangUp, silence} {
+	patience := 2 * time.Second // which the silent server must not use up
+	for _, fault := range []http.HandlerFunc{silence, refuse(503, "not-ready"), refuse(401, "unauthenticated"), hangUp} {
 		first, second := memberOf(t, "Perth"), memberOf(t, "not yet")
-		f := newForwarded(t, tenure.Config{Patience: 2 * time.Second}, first.address(), second.address())
+		f := newForwarded(t, tenure.Config{Patience: patience}, first.address(), second.address())
 		f.reach(first)
 		f.pushUntil(&f.failedChecks, 1)
 		first.set(ready("Another"), fault)
@@ -198,6 +199,7 @@ func TestAServerThatFailedIsCheckedBeforeItsNextRequest(t *testing.T) {
 		equal(t, f.home.requests.Load(), indirect+1)
 		f.reach(second)
 		equal(t, first.requests.Load(), direct+1)
+		patience = time.Minute
 	}
 }
 
