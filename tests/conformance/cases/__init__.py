@@ -5,8 +5,8 @@ the machine's monotonic clock. A slow machine may fail a `timed` case, but never
 """
 
 # Cases start in the order of these imports, so the long ones come first.
-from . import groups, leases, retries, waits  # isort: skip
-from . import locks, queues, security
+from . import leases, retries, waits  # isort: skip
+from . import groups, locks, queues, security
 from .rules import CASES, HTTP_ONLY, TIMED, TLS_ONLY, Case, check_loss
 
 __all__ = ["CASES", "HTTP_ONLY", "TIMED", "TLS_ONLY", "Case", "check_loss"]
