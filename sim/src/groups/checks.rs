@@ -13,9 +13,9 @@ use tenure_core::machine::{LockView, Machine, ZoneUsage};
 
 pub(super) type Lock = (ZoneId, &'static str);
 
-/// A client's belief that it holds a lock.
+/// How long a grant is valid, as its holder counts it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Belief {
+pub(super) struct GrantValidity {
     fence: Fence,
     until: Nanos,
     /// It also ends with this process.
@@ -30,15 +30,15 @@ pub(super) struct Checks {
     /// The newest configuration that any server of each cluster has applied.
     configs: BTreeMap<ClusterId, SharedConfig>,
     lost: BTreeSet<ClusterId>,
-    /// The latest belief about each lock, and since when its client has had the lock.
-    beliefs: BTreeMap<Lock, (Belief, Nanos)>,
+    /// The validity of the latest grant of each lock, and since when its holder has had it.
+    validities: BTreeMap<Lock, (GrantValidity, Nanos)>,
     fences: BTreeMap<Lock, Fence>,
     /// The names of claims whose clients were told that they did not get the lock, and when.
     refused: BTreeMap<Bytes, Nanos>,
     open_items: BTreeSet<(ZoneId, Bytes)>,
 }
 
-impl Belief {
+impl GrantValidity {
     pub(super) const fn lease(fence: Fence, until: Nanos) -> Self {
         let server = None;
         Self {
@@ -76,13 +76,13 @@ impl Checks {
         self.fences.get(&lock).copied().unwrap_or_default()
     }
 
-    pub(super) fn stop_believing(&mut self, lock: Lock, fence: Fence) {
+    pub(super) fn end_validity(&mut self, lock: Lock, fence: Fence) {
         if self
-            .beliefs
+            .validities
             .get(&lock)
             .is_some_and(|it| it.0.fence == fence)
         {
-            self.beliefs.remove(&lock);
+            self.validities.remove(&lock);
         }
     }
 
@@ -110,16 +110,16 @@ impl GroupWorld {
             .check(holds || self.checks.has_losses(), property, detail);
     }
 
-    fn is_believed(&self, belief: Belief) -> bool {
-        self.now < belief.until && belief.server.is_none_or(|it| self.is_running(it))
+    fn is_valid(&self, validity: GrantValidity) -> bool {
+        self.now < validity.until && validity.server.is_none_or(|it| self.is_running(it))
     }
 
-    fn current_belief(&self, lock: Lock) -> Option<(Belief, Nanos)> {
+    fn valid_grant(&self, lock: Lock) -> Option<(GrantValidity, Nanos)> {
         self.checks
-            .beliefs
+            .validities
             .get(&lock)
             .copied()
-            .filter(|it| self.is_believed(it.0))
+            .filter(|it| self.is_valid(it.0))
     }
 
     /// After a step of a server, which may have a new configuration.
@@ -176,27 +176,27 @@ impl GroupWorld {
             .check(fence > floor, "fences rise across groups", detail);
         let highest = self.checks.fences.entry(lock).or_default();
         *highest = fence.max(*highest);
-        let other = self.current_belief(lock).filter(|it| it.0.fence < fence);
+        let other = self.valid_grant(lock).filter(|it| it.0.fence < fence);
         self.check_unless_lost(other.is_none(), ONE_HOLDER, || {
             format!("{lock:?}: {fence}, and {other:?}")
         });
     }
 
-    pub(super) fn believe(&mut self, lock: Lock, belief: Belief) {
-        if !self.is_believed(belief) {
+    pub(super) fn record_validity(&mut self, lock: Lock, validity: GrantValidity) {
+        if !self.is_valid(validity) {
             return;
         }
         let highest = self.checks.highest_fence(lock);
-        self.check_unless_lost(belief.fence == highest, ONE_HOLDER, || {
-            format!("{lock:?}: {highest}, and {belief:?}")
+        self.check_unless_lost(validity.fence == highest, ONE_HOLDER, || {
+            format!("{lock:?}: {highest}, and {validity:?}")
         });
         let known = self
             .checks
-            .beliefs
+            .validities
             .get(&lock)
-            .filter(|it| it.0.fence == belief.fence);
+            .filter(|it| it.0.fence == validity.fence);
         let since = known.map_or(self.now, |it| it.1);
-        self.checks.beliefs.insert(lock, (belief, since));
+        self.checks.validities.insert(lock, (validity, since));
     }
 
     pub(super) fn on_refused(&mut self, holder: Bytes) {
@@ -204,7 +204,7 @@ impl GroupWorld {
     }
 
     pub(super) fn check_read(&mut self, lock: Lock, view: &LockView, sent: Nanos) {
-        let held = self.current_belief(lock).filter(|it| it.1 < sent);
+        let held = self.valid_grant(lock).filter(|it| it.1 < sent);
         let is_shown =
             held.is_none_or(|(it, _)| view.holders.iter().any(|holder| holder.fence == it.fence));
         self.check_unless_lost(is_shown, "a read shows the holder", || {
@@ -212,15 +212,17 @@ impl GroupWorld {
         });
         let holders = view.holders.iter().map(|it| &it.holder);
         let mut claims = holders.chain(view.waiters.iter().map(|it| &it.holder));
-        let back = claims.find(|it| {
+        let refused = claims.find(|it| {
             self.checks
                 .refused
                 .get(*it)
                 .is_some_and(|told| *told < sent)
         });
-        self.check_unless_lost(back.is_none(), "a refused claim does not come back", || {
-            format!("{lock:?}: {back:?}")
-        });
+        self.check_unless_lost(
+            refused.is_none(),
+            "a refused claim does not come back",
+            || format!("{lock:?}: {refused:?}"),
+        );
     }
 
     pub(super) fn on_completed(&mut self, zone: ZoneId, data: &Bytes) {

@@ -1,7 +1,7 @@
 //! The clients of a zone. They reach it through any server's directory, and repeat requests under their keys.
 
 use super::LOAD_END;
-use super::checks::{Belief, Lock};
+use super::checks::{GrantValidity, Lock};
 use super::servers::address_of;
 use super::tasks::{Connection, Simulation, request};
 use crate::Nanos;
@@ -80,7 +80,7 @@ pub(super) fn spawn_all(sim: &Simulation, zone: ZoneId) {
                     2 => client.hold_in_session().await,
                     3 => client.read_lock().await,
                     4 => client.push_and_work().await,
-                    _ => client.leave_records().await,
+                    _ => client.make_other_records().await,
                 };
             }
         });
@@ -175,7 +175,9 @@ impl Client {
         let (grant, proof) = replied.grant()?;
         let (fence, mut until) = (grant.fence, replied.sent + grant.remaining_ms? * MS);
         loop {
-            self.sim.world().believe(lock, Belief::lease(fence, until));
+            self.sim
+                .world()
+                .record_validity(lock, GrantValidity::lease(fence, until));
             self.sim.sleep(self.sim.draw(5 * MS, ttl_ms * MS / 2)).await;
             if self.sim.chance(300_000) {
                 break;
@@ -190,11 +192,13 @@ impl Client {
             until = replied.sent + ttl_ms * MS;
             // A holder that goes on without renewing shows whether the last renewal counts.
             if self.sim.chance(100_000) {
-                self.sim.world().believe(lock, Belief::lease(fence, until));
+                self.sim
+                    .world()
+                    .record_validity(lock, GrantValidity::lease(fence, until));
                 return None;
             }
         }
-        self.sim.world().checks.stop_believing(lock, fence);
+        self.sim.world().checks.end_validity(lock, fence);
         self.send(self.new_key(), ClientRequest::release(proof))
             .await
             .map(drop)
@@ -246,15 +250,15 @@ impl Client {
         };
         let replied = self.acquire(lock, client, Lifetime::Session).await;
         if let Some((grant, _)) = replied.as_ref().and_then(Replied::grant) {
-            let belief = Belief::connection(grant.fence, until, connection.process);
-            self.sim.world().believe(lock, belief);
+            let validity = GrantValidity::connection(grant.fence, until, connection.process);
+            self.sim.world().record_validity(lock, validity);
             while self.sim.now() < until && self.sim.chance(750_000) {
                 self.sim.sleep(self.sim.draw(200 * MS, 4 * SECOND)).await;
                 if let Some((further, _)) = self.keep_alive(id).await {
                     self.sim.close(further);
                 }
             }
-            self.sim.world().checks.stop_believing(lock, grant.fence);
+            self.sim.world().checks.end_validity(lock, grant.fence);
         }
         self.sim.close(connection);
         self.send(
@@ -320,7 +324,7 @@ impl Client {
     }
 
     /// Makes the other kinds of records, which a move must copy and remove.
-    async fn leave_records(&mut self) -> Option<()> {
+    async fn make_other_records(&mut self) -> Option<()> {
         let number = self.sim.draw(1, 20);
         let ask = match self.sim.draw(1, 4) {
             1 => ClientRequest::SetLimit {

@@ -15,7 +15,7 @@ use tenure_core::config::{Change, GroupChange, HomeRestore, SharedConfig};
 use tenure_core::machine::{Machine, RestoreTimes};
 
 /// After this time an operator stops the servers of a silent group for good, and forgets it.
-const PATIENCE: Nanos = 3 * SECOND;
+const SILENCE_TIMEOUT: Nanos = 3 * SECOND;
 
 struct Backup {
     machine: Machine,
@@ -130,7 +130,7 @@ async fn ask_other_groups(sim: &Simulation, backup: &Machine) -> Option<SharedCo
         {
             continue;
         }
-        let until = sim.now() + PATIENCE;
+        let until = sim.now() + SILENCE_TIMEOUT;
         while let Some(group) = restore.unanswered_groups().pop() {
             if let Some((_, answer)) = read_group(sim, &group).await {
                 restore.add_answer(answer);
@@ -156,7 +156,7 @@ async fn register_at_home(
     let (id, cluster, until) = (
         backup.directory().own_group(),
         genesis.cluster(),
-        sim.now() + PATIENCE,
+        sim.now() + SILENCE_TIMEOUT,
     );
     let next_change = |home: &SharedConfig| {
         let directory = home.directory();
