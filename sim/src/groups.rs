@@ -9,6 +9,7 @@ mod clients;
 mod founder;
 mod home_sync;
 mod memory_disk;
+mod move_progress;
 mod nemesis;
 mod operator;
 mod restores;
@@ -22,8 +23,9 @@ use crate::scenario::{MS, SECOND};
 use crate::world::Outcome;
 use crate::{check::Violations, rand::Rand};
 use checks::Checks;
+use move_progress::MoveProgress;
 use servers::Server;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use tasks::{Calls, Event, Simulation, Spawned};
 use tenure_core::base::ids::{ClusterId, NodeId, ZoneId};
 use tenure_core::machine;
@@ -50,6 +52,9 @@ struct GroupWorld {
     servers: Vec<Server>,
     members: BTreeMap<(ClusterId, NodeId), usize>,
     home: ClusterId,
+    last_move: Option<MoveProgress>,
+    /// The tasks that wait for a change of `last_move`.
+    move_watchers: BTreeSet<usize>,
     limits: NodeLimits,
     loss_ppm: u64,
     checks: Checks,
@@ -77,6 +82,8 @@ impl GroupWorld {
             servers: Vec::new(),
             members: BTreeMap::new(),
             home: ClusterId([1; 16]),
+            last_move: None,
+            move_watchers: BTreeSet::new(),
             limits: NodeLimits {
                 machine,
                 ..NodeLimits::default()
@@ -104,6 +111,7 @@ pub fn run(seed: u64, trace: Trace) -> Outcome {
     let sim = Simulation::new(GroupWorld::new(seed, trace));
     sim.world().found_home();
     sim.spawn(nemesis::inject_faults(sim.clone()));
+    sim.spawn(nemesis::aim_at_moves(sim.clone()));
     sim.spawn(home_sync::begin_moves(sim.clone()));
     sim.spawn_awaited(run_until_settled(sim.clone()));
     let is_done = sim.run_until_done(RUN_END);
@@ -133,7 +141,10 @@ async fn run_until_settled(sim: Simulation) {
     if sim.chance(300_000) {
         sim.spawn_awaited(operator::compete(sim.clone()));
     }
-    while sim.chance(300_000) {
+    if sim.chance(600_000) {
+        sim.spawn_awaited(restores::lose_sides_of_move(sim.clone()));
+    }
+    while sim.chance(200_000) {
         sim.spawn_awaited(restores::lose_and_restore_group(sim.clone()));
     }
     while sim.now() < LOAD_END

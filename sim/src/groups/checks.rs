@@ -143,6 +143,7 @@ impl GroupWorld {
         if shared.directory().is_home() && ended_move(&shared) != had_ended {
             self.mark_ended_move(&shared);
         }
+        self.track_move(&shared);
         self.checks.configs.insert(shared.cluster(), shared);
         for zone in ZONES.into_iter().chain([ZoneId::default()]) {
             let groups = self.checks.groups_serving(zone);
@@ -156,6 +157,9 @@ impl GroupWorld {
         let Some(ended) = home.directory().last_move() else {
             return;
         };
+        let pause_ms = ended.outcome().and_then(MoveOutcome::pause_ms);
+        let is_late = pause_ms.is_some_and(|it| it + 10 >= ended.plan().max_pause_ms);
+        self.marks.hit_if(is_late, Mark::MoveCommittedLate);
         match ended.outcome() {
             Some(MoveOutcome::Committed { .. }) if ended.source() == ServerGroupId::HOME => {
                 self.marks.hit(Mark::MoveFromHome);

@@ -2,9 +2,11 @@
 
 use super::LOAD_END;
 use super::checks::{GrantValidity, Lock};
+use super::move_progress::{MovePhase, MoveProgress};
 use super::servers::address_of;
 use super::tasks::{Connection, Simulation, request};
 use crate::Nanos;
+use crate::run::coverage::Mark;
 use crate::scenario::{MS, SECOND};
 use bytes::Bytes;
 use tenure_core::base::ids::{Fence, RequestId, RequestSeq, SessionId, ZoneId};
@@ -17,6 +19,8 @@ use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::{ChannelOrder, Group};
 
 const LOCKS: [&str; 2] = ["a", "b"];
+/// The lock that is renewed in the pause of a move.
+const RENEWED_LOCK: &str = "c";
 const QUEUE: &str = "jobs";
 const WAIT_MS_MAX: u64 = 1_500;
 const TIMEOUT: Nanos = 2 * SECOND;
@@ -69,7 +73,7 @@ fn lock_key(name: &str) -> Key {
 }
 
 pub(super) fn spawn_all(sim: &Simulation, zone: ZoneId) {
-    for role in 0..6 {
+    for role in 0..7 {
         let (sim, server) = (sim.clone(), 0);
         let mut client = Client { sim, zone, server };
         client.sim.clone().spawn_awaited(async move {
@@ -80,6 +84,7 @@ pub(super) fn spawn_all(sim: &Simulation, zone: ZoneId) {
                     2 => client.hold_in_session().await,
                     3 => client.read_lock().await,
                     4 => client.push_and_work().await,
+                    5 => client.renew_in_pause().await,
                     _ => client.make_other_records().await,
                 };
             }
@@ -202,6 +207,41 @@ impl Client {
         self.send(self.new_key(), ClientRequest::release(proof))
             .await
             .map(drop)
+    }
+
+    /// Extends a lease at a server that has not learned of the pause. If that succeeds, no other claim may
+    /// get the lock.
+    async fn renew_in_pause(&mut self) -> Option<()> {
+        let (sim, zone) = (self.sim.clone(), self.zone);
+        let is_ahead =
+            |it: &MoveProgress| it.phase < MovePhase::Paused && it.plan.zones.contains(&zone);
+        let planned = sim.wait_for_move(is_ahead).await?;
+        let (lock, life) = ((zone, RENEWED_LOCK), Lifetime::Lease { ttl_ms: 1_500 });
+        let granted = self.acquire(lock, self.new_key(), life).await?;
+        let (_, proof) = granted.grant()?;
+        let paused = (planned.id, MovePhase::Paused);
+        sim.wait_for_move(|it| it.position() >= paused).await?;
+        sim.sleep(sim.draw(MS, 50 * MS)).await;
+        let mut servers = sim.world().servers_of(planned.source);
+        servers.retain(|it| sim.world().servers[*it].serves(zone));
+        let connection = sim.connect(sim.choose(&servers)?);
+        let is_paused = sim.world().last_move.as_ref()?.position() == paused;
+        sim.world().marks.hit_if(is_paused, Mark::RenewalInPause);
+        let (fence, ttl_ms) = (proof.fence, Some(5_000));
+        let renew = ClientRequest::Renew { proof, ttl_ms };
+        let replied = self.attempt(connection, RetryIdentity::None, renew).await;
+        sim.close(connection);
+        let replied = replied?;
+        let Answer::Renewed { ttl_ms, .. } = replied.answer()? else {
+            return None;
+        };
+        let until = replied.sent + ttl_ms * MS;
+        let validity = GrantValidity::lease(fence, until);
+        sim.world().record_validity(lock, validity);
+        while sim.now() < until {
+            self.acquire(lock, self.new_key(), life).await?;
+        }
+        None
     }
 
     /// Keeps a session alive on a new connection. Returns that, and until when it supports the session.

@@ -2,6 +2,7 @@
 //! and what a server of the source does for it (`adapters/http/src/handlers/groups/peer_requests.rs`).
 
 use super::memory_disk::{MemoryDisk, SnapshotFile};
+use super::move_progress::{MovePhase, MoveProgress};
 use super::operator::config_in;
 use super::servers::address_of;
 use super::tasks::Simulation;
@@ -114,20 +115,53 @@ async fn offer_snapshot(sim: Simulation, server: usize, move_id: ChangeId) {
     }
 }
 
-/// The server makes the step in its present configuration, however late the report is.
+/// Some reports are late. That of a copy may also race the abort, and come again in a later move.
 async fn report(sim: &Simulation, server: usize, id: ChangeId, step: MoveStep) {
-    let record = |sim: Simulation, delay| async move {
-        sim.sleep(delay).await;
-        if let Some((shared, _)) = sim.read_config(server).await {
-            let change = Change::Group(GroupChange::Move(id, step));
-            sim.change(server, &shared, change).await;
-        }
-    };
     let has_faults = sim.world().has_faults();
+    if has_faults && matches!(step, MoveStep::Copied(..)) {
+        if sim.chance(500_000) {
+            sim.spawn(repeat_in_later_pause(sim.clone(), server, id, step.clone()));
+        }
+        if sim.chance(150_000) {
+            wait_until_abort_is_near(sim, id).await;
+        }
+    }
     if has_faults && sim.chance(100_000) {
-        sim.spawn(record(sim.clone(), sim.draw(10 * MS, 3_000 * MS)));
+        let sim = sim.clone();
+        sim.clone().spawn(async move {
+            sim.sleep(sim.draw(10 * MS, 3_000 * MS)).await;
+            make_step(&sim, server, id, step).await;
+        });
     } else {
-        record(sim.clone(), 0).await;
+        make_step(sim, server, id, step).await;
+    }
+}
+
+/// The server makes the step in its present configuration, however late the report is.
+async fn make_step(sim: &Simulation, server: usize, id: ChangeId, step: MoveStep) {
+    if let Some((shared, _)) = sim.read_config(server).await {
+        let change = Change::Group(GroupChange::Move(id, step));
+        sim.change(server, &shared, change).await;
+    }
+}
+
+async fn repeat_in_later_pause(sim: Simulation, server: usize, id: ChangeId, step: MoveStep) {
+    let source = sim.world().servers[server].cluster();
+    let is_later_pause = |it: &MoveProgress| {
+        it.id > id && it.phase == MovePhase::Paused && Some(it.source) == source
+    };
+    if sim.wait_for_move(is_later_pause).await.is_some() {
+        sim.world().marks.hit(Mark::MoveReportRepeated);
+        make_step(&sim, server, id, step).await;
+    }
+}
+
+async fn wait_until_abort_is_near(sim: &Simulation, id: ChangeId) {
+    let last = sim.world().last_move.clone();
+    if let Some(paused) = last.filter(|it| it.position() == (id, MovePhase::Paused)) {
+        let abort = paused.since + paused.plan.max_pause_ms * MS;
+        let time = abort.saturating_sub(sim.now() + sim.draw(MS, 15 * MS));
+        sim.sleep(time).await;
     }
 }
 
@@ -150,6 +184,9 @@ async fn copy_zones(sim: &Simulation, me: usize, genesis: &SharedConfig, offer: 
         .last_move()
         .map(|it| it.id());
     let mut world = sim.world();
+    let paused = id.map(|id| (id, MovePhase::Paused));
+    let is_late = world.last_move.as_ref().map(MoveProgress::position) > paused;
+    world.marks.hit_if(is_late, Mark::MoveCopyLate);
     world.record(me, || format!("stores a copy of {}", offer.id));
     world.servers[me].copy = id.zip(Some(SnapshotFile::of(&mut moved)));
 }

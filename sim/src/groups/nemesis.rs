@@ -1,7 +1,9 @@
 //! Crashes servers, and cuts or slows their links. Some faults directly follow a step of a move.
 
 use super::founder;
+use super::move_progress::{MovePhase, MoveProgress};
 use super::tasks::Simulation;
+use crate::run::coverage::Mark;
 use crate::scenario::{MS, SECOND};
 
 pub(super) async fn inject_faults(sim: Simulation) {
@@ -29,15 +31,46 @@ fn inject_fault(sim: &Simulation) {
     let mut world = sim.world();
     let cluster = world.servers[server].cluster().filter(|_| whole_group);
     for server in cluster.map_or(vec![server], |it| world.servers_of(it)) {
-        match world.rand.below(3) {
+        match world.rand.below(4) {
             0 => world.servers[server].cut_until = until,
             1 => world.servers[server].slow_until = until,
+            2 => world.servers[server].isolated_until = until,
             _ => {
                 drop(world);
                 sim.spawn(restart(sim.clone(), server, length));
                 world = sim.world();
             }
         }
+    }
+}
+
+/// Keeps a server of the source from learning of the pause, and loses a founder after the commit.
+pub(super) async fn aim_at_moves(sim: Simulation) {
+    let mut seen = None;
+    while let Some(progress) = sim.wait_for_move(|it| Some(it.position()) > seen).await {
+        seen = Some(progress.position());
+        match progress.phase {
+            MovePhase::Preparing if sim.chance(500_000) => isolate_source_server(&sim, &progress),
+            MovePhase::Committed if sim.chance(200_000) => lose_founder(&sim, &progress),
+            _ => {}
+        }
+    }
+}
+
+fn isolate_source_server(sim: &Simulation, progress: &MoveProgress) {
+    let servers = sim.world().servers_of(progress.source);
+    let until = sim.now() + sim.draw(50 * MS, SECOND);
+    if let Some(server) = sim.choose(&servers) {
+        sim.world().servers[server].isolated_until = until;
+    }
+}
+
+/// The other founders are a majority, and must serve the zones.
+fn lose_founder(sim: &Simulation, progress: &MoveProgress) {
+    let founders = sim.world().servers_of(progress.target);
+    if let Some(server) = sim.choose(&founders).filter(|_| founders.len() >= 3) {
+        sim.world().stop_server_for_good(server);
+        sim.world().marks.hit(Mark::FounderLost);
     }
 }
 

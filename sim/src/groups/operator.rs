@@ -3,6 +3,7 @@
 use super::tasks::{Simulation, request};
 use super::{ZONES, founder, home_sync};
 use crate::Nanos;
+use crate::run::coverage::Mark;
 use crate::scenario::{MS, SECOND};
 use tenure_core::base::ids::{ServerGroupId, ZoneId};
 use tenure_core::config::{
@@ -97,7 +98,7 @@ pub(super) async fn create_zones(sim: &Simulation) {
 /// Adds one group after another, and repeats each move until it succeeds.
 pub(super) async fn add_groups(sim: Simulation) {
     for number in 1..=GROUPS {
-        sim.sleep(sim.draw(300 * MS, 3 * SECOND)).await;
+        sim.sleep(sim.draw(300 * MS, 2 * SECOND)).await;
         let Some(target) = invite_group(&sim, number).await else {
             return;
         };
@@ -121,6 +122,8 @@ pub(super) async fn compete(sim: Simulation) {
         let (server, (shared, _)) = sim.read_home().await;
         let groups = Vec::from_iter(shared.directory().groups().keys().copied());
         if let Some(target) = sim.choose(&groups) {
+            let is_running = shared.directory().running_move().is_some();
+            sim.world().marks.hit_if(is_running, Mark::MovesCompete);
             plan_move(&sim, server, &shared, target).await;
         }
         sim.sleep(sim.draw(10 * MS, SECOND)).await;
@@ -164,7 +167,7 @@ async fn invite_group(sim: &Simulation, number: u8) -> Option<ServerGroupId> {
 async fn plan_move(sim: &Simulation, server: usize, shared: &SharedConfig, target: ServerGroupId) {
     let owner_of = |zone: &ZoneId| shared.directory().owner_of(*zone);
     let first = sim.choose(&ZONES).expect("there are zones");
-    let joins = |zone: &ZoneId| owner_of(zone) == owner_of(&first) && sim.chance(600_000);
+    let joins = |zone: &ZoneId| owner_of(zone) == owner_of(&first) && sim.chance(350_000);
     let plan = MovePlan {
         zones: ZONES.into_iter().filter(joins).chain([first]).collect(),
         target,

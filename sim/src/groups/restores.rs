@@ -3,19 +3,41 @@
 use super::founder::make_snapshot;
 use super::home_sync::read_group;
 use super::memory_disk::{MemoryDisk, SnapshotFile};
+use super::move_progress::{MovePhase, MoveProgress};
 use super::servers::address_of;
 use super::tasks::Simulation;
-use super::{FAULTS_END, GroupWorld};
+use super::{FAULTS_END, GroupWorld, ZONES};
 use crate::Nanos;
 use crate::run::coverage::Mark;
 use crate::scenario::{MS, SECOND};
 use std::time::Duration;
 use tenure_core::base::ids::{ClusterId, ServerGroupId};
-use tenure_core::config::{Change, GroupChange, HomeRestore, SharedConfig};
+use tenure_core::config::{Change, GroupChange, GroupStage, HomeRestore, SharedConfig};
 use tenure_core::machine::{Machine, RestoreTimes};
 
 /// After this time an operator stops the servers of a silent group for good, and forgets it.
 const SILENCE_TIMEOUT: Nanos = 3 * SECOND;
+
+const BACKUP_PHASES: [MovePhase; 6] = [
+    MovePhase::Planned,
+    MovePhase::Planned,
+    MovePhase::Preparing,
+    MovePhase::Paused,
+    MovePhase::Paused,
+    MovePhase::Committed,
+];
+/// Most losses follow the commit, of which other groups then know nothing.
+const LOSS_PHASES: [MovePhase; 9] = [
+    MovePhase::Planned,
+    MovePhase::Preparing,
+    MovePhase::Paused,
+    MovePhase::Committed,
+    MovePhase::Committed,
+    MovePhase::TargetStarted,
+    MovePhase::TargetStarted,
+    MovePhase::TargetStarted,
+    MovePhase::TargetStarted,
+];
 
 struct Backup {
     machine: Machine,
@@ -26,8 +48,7 @@ impl GroupWorld {
     fn stop_for_good(&mut self, cluster: ClusterId) {
         self.checks.on_cluster_lost(cluster);
         for server in self.servers_of(cluster) {
-            self.crash(server);
-            self.servers[server].is_stopped_for_good = true;
+            self.stop_server_for_good(server);
         }
     }
 
@@ -37,6 +58,19 @@ impl GroupWorld {
         let all = all.map(|(_, server)| *server);
         all.filter(|it| !self.servers[*it].is_founder && !self.servers[*it].is_stopped_for_good)
             .collect()
+    }
+
+    /// Marks what the loss of a group and its `backup` have to do with the latest move.
+    fn mark_loss(&mut self, backup: &SharedConfig) {
+        let directory = backup.directory();
+        let has_pause = ZONES.iter().any(|it| directory.is_paused(*it));
+        self.marks.hit_if(has_pause, Mark::PauseRestored);
+        let last = self.last_move.as_ref();
+        if let Some(last) = last.filter(|it| it.source == backup.cluster()) {
+            let has_zones = last.plan.zones.iter().any(|it| directory.owns(*it));
+            let is_outdated = has_zones && last.phase >= MovePhase::Committed;
+            self.marks.hit_if(is_outdated, Mark::MovedZonesRestored);
+        }
     }
 }
 
@@ -52,10 +86,83 @@ async fn wait_for_any_step(sim: &Simulation, longest: Nanos) {
 
 pub(super) async fn lose_and_restore_group(sim: Simulation) {
     wait_for_any_step(&sim, 8 * SECOND).await;
-    let Some(backup) = take_backup(&sim).await else {
-        return;
+    let (home, mut servers) = {
+        let world = sim.world();
+        (
+            world.servers_of(world.home),
+            world.servers_of_other_groups(),
+        )
     };
-    wait_for_any_step(&sim, 4 * SECOND).await;
+    servers.extend(home);
+    if let Some(backup) = take_backup(&sim, &servers).await {
+        wait_for_any_step(&sim, 4 * SECOND).await;
+        lose_and_restore(sim, backup).await;
+    }
+}
+
+/// Takes a backup of the source in one phase of a move, and loses the source, the target or both later.
+pub(super) async fn lose_sides_of_move(sim: Simulation) {
+    for backup in back_up_sides_of_move(&sim).await.unwrap_or_default() {
+        sim.spawn_awaited(lose_and_restore(sim.clone(), backup));
+    }
+}
+
+/// Returns the backups of the groups to lose, at the moment of the loss.
+async fn back_up_sides_of_move(sim: &Simulation) -> Option<Vec<Backup>> {
+    let loses_target = sim.chance(300_000);
+    let loss_phase = match loses_target {
+        true => MovePhase::TargetStarted,
+        false => sim.choose(&LOSS_PHASES)?,
+    };
+    let (of_source, target) = back_up_source_before(sim, loss_phase).await?;
+    if !loses_target {
+        return Some(vec![of_source]);
+    }
+    let of_target = back_up_cluster(sim, target).await?;
+    if sim.chance(150_000) {
+        return Some(vec![of_target]);
+    }
+    sim.world().marks.hit(Mark::BothSidesLost);
+    Some(vec![of_source, of_target])
+}
+
+/// Waits until a move reaches `loss_phase`. Returns a backup of its source from that move, and its target.
+async fn back_up_source_before(
+    sim: &Simulation,
+    loss_phase: MovePhase,
+) -> Option<(Backup, ClusterId)> {
+    // The first move has no third group, which could know less than its two sides.
+    let first_target = ServerGroupId::new(if sim.chance(150_000) { 1 } else { 2 });
+    let (backup_phase, mut aborted) = (sim.choose(&BACKUP_PHASES)?.min(loss_phase), None);
+    loop {
+        let is_due = |it: &MoveProgress| {
+            Some(it.id) > aborted && it.plan.target >= first_target && it.phase >= backup_phase
+        };
+        let MoveProgress { id, source, .. } = sim.wait_for_move(is_due).await?;
+        let backup = back_up_cluster(sim, source).await?;
+        let reached = sim
+            .wait_for_move(|it| it.position() >= (id, loss_phase))
+            .await?;
+        if reached.id == id {
+            return Some((backup, reached.target));
+        }
+        aborted = Some(id);
+    }
+}
+
+/// Tries until the faults end.
+async fn back_up_cluster(sim: &Simulation, cluster: ClusterId) -> Option<Backup> {
+    let servers = sim.world().servers_of(cluster);
+    while sim.world().has_faults() {
+        if let Some(backup) = take_backup(sim, &servers).await {
+            return Some(backup);
+        }
+        sim.sleep(10 * MS).await;
+    }
+    None
+}
+
+async fn lose_and_restore(sim: Simulation, backup: Backup) {
     let shared = backup.machine.shared_config();
     let is_home = shared.directory().is_home();
     let has_other_group = !sim.world().servers_of_other_groups().is_empty();
@@ -63,13 +170,17 @@ pub(super) async fn lose_and_restore_group(sim: Simulation) {
     if sim.world().checks.is_lost(shared.cluster()) || is_home && !can_join {
         return;
     }
+    sim.world().mark_loss(shared);
     sim.world().stop_for_good(shared.cluster());
     let member = sim.world().add_server(1);
     let cluster = shared.cluster().successor(sim.now().to_be_bytes());
     let genesis = SharedConfig::genesis(cluster, vec![member]).expect("one voter is a cluster");
     let restored = match is_home {
         true => ask_other_groups(&sim, &backup.machine).await,
-        false => Some(register_at_home(&sim, shared, &genesis).await),
+        false if register_at_home(&sim, shared, &genesis).await => {
+            Some(shared.for_restored_group(cluster))
+        }
+        false => return,
     };
     let mut world = sim.world();
     let (taken, now) = (backup.taken, world.date());
@@ -93,14 +204,8 @@ pub(super) async fn lose_and_restore_group(sim: Simulation) {
     world.power_on(server);
 }
 
-async fn take_backup(sim: &Simulation) -> Option<Backup> {
-    let mut servers = sim.world().servers_of_other_groups();
-    let (home, taken) = {
-        let world = sim.world();
-        (world.servers_of(world.home), world.date())
-    };
-    servers.extend(home);
-    let server = sim.choose(&servers)?;
+async fn take_backup(sim: &Simulation, servers: &[usize]) -> Option<Backup> {
+    let (server, taken) = (sim.choose(servers)?, sim.world().date());
     let id = make_snapshot(sim, server).await?;
     let world = sim.world();
     let machine = world.servers[server]
@@ -148,11 +253,8 @@ async fn ask_other_groups(sim: &Simulation, backup: &Machine) -> Option<SharedCo
     }
 }
 
-async fn register_at_home(
-    sim: &Simulation,
-    backup: &SharedConfig,
-    genesis: &SharedConfig,
-) -> SharedConfig {
+/// Returns false if home refuses the backup. It may only if the group is forgotten, or unknown to it.
+async fn register_at_home(sim: &Simulation, backup: &SharedConfig, genesis: &SharedConfig) -> bool {
     let (id, cluster, until) = (
         backup.directory().own_group(),
         genesis.cluster(),
@@ -160,7 +262,9 @@ async fn register_at_home(
     );
     let next_change = |home: &SharedConfig| {
         let directory = home.directory();
-        if directory.groups().get(&id)?.cluster() == cluster {
+        // A restored home may have given the number to a later group.
+        let group = directory.groups().get(&id)?;
+        if group.name() != backup.directory().name_of(id) || group.cluster() == cluster {
             return None;
         }
         let undecided = directory
@@ -169,13 +273,21 @@ async fn register_at_home(
         let forget = undecided.and_then(|it| forget_group(sim, home, it.plan().target));
         let restore = GroupChange::Restore(id, cluster, genesis.members()[0].clone());
         let change = home.move_end_in(&backup.group_status()).or(forget);
-        if change.is_none() {
-            assert_eq!(home.zone_newer_in(backup), None, "home refuses the backup");
+        if change.is_none() && home.zone_newer_in(backup).is_some() {
+            let stage = directory.stage_of(id);
+            let (holds, detail) = (stage == GroupStage::Forgotten, || {
+                format!("group {id}: {stage:?}")
+            });
+            sim.world()
+                .errors
+                .check(holds, "home accepts the backup of a group", detail);
+            return None;
         }
         Some(Change::Group(change.unwrap_or(restore)))
     };
-    sim.change_home(next_change).await;
-    backup.for_restored_group(cluster)
+    let home = sim.change_home(next_change).await;
+    let listed = home.directory().groups().get(&id);
+    listed.is_some_and(|it| it.cluster() == cluster)
 }
 
 fn forget_group(sim: &Simulation, home: &SharedConfig, id: ServerGroupId) -> Option<GroupChange> {

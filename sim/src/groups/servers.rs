@@ -9,7 +9,7 @@ use crate::run::transcript::describe_output;
 use crate::scenario::MS;
 use std::collections::VecDeque;
 use std::time::Duration;
-use tenure_core::base::ids::{Boot, ChangeId, ClusterId, Fence, NodeId, RecordNo, Seed};
+use tenure_core::base::ids::{Boot, ChangeId, ClusterId, Fence, NodeId, RecordNo, Seed, ZoneId};
 use tenure_core::base::time::HostTime;
 use tenure_core::config::{Config, Member, SharedConfig};
 use tenure_core::node::input::Input;
@@ -35,6 +35,8 @@ pub(super) struct Server {
     pub(super) start: u64,
     pub(super) is_stopped_for_good: bool,
     pub(super) cut_until: Nanos,
+    /// Until then it is cut off from other servers, but not from clients.
+    pub(super) isolated_until: Nanos,
     pub(super) slow_until: Nanos,
     tick_at: Option<Nanos>,
 }
@@ -46,6 +48,11 @@ impl Server {
 
     pub(super) fn shared_config(&self) -> Option<&SharedConfig> {
         Some(self.node.as_ref()?.view().machine.shared_config())
+    }
+
+    pub(super) fn serves(&self, zone: ZoneId) -> bool {
+        let shared = self.shared_config();
+        shared.is_some_and(|it| it.directory().serves(zone))
     }
 }
 
@@ -136,12 +143,18 @@ impl GroupWorld {
         self.record(index, || "crash".into());
     }
 
-    /// How long a message takes. `None` if it is lost.
+    pub(super) fn stop_server_for_good(&mut self, server: usize) {
+        self.crash(server);
+        self.servers[server].is_stopped_for_good = true;
+    }
+
+    /// How long a message takes. `None` if it is lost. For a message of a client, both ends are its server.
     pub(super) fn link_delay(&mut self, from: usize, to: usize) -> Option<Nanos> {
         let ends = [&self.servers[from], &self.servers[to]];
         let is_cut = ends.iter().any(|it| self.now < it.cut_until);
+        let is_isolated = from != to && ends.iter().any(|it| self.now < it.isolated_until);
         let is_slow = ends.iter().any(|it| self.now < it.slow_until);
-        if self.has_faults() && (is_cut || self.rand.chance(self.loss_ppm)) {
+        if self.has_faults() && (is_cut || is_isolated || self.rand.chance(self.loss_ppm)) {
             return None;
         }
         let mean = if is_slow && self.has_faults() {

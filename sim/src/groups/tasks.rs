@@ -121,6 +121,10 @@ impl Simulation {
         all.get(self.world().rand.index(all.len())).copied()
     }
 
+    pub(super) fn running_task(&self) -> usize {
+        self.running_task.get()
+    }
+
     pub(super) fn awaited_count(&self) -> usize {
         self.awaited.get()
     }
@@ -155,7 +159,8 @@ impl Simulation {
         self.wait_for(time, |_| None::<()>).await;
     }
 
-    async fn wait_for<T>(
+    /// Tries `result` whenever the task is woken, until it has one or the time is over.
+    pub(super) async fn wait_for<T>(
         &self,
         timeout: Nanos,
         mut result: impl FnMut(&mut GroupWorld) -> Option<T>,
