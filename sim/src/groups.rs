@@ -13,6 +13,7 @@ mod move_progress;
 mod nemesis;
 mod operator;
 mod restores;
+pub mod scaling;
 mod servers;
 mod tasks;
 
@@ -56,7 +57,13 @@ struct GroupWorld {
     /// The tasks that wait for a change of `last_move`.
     move_watchers: BTreeSet<usize>,
     limits: NodeLimits,
+    /// Until then, messages are lost and late at random.
+    faults_end: Nanos,
     loss_ppm: u64,
+    /// How many messages servers and tasks have sent.
+    messages: u64,
+    /// The time of a server for one input, in which further ones wait.
+    input_cost: Nanos,
     checks: Checks,
     errors: Violations,
     marks: Marks,
@@ -88,7 +95,10 @@ impl GroupWorld {
                 machine,
                 ..NodeLimits::default()
             },
+            faults_end: FAULTS_END,
             loss_ppm: rand.log_uniform(100, 20_000),
+            messages: 0,
+            input_cost: 0,
             checks: Checks::default(),
             errors: Violations::default(),
             marks: Marks::default(),

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 use tenure_core::base::hash::hash64_seeded;
 use tenure_sim::exhaustive_search::{self, Bounds, InjectedBug};
+use tenure_sim::groups::scaling;
 use tenure_sim::mutants;
 use tenure_sim::run::arguments::{parse_number, parse_seconds};
 use tenure_sim::run::case_file::RunCase;
@@ -32,6 +33,8 @@ enum Command {
     Search(SearchOptions),
     /// Checks that the simulator finds each deliberate bug in sim/mutants
     Mutants(mutants::Options),
+    /// Measures throughput, messages and lost regions with many groups
+    Scaling(scaling::Options),
 }
 
 #[derive(Args, Debug)]
@@ -127,6 +130,7 @@ fn main() -> ExitCode {
     let CommandLine { command, options } = CommandLine::parse();
     match command {
         Some(Command::Mutants(options)) => mutants::run(&options),
+        Some(Command::Scaling(options)) => scaling::run(&options),
         Some(Command::Search(options)) => run_search(&options),
         None => run(&options).unwrap_or_else(|problem| {
             eprintln!("{problem}");

@@ -27,7 +27,7 @@ const TIMEOUT: Nanos = 2 * SECOND;
 const SESSION_TTL_MS: u64 = 8_000;
 const SESSION_GRACE_MS: u64 = 2_000;
 
-struct Client {
+pub(super) struct Client {
     sim: Simulation,
     zone: ZoneId,
     /// The server that has answered last.
@@ -74,8 +74,7 @@ fn lock_key(name: &str) -> Key {
 
 pub(super) fn spawn_all(sim: &Simulation, zone: ZoneId) {
     for role in 0..7 {
-        let (sim, server) = (sim.clone(), 0);
-        let mut client = Client { sim, zone, server };
+        let mut client = Client::new(sim.clone(), zone);
         client.sim.clone().spawn_awaited(async move {
             while client.sim.now() < LOAD_END {
                 client.sim.sleep(client.sim.draw(10 * MS, 400 * MS)).await;
@@ -93,6 +92,25 @@ pub(super) fn spawn_all(sim: &Simulation, zone: ZoneId) {
 }
 
 impl Client {
+    pub(super) const fn new(sim: Simulation, zone: ZoneId) -> Self {
+        Self {
+            sim,
+            zone,
+            server: 0,
+        }
+    }
+
+    /// Takes a lock that no other client wants, and releases it. `None` if that is not granted at once.
+    pub(super) async fn take_and_release(&self, connection: Connection) -> Option<()> {
+        let key = lock_key(&format!("free/{}", self.sim.world().next_number()));
+        let life = Lifetime::Lease { ttl_ms: 10_000 };
+        let claim = ClientRequest::Acquire(Acquire::of(LockSet::one(key, Mode::Exclusive), life));
+        let replied = self.attempt(connection, self.new_key(), claim).await?;
+        let release = ClientRequest::release(replied.grant()?.1);
+        self.attempt(connection, self.new_key(), release).await;
+        Some(())
+    }
+
     /// The last server, or one to which any server would forward.
     fn connect(&mut self) -> Connection {
         if self.sim.chance(400_000) {

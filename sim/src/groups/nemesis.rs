@@ -1,8 +1,8 @@
 //! Crashes servers, and cuts or slows their links. Some faults directly follow a step of a move.
 
-use super::founder;
 use super::move_progress::{MovePhase, MoveProgress};
 use super::tasks::Simulation;
+use super::{FAULTS_END, founder};
 use crate::run::coverage::Mark;
 use crate::scenario::{MS, SECOND};
 
@@ -27,7 +27,7 @@ fn inject_fault(sim: &Simulation) {
     let (Some(server), length) = (sim.choose(&servers), sim.draw(10 * MS, 4 * SECOND)) else {
         return;
     };
-    let (until, whole_group) = (sim.now() + length, sim.chance(150_000));
+    let (until, whole_group) = (FAULTS_END.min(sim.now() + length), sim.chance(150_000));
     let mut world = sim.world();
     let cluster = world.servers[server].cluster().filter(|_| whole_group);
     for server in cluster.map_or(vec![server], |it| world.servers_of(it)) {
@@ -59,7 +59,7 @@ pub(super) async fn aim_at_moves(sim: Simulation) {
 
 fn isolate_source_server(sim: &Simulation, progress: &MoveProgress) {
     let servers = sim.world().servers_of(progress.source);
-    let until = sim.now() + sim.draw(50 * MS, SECOND);
+    let until = FAULTS_END.min(sim.now() + sim.draw(50 * MS, SECOND));
     if let Some(server) = sim.choose(&servers) {
         sim.world().servers[server].isolated_until = until;
     }

@@ -7,7 +7,7 @@ use crate::run::coverage::Mark;
 use crate::scenario::{MS, SECOND};
 use tenure_core::base::ids::{ServerGroupId, ZoneId};
 use tenure_core::config::{
-    Change, ConfigAt, GroupChange, GroupStage, MovePlan, Quota, SharedConfig,
+    Change, ConfigAt, GroupChange, GroupStage, Member, MovePlan, Quota, SharedConfig,
 };
 use tenure_core::node::input::{Admin, ClientRequest, Query};
 use tenure_core::node::output::Reply;
@@ -132,36 +132,47 @@ pub(super) async fn compete(sim: Simulation) {
 
 /// Returns the number of the group. `None` if it is too late, or home was restored meanwhile.
 async fn invite_group(sim: &Simulation, number: u8) -> Option<ServerGroupId> {
-    let (name, secret_hash) = (format!("group-{number}"), [number + 1; 32]);
     let count = if sim.chance(250_000) { 1 } else { 3 };
     let founders = Vec::from_iter((1..=count).map(|it| sim.world().add_server(it)));
     let next_change = |shared: &SharedConfig| {
-        let directory = shared.directory();
-        let change = match directory.invited_group(&secret_hash) {
-            _ if !sim.world().has_faults() => return None,
-            Some(id) => GroupChange::Join {
-                secret_hash,
-                member: founders
-                    .get(directory.groups()[&id].servers().len())?
-                    .clone(),
-            },
-            None if directory.group_named(&name).is_some() => return None,
-            None => GroupChange::Invite {
-                name: name.clone(),
-                secret_hash,
-                count: count as u8,
-                ttl_ms: 3_600_000,
-            },
-        };
-        Some(Change::Group(change))
+        next_invite_change(shared, number, &founders).filter(|_| sim.world().has_faults())
     };
     let shared = sim.change_home(next_change).await;
-    let id = shared.directory().group_named(&name)?;
+    let id = shared.directory().group_named(&group_name(number))?;
     let genesis = shared.group_genesis(id).ok();
     let genesis = genesis.filter(|it| it.members().len() == founders.len())?;
     founder::start_founders(sim, &genesis);
     sim.spawn(home_sync::keep_in_sync(sim.clone(), id));
     Some(id)
+}
+
+fn group_name(number: u8) -> String {
+    format!("group-{number}")
+}
+
+/// The invitation of a group, or the joining of its next founder.
+pub(super) fn next_invite_change(
+    home: &SharedConfig,
+    number: u8,
+    founders: &[Member],
+) -> Option<Change> {
+    let (directory, name, secret_hash) = (home.directory(), group_name(number), [number + 1; 32]);
+    let change = match directory.invited_group(&secret_hash) {
+        Some(id) => GroupChange::Join {
+            secret_hash,
+            member: founders
+                .get(directory.groups()[&id].servers().len())?
+                .clone(),
+        },
+        None if directory.group_named(&name).is_some() => return None,
+        None => GroupChange::Invite {
+            name,
+            secret_hash,
+            count: founders.len() as u8,
+            ttl_ms: 3_600_000,
+        },
+    };
+    Some(Change::Group(change))
 }
 
 async fn plan_move(sim: &Simulation, server: usize, shared: &SharedConfig, target: ServerGroupId) {

@@ -1,8 +1,8 @@
 //! The servers of all groups, and the links between them.
 
+use super::GroupWorld;
 use super::memory_disk::{MemoryDisk, SnapshotFile};
 use super::tasks::{Event, Process};
-use super::{FAULTS_END, GroupWorld};
 use crate::Nanos;
 use crate::run::coverage::Mark;
 use crate::run::transcript::describe_output;
@@ -38,6 +38,9 @@ pub(super) struct Server {
     /// Until then it is cut off from other servers, but not from clients.
     pub(super) isolated_until: Nanos,
     pub(super) slow_until: Nanos,
+    /// The sum of the costs of its inputs.
+    pub(super) busy_time: Nanos,
+    busy_until: Nanos,
     tick_at: Option<Nanos>,
 }
 
@@ -62,7 +65,7 @@ pub(super) fn address_of(member: &Member) -> usize {
 
 impl GroupWorld {
     pub(super) const fn has_faults(&self) -> bool {
-        self.now < FAULTS_END
+        self.now < self.faults_end
     }
 
     pub(super) fn date(&self) -> Duration {
@@ -91,10 +94,15 @@ impl GroupWorld {
         }
     }
 
-    pub(super) fn found_home(&mut self) {
+    /// Adds the servers of home, and returns their first configuration.
+    pub(super) fn home_genesis(&mut self) -> SharedConfig {
         let members = Vec::from_iter((1..=3).map(|node| self.add_server(node)));
-        let genesis = SharedConfig::genesis(self.home, members);
-        self.assign_servers(&genesis.expect("three voters are a cluster"));
+        SharedConfig::genesis(self.home, members).expect("three voters are a cluster")
+    }
+
+    pub(super) fn found_home(&mut self) {
+        let genesis = self.home_genesis();
+        self.assign_servers(&genesis);
         (0..3).for_each(|server| self.power_on(server));
     }
 
@@ -154,14 +162,11 @@ impl GroupWorld {
         let is_cut = ends.iter().any(|it| self.now < it.cut_until);
         let is_isolated = from != to && ends.iter().any(|it| self.now < it.isolated_until);
         let is_slow = ends.iter().any(|it| self.now < it.slow_until);
-        if self.has_faults() && (is_cut || is_isolated || self.rand.chance(self.loss_ppm)) {
+        self.messages += 1;
+        if is_cut || is_isolated || self.has_faults() && self.rand.chance(self.loss_ppm) {
             return None;
         }
-        let mean = if is_slow && self.has_faults() {
-            60 * MS
-        } else {
-            MS / 2
-        };
+        let mean = if is_slow { 60 * MS } else { MS / 2 };
         Some(self.rand.exponential(mean))
     }
 
@@ -179,8 +184,20 @@ impl GroupWorld {
         }
     }
 
-    /// Runs a round of a server, and those that follow from its disk at once.
+    /// Passes an input to a server, when that has spent the time for it and for all earlier ones.
     pub(super) fn step(&mut self, process: Process, input: Input) {
+        if self.input_cost == 0 {
+            return self.run_round(process, input);
+        }
+        let server = &mut self.servers[process.0];
+        server.busy_time += self.input_cost;
+        server.busy_until = server.busy_until.max(self.now) + self.input_cost;
+        let delay = server.busy_until - self.now;
+        self.schedule(delay, Event::Round(process, input));
+    }
+
+    /// Runs a round of a server, and those that follow from its disk at once.
+    pub(super) fn run_round(&mut self, process: Process, input: Input) {
         if !self.is_serving(process) {
             return;
         }

@@ -22,6 +22,8 @@ pub(super) type Process = (usize, u64);
 pub(super) enum Event {
     Wake(usize),
     Input(Process, Input),
+    /// An input whose cost is spent.
+    Round(Process, Input),
     Tick(Process),
     Synced(Process, RecordNo),
     Reply(Tag, Box<Reply>),
@@ -268,6 +270,7 @@ impl Simulation {
             match event {
                 Event::Wake(task) => return Some(task),
                 Event::Input(process, input) => world.step(process, input),
+                Event::Round(process, input) => world.run_round(process, input),
                 Event::Tick(process) => world.tick(process),
                 Event::Synced(process, through) => world.on_synced(process, through),
                 Event::Reply(tag, reply) => {
