@@ -1,10 +1,12 @@
 //! The clients of a zone. They reach it through any server's directory, and repeat requests under their keys.
 
 use super::LOAD_END;
-use super::checks::{Belief, Lock};
+use super::checks::{GrantValidity, Lock};
+use super::move_progress::{MovePhase, MoveProgress};
 use super::servers::address_of;
 use super::tasks::{Connection, Simulation, request};
 use crate::Nanos;
+use crate::run::coverage::Mark;
 use crate::scenario::{MS, SECOND};
 use bytes::Bytes;
 use tenure_core::base::ids::{Fence, RequestId, RequestSeq, SessionId, ZoneId};
@@ -17,13 +19,15 @@ use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::{ChannelOrder, Group};
 
 const LOCKS: [&str; 2] = ["a", "b"];
+/// The lock that is renewed in the pause of a move.
+const RENEWED_LOCK: &str = "c";
 const QUEUE: &str = "jobs";
 const WAIT_MS_MAX: u64 = 1_500;
 const TIMEOUT: Nanos = 2 * SECOND;
 const SESSION_TTL_MS: u64 = 8_000;
 const SESSION_GRACE_MS: u64 = 2_000;
 
-struct Client {
+pub(super) struct Client {
     sim: Simulation,
     zone: ZoneId,
     /// The server that has answered last.
@@ -69,9 +73,8 @@ fn lock_key(name: &str) -> Key {
 }
 
 pub(super) fn spawn_all(sim: &Simulation, zone: ZoneId) {
-    for role in 0..6 {
-        let (sim, server) = (sim.clone(), 0);
-        let mut client = Client { sim, zone, server };
+    for role in 0..7 {
+        let mut client = Client::new(sim.clone(), zone);
         client.sim.clone().spawn_awaited(async move {
             while client.sim.now() < LOAD_END {
                 client.sim.sleep(client.sim.draw(10 * MS, 400 * MS)).await;
@@ -80,7 +83,8 @@ pub(super) fn spawn_all(sim: &Simulation, zone: ZoneId) {
                     2 => client.hold_in_session().await,
                     3 => client.read_lock().await,
                     4 => client.push_and_work().await,
-                    _ => client.leave_records().await,
+                    5 => client.renew_in_pause().await,
+                    _ => client.make_other_records().await,
                 };
             }
         });
@@ -88,6 +92,25 @@ pub(super) fn spawn_all(sim: &Simulation, zone: ZoneId) {
 }
 
 impl Client {
+    pub(super) const fn new(sim: Simulation, zone: ZoneId) -> Self {
+        Self {
+            sim,
+            zone,
+            server: 0,
+        }
+    }
+
+    /// Takes a lock that no other client wants, and releases it. `None` if that is not granted at once.
+    pub(super) async fn take_and_release(&self, connection: Connection) -> Option<()> {
+        let key = lock_key(&format!("free/{}", self.sim.world().next_number()));
+        let life = Lifetime::Lease { ttl_ms: 10_000 };
+        let claim = ClientRequest::Acquire(Acquire::of(LockSet::one(key, Mode::Exclusive), life));
+        let replied = self.attempt(connection, self.new_key(), claim).await?;
+        let release = ClientRequest::release(replied.grant()?.1);
+        self.attempt(connection, self.new_key(), release).await;
+        Some(())
+    }
+
     /// The last server, or one to which any server would forward.
     fn connect(&mut self) -> Connection {
         if self.sim.chance(400_000) {
@@ -175,7 +198,9 @@ impl Client {
         let (grant, proof) = replied.grant()?;
         let (fence, mut until) = (grant.fence, replied.sent + grant.remaining_ms? * MS);
         loop {
-            self.sim.world().believe(lock, Belief::lease(fence, until));
+            self.sim
+                .world()
+                .record_validity(lock, GrantValidity::lease(fence, until));
             self.sim.sleep(self.sim.draw(5 * MS, ttl_ms * MS / 2)).await;
             if self.sim.chance(300_000) {
                 break;
@@ -190,14 +215,51 @@ impl Client {
             until = replied.sent + ttl_ms * MS;
             // A holder that goes on without renewing shows whether the last renewal counts.
             if self.sim.chance(100_000) {
-                self.sim.world().believe(lock, Belief::lease(fence, until));
+                self.sim
+                    .world()
+                    .record_validity(lock, GrantValidity::lease(fence, until));
                 return None;
             }
         }
-        self.sim.world().checks.stop_believing(lock, fence);
+        self.sim.world().checks.end_validity(lock, fence);
         self.send(self.new_key(), ClientRequest::release(proof))
             .await
             .map(drop)
+    }
+
+    /// Extends a lease at a server that has not learned of the pause. If that succeeds, no other claim may
+    /// get the lock.
+    async fn renew_in_pause(&mut self) -> Option<()> {
+        let (sim, zone) = (self.sim.clone(), self.zone);
+        let is_ahead =
+            |it: &MoveProgress| it.phase < MovePhase::Paused && it.plan.zones.contains(&zone);
+        let planned = sim.wait_for_move(is_ahead).await?;
+        let (lock, life) = ((zone, RENEWED_LOCK), Lifetime::Lease { ttl_ms: 1_500 });
+        let granted = self.acquire(lock, self.new_key(), life).await?;
+        let (_, proof) = granted.grant()?;
+        let paused = (planned.id, MovePhase::Paused);
+        sim.wait_for_move(|it| it.position() >= paused).await?;
+        sim.sleep(sim.draw(MS, 50 * MS)).await;
+        let mut servers = sim.world().servers_of(planned.source);
+        servers.retain(|it| sim.world().servers[*it].serves(zone));
+        let connection = sim.connect(sim.choose(&servers)?);
+        let is_paused = sim.world().last_move.as_ref()?.position() == paused;
+        sim.world().marks.hit_if(is_paused, Mark::RenewalInPause);
+        let (fence, ttl_ms) = (proof.fence, Some(5_000));
+        let renew = ClientRequest::Renew { proof, ttl_ms };
+        let replied = self.attempt(connection, RetryIdentity::None, renew).await;
+        sim.close(connection);
+        let replied = replied?;
+        let Answer::Renewed { ttl_ms, .. } = replied.answer()? else {
+            return None;
+        };
+        let until = replied.sent + ttl_ms * MS;
+        let validity = GrantValidity::lease(fence, until);
+        sim.world().record_validity(lock, validity);
+        while sim.now() < until {
+            self.acquire(lock, self.new_key(), life).await?;
+        }
+        None
     }
 
     /// Keeps a session alive on a new connection. Returns that, and until when it supports the session.
@@ -246,15 +308,15 @@ impl Client {
         };
         let replied = self.acquire(lock, client, Lifetime::Session).await;
         if let Some((grant, _)) = replied.as_ref().and_then(Replied::grant) {
-            let belief = Belief::connection(grant.fence, until, connection.process);
-            self.sim.world().believe(lock, belief);
+            let validity = GrantValidity::connection(grant.fence, until, connection.process);
+            self.sim.world().record_validity(lock, validity);
             while self.sim.now() < until && self.sim.chance(750_000) {
                 self.sim.sleep(self.sim.draw(200 * MS, 4 * SECOND)).await;
                 if let Some((further, _)) = self.keep_alive(id).await {
                     self.sim.close(further);
                 }
             }
-            self.sim.world().checks.stop_believing(lock, grant.fence);
+            self.sim.world().checks.end_validity(lock, grant.fence);
         }
         self.sim.close(connection);
         self.send(
@@ -320,7 +382,7 @@ impl Client {
     }
 
     /// Makes the other kinds of records, which a move must copy and remove.
-    async fn leave_records(&mut self) -> Option<()> {
+    async fn make_other_records(&mut self) -> Option<()> {
         let number = self.sim.draw(1, 20);
         let ask = match self.sim.draw(1, 4) {
             1 => ClientRequest::SetLimit {

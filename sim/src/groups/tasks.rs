@@ -22,6 +22,8 @@ pub(super) type Process = (usize, u64);
 pub(super) enum Event {
     Wake(usize),
     Input(Process, Input),
+    /// An input whose cost is spent.
+    Round(Process, Input),
     Tick(Process),
     Synced(Process, RecordNo),
     Reply(Tag, Box<Reply>),
@@ -121,6 +123,10 @@ impl Simulation {
         all.get(self.world().rand.index(all.len())).copied()
     }
 
+    pub(super) fn running_task(&self) -> usize {
+        self.running_task.get()
+    }
+
     pub(super) fn awaited_count(&self) -> usize {
         self.awaited.get()
     }
@@ -155,7 +161,8 @@ impl Simulation {
         self.wait_for(time, |_| None::<()>).await;
     }
 
-    async fn wait_for<T>(
+    /// Tries `result` whenever the task is woken, until it has one or the time is over.
+    pub(super) async fn wait_for<T>(
         &self,
         timeout: Nanos,
         mut result: impl FnMut(&mut GroupWorld) -> Option<T>,
@@ -263,6 +270,7 @@ impl Simulation {
             match event {
                 Event::Wake(task) => return Some(task),
                 Event::Input(process, input) => world.step(process, input),
+                Event::Round(process, input) => world.run_round(process, input),
                 Event::Tick(process) => world.tick(process),
                 Event::Synced(process, through) => world.on_synced(process, through),
                 Event::Reply(tag, reply) => {
