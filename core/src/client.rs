@@ -227,7 +227,7 @@ pub enum Input {
         /// The round trip to each server, by its index. `None` if the probe had no result.
         round_trips: Vec<Option<Duration>>,
     },
-    /// A [`Client::new_probe`] had a result at one of the [`Client::take_owner_addresses`]. That server
+    /// A probe had a result at one of the [`Client::take_owner_addresses`]. That server
     /// gets the index after those of the settings, in place of an earlier one, and the client moves there.
     OwnerReached,
 }

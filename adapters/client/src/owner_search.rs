@@ -1,7 +1,7 @@
 //! Finds a server of the group that owns the client's zone, when its connection is forwarded there.
 //!
 //! The addresses may be unreachable from here, or mean other machines. So one counts only after it has
-//! answered as a server of the client's cluster.
+//! answered as a server of that group.
 
 use crate::latency_probe::{BoxFuture, measure_round_trip};
 use std::future::pending;
@@ -27,17 +27,16 @@ pub(crate) struct OwnerSearch {
 impl OwnerSearch {
     /// Begins a search, in place of an earlier one, if a server has named the owner.
     pub(crate) fn start_if_forwarded(&mut self, client: &mut Client, dialer: &Dialer) {
-        let Some(mut addresses) = client.take_owner_addresses() else {
+        let Some(mut probes) = client.take_owner_addresses() else {
             return;
         };
         // The clients of a zone spread over its servers.
-        let first = getrandom::u32().unwrap_or_default() as usize % addresses.len().max(1);
-        addresses.rotate_left(first);
-        let probes = Vec::from_iter(addresses.into_iter().map(|it| (client.new_probe(), it)));
+        let first = getrandom::u32().unwrap_or_default() as usize % probes.len().max(1);
+        probes.rotate_left(first);
         let (pause, dialer) = (self.next_pause(clock::now()), dialer.clone());
         self.running = Some(Box::pin(async move {
             clock::sleep(pause).await;
-            for (probe, address) in probes {
+            for (address, probe) in probes {
                 let measured = measure_round_trip(probe, dialer.clone(), address.clone());
                 if measured.await.is_some() {
                     return Some(address);

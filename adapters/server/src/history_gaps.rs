@@ -19,6 +19,8 @@ use tenure_rt::net::Dialer;
 use tenure_rt::{clock, select};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// Another group may be far away, and all new servers copy over the same link.
+const BODY_TIMEOUT: Duration = Duration::from_secs(120);
 /// The first and the longest pause while gaps remain. It doubles after each attempt without success.
 const PAUSE_MIN: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(600);
@@ -49,7 +51,7 @@ enum Donor<'a> {
     Member {
         http: &'a str,
     },
-    /// A server of the group from which the zones have moved. Its log is another one after `last_shared`.
+    /// A server of a group from which the zones have moved. Its log is another one after `last_shared`.
     Source {
         http: &'a str,
         last_shared: Slot,
@@ -62,7 +64,8 @@ impl<'a> Donor<'a> {
         let members = shared.members().iter().chain(shared.leaving_members());
         let members = members.filter(|it| it.node != config.me() && it.role != Role::QuorumOnly);
         let mut donors = Vec::from_iter(members.map(|it| Self::Member { http: &it.http }));
-        if let Some((source, last_shared)) = directory.origin() {
+        // A source may have given a zone away before it had copied all of it.
+        for &(source, last_shared) in directory.origins().iter().rev() {
             let servers = directory.servers_of(source).iter();
             donors.extend(servers.map(|it| Self::Source {
                 http: &it.http,
@@ -122,6 +125,10 @@ impl GapFiller {
             pause = PAUSE_MAX.min(pause * 2);
             select! { biased;
                 () = self.history.missing_spans_changed() => pause = PAUSE_MIN,
+                // A new zone lacks what all zones lack.
+                runs = self.config.changed() => if !runs {
+                    return;
+                },
                 () = clock::sleep(wait) => {}
             }
         }
@@ -170,8 +177,7 @@ impl GapFiller {
         let (shared, mut outcome) = (config.shared(), CopyOutcome::Lost);
         for donor in Donor::list(config) {
             while let Some(wanted) = donor.part_of(gap) {
-                let fetch = self.fetch_extract(shared, donor, (zone, wanted));
-                let Some(extract) = clock::timeout(REQUEST_TIMEOUT, fetch).await.flatten() else {
+                let Some(extract) = self.fetch_extract(shared, donor, (zone, wanted)).await else {
                     outcome = outcome.max(CopyOutcome::Unanswered);
                     break;
                 };
@@ -198,7 +204,12 @@ impl GapFiller {
                 let name = shared.zones().get(&zone).map_or("", |zone| &zone.name);
                 let path = tenure_http::extract_path(name, wanted);
                 let request = HttpRequest::get(&path);
-                Download::start(&self.dialer, http, &request).await.ok()?
+                clock::timeout(
+                    REQUEST_TIMEOUT,
+                    Download::start(&self.dialer, http, &request),
+                )
+                .await?
+                .ok()?
             }
             Donor::Source { http, .. } => {
                 let message = GroupMessage::History(zone, wanted);
@@ -209,7 +220,10 @@ impl GapFiller {
             }
         };
         match answer.status() {
-            200 => Some(Extract::decode(&answer.read_to_end().await.ok()?)),
+            200 => {
+                let body = clock::timeout(BODY_TIMEOUT, answer.read_to_end()).await?;
+                Some(Extract::decode(&body.ok()?))
+            }
             404 => Some(None), // an earlier version, or one that has not learned of the zone
             _ => None,
         }

@@ -18,8 +18,13 @@ use core::time::Duration;
 impl Client {
     pub(super) fn on_response(&mut self, id: RequestId, reply: ServerMessage) {
         if let ServerMessage::Hello { cluster, .. } = &reply {
-            let required = self.nearest.cluster_required_of(self.link.server_index());
-            let meant = self.settings.cluster.or(required).unwrap_or(*cluster);
+            if !self
+                .nearest
+                .accepts_group(self.link.server_index(), self.connection.group())
+            {
+                return self.drop_link();
+            }
+            let meant = self.settings.cluster.unwrap_or(*cluster);
             self.nearest.set_cluster(meant);
             return match meant == *cluster {
                 true => self.on_server_hello(),

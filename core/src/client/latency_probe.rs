@@ -21,6 +21,8 @@ const ID: RequestId = RequestId::new(1);
 pub struct LatencyProbe {
     connection: ClientConnection,
     cluster: Option<ClusterId>,
+    /// The group that the server must be in, if that matters.
+    group: Option<ClusterId>,
     pings: u32,
     /// When the last ping was sent.
     sent: HostTime,
@@ -32,10 +34,16 @@ impl LatencyProbe {
         Self {
             connection: settings.new_connection(),
             cluster,
+            group: None,
             pings: 0,
             sent: HostTime::ZERO,
             min_rtt: Duration::MAX,
         }
+    }
+
+    pub(super) fn in_group(self, group: ClusterId) -> Self {
+        let group = Some(group);
+        Self { group, ..self }
     }
 
     /// Takes the server's answers from `input`, and writes the next request to `output`. It breaks
@@ -62,6 +70,9 @@ impl LatencyProbe {
         output: &mut BytesMut,
     ) -> ControlFlow<Option<Duration>> {
         if matches!(message, ServerMessage::Hello { cluster, .. } if Some(*cluster) == self.cluster)
+            && self
+                .group
+                .is_none_or(|it| Some(it) == self.connection.group())
         {
             // The cheapest read that needs a majority: no claim has this ticket.
             let ticket = TicketId::default();

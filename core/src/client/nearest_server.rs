@@ -55,6 +55,8 @@ pub(super) struct NearestServer {
     return_at: Option<HostTime>,
     /// The index of the owner's server, if the client has learned one.
     owner: Option<usize>,
+    /// The ID of the group that was last named as the owner.
+    owner_group: Option<ClusterId>,
     /// Whether the client has yet to move there.
     is_owner_new: bool,
 }
@@ -64,9 +66,10 @@ impl NearestServer {
         self.cluster = Some(cluster);
     }
 
-    /// The cluster that a server must have, if its address is not one of the caller's.
-    pub(super) fn cluster_required_of(&self, server: usize) -> Option<ClusterId> {
-        self.cluster.filter(|_| self.owner == Some(server))
+    /// Whether the client may use a server of `group`. A learned address must lead to the owner, and not to a
+    /// restored copy of it, which has the same cluster.
+    pub(super) fn accepts_group(&self, server: usize, group: Option<ClusterId>) -> bool {
+        self.owner != Some(server) || group == self.owner_group
     }
 
     pub(super) const fn confirm_move(&mut self) {
@@ -121,8 +124,16 @@ impl Client {
     }
 
     /// The addresses of the group that owns the zone, once after each connection that is forwarded there.
-    pub fn take_owner_addresses(&mut self) -> Option<Vec<String>> {
-        self.connection.take_owner_addresses()
+    /// Each has a probe, which gets a result only at a server of that group.
+    pub fn take_owner_addresses(&mut self) -> Option<Vec<(String, LatencyProbe)>> {
+        let addresses = self.connection.take_owner_addresses()?.into_iter();
+        let group = self.connection.group()?;
+        (self.nearest.owner_group, self.nearest.is_owner_new) = (Some(group), false);
+        Some(
+            addresses
+                .map(|it| (it, self.new_probe().in_group(group)))
+                .collect(),
+        )
     }
 
     pub(super) fn on_owner_reached(&mut self) {

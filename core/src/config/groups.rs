@@ -46,8 +46,8 @@ pub struct Directory {
     last_move: Option<ZoneMove>,
     /// At a restored home: the ID by which the groups and their clients know home.
     first_home: Option<ClusterId>,
-    /// In a group that a move has founded: the source, and the last entry of its log that both share.
-    origin: Option<(ServerGroupId, Slot)>,
+    /// The groups whose logs this one continues through moves, each with the last entry that both share.
+    origins: Vec<(ServerGroupId, Slot)>,
 }
 
 /// The group that owns a zone. Of two records, the one with the later change is right.
@@ -202,9 +202,10 @@ impl Directory {
         self.groups.get(&group).map_or(&[], ServerGroup::servers)
     }
 
-    /// If a move has founded this group: its source, and the last entry of that log which it continues.
-    pub const fn origin(&self) -> Option<(ServerGroupId, Slot)> {
-        self.origin
+    /// The source of the move that has founded this group, after the sources of that one. Each comes with
+    /// the last entry of its log that this group continues.
+    pub fn origins(&self) -> &[(ServerGroupId, Slot)] {
+        &self.origins
     }
 
     /// The group that is invited with this secret, and has not started.
@@ -297,6 +298,9 @@ impl Directory {
         if names.len() != self.groups.len() || names.len() > GROUPS_MAX + 1 {
             return Err("two groups have one name, or there are too many");
         }
+        if self.origins.len() > GROUPS_MAX {
+            return Err("a group continues more logs than there are groups");
+        }
         let is_listed = |group: &ServerGroupId| self.groups.contains_key(group);
         if is_listed(&ServerGroupId::HOME) == self.is_home()
             || is_listed(&self.own) == self.is_home()
@@ -337,7 +341,7 @@ impl SharedConfig {
         let mut shared = Directory {
             last_move: own.last_move().map(ZoneMove::for_other_groups),
             first_home: None,
-            origin: None,
+            origins: Vec::new(),
             ..own.clone()
         };
         if own.is_home() {

@@ -1,4 +1,4 @@
-//! Groups together with direct clients, a balancer, the webhook and an upgrade.
+//! Groups together with direct clients, a balancer, the webhook, upgrades, key rotation and the history.
 
 use super::moves::run_under_lock;
 use super::*;
@@ -233,4 +233,59 @@ fn a_released_cluster_gets_groups_after_its_upgrade_and_all_restart_one_by_one()
         "{}",
         holder.output()
     );
+}
+
+#[test]
+fn a_founder_that_gets_the_new_token_key_goes_on_waiting() {
+    let mut groups = Groups::home_only(&["--require-keys"]);
+    groups.operate(HOME, "zone shop locks=1000");
+    let founder = groups.add_group("perth", 1).start;
+    let [home_key, own_key] = [HOME, founder].map(|it| groups.data(it).join("token.key"));
+    // It would read the file while it is written.
+    groups.servers[founder].kill();
+    for step in ["add", "swap", "lose-locks --drop"] {
+        groups.operate(HOME, &format!("token-key --{step} {}", home_key.display()));
+        groups.restart(HOME);
+        groups.wait_until_ready(HOME);
+    }
+    std::fs::copy(home_key, own_key).expect("there is room");
+    groups.restart(founder);
+    groups.move_zones("shop", "perth");
+}
+
+#[test]
+fn the_history_comes_from_each_earlier_owner_and_is_complete_for_a_new_zone() {
+    let mut groups = Groups::home_only(&[]);
+    groups.operate(HOME, "zone shop locks=1000");
+    groups.operate(HOME, "acquire first --zone shop --ttl 1h");
+    let perth = groups.add_group("perth", 1).start;
+    groups.move_zones("shop", "perth");
+    // From here on, this group has no history to pass on.
+    groups.servers[perth].kill();
+    std::fs::remove_dir_all(groups.data(perth).join("history")).expect("it is there");
+    std::fs::write(groups.data(perth).join("history"), "").expect("there is room");
+    groups.restart(perth);
+    let oslo = groups.add_group("oslo", 1).start;
+    groups.move_zones("shop", "oslo");
+    let history = |zone| {
+        groups
+            .send(oslo, &format!("GET /v1/zones/{zone}/history"), &[])
+            .json()
+    };
+    wait_until("home's part arrives", || {
+        history("shop")["events"][0]["lock"] == "first"
+    });
+
+    let rome = groups.add_group("rome", 1).start;
+    groups.operate(HOME, "zone ci locks=1000");
+    groups.move_zones("ci", "rome");
+    let is_complete = |zone| {
+        groups
+            .send(rome, &format!("GET /v1/zones/{zone}/history"), &[])
+            .json()["complete"]
+            == true
+    };
+    wait_until("the moved zone has no gap", || is_complete("ci"));
+    groups.operate(HOME, "zone new group=rome");
+    wait_until("the new zone has none", || is_complete("new"));
 }

@@ -5,7 +5,7 @@ use crate::api::operation::ApiOperation;
 use crate::api::route_lookup::find_operation;
 use crate::api::{csrf, field_warnings, openapi, openapi_viewer};
 use crate::context::forwarding::{
-    add_owner_headers, is_home_scoped, original_source, other_group_for,
+    add_group_header, add_owner_header, is_home_scoped, original_source, other_group_for,
 };
 use crate::context::{AppState, Context};
 use crate::handlers::groups::sync::lagging_group_warnings;
@@ -105,11 +105,11 @@ impl Router {
             Self::Full(_) | Self::Waiting(_) => None,
         };
         let trace = traced.as_ref().map(TracedRequest::id).unwrap_or_default();
-        let mut owner = None;
+        let (mut owner, mut is_forwarded) = (None, false);
         let answered = match self.route(request, source, trace) {
             Ok(RouteOutcome::Operation(operation, context, body, groups)) => {
                 let certificate = context.client_certificate();
-                owner = groups.other_owner();
+                (owner, is_forwarded) = (groups.other_owner(), context.is_forwarded());
                 select! { biased;
                     answered = groups.answer(operation, context, body) => answered,
                     problem = certificate.wait_until_invalid() => Err(problem),
@@ -122,8 +122,14 @@ impl Router {
             Some(traced) => traced.record_and_respond(answered),
             None => answered.unwrap_or_else(Problem::into_response),
         };
-        if let (Some(owner), Self::Ready(state)) = (owner, &self) {
-            add_owner_headers(&mut response, state.config.current().shared(), owner);
+        match (&self, owner) {
+            (Self::Ready(state), Some(owner)) => {
+                add_owner_header(&mut response, state.config.current().shared(), owner);
+            }
+            (Self::Ready(state), None) if is_forwarded => {
+                add_group_header(&mut response, state.config.current().shared());
+            }
+            _ => {}
         }
         strip_head_response_body(response, is_head)
     }

@@ -22,7 +22,7 @@ use tenure_rt::tls::ForwardedClient;
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("tenure-forwarded-for");
 /// The HTTP addresses of the group that owns the zone of a forwarded request.
 const OWNER: HeaderName = HeaderName::from_static("tenure-owner");
-/// The ID of that group. In the answer of `/readyz` it is that of the answering server's group.
+/// The ID of the group that has answered a forwarded request, or `/readyz`.
 const GROUP: HeaderName = HeaderName::from_static("tenure-group");
 /// These concern the client's connection, or the check for other websites, which has passed.
 const NOT_FORWARDED: [HeaderName; 6] = [ACCEPT_LANGUAGE, CONTENT_LENGTH, EXPECT, HOST, ORIGIN, TE];
@@ -67,20 +67,15 @@ pub(crate) fn other_group_for(
     Ok(group.filter(|group| *group != directory.own_group()))
 }
 
-/// Lets a client check that an address from [`OWNER`] means the same server in its own network.
-pub(crate) fn add_group_header(
-    response: &mut Response,
-    shared: &SharedConfig,
-    group: ServerGroupId,
-) {
-    let listed = shared.directory().groups().get(&group);
-    let cluster = listed.map_or_else(|| shared.home_cluster(), |it| it.cluster());
-    let id = HeaderValue::try_from(cluster.to_string()).expect("digits are a header");
+/// Lets a client check that an address from [`OWNER`] means the same group in its own network. Only a group
+/// knows its ID: the others know a restored home by that of the first, which a copy has too.
+pub(crate) fn add_group_header(response: &mut Response, shared: &SharedConfig) {
+    let id = HeaderValue::try_from(shared.cluster().to_string()).expect("digits are a header");
     response.headers_mut().insert(GROUP, id);
 }
 
 /// Names the servers to which the client can send the requests of a zone without a detour.
-pub(crate) fn add_owner_headers(
+pub(crate) fn add_owner_header(
     response: &mut Response,
     shared: &SharedConfig,
     owner: ServerGroupId,
@@ -89,9 +84,9 @@ pub(crate) fn add_owner_headers(
     let addresses = Vec::from_iter(servers.map(|it| it.http.as_str())).join(", ");
     let is_refused = [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&response.status());
     let addresses = HeaderValue::try_from(addresses).ok();
-    if let Some(addresses) = addresses.filter(|it| !it.is_empty() && !is_refused) {
+    let is_from_owner = response.headers().contains_key(GROUP);
+    if let Some(addresses) = addresses.filter(|_| is_from_owner && !is_refused) {
         response.headers_mut().insert(OWNER, addresses);
-        add_group_header(response, shared, owner);
     }
 }
 

@@ -57,13 +57,12 @@ pub(crate) async fn healthz(context: Context, _: Box<IgnoredParams>) -> HandlerR
 pub(crate) async fn readyz(context: Context, _: Box<IgnoredParams>) -> HandlerResult {
     let slot = check_readiness(&context).await?;
     let config = context.config();
-    let directory = config.shared().directory();
-    if directory.is_empty() {
+    if config.shared().directory().is_empty() {
         return Ok(ready_response(slot));
     }
     // Clients would name an index in requests to the log of another group.
     let mut response = json_ok_without_slot(&HealthBody { status: "ready" });
-    add_group_header(&mut response, config.shared(), directory.own_group());
+    add_group_header(&mut response, config.shared());
     Ok(response)
 }
 

@@ -236,12 +236,15 @@ async fn answer_join(context: Context, fields: Box<JoinParams>) -> HandlerResult
             let cluster = state.keyring.current().cluster;
             let is_current = |secure: &ClusterTlsInfo| digits.ends_with(&*secure.authority);
             // An invitation ends with the token key of the authority that it names. An owner of a
-            // dropped key may have kept one.
-            if cluster.as_ref().is_some_and(|secure| !is_current(secure)) {
-                return Err(Problem::invitation_expired());
-            }
-            if let Some(answer) = answer_founder(&context, hash, &member, level).await? {
+            // dropped key may have kept one. A founder that has the current key may go on waiting.
+            let is_outdated = cluster.as_ref().is_some_and(|secure| !is_current(secure));
+            if (!is_outdated || has_token_key(&context))
+                && let Some(answer) = answer_founder(&context, hash, &member, level).await?
+            {
                 return Ok(answer);
+            }
+            if is_outdated {
+                return Err(Problem::invitation_expired());
             }
             let (shared, used, slot, now) =
                 admit_by_invitation(&context.for_internal_query(), hash, member, level).await?;

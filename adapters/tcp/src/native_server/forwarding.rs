@@ -5,7 +5,7 @@ use bytes::BytesMut;
 use std::io;
 use std::net::IpAddr;
 use tenure_core::base::ids::ZoneId;
-use tenure_core::config::Config;
+use tenure_core::config::{Config, Member};
 use tenure_core::wire::client::Handover;
 use tenure_host::{ForwardingPermit, GroupDialer};
 use tenure_rt::net::Stream;
@@ -35,12 +35,9 @@ impl Tunnel {
         let client = ForwardedClient::describe(from, handover.principal());
         let directory = config.shared().directory();
         let group = directory.owner_of(handover.zone());
-        let begin = |stream| send_prologue(stream, handover, &client);
+        let begin = |stream| send_prologue(stream, handover, &client, directory.servers_of(group));
         let connected = groups.connect((config, group), |it| &it.client, begin);
-        let ((owner, answers), permit) = connected.await?;
-        let mut received = BytesMut::new();
-        Handover::write_owner_addresses(directory.servers_of(group), &mut received);
-        received.unsplit(answers);
+        let ((owner, received), permit) = connected.await?;
         Ok(Self {
             owner,
             received,
@@ -64,21 +61,26 @@ impl Tunnel {
     }
 }
 
+/// Returns the connection, and what the client gets first.
 async fn send_prologue(
     mut owner: Stream,
     handover: &Handover,
     client: &str,
+    servers: &[Member],
 ) -> io::Result<(Stream, BytesMut)> {
-    let (mut sent, mut received) = (BytesMut::new(), BytesMut::new());
+    let [mut sent, mut received, mut for_client] = Default::default();
     let mut answers = handover.write_prologue(client, &mut sent);
     owner.write_all(&mut sent).await?;
     while answers > 0 {
         if owner.read(&mut received).await? == 0 {
             return Err(io::Error::other("it does not serve the zone"));
         }
-        answers = Handover::skip_answers(answers, &mut received).map_err(io::Error::other)?;
+        answers = Handover::skip_answers(answers, &mut received, &mut for_client)
+            .map_err(io::Error::other)?;
     }
-    Ok((owner, received))
+    Handover::write_owner_addresses(servers, &mut for_client);
+    for_client.unsplit(received);
+    Ok((owner, for_client))
 }
 
 /// At the owner: the client of a forwarded connection. The sender's directory may be newer, so a zone

@@ -1,6 +1,7 @@
 //! When a client moves to a nearer server, and when it stays.
 
 use super::*;
+use crate::wire::client::{Handover, opcodes};
 use core::ops::ControlFlow;
 
 const EVERY: Duration = Duration::from_secs(300);
@@ -195,23 +196,6 @@ fn a_probe_gives_the_fastest_ping_of_a_server_that_serves_this_cluster() {
 }
 
 #[test]
-fn a_forwarded_client_learns_the_addresses_of_the_owner_once() {
-    let mut world = World::without_session();
-    let servers = ["a:1", "b:2"].map(|client| Member {
-        client: client.into(),
-        ..Member::default()
-    });
-    let mut bytes = BytesMut::new();
-    crate::wire::client::Handover::write_owner_addresses(&servers, &mut bytes);
-    world.call(acquire(LEASE, 0));
-    let (link, bytes) = (world.connection.as_ref().unwrap().0, bytes.freeze());
-    world.step(Input::Received { link, bytes });
-    world.answer(&granted(LEASE));
-    assert_eq!(world.client.take_owner_addresses().unwrap(), ["a:1", "b:2"]);
-    assert_eq!(world.client.take_owner_addresses(), None);
-}
-
-#[test]
 fn it_moves_to_the_owner_with_open_requests_but_not_while_a_claim_waits() {
     let mut world = World::new(1, None);
     world.call(acquire(LEASE, 60_000));
@@ -227,12 +211,34 @@ fn it_moves_to_the_owner_with_open_requests_but_not_while_a_claim_waits() {
 }
 
 #[test]
-fn a_learned_address_must_have_the_cluster_of_the_configured_ones() {
-    let mut world = World::from_settings(Settings {
-        cluster: None,
-        ..settings(1, None)
+fn an_address_of_the_owner_counts_only_if_it_leads_to_the_named_group() {
+    let mut world = World::new(1, None);
+    let mut bytes = BytesMut::from(&opcodes::GROUP_ID.to_be_bytes()[..]);
+    bytes.extend([8; 16]);
+    let servers = ["a:1", "b:2"].map(|client| Member {
+        client: client.into(),
+        ..Member::default()
     });
-    world.client.nearest.set_cluster(ClusterId([8; 16]));
+    Handover::write_owner_addresses(&servers, &mut bytes);
+    let (link, bytes) = (world.connection.as_ref().unwrap().0, bytes.freeze());
+    world.step(Input::Received { link, bytes });
+    let [(_, mut probe), (second, _)] = world
+        .client
+        .take_owner_addresses()
+        .unwrap()
+        .try_into()
+        .unwrap();
+    assert_eq!(second, "b:2");
+    assert!(world.client.take_owner_addresses().is_none());
+
+    // The servers of this test have the client's cluster, and are in no group.
+    let (mut hello, mut sent) = (BytesMut::new(), BytesMut::new());
+    ServerConnection::new(Principal::Local, &config(), &mut hello);
+    assert_eq!(
+        probe.read(BEGAN, &mut hello, &mut sent),
+        ControlFlow::Break(None)
+    );
+    assert!(sent.is_empty());
     world.step(Input::OwnerReached);
     assert_eq!(world.servers, [0, 1, 0]);
 }

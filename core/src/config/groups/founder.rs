@@ -97,7 +97,8 @@ impl SharedConfig {
             return None;
         }
         let mut directory = self.directory_for_other_groups();
-        (directory.own, directory.origin) = (target, Some((self.directory.own, at)));
+        directory.own = target;
+        directory.origins = [self.directory.origins(), &[(self.directory.own, at)]].concat();
         // Home takes the real length of the pause from the source, unless that is lost.
         let outcome = MoveOutcome::Committed { pause_ms: 0 };
         directory.end_move(outcome);

@@ -126,6 +126,9 @@ impl ReplyAddress {
 pub(super) fn put_hello(out: &mut BytesMut, to: ReplyAddress, config: &Config) {
     to.put_prefix(out);
     config.shared().home_cluster().put(out, n::CLUSTER_ID);
+    if !config.shared().directory().is_empty() {
+        config.cluster().put(out, n::GROUP_ID);
+    }
     put_int(out, n::SERVER_ID, config.me().get());
     put_int(out, n::VERSION, super::VERSION.into());
     for capability in [

@@ -10,8 +10,8 @@ use super::opcodes::{self as n, CommandRole};
 use super::session_contents::SessionContentRows;
 use super::stream_registers::{RegisterError, Registers, missing_register};
 use super::{
-    ANSWER_BYTES_MAX, Param, StreamError, lock_events, parse_next_command, put_execute, put_fixed,
-    requests,
+    ANSWER_BYTES_MAX, Command, Param, StreamError, lock_events, parse_next_command, put_execute,
+    put_fixed, requests,
 };
 use crate::base::ids::{ChangeId, ClusterId, NodeId, RequestId, SessionId, Slot, TraceId};
 use crate::base::limits::MEMBERS_MAX;
@@ -30,7 +30,7 @@ use crate::wire::codes::{self, Outcome};
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Buf, BytesMut};
 
 /// What would become of a request that is only explained.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -259,7 +259,8 @@ pub struct ClientConnection {
     row_error: Option<(u16, RegisterError)>,
     config_version: Option<ConfigVersion>,
     log_index: Option<Slot>,
-    owner_addresses: Option<Bytes>,
+    group: Option<ClusterId>,
+    owner_addresses: Option<Vec<String>>,
 }
 
 impl ClientConnection {
@@ -351,9 +352,24 @@ impl ClientConnection {
 
     /// The addresses of the zone's group, once after the server has said that it forwards the connection.
     pub fn take_owner_addresses(&mut self) -> Option<Vec<String>> {
-        let bytes = self.owner_addresses.take()?;
-        let addresses = str::from_utf8(&bytes).ok()?.split_terminator(',');
-        Some(addresses.take(MEMBERS_MAX).map(String::from).collect())
+        self.owner_addresses.take()
+    }
+
+    /// The ID of the group that answers, if there are several.
+    pub const fn group(&self) -> Option<ClusterId> {
+        self.group
+    }
+
+    /// Keeps the registers that describe the connection, and not an answer or one of its rows.
+    fn read_group_register(&mut self, command: Command<'_>) {
+        if let (n::GROUP_ID, Param::Fixed(id)) = (command.number, command.param) {
+            self.group = id.try_into().ok().map(ClusterId);
+        } else if let (n::OWNER_ADDRESSES, Param::Text(list)) = (command.number, command.param) {
+            let addresses = str::from_utf8(list)
+                .unwrap_or_default()
+                .split_terminator(',');
+            self.owner_addresses = Some(addresses.take(MEMBERS_MAX).map(String::from).collect());
+        }
     }
 
     /// Takes the next complete answer from the front of `bytes`. It may be called again after an
@@ -367,6 +383,7 @@ impl ClientConnection {
             let number = command.number;
             let kind = n::kind(number).unwrap_or(CommandRole::Reserved);
             if kind != CommandRole::Reserved {
+                self.read_group_register(command);
                 self.registers.set(command);
             } else if command.param == Param::Nothing {
                 // An answer of a later version, which this one cannot decode.
@@ -394,9 +411,6 @@ impl ClientConnection {
         // These may come from a group that only forwards the zone's requests, and has another log.
         let is_of_zone = !matches!(end, n::AUTHENTICATE | n::SERVERS);
         self.log_index = log_index.filter(|_| is_of_zone).or(self.log_index);
-        if let Some(addresses) = self.registers.text(n::OWNER_ADDRESSES) {
-            self.owner_addresses = Some(addresses.clone());
-        }
         // A refusal is usable without its rows, which name only some of the holders.
         let is_refusal = matches!(end, n::REJECTED | n::LOCK_FAILED);
         let message = match self.row_error {

@@ -82,13 +82,21 @@ impl Handover {
         put_text(out, n::OWNER_ADDRESSES, addresses.join(",").as_bytes());
     }
 
-    /// Removes up to `count` answers from the front of `bytes`. Returns how many are still to come.
-    pub fn skip_answers(mut count: usize, bytes: &mut BytesMut) -> Result<usize, StreamError> {
+    /// Removes up to `count` answers from the front of `bytes`. Returns how many are still to come. The
+    /// ID of the owner's group is for the client, and is added to `kept`.
+    pub fn skip_answers(
+        mut count: usize,
+        bytes: &mut BytesMut,
+        kept: &mut BytesMut,
+    ) -> Result<usize, StreamError> {
         while count > 0
             && let Some((command, len)) = parse_next_command(bytes)?
         {
             count -= usize::from(command.param == Param::Nothing);
-            bytes.advance(len);
+            match command.number {
+                n::GROUP_ID => kept.put(bytes.split_to(len)),
+                _ => bytes.advance(len),
+            }
         }
         Ok(count)
     }

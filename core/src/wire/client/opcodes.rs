@@ -218,6 +218,8 @@ schema! { numbers [commands!] {
     MOMENT = 0x4004 Register,
     /// Trace id of the request in the logs of all servers, as in W3C Trace Context.
     TRACE = 0x4005 Register,
+    /// Only with groups: the ID of the server's group in `HELLO`, and that of the zone's group before `OWNER_ADDRESSES`.
+    GROUP_ID = 0x4006 Register,
 
     /// Ed25519 key that the token is bound to, or will be.
     UNLOCK_PUBLIC_KEY = 0x5000 Register,
