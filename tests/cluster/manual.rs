@@ -337,7 +337,10 @@ fn groups(shell: &mut Shell) -> Vec<String> {
     ] {
         shell.run(&format!("tenure {words} --root data"), "");
     }
-    let moved = ["tenure group invite perth", "tenure group move shop ci"];
+    let moved = [
+        "tenure group invite perth --count",
+        "tenure group move shop ci",
+    ];
     let mut ran = moved.map(|with| shell.run_block(with)).to_vec();
     shell.run(
         "tenure snapshot save perth.backup --root data --endpoints 10.0.0.2:7601",

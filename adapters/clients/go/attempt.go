@@ -47,6 +47,9 @@ func (c *call) attempt(ctx context.Context, s *server, index uint64) (*answer, e
 	if err != nil {
 		return nil, invalidRequest{fmt.Errorf("tenure: encoding the request: %w", err)}
 	}
+	if s.isLearned {
+		e.header.Set("Tenure-Group", s.group)
+	}
 	sent := c.t.now()
 	var res *response
 	if c.r.claim != nil && c.r.claim.waits() {
@@ -134,7 +137,7 @@ func (c *call) read(ctx context.Context, res *response, sent time.Duration) (*an
 		}
 		return nil, foreign
 	}
-	a := &answer{body: res.body, sent: sent, index: c.t.noteIndex(res), retryAfter: fromMillis(body.RetryAfter)}
+	a := &answer{body: res.body, sent: sent, index: noteIndex(c.index(), res), retryAfter: fromMillis(body.RetryAfter)}
 	for _, warning := range body.Warnings {
 		if c.t.isNewWarning(warning) {
 			c.log(ctx, slog.LevelWarn, "tenure: the server warns", "warning", warning)

@@ -86,7 +86,7 @@ func (o *owner) followHint(from *server, res *response) {
 	o.isTentative, o.hasServed = isTentative, isSame && o.hasServed
 	for _, a := range addresses {
 		s := newServer(a, o.tlsConfig)
-		s.isLearned = true
+		s.isLearned, s.group = true, group
 		o.servers = append(o.servers, s)
 	}
 	o.checkAll()

@@ -117,6 +117,9 @@ func TestTheOwnerGetsTheAPIKeyOnlyAfterItsCheck(t *testing.T) {
 		if r.Header.Get("Authorization") == "" {
 			t.Error("a request lacks the API key")
 		}
+		if r.Header.Get("Tenure-Group") != "Perth" {
+			t.Error("a request does not name its group")
+		}
 		served(w, r)
 	})
 	f := newForwarded(t, tenure.Config{APIKey: "tnr_key"}, owner.address())
@@ -264,4 +267,18 @@ func TestACheckDelaysNoRequestAndEndsWithTheClient(t *testing.T) {
 	case <-time.After(4 * time.Second): // before the check times out
 		t.Error("the check goes on")
 	}
+}
+
+func TestTheIndexOfARawAnswerIsNotThatOfTheZone(t *testing.T) {
+	var sentAfter atomic.Value
+	home := newMember(t, httptest.NewServer, hangUp, func(w http.ResponseWriter, r *http.Request) {
+		sentAfter.Store(r.Header.Get("Sent-After"))
+		w.Header().Set("Lock-Index", "491")
+		served(w, r)
+	})
+	client := newClient(t, tenure.Config{URLs: []string{home.URL}})
+	expect(t, client.Request(ctx, "GET", "/v1/config", nil, nil), nil)
+	_, err := client.Push(ctx, "q", nil)
+	expect(t, err, nil)
+	equal(t, sentAfter.Load().(string), "0")
 }

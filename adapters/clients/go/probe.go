@@ -43,7 +43,7 @@ func (t *transport) askReady(s *server, timeout time.Duration) error {
 	case res.status >= 500:
 		return fmt.Errorf("it is not ready (status %d)", res.status)
 	}
-	t.noteIndex(res) // so that the next attempt of a waiting claim is not late
+	noteIndex(&t.index, res) // so that the next attempt of a waiting claim is not late
 	s.answered.Store(int64(t.now()))
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -69,7 +70,7 @@ func (c *call) run(ctx context.Context, attempt func(ctx context.Context, s *ser
 		at := (first + turn) % count
 		s := cmp.Or(learned, c.t.servers[at])
 		// Before the clock: an index from after a long pause would let a late copy pass.
-		index := c.t.index.Load()
+		index := c.index().Load()
 		if ctx.Err() != nil {
 			return nil, contextError(ctx)
 		}
@@ -81,7 +82,7 @@ func (c *call) run(ctx context.Context, attempt func(ctx context.Context, s *ser
 		case err == nil || c.isFinal(err):
 			c.t.noteServed(s)
 			return a, err
-		case ctx.Err() != nil, err == errReplace, hasCode(err, "late") && c.t.index.Load() != index:
+		case ctx.Err() != nil, err == errReplace, hasCode(err, "late") && c.index().Load() != index:
 			continue
 		case err == errTimeout && learned == nil:
 			c.timeout = min(2*c.timeout, maxTimeout)
@@ -111,6 +112,13 @@ func (c *call) run(ctx context.Context, attempt func(ctx context.Context, s *ser
 		}
 		learned = c.learnedServer()
 	}
+}
+
+func (c *call) index() *atomic.Uint64 {
+	if c.r.isRaw {
+		return &c.t.rawIndex
+	}
+	return &c.t.index
 }
 
 func (c *call) learnedServer() *server {

@@ -25,7 +25,8 @@ type server struct {
 	answered  atomic.Int64    // the time of the last sign of health
 	hasFailed atomic.Bool     // a connection broke or timed out, and none has answered since
 	isClosed  atomic.Bool
-	isLearned bool // it comes from a hint, and not from the configuration
+	group     string // if it comes from a hint: the group that it must be in
+	isLearned bool   // it comes from a hint, and not from the configuration
 
 	mu    sync.Mutex
 	probe *probe // the check that is running

@@ -39,6 +39,7 @@ type transport struct {
 
 	preferred atomic.Int64  // the server that answered last, unless it has failed since
 	index     atomic.Uint64 // the Lock-Index of the last answer
+	rawIndex  atomic.Uint64 // the same for raw requests, which may concern a group with another log
 	latency   atomic.Int64  // how long the last answered attempt took
 
 	mu     sync.Mutex
@@ -133,12 +134,12 @@ func (t *transport) header() http.Header {
 }
 
 // noteIndex remembers and returns the Lock-Index of a response, or returns 0.
-func (t *transport) noteIndex(res *response) uint64 {
+func noteIndex(last *atomic.Uint64, res *response) uint64 {
 	index, err := strconv.ParseUint(res.header.Get("Lock-Index"), 10, 64)
 	if err != nil {
 		return 0
 	}
-	t.index.Store(index)
+	last.Store(index)
 	return index
 }
 

@@ -42,6 +42,26 @@ fn a_forwarded_answer_names_the_owner_to_users_only() {
         );
         assert_eq!(get(owner, path).header("Tenure-Owner"), None);
     }
+    let ready = get(1, "/readyz");
+    let meant = [
+        ("Authorization", &*bearer),
+        (
+            "Tenure-Group",
+            ready.header("Tenure-Group").expect("it has one"),
+        ),
+    ];
+    for (server, path, status) in [
+        (1, "zones/shop/locks", 200),
+        (1, "locks", 200),
+        (HOME, "locks", 503),
+    ] {
+        assert_eq!(
+            groups
+                .send(server, &format!("GET /v1/{path}"), &meant)
+                .status,
+            status
+        );
+    }
     assert_eq!(get(1, "/v1/users").header("Tenure-Owner"), None);
     groups.operate(HOME, "user remove ci");
     assert_eq!(

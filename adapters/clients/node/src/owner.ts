@@ -86,7 +86,7 @@ export class Owner {
     #checkAll(hint: Hint): void {
         hint.checked = now();
         for (const address of hint.addresses) {
-            const server = new Server(address, this.#settings.ca);
+            const server = new Server(address, this.#settings.ca, hint.group);
             this.#check(server, hint.group).then(
                 () => (hint.server ??= server),
                 (error) => this.#settings.log.write("debug", `GET /readyz failed at ${server.origin}: ${error}`),

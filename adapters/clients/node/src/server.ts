@@ -44,7 +44,11 @@ export class Server {
     /** The address with the port that has answered. */
     #known: URL | undefined;
 
-    constructor(address: Address, ca: () => string | undefined) {
+    /** The group that it must be in, if it comes from a hint. */
+    readonly group: string | undefined;
+
+    constructor(address: Address, ca: () => string | undefined, group?: string) {
+        this.group = group;
         this.#address = address;
         this.#ca = ca;
     }

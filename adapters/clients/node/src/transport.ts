@@ -74,7 +74,7 @@ export class Transport {
     /** The server that answered last, unless it has failed since. */
     #preferred: Server;
     /** The `Lock-Index` of the last answer, by which the servers refuse a late copy. */
-    #index = "0";
+    readonly #indexes = { zone: "0", raw: "0" }; // raw requests may concern a group with another log
     /** How long the last answered attempt took. */
     #latency = 0;
 
@@ -126,7 +126,7 @@ export class Transport {
         for (;;) {
             const server = learned ?? configured;
             throwIfAborted(options);
-            const index = this.#index; // before the clock: one from after a long pause would let a late copy pass
+            const index = this.#indexOf(request); // before the clock: one from after a long pause would let a late copy pass
             if (schedule.left <= 0) throw this.#unavailable(failures);
 
             const isCutShort = schedule.left < schedule.timeout;
@@ -136,7 +136,7 @@ export class Transport {
             const saysLess = outcome.kind === "timeout" && isCutShort && failures.has(server);
             // Only the configured servers decide how a request fails.
             if (!learned && !saysLess) failures.set(server, outcome);
-            if (outcome.kind === "late" && this.#index !== index) continue;
+            if (outcome.kind === "late" && this.#indexOf(request) !== index) continue;
 
             this.log.write("debug", `${request.method} ${request.path} failed at ${server.origin}: ${outcome.message}`);
             // A proxy that has lost one connection may have lost all.
@@ -164,6 +164,10 @@ export class Transport {
         const next = this.#servers[this.#servers.indexOf(failed) + 1] ?? this.#servers[0]!;
         if (this.#preferred === failed) this.#preferred = next;
         return next;
+    }
+
+    #indexOf({ isRaw }: Request): string {
+        return this.#indexes[isRaw ? "raw" : "zone"];
     }
 
     #traced(request: Request): Request {
@@ -199,7 +203,7 @@ export class Transport {
     /** Makes one attempt. Its connection is free or closed afterwards, unless it is overdue. */
     async #try(server: Server, request: Request, index: string, { schedule, options, overdue }: Progress) {
         if (request.wait) {
-            const send = (isNew: boolean) => this.#attempt(server, request, this.#index, isNew);
+            const send = (isNew: boolean) => this.#attempt(server, request, this.#indexOf(request), isNew);
             return waitAt({ send, check: () => this.#check(server), patience: this.patience }, schedule, options);
         }
         const attempt = this.#attempt(server, request, index, false);
@@ -221,6 +225,7 @@ export class Transport {
         const body = request.body && JSON.stringify(typeof request.body === "function" ? request.body() : request.body);
         const isRelease = method === "DELETE" && token !== undefined; // whose late copy is harmless
         const headers = {
+            ...(server.group && { "tenure-group": server.group }),
             ...(token && { "lock-token": token }),
             ...(key && { "idempotency-key": key.value }),
             ...(key && !isRelease && { "sent-after": index }),
@@ -228,14 +233,8 @@ export class Transport {
             ...request.headers,
         };
         const sent = now();
-        const exchange = this.#exchange(server, {
-            method,
-            path: base + path,
-            headers,
-            body,
-            background,
-            needsNewConnection,
-        });
+        const outgoing = { method, path: base + path, headers, body, background, needsNewConnection };
+        const exchange = this.#exchange(server, outgoing, request.isRaw ? "raw" : "zone");
         const outcome = exchange.answer.then((incoming): Outcome => {
             if (!request.wait && !request.silence) this.#latency = now() - sent;
             const outcome = outcomeOf(incoming, sent, request);
@@ -249,12 +248,12 @@ export class Transport {
     }
 
     /** Sends the API key with a request, and keeps the index of its answer. */
-    #exchange(server: Server, outgoing: Outgoing): Exchange {
+    #exchange(server: Server, outgoing: Outgoing, log: "zone" | "raw" = "zone"): Exchange {
         const apiKey = this.#settings.apiKey();
         const headers = { ...(apiKey && { authorization: `Bearer ${apiKey}` }), ...outgoing.headers };
         const exchange = server.send({ ...outgoing, headers });
         const answer = exchange.answer.then((incoming) => {
-            this.#index = String(incoming.headers["lock-index"] ?? this.#index);
+            this.#indexes[log] = String(incoming.headers["lock-index"] ?? this.#indexes[log]);
             return incoming;
         });
         return { ...exchange, answer };

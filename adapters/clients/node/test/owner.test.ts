@@ -73,6 +73,19 @@ test("the owner gets the API key only after its check", async (t) => {
         [undefined, "Bearer tnr_key"],
     );
     assert.deepEqual([client.urls, home.checks], [[`http://${home.urls}/`], []]);
+    assert.equal(owner.requests[0]!.headers["tenure-group"], "Perth");
+});
+
+test("the index of a raw answer is not that of the zone", async (t) => {
+    const { urls, seen } = await mock(t, ({ response }) => {
+        response.setHeader("lock-index", "491");
+        return GRANT;
+    });
+    const client = new Client({ urls });
+    t.after(() => client.close());
+    await client.request("GET", "/v1/config");
+    await client.push("q", "x");
+    assert.equal(seen[1]!.headers["sent-after"], "0");
 });
 
 test("a server that fails its check is asked again after a minute", async (t) => {

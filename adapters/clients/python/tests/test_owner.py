@@ -63,6 +63,13 @@ class Hints(Core):
         self.assertEqual(self.headers("Authorization"), [key, None, None, key])
         self.assertEqual({each.send.authorities for each in self.attempts}, {"the authorities"})
         self.assertEqual(self.client.urls, (HOME,))
+        self.assertEqual(self.headers("Tenure-Group"), [None, None, None, "Perth"])
+
+    def test_the_index_of_a_raw_answer_is_not_that_of_the_zone(self) -> None:
+        self.answers[HOME] = dataclasses.replace(answer(), index="491")
+        self.perform(_requests.request(self.client._servers, self, "GET", "/v1/config"))
+        self.push()
+        self.assertEqual(self.headers("Sent-After")[-1], "0")
 
     def test_a_server_that_fails_its_check_is_asked_again_after_a_minute(self) -> None:
         for outcome in (ready("perth"), ready(None), ready(status=503), REFUSED, None):

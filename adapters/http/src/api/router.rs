@@ -6,6 +6,7 @@ use crate::api::route_lookup::find_operation;
 use crate::api::{csrf, field_warnings, openapi, openapi_viewer};
 use crate::context::forwarding::{
     add_group_header, add_owner_header, is_home_scoped, original_source, other_group_for,
+    require_meant_group,
 };
 use crate::context::{AppState, Context};
 use crate::handlers::groups::sync::lagging_group_warnings;
@@ -146,6 +147,7 @@ impl Router {
         match self {
             Self::Ready(state) => {
                 csrf::reject_cross_site(state, &head)?;
+                require_meant_group(&head.parts.headers, &state.config)?;
                 let uri = head.parts.uri.clone();
                 resolve_zone_prefix(&state.config, &mut head)?;
                 require_authentication(&head)?;

@@ -16,16 +16,25 @@ use tenure_core::base::ids::{ServerGroupId, ZoneId};
 use tenure_core::config::{Directory, GroupStage, SharedConfig};
 use tenure_core::node::output::{Failure, NotReady};
 use tenure_core::wire::codes;
+use tenure_host::PublishedConfig;
 use tenure_rt::tls::ForwardedClient;
 
 /// The header that describes the client of a forwarded request.
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("tenure-forwarded-for");
 /// The HTTP addresses of the group that owns the zone of a forwarded request.
 const OWNER: HeaderName = HeaderName::from_static("tenure-owner");
-/// The ID of the group that has answered a forwarded request, or `/readyz`.
+/// The ID of the group that has answered a forwarded request or `/readyz`, or that a client means.
 const GROUP: HeaderName = HeaderName::from_static("tenure-group");
-/// These concern the client's connection, or the check for other websites, which has passed.
-const NOT_FORWARDED: [HeaderName; 6] = [ACCEPT_LANGUAGE, CONTENT_LENGTH, EXPECT, HOST, ORIGIN, TE];
+/// These concern the client's connection, or checks that have passed.
+const NOT_FORWARDED: [HeaderName; 7] = [
+    GROUP,
+    ACCEPT_LANGUAGE,
+    CONTENT_LENGTH,
+    EXPECT,
+    HOST,
+    ORIGIN,
+    TE,
+];
 
 /// Where a request comes from: its connection, or the client for which a server has forwarded it.
 pub(crate) fn original_source(headers: &HeaderMap, source: Source) -> Result<Source, Problem> {
@@ -72,6 +81,21 @@ pub(crate) fn other_group_for(
 pub(crate) fn add_group_header(response: &mut Response, shared: &SharedConfig) {
     let id = HeaderValue::try_from(shared.cluster().to_string()).expect("digits are a header");
     response.headers_mut().insert(GROUP, id);
+}
+
+/// Refuses a request for another group. Since a client's check, the address may have gone to this server.
+pub(crate) fn require_meant_group(
+    headers: &HeaderMap,
+    config: &PublishedConfig,
+) -> Result<(), Problem> {
+    match headers.get(GROUP) {
+        Some(meant) if *meant != config.current().cluster().to_string() => {
+            let detail =
+                "this server is not in the group that `Tenure-Group` names: use another address";
+            Err(Problem::new(codes::NOT_READY, detail))
+        }
+        Some(_) | None => Ok(()),
+    }
 }
 
 /// Names the servers to which the client can send the requests of a zone without a detour.

@@ -73,7 +73,7 @@ class Owner {
     #checkAll(hint) {
         hint.checked = (0, time_js_1.now)();
         for (const address of hint.addresses) {
-            const server = new server_js_1.Server(address, this.#settings.ca);
+            const server = new server_js_1.Server(address, this.#settings.ca, hint.group);
             this.#check(server, hint.group).then(() => (hint.server ??= server), (error) => this.#settings.log.write("debug", `GET /readyz failed at ${server.origin}: ${error}`));
         }
     }

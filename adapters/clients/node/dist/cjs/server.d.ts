@@ -31,7 +31,9 @@ export declare class Server {
     #private;
     /** When it last answered with a status below 500, unless it has since answered with another. */
     healthyAt: number;
-    constructor(address: Address, ca: () => string | undefined);
+    /** The group that it must be in, if it comes from a hint. */
+    readonly group: string | undefined;
+    constructor(address: Address, ca: () => string | undefined, group?: string);
     get origin(): string;
     closeIdleConnections(): void;
     /** Sends one request, and reads its whole answer. Until a port has answered, either may be the HTTP port. */

@@ -18,7 +18,10 @@ class Server {
     #ca;
     /** The address with the port that has answered. */
     #known;
-    constructor(address, ca) {
+    /** The group that it must be in, if it comes from a hint. */
+    group;
+    constructor(address, ca, group) {
+        this.group = group;
         this.#address = address;
         this.#ca = ca;
     }

@@ -30,7 +30,7 @@ class Transport {
     /** The server that answered last, unless it has failed since. */
     #preferred;
     /** The `Lock-Index` of the last answer, by which the servers refuse a late copy. */
-    #index = "0";
+    #indexes = { zone: "0", raw: "0" }; // raw requests may concern a group with another log
     /** How long the last answered attempt took. */
     #latency = 0;
     constructor(settings) {
@@ -76,7 +76,7 @@ class Transport {
         for (;;) {
             const server = learned ?? configured;
             (0, abort_js_1.throwIfAborted)(options);
-            const index = this.#index; // before the clock: one from after a long pause would let a late copy pass
+            const index = this.#indexOf(request); // before the clock: one from after a long pause would let a late copy pass
             if (schedule.left <= 0)
                 throw this.#unavailable(failures);
             const isCutShort = schedule.left < schedule.timeout;
@@ -88,7 +88,7 @@ class Transport {
             // Only the configured servers decide how a request fails.
             if (!learned && !saysLess)
                 failures.set(server, outcome);
-            if (outcome.kind === "late" && this.#index !== index)
+            if (outcome.kind === "late" && this.#indexOf(request) !== index)
                 continue;
             this.log.write("debug", `${request.method} ${request.path} failed at ${server.origin}: ${outcome.message}`);
             // A proxy that has lost one connection may have lost all.
@@ -118,6 +118,9 @@ class Transport {
         if (this.#preferred === failed)
             this.#preferred = next;
         return next;
+    }
+    #indexOf({ isRaw }) {
+        return this.#indexes[isRaw ? "raw" : "zone"];
     }
     #traced(request) {
         try {
@@ -149,7 +152,7 @@ class Transport {
     /** Makes one attempt. Its connection is free or closed afterwards, unless it is overdue. */
     async #try(server, request, index, { schedule, options, overdue }) {
         if (request.wait) {
-            const send = (isNew) => this.#attempt(server, request, this.#index, isNew);
+            const send = (isNew) => this.#attempt(server, request, this.#indexOf(request), isNew);
             return (0, wait_js_1.waitAt)({ send, check: () => this.#check(server), patience: this.patience }, schedule, options);
         }
         const attempt = this.#attempt(server, request, index, false);
@@ -173,6 +176,7 @@ class Transport {
         const body = request.body && JSON.stringify(typeof request.body === "function" ? request.body() : request.body);
         const isRelease = method === "DELETE" && token !== undefined; // whose late copy is harmless
         const headers = {
+            ...(server.group && { "tenure-group": server.group }),
             ...(token && { "lock-token": token }),
             ...(key && { "idempotency-key": key.value }),
             ...(key && !isRelease && { "sent-after": index }),
@@ -180,14 +184,8 @@ class Transport {
             ...request.headers,
         };
         const sent = (0, time_js_1.now)();
-        const exchange = this.#exchange(server, {
-            method,
-            path: base + path,
-            headers,
-            body,
-            background,
-            needsNewConnection,
-        });
+        const outgoing = { method, path: base + path, headers, body, background, needsNewConnection };
+        const exchange = this.#exchange(server, outgoing, request.isRaw ? "raw" : "zone");
         const outcome = exchange.answer.then((incoming) => {
             if (!request.wait && !request.silence)
                 this.#latency = (0, time_js_1.now)() - sent;
@@ -205,12 +203,12 @@ class Transport {
         return { outcome, written: exchange.written, close: () => exchange.close() };
     }
     /** Sends the API key with a request, and keeps the index of its answer. */
-    #exchange(server, outgoing) {
+    #exchange(server, outgoing, log = "zone") {
         const apiKey = this.#settings.apiKey();
         const headers = { ...(apiKey && { authorization: `Bearer ${apiKey}` }), ...outgoing.headers };
         const exchange = server.send({ ...outgoing, headers });
         const answer = exchange.answer.then((incoming) => {
-            this.#index = String(incoming.headers["lock-index"] ?? this.#index);
+            this.#indexes[log] = String(incoming.headers["lock-index"] ?? this.#indexes[log]);
             return incoming;
         });
         return { ...exchange, answer };

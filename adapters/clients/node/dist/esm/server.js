@@ -9,7 +9,9 @@ export class Server {
     #address;
     #ca;
     #known;
-    constructor(address, ca) {
+    group;
+    constructor(address, ca, group) {
+        this.group = group;
         this.#address = address;
         this.#ca = ca;
     }

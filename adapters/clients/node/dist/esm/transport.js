@@ -20,7 +20,7 @@ export class Transport {
     #closer = new AbortController();
     #checks = new Map();
     #preferred;
-    #index = "0";
+    #indexes = { zone: "0", raw: "0" };
     #latency = 0;
     constructor(settings) {
         this.#settings = settings;
@@ -63,7 +63,7 @@ export class Transport {
         for (;;) {
             const server = learned ?? configured;
             throwIfAborted(options);
-            const index = this.#index;
+            const index = this.#indexOf(request);
             if (schedule.left <= 0)
                 throw this.#unavailable(failures);
             const isCutShort = schedule.left < schedule.timeout;
@@ -73,7 +73,7 @@ export class Transport {
             const saysLess = outcome.kind === "timeout" && isCutShort && failures.has(server);
             if (!learned && !saysLess)
                 failures.set(server, outcome);
-            if (outcome.kind === "late" && this.#index !== index)
+            if (outcome.kind === "late" && this.#indexOf(request) !== index)
                 continue;
             this.log.write("debug", `${request.method} ${request.path} failed at ${server.origin}: ${outcome.message}`);
             if (outcome.kind === "timeout")
@@ -101,6 +101,9 @@ export class Transport {
         if (this.#preferred === failed)
             this.#preferred = next;
         return next;
+    }
+    #indexOf({ isRaw }) {
+        return this.#indexes[isRaw ? "raw" : "zone"];
     }
     #traced(request) {
         try {
@@ -130,7 +133,7 @@ export class Transport {
     }
     async #try(server, request, index, { schedule, options, overdue }) {
         if (request.wait) {
-            const send = (isNew) => this.#attempt(server, request, this.#index, isNew);
+            const send = (isNew) => this.#attempt(server, request, this.#indexOf(request), isNew);
             return waitAt({ send, check: () => this.#check(server), patience: this.patience }, schedule, options);
         }
         const attempt = this.#attempt(server, request, index, false);
@@ -154,6 +157,7 @@ export class Transport {
         const body = request.body && JSON.stringify(typeof request.body === "function" ? request.body() : request.body);
         const isRelease = method === "DELETE" && token !== undefined;
         const headers = {
+            ...(server.group && { "tenure-group": server.group }),
             ...(token && { "lock-token": token }),
             ...(key && { "idempotency-key": key.value }),
             ...(key && !isRelease && { "sent-after": index }),
@@ -161,14 +165,8 @@ export class Transport {
             ...request.headers,
         };
         const sent = now();
-        const exchange = this.#exchange(server, {
-            method,
-            path: base + path,
-            headers,
-            body,
-            background,
-            needsNewConnection,
-        });
+        const outgoing = { method, path: base + path, headers, body, background, needsNewConnection };
+        const exchange = this.#exchange(server, outgoing, request.isRaw ? "raw" : "zone");
         const outcome = exchange.answer.then((incoming) => {
             if (!request.wait && !request.silence)
                 this.#latency = now() - sent;
@@ -185,12 +183,12 @@ export class Transport {
         }, failureOf);
         return { outcome, written: exchange.written, close: () => exchange.close() };
     }
-    #exchange(server, outgoing) {
+    #exchange(server, outgoing, log = "zone") {
         const apiKey = this.#settings.apiKey();
         const headers = { ...(apiKey && { authorization: `Bearer ${apiKey}` }), ...outgoing.headers };
         const exchange = server.send({ ...outgoing, headers });
         const answer = exchange.answer.then((incoming) => {
-            this.#index = String(incoming.headers["lock-index"] ?? this.#index);
+            this.#indexes[log] = String(incoming.headers["lock-index"] ?? this.#indexes[log]);
             return incoming;
         });
         return { ...exchange, answer };

@@ -87,6 +87,6 @@ def _check(owner: Owner, url: str, authorities: str | None) -> Steps[None]:
             exchange.close()
         if not response or response.status != 200 or response.group != owner.group:
             raise Failed("it is not a ready server of the zone's group")
-        owner.server = owner.server or Server(Address(url), is_learned=True)
+        owner.server = owner.server or Server(Address(url), group=owner.group)
     except Failed as failure:
         log.info("GET %s/readyz failed: %s", url, failure)

@@ -75,13 +75,13 @@ class _Attempts:
         turn, tried, pause, retry_after = servers.preferred, 0, _PAUSE_MIN, 0.0
         learned = self._learned_server()
         # The index is read before the clock: one from after a long pause would let a copy pass.
-        while (index := servers.index) and self._left() > 0 and now() < request.last_attempt:
+        while (index := self._index()) and self._left() > 0 and now() < request.last_attempt:
             server, authorities = learned or servers.all[turn], servers.authorities
             try:
                 return (yield from self._at_either_port(server, index))
             except Failed as failure:
                 _forget_frames(failure)
-                if failure.kind == "late" and servers.index != index:
+                if failure.kind == "late" and self._index() != index:
                     continue
                 is_rejected = failure.kind == "rejected" and not learned
                 if is_rejected and servers.reload_authorities() != authorities:
@@ -112,6 +112,9 @@ class _Attempts:
         what = _NO_SERVER if self._all_failed("refused") else "no server served the request"
         why = (f"{at.address.url}: {self._failures.get(at, 'not asked')}" for at in servers.all)
         raise Unavailable("unavailable", f"{what}: {'; '.join(why)}")
+
+    def _index(self) -> str:
+        return self._servers.raw_index if self._request.is_raw else self._servers.index
 
     def _learned_server(self) -> Server | None:
         owner = self._servers.owner
@@ -163,7 +166,7 @@ class _Attempts:
         timeout = max(min(self._timeout, self._left()), 0.001)
         # A thread cannot read a late answer while it connects, so it must leave time for that.
         to_connect = max(min(timeout, self._left() / 2), 0.001) if self._overdue else timeout
-        sent = _Sent((yield self._send(url, index, to_connect)), server, url, at)
+        sent = _Sent((yield self._send(server, url, index, to_connect)), server, url, at)
         try:
             while True:
                 left = at + request.poll + timeout - now()
@@ -199,7 +202,10 @@ class _Attempts:
     def _answer(self, server: Server, url: str, sent: float, response: Response) -> Answer:
         """Raises `Failed` if the response does not tell the outcome, or else a refusal."""
         servers, request = self._servers, self._request
-        servers.index = response.index or servers.index
+        if request.is_raw:
+            servers.raw_index = response.index or servers.raw_index
+        else:
+            servers.index = response.index or servers.index
         if response.index and server.address.fallback:
             server.address = Address(url)
         if response.status < 500:
@@ -217,10 +223,10 @@ class _Attempts:
             raise refusal(body)
         return Answer(response.status, body, response.index, sent)
 
-    def _send(self, url: str, index: str, timeout: float) -> Send:
+    def _send(self, server: Server, url: str, index: str, timeout: float) -> Send:
         servers, request = self._servers, self._request
         target, body = request.encode()
-        headers = {}
+        headers = {"Tenure-Group": server.group} if server.group else {}
         if servers.api_key:
             headers["Authorization"] = f"Bearer {servers.api_key.current()}"
         if request.token:
@@ -243,7 +249,7 @@ class _Attempts:
     def _wait(self, server: Server, url: str, index: str, until: float) -> Steps[Response | None]:
         """The attempt of a waiting claim, which replaces its connection from time to time."""
         end = max(until, now()) + min(self._timeout, self._servers.patience)
-        exchanges: list[Exchange] = [(yield self._send(url, index, self._timeout))]
+        exchanges: list[Exchange] = [(yield self._send(server, url, index, self._timeout))]
         silence = _Silence(self._servers, server, url, self._spawner)
         reconnects, reconnect_at = self._servers.reconnects, now() + self._reconnect_after
         try:
@@ -259,7 +265,8 @@ class _Attempts:
                 self._reconnect_after = min(2 * self._reconnect_after, _RECONNECT_MAX)
                 reconnect_at = now() + self._reconnect_after
                 self._needs_new_connection = True
-                exchanges.append((yield self._send(url, self._servers.index, self._timeout)))
+                send = self._send(server, url, self._index(), self._timeout)
+                exchanges.append((yield send))
                 early: Response | None = yield Receive(exchanges[1], overlap)
                 if early:
                     return early

@@ -31,8 +31,13 @@ class Server:
     address: Address
     answered: float = -math.inf
     check: Check = field(default_factory=lambda: Check(-math.inf, True))
-    is_learned: bool = False
-    """Whether it comes from a hint, and not from the settings."""
+    group: str | None = None
+    """The group that it must be in, if it comes from a hint."""
+
+    @property
+    def is_learned(self) -> bool:
+        """Whether it comes from a hint, and not from the settings."""
+        return self.group is not None
 
 
 @dataclass(slots=True)
@@ -81,6 +86,8 @@ class Servers:
         self.preferred = 0
         # The `Lock-Index` of the last answer, by which the servers refuse a late copy.
         self.index = "0"
+        # The same for raw requests, which may concern a group with another log.
+        self.raw_index = "0"
         # How long the last answered attempt took, waits apart.
         self.round_trip = 0.0
         # When waiting claims last began to replace their connections.
