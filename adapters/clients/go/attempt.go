@@ -47,7 +47,7 @@ func (c *call) attempt(ctx context.Context, s *server, index uint64) (*answer, e
 	if err != nil {
 		return nil, invalidRequest{fmt.Errorf("tenure: encoding the request: %w", err)}
 	}
-	if s.isLearned {
+	if s.isLearned() {
 		e.header.Set("Tenure-Group", s.group)
 	}
 	sent := c.t.now()
@@ -67,7 +67,7 @@ func (c *call) attempt(ctx context.Context, s *server, index uint64) (*answer, e
 		c.t.owner.followHint(s, res)
 	}
 	a, err := c.read(ctx, res, sent)
-	if s.isLearned && isUnauthenticated(err) { // not final: a configured server may need no API key
+	if s.isLearned() && isUnauthenticated(err) { // not final: a configured server may need no API key
 		return a, errors.New(err.Error())
 	}
 	return a, err

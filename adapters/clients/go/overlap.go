@@ -2,6 +2,7 @@ package tenure
 
 import (
 	"context"
+	"slices"
 	"time"
 )
 
@@ -50,13 +51,19 @@ func (o *overlap) attempt(ctx context.Context, s *server, index uint64) (*answer
 		}
 		own <- verdict{a, err}
 	}()
+	// A renewal does not wait for a server a second time if the owner is found meanwhile.
+	var found <-chan struct{}
+	if at := slices.Index(o.t.servers, s); at >= 0 && o.failures[at] != nil {
+		found = o.t.owner.nextFound()
+	}
 	select {
 	case v := <-own:
 		return v.answer, v.err
+	case <-found:
 	case <-time.After(min(o.timeout, o.deadline-o.t.now())):
-		o.closeOldest()
-		o.closeOldest = hangUp
-		s.hasFailed.Store(true)
-		return nil, errTimeout
 	}
+	o.closeOldest()
+	o.closeOldest = hangUp
+	s.hasFailed.Store(true)
+	return nil, errTimeout
 }

@@ -19,8 +19,7 @@ const (
 	maxGroupLength    = 256
 	maxAddressLength  = 260
 	ownerCheckTimeout = 5 * time.Second
-	// The least time between two checks. The short one applies after a failure,
-	// if the owner has served.
+	// The least time between two checks. The short one applies while requests fail.
 	ownerCheckInterval    = time.Minute
 	ownerRecoveryInterval = time.Second
 )
@@ -43,10 +42,11 @@ type owner struct {
 	mu          sync.Mutex
 	group       string // or "" before the first hint
 	servers     []*server
-	isTentative bool          // the hint came with a status from 500, so the group may not have started yet
 	hasServed   bool          // a server of the group has served a request of this client
 	checked     time.Duration // when the last check began
+	urgentUntil time.Duration // a check that began before this time is repeated, because requests fail
 	current     *server       // the first one that passed its check, unless it has failed since
+	found       chan struct{} // closed when a server has passed its check and there was none, or nil
 }
 
 // server returns the server that gets the next request, or nil.
@@ -54,6 +54,17 @@ func (o *owner) server() *server {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.current
+}
+
+// nextFound returns a channel that is closed when a server has passed its check
+// and there was none.
+func (o *owner) nextFound() <-chan struct{} {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.found == nil {
+		o.found = make(chan struct{})
+	}
+	return o.found
 }
 
 func (o *owner) isKnown() bool {
@@ -70,9 +81,8 @@ func (o *owner) followHint(from *server, res *response) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	isTentative, isSame := res.status >= 500, group == o.group
-	isDue := o.t.now() >= o.checked+ownerCheckInterval || o.isTentative && !isTentative
-	if isSame && (o.current != nil || !isDue) {
+	isSame := group == o.group
+	if isSame && (o.current != nil || o.t.now() < o.checked+ownerCheckInterval) {
 		return
 	}
 	addresses, ok := parseHint(hint, from.scheme)
@@ -83,10 +93,10 @@ func (o *owner) followHint(from *server, res *response) {
 		s.close()
 	}
 	o.group, o.servers, o.current = group, nil, nil
-	o.isTentative, o.hasServed = isTentative, isSame && o.hasServed
+	o.hasServed = isSame && o.hasServed
 	for _, a := range addresses {
 		s := newServer(a, o.tlsConfig)
-		s.isLearned, s.group = true, group
+		s.group = group
 		o.servers = append(o.servers, s)
 	}
 	o.checkAll()
@@ -96,6 +106,7 @@ func (o *owner) noteServed(s *server) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.hasServed = o.hasServed || s == o.current
+	o.urgentUntil = min(o.urgentUntil, o.t.now())
 }
 
 // noteFailure stops using the owner's server if that has failed, and looks for
@@ -103,12 +114,17 @@ func (o *owner) noteServed(s *server) {
 func (o *owner) noteFailure(s *server) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if o.group == "" {
+		return
+	}
 	if s == o.current {
 		o.current = nil
 	}
 	interval := ownerCheckInterval
-	if o.hasServed {
+	// An owner that passes its check and fails every request must not cost an attempt each time.
+	if o.hasServed || !s.isLearned() {
 		interval = ownerRecoveryInterval
+		o.urgentUntil = o.t.now() + maxTimeout // the next attempt may hang so long
 	}
 	if o.current == nil && o.t.now() >= o.checked+interval {
 		o.checkAll()
@@ -129,6 +145,16 @@ func (o *owner) checkAll() {
 	for _, s := range o.servers {
 		go o.check(s, o.group)
 	}
+	go o.repeatIfUrgent(o.checked)
+}
+
+func (o *owner) repeatIfUrgent(checked time.Duration) {
+	sleep(o.t.life, ownerRecoveryInterval)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.checked == checked && o.current == nil && checked < o.urgentUntil && o.t.life.Err() == nil {
+		o.checkAll()
+	}
 }
 
 func (o *owner) check(s *server, group string) {
@@ -146,6 +172,10 @@ func (o *owner) check(s *server, group string) {
 	defer o.mu.Unlock()
 	if o.current == nil && slices.Contains(o.servers, s) { // or a later hint has replaced it
 		o.current = s
+		if o.found != nil {
+			close(o.found)
+			o.found = nil
+		}
 	}
 }
 

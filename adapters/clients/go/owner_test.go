@@ -208,15 +208,41 @@ func TestAServerThatFailedIsCheckedBeforeItsNextRequest(t *testing.T) {
 
 func TestTheOwnerIsFoundAgainWhileTheConfiguredServerIsDown(t *testing.T) {
 	t.Parallel()
-	owner := memberOf(t, "Perth")
-	f := newForwarded(t, tenure.Config{}, owner.address())
-	f.reach(owner)
-	owner.set(hangUp, hangUp)
-	f.home.set(hangUp, func(w http.ResponseWriter, r *http.Request) {
-		owner.set(ready("Perth"), served)
-		hangUp(w, r)
-	})
-	f.push()
+	for _, first := range []http.HandlerFunc{served, refuse(503, "not-ready")} {
+		owner := newMember(t, httptest.NewServer, ready("Perth"), first)
+		f := newForwarded(t, tenure.Config{}, owner.address())
+		f.reach(owner)
+		owner.set(hangUp, hangUp)
+		f.home.set(hangUp, func(w http.ResponseWriter, r *http.Request) {
+			owner.set(ready("Perth"), served)
+			hangUp(w, r)
+		})
+		f.push()
+	}
+}
+
+func TestChecksGoOnAfterAFailureWithoutAnother(t *testing.T) {
+	t.Parallel()
+	var hasFailed atomic.Bool
+	checked := make(chan struct{}, 100)
+	owner := newMember(t, httptest.NewServer, func(w http.ResponseWriter, r *http.Request) {
+		if hasFailed.Load() {
+			checked <- struct{}{}
+		}
+		refuse(503, "not-ready")(w, r)
+	}, hangUp)
+	f := newForwarded(t, tenure.Config{Patience: 2 * time.Second}, owner.address())
+	f.home.set(hangUp, hinting(owner.address(), "Perth", refuse(503, "not-ready")))
+	_, err := f.Push(ctx, "q", nil)
+	expect(t, err, tenure.ErrUnavailable)
+	hasFailed.Store(true)
+	for range 2 {
+		select {
+		case <-checked:
+		case <-time.After(20 * time.Second):
+			t.Fatal("the checks have ended")
+		}
+	}
 }
 
 func TestARenewalGoesFromASilentOwnerToTheConfiguredServer(t *testing.T) {
@@ -231,6 +257,28 @@ func TestARenewalGoesFromASilentOwnerToTheConfiguredServer(t *testing.T) {
 	before := first.requests.Load()
 	expect(t, tenure.Renew(lock, 200*time.Millisecond), nil)
 	equal(t, first.requests.Load()+second.requests.Load() > before, true)
+}
+
+func TestARenewalLeavesAHangingServerWhenTheOwnerIsFound(t *testing.T) {
+	t.Parallel()
+	owner := newMember(t, httptest.NewServer, refuse(503, "not-ready"), served)
+	f := newForwarded(t, tenure.Config{Patience: 10 * time.Minute}, owner.address())
+	long := hinting(owner.address(), "Perth", ok(`{"lock":"a","token":"1.0","fence":1,"ttl_ms":600000}`))
+	f.home.set(hangUp, func(w http.ResponseWriter, r *http.Request) {
+		f.suspend(10 * time.Second) // with this round trip each attempt may take 20 s
+		long(w, r)
+	})
+	lock := must(f.Lock(ctx, "a", tenure.TTL(10*time.Minute)))
+	f.home.set(hangUp, func(w http.ResponseWriter, r *http.Request) {
+		f.home.set(hangUp, func(w http.ResponseWriter, r *http.Request) {
+			owner.set(ready("Perth"), served)
+			silence(w, r)
+		})
+		refuse(503, "not-ready")(w, r)
+	})
+	began := time.Now()
+	expect(t, tenure.Renew(lock, 20*time.Second), nil)
+	equal(t, time.Since(began) < 20*time.Second, true)
 }
 
 func TestASecondMoveIsFollowed(t *testing.T) {

@@ -26,7 +26,6 @@ type server struct {
 	hasFailed atomic.Bool     // a connection broke or timed out, and none has answered since
 	isClosed  atomic.Bool
 	group     string // if it comes from a hint: the group that it must be in
-	isLearned bool   // it comes from a hint, and not from the configuration
 
 	mu    sync.Mutex
 	probe *probe // the check that is running
@@ -54,6 +53,9 @@ func newServer(a address, config func() *tls.Config) *server {
 	return s
 }
 
+// isLearned reports whether it comes from a hint, and not from the configuration.
+func (s *server) isLearned() bool { return s.group != "" }
+
 func (s *server) String() string {
 	return s.scheme + "://" + s.hostPort(cmp.Or(int(s.httpPort.Load()), s.port))
 }
@@ -80,7 +82,7 @@ func (s *server) roundTripAt(ctx context.Context, port int, e exchange) (_ *resp
 	if e.onSend != nil {
 		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { e.onSend() }})
 	}
-	if s.isLearned {
+	if s.isLearned() {
 		var cancel context.CancelFunc
 		ctx, cancel = withoutRepetition(ctx)
 		defer cancel()

@@ -113,9 +113,8 @@ func (t *transport) close() {
 
 // noteServed takes note of the server that told the outcome of a request.
 func (t *transport) noteServed(s *server) {
-	if s.isLearned {
-		t.owner.noteServed(s)
-	} else {
+	t.owner.noteServed(s)
+	if !s.isLearned() {
 		t.preferred.Store(int64(slices.Index(t.servers, s)))
 	}
 }

@@ -1,5 +1,6 @@
 import { within } from "./abort.js";
 import { closeIdleConnections } from "./pool.js";
+import { TIMEOUT_MS } from "./schedule.js";
 import { type Incoming, Server } from "./server.js";
 import { Address, type Settings, isLoopback } from "./settings.js";
 import { now } from "./time.js";
@@ -8,19 +9,22 @@ const MOST = { servers: 9, group: 256, address: 260 };
 const ADDRESS = /^(\[[\da-f:.]{2,45}\]|([\w-]{1,63}\.)*[\w-]{1,63}\.?):0*[1-9]\d*$/i;
 /** The time to connect is short, because Node.js cannot exit while a socket connects, not even after `unref`. */
 const CHECK_MS = { connect: 1000, answer: 4000 };
-/** The least time between two checks. `recovery` applies after a failure, if the owner has served. */
-const INTERVAL_MS = { usual: 60_000, recovery: 1000 };
+/**
+ * The least time between two checks. `recovery` applies while requests fail. `repetition` outlasts the time to
+ * connect, so that the process can exit between two checks.
+ */
+const INTERVAL_MS = { usual: 60_000, recovery: 1000, repetition: CHECK_MS.connect + 250 };
 
 /** The group that a forwarded answer has named. */
 interface Hint {
     group: string;
     addresses: Address[];
-    /** It came with a status from 500, so the group may not have started yet. */
-    isTentative: boolean;
     /** A server of the group has served a request of this client. */
     hasServed: boolean;
     /** When the last check began. */
     checked: number;
+    /** A check that began before this time is repeated, because requests fail. */
+    urgentUntil: number;
     /** The first server that passed its check, unless it has failed since. */
     server?: Server;
 }
@@ -35,6 +39,7 @@ interface Hint {
 export class Owner {
     readonly #settings: Settings;
     readonly #closed: AbortSignal;
+    readonly #listeners = new Set<() => void>();
     #hint: Hint | undefined;
 
     constructor(settings: Settings, closed: AbortSignal) {
@@ -52,31 +57,40 @@ export class Owner {
     }
 
     /** Takes note of the owner that an answer of `from` names, if any. */
-    followHint(from: Server, { status, headers }: Incoming): void {
+    followHint(from: Server, { headers }: Incoming): void {
         const { "tenure-owner": text, "tenure-group": group } = headers;
         if (typeof text !== "string" || typeof group !== "string" || !group || group.length > MOST.group) return;
-        const isTentative = status >= 500;
         const known = this.#hint?.group === group ? this.#hint : undefined;
-        if (known) {
-            const isDue = now() >= known.checked + INTERVAL_MS.usual;
-            if (known.server || !(isDue || (known.isTentative && !isTentative))) return;
-        }
+        if (known && (known.server || now() < known.checked + INTERVAL_MS.usual)) return;
         const addresses = addressesOf(text, new URL(from.origin).protocol);
         if (!addresses) return;
-        this.#hint = { group, addresses, isTentative, hasServed: known?.hasServed ?? false, checked: now() };
+        this.#hint = { group, addresses, hasServed: known?.hasServed ?? false, checked: now(), urgentUntil: 0 };
         this.#checkAll(this.#hint);
     }
 
+    /** Calls `listener` when a server has passed its check and there was none. Returns a function that ends this. */
+    onFound(listener: () => void): () => void {
+        this.#listeners.add(listener);
+        return () => this.#listeners.delete(listener);
+    }
+
     onServed(server: Server): void {
-        if (this.#hint?.server === server) this.#hint.hasServed = true;
+        const hint = this.#hint;
+        if (!hint) return;
+        hint.hasServed ||= hint.server === server;
+        hint.urgentUntil = Math.min(hint.urgentUntil, now());
     }
 
     /** Stops using the owner's server if that has failed, and looks for one if there is none. */
     onFailure(server: Server): void {
         const hint = this.#hint;
-        if (hint?.server === server) hint.server = undefined;
-        if (!hint || hint.server) return;
-        if (now() >= hint.checked + (hint.hasServed ? INTERVAL_MS.recovery : INTERVAL_MS.usual)) this.#checkAll(hint);
+        if (!hint) return;
+        if (hint.server === server) hint.server = undefined;
+        // An owner that passes its check and fails every request must not cost an attempt each time.
+        const isUrgent = hint.hasServed || server.group === undefined;
+        if (isUrgent) hint.urgentUntil = now() + TIMEOUT_MS.most; // the next attempt may hang so long
+        const interval = isUrgent ? INTERVAL_MS.recovery : INTERVAL_MS.usual;
+        if (!hint.server && now() >= hint.checked + interval) this.#checkAll(hint);
     }
 
     closeIdleConnections(): void {
@@ -88,10 +102,22 @@ export class Owner {
         for (const address of hint.addresses) {
             const server = new Server(address, this.#settings.ca, hint.group);
             this.#check(server, hint.group).then(
-                () => (hint.server ??= server),
+                () => this.#onCheckPassed(hint, server),
                 (error) => this.#settings.log.write("debug", `GET /readyz failed at ${server.origin}: ${error}`),
             );
         }
+        setTimeout(this.#repeatIfUrgent.bind(this, hint, hint.checked), INTERVAL_MS.repetition).unref();
+    }
+
+    #onCheckPassed(hint: Hint, server: Server): void {
+        if (hint.server) return;
+        hint.server = server;
+        for (const listener of this.#listeners) listener();
+    }
+
+    #repeatIfUrgent(hint: Hint, checked: number): void {
+        const isLatest = this.#hint === hint && hint.checked === checked;
+        if (isLatest && !hint.server && checked < hint.urgentUntil && !this.#closed.aborted) this.#checkAll(hint);
     }
 
     async #check(server: Server, group: string): Promise<void> {

@@ -61,6 +61,8 @@ interface Progress {
     schedule: Schedule;
     options: WaitOptions;
     overdue: Overdue;
+    /** The last failure of each configured server. */
+    failures: Map<Server, Failure>;
 }
 
 /** Sends a request to one server after another, until one knows its outcome. */
@@ -130,7 +132,7 @@ export class Transport {
             if (schedule.left <= 0) throw this.#unavailable(failures);
 
             const isCutShort = schedule.left < schedule.timeout;
-            const outcome = await this.#try(server, request, index, { schedule, options, overdue });
+            const outcome = await this.#try(server, request, index, { schedule, options, overdue, failures });
             if (isFinal(outcome)) return outcome;
             // An attempt that the end of the patience cuts short says less about the server than the one before it.
             const saysLess = outcome.kind === "timeout" && isCutShort && failures.has(server);
@@ -201,7 +203,8 @@ export class Transport {
     }
 
     /** Makes one attempt. Its connection is free or closed afterwards, unless it is overdue. */
-    async #try(server: Server, request: Request, index: string, { schedule, options, overdue }: Progress) {
+    async #try(server: Server, request: Request, index: string, progress: Progress) {
+        const { schedule, options, overdue, failures } = progress;
         if (request.wait) {
             const send = (isNew: boolean) => this.#attempt(server, request, this.#indexOf(request), isNew);
             return waitAt({ send, check: () => this.#check(server), patience: this.patience }, schedule, options);
@@ -209,10 +212,17 @@ export class Transport {
         const attempt = this.#attempt(server, request, index, false);
         const timeout = Math.min(schedule.timeout + (request.silence ?? 0), schedule.left);
         let outcome: Outcome | undefined;
+        let stopListening: (() => void) | undefined;
+        // A renewal does not wait for a server a second time if the owner is found meanwhile.
+        const found = new Promise<undefined>((resolve) => {
+            if (request.isRenewal && failures.has(server))
+                stopListening = this.#owner.onFound(() => resolve(undefined));
+        });
         try {
-            outcome = (await within(timeout, [attempt.outcome, ...overdue.answers], options)) ?? TIMEOUT;
+            outcome = (await within(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? TIMEOUT;
             return outcome;
         } finally {
+            stopListening?.();
             if (outcome === TIMEOUT && request.isRenewal) overdue.keep(attempt);
             else attempt.close();
         }
@@ -241,7 +251,7 @@ export class Transport {
             if (!request.isRaw) this.#owner.followHint(server, incoming);
             if (!isFinal(outcome)) return outcome;
             if (this.#servers.includes(server)) this.#preferred = server;
-            else this.#owner.onServed(server);
+            this.#owner.onServed(server);
             return outcome;
         }, failureOf);
         return { outcome, written: exchange.written, close: () => exchange.close() };

@@ -1,7 +1,7 @@
 // How a client finds and leaves the servers of the group that owns its zone.
 import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
-import { once } from "node:events";
+import { EventEmitter, once } from "node:events";
 import { Agent, type RequestOptions } from "node:https";
 import { connect } from "node:net";
 import { type TestContext, test } from "node:test";
@@ -22,15 +22,17 @@ async function member(t: TestContext, given: Behaviour = {}) {
     const does: Behaviour = { group: "Perth", ready: [200, {}], reply: GRANT, ...given };
     const checks: Seen[] = [];
     const requests: Seen[] = [];
+    const received = new EventEmitter();
     const made = await mock(t, (request) => {
         const isCheck = request.url === "/readyz";
         (isCheck ? checks : requests).push(request);
+        received.emit(isCheck ? "check" : "request");
         const [owner, group] = isCheck ? [undefined, does.group] : (does.hint ?? []);
         if (owner !== undefined) request.response.setHeader("tenure-owner", owner);
         if (group !== undefined) request.response.setHeader("tenure-group", group);
         return isCheck ? does.ready : does.reply;
     });
-    return { ...made, does, checks, requests };
+    return { ...made, does, checks, received, requests };
 }
 type Member = Awaited<ReturnType<typeof member>>;
 
@@ -167,14 +169,25 @@ for (const reply of [problem(503, "not-ready"), problem(401, "unauthenticated"),
     });
 }
 
-test("the owner is found again while the configured server is down", async (t) => {
-    const owner = await member(t);
-    const { home, client } = await forwarded(t, [owner]);
-    await reach(client, owner);
-    Object.assign(home.does, { reply: problem(503, "not-ready"), hint: undefined });
-    owner.does.reply = problem(503, "not-ready");
-    home.server.once("request", () => (owner.does.reply = GRANT));
-    await client.push("q", "x");
+for (const hasServed of [true, false]) {
+    test(`an owner that has ${hasServed ? "" : "not "}served is found while the configured server is down`, async (t) => {
+        const owner = await member(t, hasServed ? {} : { reply: problem(503, "not-ready") });
+        const { home, client } = await forwarded(t, [owner]);
+        await reach(client, owner);
+        Object.assign(home.does, { reply: problem(503, "not-ready"), hint: undefined });
+        owner.does.reply = problem(503, "not-ready");
+        home.server.once("request", () => (owner.does.reply = GRANT));
+        await client.push("q", "x");
+    });
+}
+
+test("checks go on after a failure, without another", async (t) => {
+    const owner = await member(t, { ready: problem(503, "not-ready") });
+    const { home, client } = await forwarded(t, [owner], { patience: 2000 });
+    home.does.reply = problem(503, "not-ready");
+    await assert.rejects(client.push("q", "x"));
+    const [before, signal] = [owner.checks.length, AbortSignal.timeout(20_000)];
+    while (owner.checks.length < before + 2) await once(owner.received, "check", { signal });
 });
 
 test("a renewal goes from a silent owner to the configured server", async (t) => {
@@ -188,6 +201,25 @@ test("a renewal goes from a silent owner to the configured server", async (t) =>
     suspend(10_000);
     const [{ method }] = (await once(home.server, "request")) as [Seen];
     assert.deepEqual([method, direct().filter((each) => each.method === "PATCH").length], ["PATCH", 1]);
+});
+
+test("a renewal leaves a hanging server when the owner is found", async (t) => {
+    const suspend = suspender(t);
+    const owner = await member(t, { ready: problem(503, "not-ready"), reply: undefined });
+    // With this round trip each attempt may take 20 s.
+    const { home, client } = await forwarded(t, [owner], { patience: "10m" });
+    home.does.reply = [200, { ...GRANT[1], ttl_ms: 600_000 }];
+    home.server.prependOnceListener("request", () => suspend(10_000));
+    await client.lock("a", { ttl: "10m" });
+    home.does.reply = problem(503, "not-ready");
+    suspend(200_000);
+    while (home.requests.length < 2) await once(home.received, "request");
+    home.does.reply = undefined;
+    await once(home.received, "request");
+    owner.does.ready = [200, {}];
+    await once(owner.received, "request", { signal: AbortSignal.timeout(10_000) });
+    assert.equal(owner.requests[0]!.method, "PATCH");
+    owner.does.reply = home.does.reply = GRANT;
 });
 
 test("a second move is followed", async (t) => {

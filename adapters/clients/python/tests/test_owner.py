@@ -2,12 +2,13 @@
 
 import dataclasses
 import unittest
+from unittest import mock
 
 import tenure
 from support import WithClient
 from tenure import _requests
 from tenure._connections import _plain
-from tenure._steps import Failed, Response, Send
+from tenure._steps import Failed, Response, Send, Step
 from test_core import Core, Outcome, answer
 
 HOME, ONE, TWO = "https://home", "https://10.8.0.1:7600", "https://[fd00::2]:7600"
@@ -36,6 +37,7 @@ class Hints(Core):
         self.checks: dict[str, Outcome] = {ONE: ready(), TWO: ready()}
         self.serve = self.outcome
         self.attempts.clear()
+        self.jobs.clear()
 
     def outcome(self, send: Send) -> Outcome:
         return (self.checks if send.target == "/readyz" else self.answers).get(send.url, REFUSED)
@@ -49,6 +51,16 @@ class Hints(Core):
         self.attempts.clear()
         self.push()
         return self.sent()
+
+    def rounds_in_background(self, seconds: int) -> int:
+        """How often the servers are checked while the client has nothing to do."""
+        self.attempts.clear()
+        for _ in range(seconds):
+            began, jobs, self.jobs = self.time, self.jobs, []
+            for job in jobs:
+                self.time = began
+                self.perform(job)
+        return self.sent(is_check=True).count(ONE)
 
     def test_without_a_hint_there_is_no_check(self) -> None:
         self.answers[HOME] = answer()
@@ -86,9 +98,29 @@ class Hints(Core):
         self.connect(patience="5s")
         self.answers[HOME], self.checks = forwarded(status=503), {}
         self.assertRaises(tenure.Unavailable, self.push)
-        self.assertEqual(self.sent(is_check=True), [ONE, TWO])
         self.answers[HOME], self.checks = forwarded(), {ONE: ready()}
-        self.assertEqual([self.pushed(), self.pushed()], [[HOME], [ONE]])
+        self.assertEqual(self.pushed(), [HOME])
+        self.assertEqual((self.rounds_in_background(60), self.pushed()), (1, [ONE]))
+
+    def test_checks_go_on_between_failures_and_end_after_them(self) -> None:
+        for is_served, rounds in ((False, range(19, 22)), (True, range(1, 2))):
+            self.connect(patience="1s")
+            self.checks = {}
+            self.push()
+            self.assertEqual(self.rounds_in_background(2), 0)
+            self.answers[HOME] = REFUSED
+            self.assertRaises(tenure.Unavailable, self.push)
+            if is_served:
+                self.answers[HOME] = forwarded()
+                self.push()
+            self.assertIn(self.rounds_in_background(60), rounds)
+
+    def test_an_owner_that_refuses_every_request_gets_one_a_minute(self) -> None:
+        self.answers[ONE] = answer(401, code="x")
+        self.push()
+        self.time += 1
+        self.assertEqual(self.pushed(), [ONE, HOME])
+        self.assertEqual((self.rounds_in_background(50), self.pushed()), (0, [HOME]))
 
     def test_without_tls_only_loopback_is_checked(self) -> None:
         self.connect("http://home")
@@ -115,13 +147,15 @@ class Hints(Core):
             self.assertEqual([self.pushed(), self.pushed()], [[ONE, HOME], [TWO]])
 
     def test_the_owner_is_found_again_while_the_configured_server_is_down(self) -> None:
-        self.push()
-        self.push()
-        self.answers, self.checks = {}, {}
-        self.assertRaises(tenure.Unavailable, self.push)
-        self.assertLessEqual(self.sent(is_check=True).count(TWO), 31)
-        self.answers, self.checks = {TWO: answer()}, {TWO: ready()}
-        self.assertEqual(self.pushed()[-1], TWO)
+        for direct_requests in (0, 1):
+            self.connect()
+            for _ in range(1 + direct_requests):
+                self.push()
+            self.answers, self.checks = {}, {}
+            self.assertRaises(tenure.Unavailable, self.push)
+            self.assertLessEqual(self.sent(is_check=True).count(TWO), 31)
+            self.answers, self.checks = {TWO: answer()}, {TWO: ready()}
+            self.assertEqual(self.pushed()[-1], TWO)
 
     def test_a_silent_owner_leaves_time_for_a_renewal(self) -> None:
         self.answers[HOME] = dataclasses.replace(answer(ttl_ms=6000), owner=BOTH, group="Perth")
@@ -133,6 +167,24 @@ class Hints(Core):
         self.attempts.clear()
         self.perform(lease.renew())
         self.assertEqual((self.sent(), lease.loss()), ([ONE, HOME], None))
+
+    def test_a_renewal_leaves_a_hanging_server_when_the_owner_is_found(self) -> None:
+        self.answers[HOME] = dataclasses.replace(answer(ttl_ms=18000), owner=BOTH, group="Perth")
+        lease = self.lease(ttl="18s")
+        self.answers, self.checks, self.time = {HOME: None}, {}, 6
+        step = self.step
+
+        def step_with_recovery(each: Step) -> object:
+            if self.time > 11 and not self.checks:
+                self.answers[ONE], self.checks = answer(ttl_ms=18000), {ONE: ready()}
+                self.perform(self.jobs.pop())
+            return step(each)
+
+        self.attempts.clear()
+        with mock.patch.object(self, "step", step_with_recovery):
+            self.perform(lease.renew())
+        self.assertEqual((self.sent(), lease.loss()), ([ONE, HOME, HOME, ONE], None))
+        self.assertLess(self.time, 13)
 
     def test_a_silent_owner_leaves_enough_of_a_short_patience(self) -> None:
         self.connect(patience="1s")

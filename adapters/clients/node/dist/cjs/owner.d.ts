@@ -14,7 +14,9 @@ export declare class Owner {
     /** The server that gets the next request, if any. */
     get server(): Server | undefined;
     /** Takes note of the owner that an answer of `from` names, if any. */
-    followHint(from: Server, { status, headers }: Incoming): void;
+    followHint(from: Server, { headers }: Incoming): void;
+    /** Calls `listener` when a server has passed its check and there was none. Returns a function that ends this. */
+    onFound(listener: () => void): () => void;
     onServed(server: Server): void;
     /** Stops using the owner's server if that has failed, and looks for one if there is none. */
     onFailure(server: Server): void;

@@ -3,6 +3,7 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.Owner = void 0;
 const abort_js_1 = require("./abort.js");
 const pool_js_1 = require("./pool.js");
+const schedule_js_1 = require("./schedule.js");
 const server_js_1 = require("./server.js");
 const settings_js_1 = require("./settings.js");
 const time_js_1 = require("./time.js");
@@ -10,8 +11,11 @@ const MOST = { servers: 9, group: 256, address: 260 };
 const ADDRESS = /^(\[[\da-f:.]{2,45}\]|([\w-]{1,63}\.)*[\w-]{1,63}\.?):0*[1-9]\d*$/i;
 /** The time to connect is short, because Node.js cannot exit while a socket connects, not even after `unref`. */
 const CHECK_MS = { connect: 1000, answer: 4000 };
-/** The least time between two checks. `recovery` applies after a failure, if the owner has served. */
-const INTERVAL_MS = { usual: 60_000, recovery: 1000 };
+/**
+ * The least time between two checks. `recovery` applies while requests fail. `repetition` outlasts the time to
+ * connect, so that the process can exit between two checks.
+ */
+const INTERVAL_MS = { usual: 60_000, recovery: 1000, repetition: CHECK_MS.connect + 250 };
 /**
  * Finds a server of the group that owns the client's zone.
  *
@@ -22,6 +26,7 @@ const INTERVAL_MS = { usual: 60_000, recovery: 1000 };
 class Owner {
     #settings;
     #closed;
+    #listeners = new Set();
     #hint;
     constructor(settings, closed) {
         this.#settings = settings;
@@ -35,35 +40,44 @@ class Owner {
         return this.#hint?.server;
     }
     /** Takes note of the owner that an answer of `from` names, if any. */
-    followHint(from, { status, headers }) {
+    followHint(from, { headers }) {
         const { "tenure-owner": text, "tenure-group": group } = headers;
         if (typeof text !== "string" || typeof group !== "string" || !group || group.length > MOST.group)
             return;
-        const isTentative = status >= 500;
         const known = this.#hint?.group === group ? this.#hint : undefined;
-        if (known) {
-            const isDue = (0, time_js_1.now)() >= known.checked + INTERVAL_MS.usual;
-            if (known.server || !(isDue || (known.isTentative && !isTentative)))
-                return;
-        }
+        if (known && (known.server || (0, time_js_1.now)() < known.checked + INTERVAL_MS.usual))
+            return;
         const addresses = addressesOf(text, new URL(from.origin).protocol);
         if (!addresses)
             return;
-        this.#hint = { group, addresses, isTentative, hasServed: known?.hasServed ?? false, checked: (0, time_js_1.now)() };
+        this.#hint = { group, addresses, hasServed: known?.hasServed ?? false, checked: (0, time_js_1.now)(), urgentUntil: 0 };
         this.#checkAll(this.#hint);
     }
+    /** Calls `listener` when a server has passed its check and there was none. Returns a function that ends this. */
+    onFound(listener) {
+        this.#listeners.add(listener);
+        return () => this.#listeners.delete(listener);
+    }
     onServed(server) {
-        if (this.#hint?.server === server)
-            this.#hint.hasServed = true;
+        const hint = this.#hint;
+        if (!hint)
+            return;
+        hint.hasServed ||= hint.server === server;
+        hint.urgentUntil = Math.min(hint.urgentUntil, (0, time_js_1.now)());
     }
     /** Stops using the owner's server if that has failed, and looks for one if there is none. */
     onFailure(server) {
         const hint = this.#hint;
-        if (hint?.server === server)
-            hint.server = undefined;
-        if (!hint || hint.server)
+        if (!hint)
             return;
-        if ((0, time_js_1.now)() >= hint.checked + (hint.hasServed ? INTERVAL_MS.recovery : INTERVAL_MS.usual))
+        if (hint.server === server)
+            hint.server = undefined;
+        // An owner that passes its check and fails every request must not cost an attempt each time.
+        const isUrgent = hint.hasServed || server.group === undefined;
+        if (isUrgent)
+            hint.urgentUntil = (0, time_js_1.now)() + schedule_js_1.TIMEOUT_MS.most; // the next attempt may hang so long
+        const interval = isUrgent ? INTERVAL_MS.recovery : INTERVAL_MS.usual;
+        if (!hint.server && (0, time_js_1.now)() >= hint.checked + interval)
             this.#checkAll(hint);
     }
     closeIdleConnections() {
@@ -74,8 +88,21 @@ class Owner {
         hint.checked = (0, time_js_1.now)();
         for (const address of hint.addresses) {
             const server = new server_js_1.Server(address, this.#settings.ca, hint.group);
-            this.#check(server, hint.group).then(() => (hint.server ??= server), (error) => this.#settings.log.write("debug", `GET /readyz failed at ${server.origin}: ${error}`));
+            this.#check(server, hint.group).then(() => this.#onCheckPassed(hint, server), (error) => this.#settings.log.write("debug", `GET /readyz failed at ${server.origin}: ${error}`));
         }
+        setTimeout(this.#repeatIfUrgent.bind(this, hint, hint.checked), INTERVAL_MS.repetition).unref();
+    }
+    #onCheckPassed(hint, server) {
+        if (hint.server)
+            return;
+        hint.server = server;
+        for (const listener of this.#listeners)
+            listener();
+    }
+    #repeatIfUrgent(hint, checked) {
+        const isLatest = this.#hint === hint && hint.checked === checked;
+        if (isLatest && !hint.server && checked < hint.urgentUntil && !this.#closed.aborted)
+            this.#checkAll(hint);
     }
     async #check(server, group) {
         this.#closed.throwIfAborted();

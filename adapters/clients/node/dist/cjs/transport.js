@@ -80,7 +80,7 @@ class Transport {
             if (schedule.left <= 0)
                 throw this.#unavailable(failures);
             const isCutShort = schedule.left < schedule.timeout;
-            const outcome = await this.#try(server, request, index, { schedule, options, overdue });
+            const outcome = await this.#try(server, request, index, { schedule, options, overdue, failures });
             if ((0, outcome_js_1.isFinal)(outcome))
                 return outcome;
             // An attempt that the end of the patience cuts short says less about the server than the one before it.
@@ -150,7 +150,8 @@ class Transport {
         return Math.min(Math.max(Math.min(wanted, share, schedule_js_1.TIMEOUT_MS.first), 2 * this.#latency), schedule_js_1.TIMEOUT_MS.most);
     }
     /** Makes one attempt. Its connection is free or closed afterwards, unless it is overdue. */
-    async #try(server, request, index, { schedule, options, overdue }) {
+    async #try(server, request, index, progress) {
+        const { schedule, options, overdue, failures } = progress;
         if (request.wait) {
             const send = (isNew) => this.#attempt(server, request, this.#indexOf(request), isNew);
             return (0, wait_js_1.waitAt)({ send, check: () => this.#check(server), patience: this.patience }, schedule, options);
@@ -158,11 +159,18 @@ class Transport {
         const attempt = this.#attempt(server, request, index, false);
         const timeout = Math.min(schedule.timeout + (request.silence ?? 0), schedule.left);
         let outcome;
+        let stopListening;
+        // A renewal does not wait for a server a second time if the owner is found meanwhile.
+        const found = new Promise((resolve) => {
+            if (request.isRenewal && failures.has(server))
+                stopListening = this.#owner.onFound(() => resolve(undefined));
+        });
         try {
-            outcome = (await (0, abort_js_1.within)(timeout, [attempt.outcome, ...overdue.answers], options)) ?? outcome_js_1.TIMEOUT;
+            outcome = (await (0, abort_js_1.within)(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? outcome_js_1.TIMEOUT;
             return outcome;
         }
         finally {
+            stopListening?.();
             if (outcome === outcome_js_1.TIMEOUT && request.isRenewal)
                 overdue.keep(attempt);
             else
@@ -196,8 +204,7 @@ class Transport {
                 return outcome;
             if (this.#servers.includes(server))
                 this.#preferred = server;
-            else
-                this.#owner.onServed(server);
+            this.#owner.onServed(server);
             return outcome;
         }, outcome_js_1.failureOf);
         return { outcome, written: exchange.written, close: () => exchange.close() };

@@ -1,15 +1,17 @@
 import { within } from "./abort.js";
 import { closeIdleConnections } from "./pool.js";
+import { TIMEOUT_MS } from "./schedule.js";
 import { Server } from "./server.js";
 import { Address, isLoopback } from "./settings.js";
 import { now } from "./time.js";
 const MOST = { servers: 9, group: 256, address: 260 };
 const ADDRESS = /^(\[[\da-f:.]{2,45}\]|([\w-]{1,63}\.)*[\w-]{1,63}\.?):0*[1-9]\d*$/i;
 const CHECK_MS = { connect: 1000, answer: 4000 };
-const INTERVAL_MS = { usual: 60_000, recovery: 1000 };
+const INTERVAL_MS = { usual: 60_000, recovery: 1000, repetition: CHECK_MS.connect + 250 };
 export class Owner {
     #settings;
     #closed;
+    #listeners = new Set();
     #hint;
     constructor(settings, closed) {
         this.#settings = settings;
@@ -21,34 +23,41 @@ export class Owner {
     get server() {
         return this.#hint?.server;
     }
-    followHint(from, { status, headers }) {
+    followHint(from, { headers }) {
         const { "tenure-owner": text, "tenure-group": group } = headers;
         if (typeof text !== "string" || typeof group !== "string" || !group || group.length > MOST.group)
             return;
-        const isTentative = status >= 500;
         const known = this.#hint?.group === group ? this.#hint : undefined;
-        if (known) {
-            const isDue = now() >= known.checked + INTERVAL_MS.usual;
-            if (known.server || !(isDue || (known.isTentative && !isTentative)))
-                return;
-        }
+        if (known && (known.server || now() < known.checked + INTERVAL_MS.usual))
+            return;
         const addresses = addressesOf(text, new URL(from.origin).protocol);
         if (!addresses)
             return;
-        this.#hint = { group, addresses, isTentative, hasServed: known?.hasServed ?? false, checked: now() };
+        this.#hint = { group, addresses, hasServed: known?.hasServed ?? false, checked: now(), urgentUntil: 0 };
         this.#checkAll(this.#hint);
     }
+    onFound(listener) {
+        this.#listeners.add(listener);
+        return () => this.#listeners.delete(listener);
+    }
     onServed(server) {
-        if (this.#hint?.server === server)
-            this.#hint.hasServed = true;
+        const hint = this.#hint;
+        if (!hint)
+            return;
+        hint.hasServed ||= hint.server === server;
+        hint.urgentUntil = Math.min(hint.urgentUntil, now());
     }
     onFailure(server) {
         const hint = this.#hint;
-        if (hint?.server === server)
-            hint.server = undefined;
-        if (!hint || hint.server)
+        if (!hint)
             return;
-        if (now() >= hint.checked + (hint.hasServed ? INTERVAL_MS.recovery : INTERVAL_MS.usual))
+        if (hint.server === server)
+            hint.server = undefined;
+        const isUrgent = hint.hasServed || server.group === undefined;
+        if (isUrgent)
+            hint.urgentUntil = now() + TIMEOUT_MS.most;
+        const interval = isUrgent ? INTERVAL_MS.recovery : INTERVAL_MS.usual;
+        if (!hint.server && now() >= hint.checked + interval)
             this.#checkAll(hint);
     }
     closeIdleConnections() {
@@ -59,8 +68,21 @@ export class Owner {
         hint.checked = now();
         for (const address of hint.addresses) {
             const server = new Server(address, this.#settings.ca, hint.group);
-            this.#check(server, hint.group).then(() => (hint.server ??= server), (error) => this.#settings.log.write("debug", `GET /readyz failed at ${server.origin}: ${error}`));
+            this.#check(server, hint.group).then(() => this.#onCheckPassed(hint, server), (error) => this.#settings.log.write("debug", `GET /readyz failed at ${server.origin}: ${error}`));
         }
+        setTimeout(this.#repeatIfUrgent.bind(this, hint, hint.checked), INTERVAL_MS.repetition).unref();
+    }
+    #onCheckPassed(hint, server) {
+        if (hint.server)
+            return;
+        hint.server = server;
+        for (const listener of this.#listeners)
+            listener();
+    }
+    #repeatIfUrgent(hint, checked) {
+        const isLatest = this.#hint === hint && hint.checked === checked;
+        if (isLatest && !hint.server && checked < hint.urgentUntil && !this.#closed.aborted)
+            this.#checkAll(hint);
     }
     async #check(server, group) {
         this.#closed.throwIfAborted();

@@ -67,7 +67,7 @@ export class Transport {
             if (schedule.left <= 0)
                 throw this.#unavailable(failures);
             const isCutShort = schedule.left < schedule.timeout;
-            const outcome = await this.#try(server, request, index, { schedule, options, overdue });
+            const outcome = await this.#try(server, request, index, { schedule, options, overdue, failures });
             if (isFinal(outcome))
                 return outcome;
             const saysLess = outcome.kind === "timeout" && isCutShort && failures.has(server);
@@ -131,7 +131,8 @@ export class Transport {
         const share = this.#servers.length > 1 || this.#owner.isKnown ? patience / 3 : Infinity;
         return Math.min(Math.max(Math.min(wanted, share, TIMEOUT_MS.first), 2 * this.#latency), TIMEOUT_MS.most);
     }
-    async #try(server, request, index, { schedule, options, overdue }) {
+    async #try(server, request, index, progress) {
+        const { schedule, options, overdue, failures } = progress;
         if (request.wait) {
             const send = (isNew) => this.#attempt(server, request, this.#indexOf(request), isNew);
             return waitAt({ send, check: () => this.#check(server), patience: this.patience }, schedule, options);
@@ -139,11 +140,17 @@ export class Transport {
         const attempt = this.#attempt(server, request, index, false);
         const timeout = Math.min(schedule.timeout + (request.silence ?? 0), schedule.left);
         let outcome;
+        let stopListening;
+        const found = new Promise((resolve) => {
+            if (request.isRenewal && failures.has(server))
+                stopListening = this.#owner.onFound(() => resolve(undefined));
+        });
         try {
-            outcome = (await within(timeout, [attempt.outcome, ...overdue.answers], options)) ?? TIMEOUT;
+            outcome = (await within(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? TIMEOUT;
             return outcome;
         }
         finally {
+            stopListening?.();
             if (outcome === TIMEOUT && request.isRenewal)
                 overdue.keep(attempt);
             else
@@ -177,8 +184,7 @@ export class Transport {
                 return outcome;
             if (this.#servers.includes(server))
                 this.#preferred = server;
-            else
-                this.#owner.onServed(server);
+            this.#owner.onServed(server);
             return outcome;
         }, failureOf);
         return { outcome, written: exchange.written, close: () => exchange.close() };

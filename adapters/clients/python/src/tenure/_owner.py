@@ -8,9 +8,9 @@ server gets requests, and the API key, only after it has named the same group.
 import ipaddress
 import re
 
-from ._servers import Owner, Server, Servers
+from ._servers import TIMEOUT_MAX, Owner, Server, Servers
 from ._settings import Address, is_loopback
-from ._steps import Exchange, Failed, Receive, Response, Send, Spawner, Steps, log
+from ._steps import Exchange, Failed, Receive, Response, Send, Sleep, Spawner, Steps, log
 from ._time import now
 
 _SERVERS_MAX = 9
@@ -18,7 +18,7 @@ _GROUP_MAX = 256
 _ADDRESS = re.compile(r"(\[[\da-fA-F:.]{2,45}\]|(?:[\w-]{1,63}\.)*[\w-]{1,63}\.?):(\d+)", re.ASCII)
 _ADDRESS_MAX = 260
 _CHECK_TIMEOUT = 5.0
-# The least time between two checks. The short one applies after a failure, if the owner has served.
+# The least time between two checks. The short one applies while requests fail.
 _CHECK_INTERVAL, _RECOVERY_INTERVAL = 60.0, 1.0
 
 
@@ -26,26 +26,30 @@ def follow_hint(servers: Servers, url: str, response: Response, spawner: Spawner
     """Takes note of the owner that the response from `url` names, if any."""
     if not response.owner or not response.group or len(response.group) > _GROUP_MAX:
         return
-    is_tentative, has_served = response.status >= 500, False
+    has_served = False
     if (known := servers.owner) and known.group == response.group:
-        is_due = now() >= known.checked + _CHECK_INTERVAL
-        if known.server or not (is_due or (known.is_tentative and not is_tentative)):
+        if known.server or now() < known.checked + _CHECK_INTERVAL:
             return
         has_served = known.has_served
     urls = _urls(response.owner, url.partition(":")[0])
     if urls is not None:
-        servers.owner = owner = Owner(response.group, urls, is_tentative, has_served)
+        servers.owner = owner = Owner(response.group, urls, has_served)
         _check_all(servers, owner, spawner)
 
 
 def note_failure(servers: Servers, server: Server, spawner: Spawner) -> None:
     """Stops using the owner's server if that has failed, and looks for one if there is none."""
-    if owner := servers.owner:
-        if owner.server is server:
-            owner.server = None
-        interval = _RECOVERY_INTERVAL if owner.has_served else _CHECK_INTERVAL
-        if not owner.server and now() >= owner.checked + interval:
-            _check_all(servers, owner, spawner)
+    if not (owner := servers.owner):
+        return
+    if owner.server is server:
+        owner.server = None
+    # An owner that passes its check and fails every request must not cost an attempt each time.
+    is_urgent = owner.has_served or not server.is_learned
+    if is_urgent:
+        owner.urgent_until = now() + TIMEOUT_MAX  # the next attempt may hang so long
+    interval = _RECOVERY_INTERVAL if is_urgent else _CHECK_INTERVAL
+    if not owner.server and now() >= owner.checked + interval:
+        _check_all(servers, owner, spawner)
 
 
 def _urls(hint: str, scheme: str) -> list[str] | None:
@@ -75,6 +79,16 @@ def _check_all(servers: Servers, owner: Owner, spawner: Spawner) -> None:
     owner.checked = now()
     for url in owner.urls:
         spawner.spawn(_check(owner, url, servers.authorities), is_optional=True)
+    spawner.spawn(_repeat_if_urgent(servers, owner, owner.checked, spawner), is_optional=True)
+
+
+def _repeat_if_urgent(
+    servers: Servers, owner: Owner, checked: float, spawner: Spawner
+) -> Steps[None]:
+    yield Sleep(_RECOVERY_INTERVAL)
+    is_latest = servers.owner is owner and owner.checked == checked
+    if is_latest and not owner.server and checked < owner.urgent_until:
+        _check_all(servers, owner, spawner)
 
 
 def _check(owner: Owner, url: str, authorities: str | None) -> Steps[None]:

@@ -167,6 +167,8 @@ class _Attempts:
         # A thread cannot read a late answer while it connects, so it must leave time for that.
         to_connect = max(min(timeout, self._left() / 2), 0.001) if self._overdue else timeout
         sent = _Sent((yield self._send(server, url, index, to_connect)), server, url, at)
+        # A renewal does not wait for a server a second time if the owner is found meanwhile.
+        awaits_owner = self._overdue and server in self._failures and not self._learned_server()
         try:
             while True:
                 left = at + request.poll + timeout - now()
@@ -175,7 +177,7 @@ class _Attempts:
                     return self._answer(server, url, at, response)
                 if self._overdue and (answer := (yield from self._late_answer(0))):
                     return answer
-                if seconds == left:
+                if seconds == left or (awaits_owner and self._learned_server()):
                     self._keep_open(sent if request.overlaps else None)
                     raise Failed("no answer", "timeout")
         finally:

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from ._names import segment
 from ._settings import Address, ApiKey, addresses, bare, read_authorities, variable
 from ._steps import log
+from ._time import now
 
 TIMEOUT_MAX = 20.0
 # How many waiting claims of a client may have two connections at a time.
@@ -46,12 +47,12 @@ class Owner:
 
     group: str
     urls: list[str]
-    is_tentative: bool
-    """The hint came with a status from 500, so the group may not have started yet."""
     has_served: bool
     """A server of the group has served a request of this client."""
     checked: float = -math.inf
     """When the last check began."""
+    urgent_until: float = -math.inf
+    """A check that began before this time is repeated after a second, because requests fail."""
     server: Server | None = None
     """The first server that passed its check, unless it has failed since."""
 
@@ -102,8 +103,9 @@ class Servers:
         """Takes note of the server that told the outcome of a request."""
         if not server.is_learned:
             self.preferred = self.all.index(server)
-        elif (owner := self.owner) and owner.server is server:
-            owner.has_served = True
+        if owner := self.owner:
+            owner.has_served = owner.has_served or owner.server is server
+            owner.urgent_until = min(owner.urgent_until, now())
 
     def reload_authorities(self) -> str | None:
         """Reads the file of the `ca` again. While it is being replaced, the one before stays."""
