@@ -12,6 +12,7 @@ mod memory_disk;
 mod move_progress;
 mod nemesis;
 mod operator;
+mod replacement;
 mod restores;
 pub mod scaling;
 mod servers;
@@ -150,6 +151,9 @@ async fn run_until_settled(sim: Simulation) {
     sim.spawn_awaited(operator::add_groups(sim.clone()));
     if sim.chance(300_000) {
         sim.spawn_awaited(operator::compete(sim.clone()));
+    }
+    if sim.chance(500_000) {
+        sim.spawn_awaited(replacement::replace_server_in_move(sim.clone()));
     }
     if sim.chance(600_000) {
         sim.spawn_awaited(restores::lose_sides_of_move(sim.clone()));

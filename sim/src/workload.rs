@@ -25,6 +25,7 @@ mod watch;
 use crate::Nanos;
 use crate::check::Checkers;
 use crate::hardware::clock::Clock;
+use crate::hardware::clock::lease_validity_ns;
 use crate::rand::Rand;
 use crate::run::coverage::{Mark, Marks};
 use operation::{Attempt, Op};
@@ -291,13 +292,6 @@ pub struct Client {
     reported: BTreeSet<Fence>,
     /// The number of requests with a final answer.
     pub acked: u64,
-}
-
-/// The part of `ttl_ms` that a client may rely on, in nanoseconds, if its clock and the server's
-/// clock may both drift: ttl * (1 - 2 rho).
-fn lease_validity_ns(ttl_ms: u64) -> u64 {
-    let rho = crate::hardware::clock::DRIFT_PPM_MAX.unsigned_abs();
-    ttl_ms * (1_000_000 - 2 * rho)
 }
 
 impl Client {

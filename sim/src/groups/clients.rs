@@ -6,6 +6,7 @@ use super::move_progress::{MovePhase, MoveProgress};
 use super::servers::address_of;
 use super::tasks::{Connection, Simulation, request};
 use crate::Nanos;
+use crate::hardware::clock::lease_validity_ns;
 use crate::run::coverage::Mark;
 use crate::scenario::{MS, SECOND};
 use bytes::Bytes;
@@ -196,7 +197,10 @@ impl Client {
             .acquire(lock, self.new_key(), Lifetime::Lease { ttl_ms })
             .await?;
         let (grant, proof) = replied.grant()?;
-        let (fence, mut until) = (grant.fence, replied.sent + grant.remaining_ms? * MS);
+        let (fence, mut until) = (
+            grant.fence,
+            replied.sent + lease_validity_ns(grant.remaining_ms?),
+        );
         loop {
             self.sim
                 .world()
@@ -212,7 +216,7 @@ impl Client {
             let Answer::Renewed { ttl_ms, .. } = replied.answer()? else {
                 return None;
             };
-            until = replied.sent + ttl_ms * MS;
+            until = replied.sent + lease_validity_ns(*ttl_ms);
             // A holder that goes on without renewing shows whether the last renewal counts.
             if self.sim.chance(100_000) {
                 self.sim
@@ -253,7 +257,7 @@ impl Client {
         let Answer::Renewed { ttl_ms, .. } = replied.answer()? else {
             return None;
         };
-        let until = replied.sent + ttl_ms * MS;
+        let until = replied.sent + lease_validity_ns(*ttl_ms);
         let validity = GrantValidity::lease(fence, until);
         sim.world().record_validity(lock, validity);
         while sim.now() < until {
@@ -277,7 +281,7 @@ impl Client {
             .and_then(|it| Some((it.sent, it.answer()?)))
         {
             Some((sent, Answer::KeptAlive { ttl_ms, .. })) => {
-                Some((connection, sent + ttl_ms * MS))
+                Some((connection, sent + lease_validity_ns(*ttl_ms)))
             }
             _ => {
                 self.sim.close(connection);

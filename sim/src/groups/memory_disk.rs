@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use tenure_core::base::ids::{Ballot, Boot, RecordNo, Seed, Slot, SnapshotId};
+use tenure_core::config::Membership;
 use tenure_core::machine::snapshot::SnapshotRestorer;
 use tenure_core::machine::{Limits, Machine};
 use tenure_core::node::input::Input;
@@ -30,6 +31,7 @@ struct Log {
 #[derive(Debug, Default)]
 pub(super) struct MemoryDisk {
     promised: Ballot,
+    membership: Option<Membership>,
     written: Log,
     synced: Log,
     unsynced: VecDeque<(RecordNo, Record)>,
@@ -121,6 +123,7 @@ impl MemoryDisk {
         let recovered = RecoveredState {
             boot,
             promised: self.promised,
+            membership: self.membership.clone(),
             decided,
             accepted: accepted.map(|(_, it)| it.clone()).collect(),
             started: starts.max().unwrap_or_default(),
@@ -144,8 +147,9 @@ impl MemoryDisk {
                 self.unsynced.push_back((number, record));
                 None
             }
-            Output::Promise { ballot, .. } => {
+            Output::Promise { ballot, membership } => {
                 self.promised = ballot;
+                self.membership = membership.or(self.membership.take());
                 Some(Input::Promised { ballot })
             }
             Output::Load { from: first, upto } => {

@@ -1,4 +1,4 @@
-//! Crashes servers, and cuts or slows their links. Some faults directly follow a step of a move.
+//! Crashes and pauses servers, and cuts or slows their links. Some faults directly follow a step of a move.
 
 use super::move_progress::{MovePhase, MoveProgress};
 use super::tasks::Simulation;
@@ -31,10 +31,14 @@ fn inject_fault(sim: &Simulation) {
     let mut world = sim.world();
     let cluster = world.servers[server].cluster().filter(|_| whole_group);
     for server in cluster.map_or(vec![server], |it| world.servers_of(it)) {
-        match world.rand.below(4) {
+        match world.rand.below(5) {
             0 => world.servers[server].cut_until = until,
             1 => world.servers[server].slow_until = until,
             2 => world.servers[server].isolated_until = until,
+            3 => {
+                let paused_until = &mut world.servers[server].paused_until;
+                *paused_until = until.max(*paused_until);
+            }
             _ => {
                 drop(world);
                 sim.spawn(restart(sim.clone(), server, length));

@@ -4,16 +4,16 @@ use super::GroupWorld;
 use super::memory_disk::{MemoryDisk, SnapshotFile};
 use super::tasks::{Event, Process};
 use crate::Nanos;
+use crate::hardware::clock::{Clock, DRIFT_PPM_MAX};
 use crate::run::coverage::Mark;
 use crate::run::transcript::describe_output;
-use crate::scenario::MS;
+use crate::scenario::{MS, SECOND};
 use std::collections::VecDeque;
 use std::time::Duration;
 use tenure_core::base::ids::{Boot, ChangeId, ClusterId, Fence, NodeId, RecordNo, Seed, ZoneId};
-use tenure_core::base::time::HostTime;
 use tenure_core::config::{Config, Member, SharedConfig};
 use tenure_core::node::input::Input;
-use tenure_core::node::output::{OperatorEvent, Output};
+use tenure_core::node::output::{HaltReason, OperatorEvent, Output};
 use tenure_core::node::{InitialState, Node, Secrets};
 
 /// The time since 1970 at the start of a run.
@@ -25,6 +25,8 @@ const AUDIT_EVERY: u64 = 256;
 pub(super) struct Server {
     /// The first configuration of its group, and its number there.
     pub(super) identity: Option<(SharedConfig, NodeId)>,
+    /// The configuration with which it has joined a running group.
+    pub(super) joined: Option<SharedConfig>,
     /// Whether it waits for the zones of its group, and is no member yet.
     pub(super) is_founder: bool,
     /// The copy of a founder, with its move.
@@ -34,10 +36,14 @@ pub(super) struct Server {
     /// It changes with each start and each crash, and is odd in between.
     pub(super) start: u64,
     pub(super) is_stopped_for_good: bool,
+    pub(super) is_being_replaced: bool,
     pub(super) cut_until: Nanos,
     /// Until then it is cut off from other servers, but not from clients.
     pub(super) isolated_until: Nanos,
     pub(super) slow_until: Nanos,
+    /// Until then its node does not run, and inputs wait.
+    pub(super) paused_until: Nanos,
+    clock: Clock,
     /// The sum of the costs of its inputs.
     pub(super) busy_time: Nanos,
     busy_until: Nanos,
@@ -129,24 +135,40 @@ impl GroupWorld {
 
     pub(super) fn boot_node(&mut self, index: usize) {
         let (date, seed) = (self.date(), Seed::new(self.rand.next_u64()));
+        let clock = self.draw_clock();
         let server = &mut self.servers[index];
         let (genesis, me) = server.identity.clone().expect("it has a group");
-        let config = Config::with_membership(me, genesis.clone(), genesis.membership());
+        let known = server.joined.as_ref().unwrap_or(&genesis).clone();
+        let config = Config::with_membership(me, known, genesis.membership());
         // Real hosts number their starts by the date, too.
         let boot = Boot::new(date.as_micros() as u64);
         let (recovered, snapshot) = server.disk.recover(boot, self.limits.machine);
-        let origin = InitialState::from_config(&config, Fence::floor_at(date));
-        let (secrets, now) = (Secrets::new([7; 32]), HostTime::from_nanos(self.now));
+        let origin = InitialState {
+            genesis,
+            fence_floor: Fence::floor_at(date),
+        };
+        server.clock = clock;
+        let (secrets, now) = (Secrets::new([7; 32]), server.clock.read(self.now));
         let node = Node::boot(&config, origin, recovered, snapshot, &secrets, seed, now);
         (server.node, server.tick_at) = (Some(node.with_limits(self.limits)), None);
         let process = (index, server.start);
         self.step(process, Input::Tick);
     }
 
+    /// The clocks of two hosts, or of two starts, have nothing in common. Without faults they are exact.
+    fn draw_clock(&mut self) -> Clock {
+        if !self.has_faults() {
+            return Clock::new(self.now, self.now, 0);
+        }
+        let rate_ppm = self.rand.range(0, 2 * DRIFT_PPM_MAX.unsigned_abs()) as i64 - DRIFT_PPM_MAX;
+        let uptime = self.rand.log_uniform(SECOND, 1_000_000 * SECOND);
+        Clock::new(self.now, uptime, rate_ppm)
+    }
+
     pub(super) fn crash(&mut self, index: usize) {
         let server = &mut self.servers[index];
         server.start += server.start % 2;
-        server.node = None;
+        (server.node, server.paused_until) = (None, 0);
         self.marks.hit(Mark::Crash);
         self.record(index, || "crash".into());
     }
@@ -186,13 +208,13 @@ impl GroupWorld {
 
     /// Passes an input to a server, when that has spent the time for it and for all earlier ones.
     pub(super) fn step(&mut self, process: Process, input: Input) {
-        if self.input_cost == 0 {
+        let server = &mut self.servers[process.0];
+        if self.input_cost == 0 && self.now > server.paused_until {
             return self.run_round(process, input);
         }
-        let server = &mut self.servers[process.0];
         server.busy_time += self.input_cost;
         server.busy_until = server.busy_until.max(self.now) + self.input_cost;
-        let delay = server.busy_until - self.now;
+        let delay = server.busy_until.max(server.paused_until) - self.now;
         self.schedule(delay, Event::Round(process, input));
     }
 
@@ -201,7 +223,7 @@ impl GroupWorld {
         if !self.is_serving(process) {
             return;
         }
-        let (index, now) = (process.0, HostTime::from_nanos(self.now));
+        let (index, now) = (process.0, self.servers[process.0].clock.read(self.now));
         let mut inputs = VecDeque::from([input]);
         while let Some((input, node)) = inputs.pop_front().zip(self.servers[index].node.as_mut()) {
             let mut outputs = Vec::new();
@@ -221,7 +243,8 @@ impl GroupWorld {
             self.errors
                 .record("servers pass their audit", violation.to_string());
         }
-        let wake = node.wake_at().map(|it| it.as_nanos().max(self.now + 1000));
+        let wake = node.wake_at();
+        let wake = wake.map(|it| server.clock.true_time_of(self.now, it).max(self.now + 1000));
         if let Some(at) = wake.filter(|at| server.tick_at.is_none_or(|planned| *at < planned)) {
             server.tick_at = Some(at);
             self.schedule(at - self.now, Event::Tick(process));
@@ -256,6 +279,9 @@ impl GroupWorld {
                 self.schedule(delay, Event::Synced(process, number));
                 return self.servers[index].disk.handle(output, self.limits.machine);
             }
+            Output::Halt {
+                reason: HaltReason::Removed { .. },
+            } if self.servers[index].is_being_replaced => self.stop_server_for_good(index),
             Output::Halt { reason } => self.errors.record("no server halts", format!("{reason:?}")),
             Output::Event(OperatorEvent::Leading { .. }) => self.marks.hit(Mark::Election),
             other => return self.servers[index].disk.handle(other, self.limits.machine),

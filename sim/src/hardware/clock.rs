@@ -7,8 +7,14 @@ use tenure_core::base::time::HostTime;
 /// their deadlines with twice this as margin.
 pub const DRIFT_PPM_MAX: i64 = 500;
 
+/// The part of `ttl_ms` that a client may rely on, in nanoseconds, if its clock and the server's
+/// clock may both drift: ttl * (1 - 2 rho).
+pub const fn lease_validity_ns(ttl_ms: u64) -> u64 {
+    ttl_ms * (1_000_000 - 2 * DRIFT_PPM_MAX.unsigned_abs())
+}
+
 /// The clock of one host.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Clock {
     anchor_true: Nanos,
     anchor_local: u64,

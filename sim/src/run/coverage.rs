@@ -346,6 +346,7 @@ marks! {
     MovesCompete = Fault "move_planned_while_another_runs",
     RenewalInPause = Case "renewal_at_a_server_that_lacks_the_pause",
     FounderLost = Fault "founder_lost_after_the_commit",
+    ReplacedInMove = Fault "member_replaced_during_a_move",
     BothSidesLost = Fault "source_and_target_lost",
     PauseRestored = Fault "backup_of_a_pause_restored",
     MovedZonesRestored = Fault "backup_with_moved_zones_restored",
