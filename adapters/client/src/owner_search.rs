@@ -65,3 +65,18 @@ impl OwnerSearch {
         pending().await
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_pause_doubles_while_searches_follow_each_other() {
+        let (mut search, mut now) = (OwnerSearch::default(), clock::now());
+        let pauses = [0, 1, 2, 4, 8, 16, 32, 60, 120].map(|seconds_later| {
+            now = now.plus(Duration::from_secs(seconds_later));
+            search.next_pause(now).as_secs()
+        });
+        assert_eq!(pauses, [1, 2, 4, 8, 16, 32, 60, 60, 1]);
+    }
+}

@@ -41,6 +41,26 @@ fn the_clock_goes_on_and_a_sleep_is_not_short() {
     .expect("the runtime starts");
 }
 
+#[test]
+fn a_connection_that_waits_during_the_start_is_not_older_than_the_oldest_arrival() {
+    block_on(async {
+        let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+        let listener = Listener::bind(any).await.expect("a port is free");
+        let address = listener.local_addr().expect("it is bound");
+        let bound = listener.oldest_arrival();
+        clock::sleep(Duration::from_millis(2)).await;
+        let idle = clock::timeout(Duration::from_millis(1), listener.accept_while_starting());
+        assert!(idle.await.is_none());
+        let last_empty = listener.oldest_arrival();
+        assert!(last_empty > bound);
+
+        let _waiting = Stream::connect(address).await.expect("a server listens");
+        clock::sleep(Duration::from_millis(2)).await;
+        assert_eq!(listener.oldest_arrival(), last_empty);
+    })
+    .expect("the runtime starts");
+}
+
 /// Set for a child process that sees a clock on which the machine was suspended for a day.
 const SLEPT: &str = "TENURE_SLEPT";
 const DAY: Duration = Duration::from_secs(86_400);

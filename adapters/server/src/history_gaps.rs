@@ -47,7 +47,7 @@ enum CopyOutcome {
 
 /// A server that may have missing events.
 #[derive(Clone, Copy)]
-enum Donor<'a> {
+enum HistoryServer<'a> {
     Member {
         http: &'a str,
     },
@@ -58,21 +58,21 @@ enum Donor<'a> {
     },
 }
 
-impl<'a> Donor<'a> {
+impl<'a> HistoryServer<'a> {
     fn list(config: &'a Config) -> Vec<Self> {
         let (shared, directory) = (config.shared(), config.shared().directory());
         let members = shared.members().iter().chain(shared.leaving_members());
         let members = members.filter(|it| it.node != config.me() && it.role != Role::QuorumOnly);
-        let mut donors = Vec::from_iter(members.map(|it| Self::Member { http: &it.http }));
+        let mut all = Vec::from_iter(members.map(|it| Self::Member { http: &it.http }));
         // A source may have given a zone away before it had copied all of it.
         for &(source, last_shared) in directory.origins().iter().rev() {
             let servers = directory.servers_of(source).iter();
-            donors.extend(servers.map(|it| Self::Source {
+            all.extend(servers.map(|it| Self::Source {
                 http: &it.http,
                 last_shared,
             }));
         }
-        donors
+        all
     }
 
     /// The entries of `gap` that this server may be asked for, if there are any.
@@ -175,9 +175,9 @@ impl GapFiller {
         (zone, mut gap): (ZoneId, LogSpan),
     ) -> Result<CopyOutcome, Unavailable> {
         let (shared, mut outcome) = (config.shared(), CopyOutcome::Lost);
-        for donor in Donor::list(config) {
-            while let Some(wanted) = donor.part_of(gap) {
-                let Some(extract) = self.fetch_extract(shared, donor, (zone, wanted)).await else {
+        for server in HistoryServer::list(config) {
+            while let Some(wanted) = server.part_of(gap) {
+                let Some(extract) = self.fetch_extract(shared, server, (zone, wanted)).await else {
                     outcome = outcome.max(CopyOutcome::Unanswered);
                     break;
                 };
@@ -196,11 +196,11 @@ impl GapFiller {
     async fn fetch_extract(
         &self,
         shared: &SharedConfig,
-        donor: Donor<'_>,
+        server: HistoryServer<'_>,
         (zone, wanted): (ZoneId, LogSpan),
     ) -> Option<Option<Extract>> {
-        let mut answer = match donor {
-            Donor::Member { http } => {
+        let mut answer = match server {
+            HistoryServer::Member { http } => {
                 let name = shared.zones().get(&zone).map_or("", |zone| &zone.name);
                 let path = tenure_http::extract_path(name, wanted);
                 let request = HttpRequest::get(&path);
@@ -211,7 +211,7 @@ impl GapFiller {
                 .await?
                 .ok()?
             }
-            Donor::Source { http, .. } => {
+            HistoryServer::Source { http, .. } => {
                 let message = GroupMessage::History(zone, wanted);
                 let request = GroupRequest::new(shared.home_cluster(), message);
                 start_call(&self.dialer, http, &request, REQUEST_TIMEOUT)
@@ -244,7 +244,7 @@ mod tests {
 
     #[test]
     fn the_source_of_a_move_is_asked_only_for_the_entries_that_both_logs_share() {
-        let source = Donor::Source {
+        let source = HistoryServer::Source {
             http: "",
             last_shared: Slot::new(50),
         };

@@ -5,7 +5,7 @@ use super::*;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::{TcpListener, ToSocketAddrs as _};
+use std::net::{TcpListener, TcpStream, ToSocketAddrs as _};
 use tenure_client::{Client, Options};
 use tenure_rt::{block_on, clock};
 use tenure_tests::balancer::Balancer;
@@ -183,25 +183,22 @@ fn the_webhook_names_the_group_of_its_server_and_of_each_zone() {
     wait_until("it has joined", || groups.state_of("perth") == "waiting");
     groups.move_zones("shop", "perth");
     groups.wait_until_ready(1);
-    let mut posts = receiver.incoming().filter_map(|connection| {
-        let mut connection = BufReader::new(connection.ok()?);
-        connection
-            .by_ref()
-            .lines()
-            .map_while(Result::ok)
-            .find(String::is_empty)?;
-        let mut bodies =
-            serde_json::Deserializer::from_reader(connection.by_ref()).into_iter::<Value>();
-        let body = bodies.next()?.ok();
-        connection
-            .get_mut()
-            .write_all(b"HTTP/1.1 204 \r\n\r\n")
-            .ok()?;
+    let read_post = |connection: TcpStream| {
+        let mut connection = BufReader::new(connection);
+        let mut lines = connection.by_ref().lines().map_while(Result::ok);
+        lines.find(String::is_empty)?;
+        let bodies = serde_json::Deserializer::from_reader(connection.by_ref());
+        let body = bodies.into_iter::<Value>().next()?.ok();
+        let answer = b"HTTP/1.1 204 \r\n\r\n";
+        connection.get_mut().write_all(answer).ok()?;
         body
+    };
+    let reader = std::thread::spawn(move || {
+        let mut posts = receiver.incoming().flatten().filter_map(read_post);
+        posts.find(|it| it["ready"] == true)
     });
-    let ready = posts
-        .find(|it| it["ready"] == true)
-        .expect("the listener goes on");
+    wait_until("the webhook reports the start", || reader.is_finished());
+    let ready = reader.join().ok().flatten().expect("the listener goes on");
     let owners = [&ready, &ready["zones"][0], &ready["zones"][1]].map(|it| &it["group"]);
     assert_eq!(owners, ["perth", "home", "perth"]);
 }

@@ -5,8 +5,8 @@ use crate::api::operation::ApiOperation;
 use crate::api::route_lookup::find_operation;
 use crate::api::{csrf, field_warnings, openapi, openapi_viewer};
 use crate::context::forwarding::{
-    add_group_header, add_owner_header, is_home_scoped, original_source, other_group_for,
-    require_meant_group,
+    add_group_header, add_owner_header, check_group_header, is_home_scoped, original_source,
+    other_group_for,
 };
 use crate::context::{AppState, Context};
 use crate::handlers::groups::sync::lagging_group_warnings;
@@ -147,7 +147,7 @@ impl Router {
         match self {
             Self::Ready(state) => {
                 csrf::reject_cross_site(state, &head)?;
-                require_meant_group(&head.parts.headers, &state.config)?;
+                check_group_header(&head.parts.headers, &state.config)?;
                 let uri = head.parts.uri.clone();
                 resolve_zone_prefix(&state.config, &mut head)?;
                 require_authentication(&head)?;

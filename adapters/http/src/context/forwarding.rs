@@ -84,12 +84,12 @@ pub(crate) fn add_group_header(response: &mut Response, shared: &SharedConfig) {
 }
 
 /// Refuses a request for another group. Since a client's check, the address may have gone to this server.
-pub(crate) fn require_meant_group(
+pub(crate) fn check_group_header(
     headers: &HeaderMap,
     config: &PublishedConfig,
 ) -> Result<(), Problem> {
     match headers.get(GROUP) {
-        Some(meant) if *meant != config.current().cluster().to_string() => {
+        Some(expected) if *expected != config.current().cluster().to_string() => {
             let detail =
                 "this server is not in the group that `Tenure-Group` names: use another address";
             Err(Problem::new(codes::NOT_READY, detail))

@@ -152,6 +152,15 @@ fn a_group_gets_a_zone_only_when_all_its_founders_have_joined_and_no_more_can() 
 }
 
 #[test]
+fn a_directory_with_more_origins_than_groups_is_damaged() {
+    let mut directory = started().1.directory().clone();
+    directory.origins = vec![(ServerGroupId::HOME, Slot::new(1)); GROUPS_MAX];
+    assert_eq!(directory.check(|_| true), Ok(()));
+    directory.origins.push((ServerGroupId::HOME, Slot::new(1)));
+    assert!(directory.check(|_| true).is_err());
+}
+
+#[test]
 fn an_expired_or_withdrawn_invitation_admits_no_founder() {
     let mut home = new_home();
     change_group(&mut home, invite("perth", 1, 500)).unwrap();

@@ -435,6 +435,18 @@ fn an_answer_of_a_later_version_is_stepped_over() {
 }
 
 #[test]
+fn the_group_and_the_addresses_of_the_owner_outlast_the_rows_of_a_list() {
+    let mut bytes = BytesMut::new();
+    put_fixed(&mut bytes, opcodes::GROUP_ID, &[8; 16]);
+    put_text(&mut bytes, opcodes::OWNER_ADDRESSES, b"a:1,b:2");
+    put_execute(&mut bytes, opcodes::LOCK_ROW);
+    let mut connection = ClientConnection::default();
+    assert_eq!(connection.read_response(&mut bytes), Ok(None));
+    assert_eq!(connection.group().map(|it| it.0), Some([8; 16]));
+    assert_eq!(connection.take_owner_addresses().unwrap(), ["a:1", "b:2"]);
+}
+
+#[test]
 fn an_answer_that_lacks_something_is_an_error_that_names_it() {
     let mut bytes = BytesMut::new();
     put_execute(&mut bytes, opcodes::UNLOCK);
