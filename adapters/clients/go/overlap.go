@@ -1,8 +1,8 @@
 package tenure
 
 import (
+	"cmp"
 	"context"
-	"slices"
 	"time"
 )
 
@@ -17,9 +17,10 @@ type verdict struct {
 // whenever the servers become slower than the timeout.
 type overlap struct {
 	*call
-	first       chan verdict       // the first one that decides the call
-	interrupt   context.CancelFunc // ends all attempts, and the pause between them
-	closeOldest context.CancelFunc
+	first           chan verdict       // the first one that decides the call
+	interrupt       context.CancelFunc // ends all attempts, and the pause between them
+	closeOldest     context.CancelFunc
+	hasLeftForOwner bool
 }
 
 func (c *call) runOverlapping(ctx context.Context) (*answer, error) {
@@ -51,15 +52,17 @@ func (o *overlap) attempt(ctx context.Context, s *server, index uint64) (*answer
 		}
 		own <- verdict{a, err}
 	}()
-	// A renewal does not wait for a server a second time if the owner is found meanwhile.
+	// After a failure, a renewal goes to the owner as soon as that is found. It does so only
+	// once, since an owner that fails requests would leave a slow server no time to answer.
 	var found <-chan struct{}
-	if at := slices.Index(o.t.servers, s); at >= 0 && o.failures[at] != nil {
+	if !s.isLearned() && !o.hasLeftForOwner && cmp.Or(o.failures...) != nil {
 		found = o.t.owner.nextFound()
 	}
 	select {
 	case v := <-own:
 		return v.answer, v.err
 	case <-found:
+		o.hasLeftForOwner = true
 	case <-time.After(min(o.timeout, o.deadline-o.t.now())):
 	}
 	o.closeOldest()

@@ -259,26 +259,33 @@ func TestARenewalGoesFromASilentOwnerToTheConfiguredServer(t *testing.T) {
 	equal(t, first.requests.Load()+second.requests.Load() > before, true)
 }
 
-func TestARenewalLeavesAHangingServerWhenTheOwnerIsFound(t *testing.T) {
+func TestARenewalLeavesAHangingServerWhenTheOwnerIsFoundButOnlyOnce(t *testing.T) {
 	t.Parallel()
-	owner := newMember(t, httptest.NewServer, refuse(503, "not-ready"), served)
-	f := newForwarded(t, tenure.Config{Patience: 10 * time.Minute}, owner.address())
-	long := hinting(owner.address(), "Perth", ok(`{"lock":"a","token":"1.0","fence":1,"ttl_ms":600000}`))
-	f.home.set(hangUp, func(w http.ResponseWriter, r *http.Request) {
-		f.suspend(10 * time.Second) // with this round trip each attempt may take 20 s
-		long(w, r)
-	})
-	lock := must(f.Lock(ctx, "a", tenure.TTL(10*time.Minute)))
-	f.home.set(hangUp, func(w http.ResponseWriter, r *http.Request) {
-		f.home.set(hangUp, func(w http.ResponseWriter, r *http.Request) {
-			owner.set(ready("Perth"), served)
-			silence(w, r)
+	notReady := refuse(503, "not-ready")
+	owner := newMember(t, httptest.NewServer, notReady, notReady)
+	first := newMember(t, httptest.NewServer, hangUp, hangUp)
+	second := newMember(t, httptest.NewServer, hangUp, func(w http.ResponseWriter, r *http.Request) {
+		first.set(hangUp, func(w http.ResponseWriter, r *http.Request) {
+			time.Sleep(3 * time.Second) // a slow answer, in which the owner passes another check
+			served(w, r)
 		})
-		refuse(503, "not-ready")(w, r)
+		owner.set(ready("Perth"), notReady)
+		silence(w, r)
 	})
+	client := newClient(t, tenure.Config{URLs: []string{first.URL, second.URL}, Patience: 10 * time.Minute})
+	suspend := tenure.Suspendable(client)
+	first.set(hangUp, func(w http.ResponseWriter, r *http.Request) {
+		suspend(10 * time.Second) // with this round trip each attempt may take 20 s
+		hinting(owner.address(), "Perth", ok(`{"lock":"a","token":"1.0","fence":1,"ttl_ms":600000}`))(w, r)
+	})
+	lock := must(client.Lock(ctx, "a", tenure.TTL(10*time.Minute)))
+	first.set(hangUp, notReady)
 	began := time.Now()
 	expect(t, tenure.Renew(lock, 20*time.Second), nil)
 	equal(t, time.Since(began) < 20*time.Second, true)
+	equal(t, owner.requests.Load(), 1)
+	first.set(hangUp, served)
+	owner.set(ready("Perth"), served)
 }
 
 func TestASecondMoveIsFollowed(t *testing.T) {

@@ -61,8 +61,8 @@ interface Progress {
     schedule: Schedule;
     options: WaitOptions;
     overdue: Overdue;
-    /** The last failure of each configured server. */
-    failures: Map<Server, Failure>;
+    /** Set if the attempt ends when the owner is found, and called then. */
+    onLeft: (() => void) | undefined;
 }
 
 /** Sends a request to one server after another, until one knows its outcome. */
@@ -125,6 +125,7 @@ export class Transport {
         const failures = new Map<Server, Failure>();
         const learnedServer = () => (request.isRaw ? undefined : this.#owner.server);
         let [configured, learned] = [this.#preferred, learnedServer()];
+        let hasLeftForOwner = false;
         for (;;) {
             const server = learned ?? configured;
             throwIfAborted(options);
@@ -132,7 +133,11 @@ export class Transport {
             if (schedule.left <= 0) throw this.#unavailable(failures);
 
             const isCutShort = schedule.left < schedule.timeout;
-            const outcome = await this.#try(server, request, index, { schedule, options, overdue, failures });
+            // After a failure, a renewal goes to the owner as soon as that is found. It does so only once,
+            // since an owner that fails requests would leave a slow server no time to answer.
+            const mayLeave = request.isRenewal && !learned && failures.size > 0 && !hasLeftForOwner;
+            const onLeft = mayLeave ? () => (hasLeftForOwner = true) : undefined;
+            const outcome = await this.#try(server, request, index, { schedule, options, overdue, onLeft });
             if (isFinal(outcome)) return outcome;
             // An attempt that the end of the patience cuts short says less about the server than the one before it.
             const saysLess = outcome.kind === "timeout" && isCutShort && failures.has(server);
@@ -204,7 +209,7 @@ export class Transport {
 
     /** Makes one attempt. Its connection is free or closed afterwards, unless it is overdue. */
     async #try(server: Server, request: Request, index: string, progress: Progress) {
-        const { schedule, options, overdue, failures } = progress;
+        const { schedule, options, overdue, onLeft } = progress;
         if (request.wait) {
             const send = (isNew: boolean) => this.#attempt(server, request, this.#indexOf(request), isNew);
             return waitAt({ send, check: () => this.#check(server), patience: this.patience }, schedule, options);
@@ -213,10 +218,8 @@ export class Transport {
         const timeout = Math.min(schedule.timeout + (request.silence ?? 0), schedule.left);
         let outcome: Outcome | undefined;
         let stopListening: (() => void) | undefined;
-        // A renewal does not wait for a server a second time if the owner is found meanwhile.
         const found = new Promise<undefined>((resolve) => {
-            if (request.isRenewal && failures.has(server))
-                stopListening = this.#owner.onFound(() => resolve(undefined));
+            if (onLeft) stopListening = this.#owner.onFound(() => resolve(void onLeft()));
         });
         try {
             outcome = (await within(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? TIMEOUT;

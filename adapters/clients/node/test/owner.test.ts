@@ -5,6 +5,7 @@ import { EventEmitter, once } from "node:events";
 import { Agent, type RequestOptions } from "node:https";
 import { connect } from "node:net";
 import { type TestContext, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
 import { Client, type ClientOptions } from "tenure";
 import { GRANT, PEM, type Reply, type Seen, mock, problem, recorder, runProgram, suspender } from "./mock.js";
 
@@ -203,23 +204,28 @@ test("a renewal goes from a silent owner to the configured server", async (t) =>
     assert.deepEqual([method, direct().filter((each) => each.method === "PATCH").length], ["PATCH", 1]);
 });
 
-test("a renewal leaves a hanging server when the owner is found", async (t) => {
+test("a renewal leaves a hanging server when the owner is found, but only once", async (t) => {
     const suspend = suspender(t);
-    const owner = await member(t, { ready: problem(503, "not-ready"), reply: undefined });
-    // With this round trip each attempt may take 20 s.
-    const { home, client } = await forwarded(t, [owner], { patience: "10m" });
-    home.does.reply = [200, { ...GRANT[1], ttl_ms: 600_000 }];
-    home.server.prependOnceListener("request", () => suspend(10_000));
+    const owner = await member(t, { ready: problem(503, "not-ready"), reply: problem(503, "not-ready") });
+    const long: Reply = [200, { ...GRANT[1], ttl_ms: 600_000 }];
+    const [first, second] = [await member(t, { reply: long, hint: [owner.urls, "Perth"] }), await member(t)];
+    const client = new Client({ urls: `${first.urls},${second.urls}`, patience: "10m" });
+    t.after(() => client.close());
+    first.server.prependOnceListener("request", () => suspend(10_000)); // so each attempt may take 20 s
     await client.lock("a", { ttl: "10m" });
-    home.does.reply = problem(503, "not-ready");
+    Object.assign(first.does, { reply: problem(503, "not-ready"), hint: undefined });
+    second.does.reply = undefined;
     suspend(200_000);
-    while (home.requests.length < 2) await once(home.received, "request");
-    home.does.reply = undefined;
-    await once(home.received, "request");
-    owner.does.ready = [200, {}];
+    await once(second.received, "request");
+    [first.does.reply, owner.does.ready] = [undefined, [200, {}]];
     await once(owner.received, "request", { signal: AbortSignal.timeout(10_000) });
-    assert.equal(owner.requests[0]!.method, "PATCH");
-    owner.does.reply = home.does.reply = GRANT;
+    await once(first.received, "request");
+    await setTimeout(3000); // the length of a slow answer, in which the owner passes another check
+    assert.deepEqual(
+        owner.requests.map(({ method }) => method),
+        ["PATCH"],
+    );
+    owner.does.reply = first.does.reply = second.does.reply = GRANT;
 });
 
 test("a second move is followed", async (t) => {

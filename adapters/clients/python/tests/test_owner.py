@@ -1,5 +1,6 @@
 """How a client finds and leaves the servers of the group that owns its zone."""
 
+import contextlib
 import dataclasses
 import unittest
 from unittest import mock
@@ -8,10 +9,14 @@ import tenure
 from support import WithClient
 from tenure import _requests
 from tenure._connections import _plain
+from tenure._lease import Lease
+from tenure._servers import Server
+from tenure._settings import Address
 from tenure._steps import Failed, Response, Send, Step
 from test_core import Core, Outcome, answer
 
 HOME, ONE, TWO = "https://home", "https://10.8.0.1:7600", "https://[fd00::2]:7600"
+OTHER = "https://other"
 BOTH = "10.8.0.1:7600, [fd00::2]:7600"
 REFUSED = Failed("refused", "refused")
 
@@ -107,7 +112,7 @@ class Hints(Core):
             self.connect(patience="1s")
             self.checks = {}
             self.push()
-            self.assertEqual(self.rounds_in_background(2), 0)
+            self.assertEqual(self.jobs, [])
             self.answers[HOME] = REFUSED
             self.assertRaises(tenure.Unavailable, self.push)
             if is_served:
@@ -168,23 +173,34 @@ class Hints(Core):
         self.perform(lease.renew())
         self.assertEqual((self.sent(), lease.loss()), ([ONE, HOME], None))
 
-    def test_a_renewal_leaves_a_hanging_server_when_the_owner_is_found(self) -> None:
+    def renew_with_recovery(self, at: float, reply: Outcome) -> Lease:
+        """Renews a lease of 18 s. From the given time on, the owner passes each check at once."""
         self.answers[HOME] = dataclasses.replace(answer(ttl_ms=18000), owner=BOTH, group="Perth")
         lease = self.lease(ttl="18s")
-        self.answers, self.checks, self.time = {HOME: None}, {}, 6
-        step = self.step
+        self.answers, self.checks, self.time = {HOME: None, OTHER: None}, {}, 6
+        step, owner = self.step, self.client._servers.owner
 
         def step_with_recovery(each: Step) -> object:
-            if self.time > 11 and not self.checks:
-                self.answers[ONE], self.checks = answer(ttl_ms=18000), {ONE: ready()}
-                self.perform(self.jobs.pop())
+            if owner and self.time > at:
+                self.answers[ONE] = reply
+                owner.server = owner.server or Server(Address(ONE), group="Perth")
             return step(each)
 
         self.attempts.clear()
         with mock.patch.object(self, "step", step_with_recovery):
             self.perform(lease.renew())
-        self.assertEqual((self.sent(), lease.loss()), ([ONE, HOME, HOME, ONE], None))
-        self.assertLess(self.time, 13)
+        return lease
+
+    def test_a_renewal_leaves_a_hanging_server_when_the_owner_is_found(self) -> None:
+        self.client = tenure.Client([HOME, OTHER])
+        lease = self.renew_with_recovery(11, answer(ttl_ms=18000))
+        self.assertEqual((self.sent(), lease.loss()), ([ONE, HOME, OTHER, ONE], None))
+        self.assertLess(self.time, 12)
+
+    def test_a_renewal_leaves_for_the_owner_only_once(self) -> None:
+        with contextlib.suppress(tenure.TenureError):
+            self.renew_with_recovery(9, REFUSED)
+        self.assertLessEqual(self.sent().count(HOME), 4)
 
     def test_a_silent_owner_leaves_enough_of_a_short_patience(self) -> None:
         self.connect(patience="1s")

@@ -73,6 +73,7 @@ class Transport {
         const failures = new Map();
         const learnedServer = () => (request.isRaw ? undefined : this.#owner.server);
         let [configured, learned] = [this.#preferred, learnedServer()];
+        let hasLeftForOwner = false;
         for (;;) {
             const server = learned ?? configured;
             (0, abort_js_1.throwIfAborted)(options);
@@ -80,7 +81,11 @@ class Transport {
             if (schedule.left <= 0)
                 throw this.#unavailable(failures);
             const isCutShort = schedule.left < schedule.timeout;
-            const outcome = await this.#try(server, request, index, { schedule, options, overdue, failures });
+            // After a failure, a renewal goes to the owner as soon as that is found. It does so only once,
+            // since an owner that fails requests would leave a slow server no time to answer.
+            const mayLeave = request.isRenewal && !learned && failures.size > 0 && !hasLeftForOwner;
+            const onLeft = mayLeave ? () => (hasLeftForOwner = true) : undefined;
+            const outcome = await this.#try(server, request, index, { schedule, options, overdue, onLeft });
             if ((0, outcome_js_1.isFinal)(outcome))
                 return outcome;
             // An attempt that the end of the patience cuts short says less about the server than the one before it.
@@ -151,7 +156,7 @@ class Transport {
     }
     /** Makes one attempt. Its connection is free or closed afterwards, unless it is overdue. */
     async #try(server, request, index, progress) {
-        const { schedule, options, overdue, failures } = progress;
+        const { schedule, options, overdue, onLeft } = progress;
         if (request.wait) {
             const send = (isNew) => this.#attempt(server, request, this.#indexOf(request), isNew);
             return (0, wait_js_1.waitAt)({ send, check: () => this.#check(server), patience: this.patience }, schedule, options);
@@ -160,10 +165,9 @@ class Transport {
         const timeout = Math.min(schedule.timeout + (request.silence ?? 0), schedule.left);
         let outcome;
         let stopListening;
-        // A renewal does not wait for a server a second time if the owner is found meanwhile.
         const found = new Promise((resolve) => {
-            if (request.isRenewal && failures.has(server))
-                stopListening = this.#owner.onFound(() => resolve(undefined));
+            if (onLeft)
+                stopListening = this.#owner.onFound(() => resolve(void onLeft()));
         });
         try {
             outcome = (await (0, abort_js_1.within)(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? outcome_js_1.TIMEOUT;

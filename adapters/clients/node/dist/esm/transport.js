@@ -60,6 +60,7 @@ export class Transport {
         const failures = new Map();
         const learnedServer = () => (request.isRaw ? undefined : this.#owner.server);
         let [configured, learned] = [this.#preferred, learnedServer()];
+        let hasLeftForOwner = false;
         for (;;) {
             const server = learned ?? configured;
             throwIfAborted(options);
@@ -67,7 +68,9 @@ export class Transport {
             if (schedule.left <= 0)
                 throw this.#unavailable(failures);
             const isCutShort = schedule.left < schedule.timeout;
-            const outcome = await this.#try(server, request, index, { schedule, options, overdue, failures });
+            const mayLeave = request.isRenewal && !learned && failures.size > 0 && !hasLeftForOwner;
+            const onLeft = mayLeave ? () => (hasLeftForOwner = true) : undefined;
+            const outcome = await this.#try(server, request, index, { schedule, options, overdue, onLeft });
             if (isFinal(outcome))
                 return outcome;
             const saysLess = outcome.kind === "timeout" && isCutShort && failures.has(server);
@@ -132,7 +135,7 @@ export class Transport {
         return Math.min(Math.max(Math.min(wanted, share, TIMEOUT_MS.first), 2 * this.#latency), TIMEOUT_MS.most);
     }
     async #try(server, request, index, progress) {
-        const { schedule, options, overdue, failures } = progress;
+        const { schedule, options, overdue, onLeft } = progress;
         if (request.wait) {
             const send = (isNew) => this.#attempt(server, request, this.#indexOf(request), isNew);
             return waitAt({ send, check: () => this.#check(server), patience: this.patience }, schedule, options);
@@ -142,8 +145,8 @@ export class Transport {
         let outcome;
         let stopListening;
         const found = new Promise((resolve) => {
-            if (request.isRenewal && failures.has(server))
-                stopListening = this.#owner.onFound(() => resolve(undefined));
+            if (onLeft)
+                stopListening = this.#owner.onFound(() => resolve(void onLeft()));
         });
         try {
             outcome = (await within(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? TIMEOUT;

@@ -45,11 +45,14 @@ def note_failure(servers: Servers, server: Server, spawner: Spawner) -> None:
         owner.server = None
     # An owner that passes its check and fails every request must not cost an attempt each time.
     is_urgent = owner.has_served or not server.is_learned
+    is_repeated = owner.checked < owner.urgent_until
     if is_urgent:
         owner.urgent_until = now() + TIMEOUT_MAX  # the next attempt may hang so long
     interval = _RECOVERY_INTERVAL if is_urgent else _CHECK_INTERVAL
     if not owner.server and now() >= owner.checked + interval:
         _check_all(servers, owner, spawner)
+    elif not is_repeated:
+        _repeat_if_urgent(servers, owner, spawner)
 
 
 def _urls(hint: str, scheme: str) -> list[str] | None:
@@ -79,16 +82,19 @@ def _check_all(servers: Servers, owner: Owner, spawner: Spawner) -> None:
     owner.checked = now()
     for url in owner.urls:
         spawner.spawn(_check(owner, url, servers.authorities), is_optional=True)
-    spawner.spawn(_repeat_if_urgent(servers, owner, owner.checked, spawner), is_optional=True)
+    _repeat_if_urgent(servers, owner, spawner)
 
 
-def _repeat_if_urgent(
-    servers: Servers, owner: Owner, checked: float, spawner: Spawner
-) -> Steps[None]:
-    yield Sleep(_RECOVERY_INTERVAL)
-    is_latest = servers.owner is owner and owner.checked == checked
-    if is_latest and not owner.server and checked < owner.urgent_until:
-        _check_all(servers, owner, spawner)
+def _repeat_if_urgent(servers: Servers, owner: Owner, spawner: Spawner) -> None:
+    checked = owner.checked
+
+    def repeat() -> Steps[None]:
+        yield Sleep(_RECOVERY_INTERVAL)
+        if servers.owner is owner and owner.checked == checked and not owner.server:
+            _check_all(servers, owner, spawner)
+
+    if checked < owner.urgent_until:
+        spawner.spawn(repeat(), is_optional=True)
 
 
 def _check(owner: Owner, url: str, authorities: str | None) -> Steps[None]:

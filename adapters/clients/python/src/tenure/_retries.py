@@ -55,6 +55,7 @@ class _Attempts:
         self._failures: dict[Server, Failed] = {}
         # The last attempt that timed out, if attempts overlap.
         self._overdue: _Sent | None = None
+        self._has_left_for_owner = False
 
     def _left(self) -> float:
         """The time until the request fails."""
@@ -167,17 +168,21 @@ class _Attempts:
         # A thread cannot read a late answer while it connects, so it must leave time for that.
         to_connect = max(min(timeout, self._left() / 2), 0.001) if self._overdue else timeout
         sent = _Sent((yield self._send(server, url, index, to_connect)), server, url, at)
-        # A renewal does not wait for a server a second time if the owner is found meanwhile.
-        awaits_owner = self._overdue and server in self._failures and not self._learned_server()
+        # After a failure, a renewal goes to the owner as soon as that is found. It does so only
+        # once, since an owner that fails requests would leave a slow server no time to answer.
+        may_leave = request.overlaps and self._failures and not self._has_left_for_owner
+        awaits_owner = may_leave and self._servers.owner and not self._learned_server()
         try:
             while True:
                 left = at + request.poll + timeout - now()
-                seconds = min(left, _LATE_POLL) if self._overdue else left
+                seconds = min(left, _LATE_POLL) if self._overdue or awaits_owner else left
                 if response := (yield Receive(sent.exchange, seconds)):
                     return self._answer(server, url, at, response)
                 if self._overdue and (answer := (yield from self._late_answer(0))):
                     return answer
-                if seconds == left or (awaits_owner and self._learned_server()):
+                is_found = bool(awaits_owner and self._learned_server())
+                if seconds == left or is_found:
+                    self._has_left_for_owner |= is_found
                     self._keep_open(sent if request.overlaps else None)
                     raise Failed("no answer", "timeout")
         finally:
