@@ -174,14 +174,16 @@ class Hints(Core):
         self.assertEqual((self.sent(), lease.loss()), ([ONE, HOME], None))
 
     def renew_with_recovery(self, at: float, reply: Outcome) -> Lease:
-        """Renews a lease of 18 s. From the given time on, the owner passes each check at once."""
+        """Renews a lease of 18 s. From the given time on, the owner passes a check each second."""
         self.answers[HOME] = dataclasses.replace(answer(ttl_ms=18000), owner=BOTH, group="Perth")
         lease = self.lease(ttl="18s")
         self.answers, self.checks, self.time = {HOME: None, OTHER: None}, {}, 6
         step, owner = self.step, self.client._servers.owner
 
         def step_with_recovery(each: Step) -> object:
+            nonlocal at
             if owner and self.time > at:
+                at += 1
                 self.answers[ONE] = reply
                 owner.server = owner.server or Server(Address(ONE), group="Perth")
             return step(each)
