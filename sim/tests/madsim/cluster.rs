@@ -12,6 +12,7 @@ use tenure_core::config::{Config, Member};
 use tenure_core::node::input::Input;
 use tenure_core::node::output::Output;
 use tenure_core::node::{InitialState, Node, Secrets};
+use tenure_core::replica::durable_state::RecoveredState;
 use tenure_core::wire::peer::PeerHandshake;
 use tenure_host::{Host, HostOptions, Metrics, NodeInterface, NodeSender, Status, SyncMode};
 use tenure_http::{HttpServerConfig, Keyring};
@@ -196,15 +197,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
         ended.expect("HTTP is served as long as the server");
     }));
 
-    let node = Node::boot(
-        &config,
-        InitialState::from_config(&config, Fence::new(clock::since_1970().as_secs() << 20)),
-        recovered,
-        None,
-        &Secrets::new(TOKEN_KEY),
-        Seed::new(madsim::rand::thread_rng().r#gen()),
-        clock::now(),
-    );
+    let node = boot_node(&config, recovered);
     let options = HostOptions {
         me,
         sync: SyncMode::Inline,
@@ -218,6 +211,18 @@ async fn serve(me: NodeId, statuses: Statuses) {
         known.insert(me, status);
     }
     host.run().await.expect("no server stops by itself");
+}
+
+fn boot_node(config: &Config, recovered: RecoveredState) -> Node {
+    Node::boot(
+        config,
+        InitialState::from_config(config, Fence::new(clock::since_1970().as_secs() << 20)),
+        recovered,
+        None,
+        &Secrets::new(TOKEN_KEY),
+        Seed::new(madsim::rand::thread_rng().r#gen()),
+        clock::now(),
+    )
 }
 
 async fn listen(address: &str) -> Listener {
