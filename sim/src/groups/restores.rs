@@ -12,7 +12,9 @@ use crate::run::coverage::Mark;
 use crate::scenario::{MS, SECOND};
 use std::time::Duration;
 use tenure_core::base::ids::{ClusterId, ServerGroupId};
-use tenure_core::config::{Change, GroupChange, GroupStage, HomeRestore, SharedConfig};
+use tenure_core::config::{
+    Change, GroupChange, GroupStage, HomeRestore, ServerGroup, SharedConfig,
+};
 use tenure_core::machine::{Machine, RestoreTimes};
 
 /// After this time an operator stops the servers of a silent group for good, and forgets it.
@@ -58,6 +60,16 @@ impl GroupWorld {
         let all = all.map(|(_, server)| *server);
         all.filter(|it| !self.servers[*it].is_founder && !self.servers[*it].is_stopped_for_good)
             .collect()
+    }
+
+    /// A server of `group`, if that runs as another cluster than the one that it is listed with.
+    fn restored_server_of(&self, group: &ServerGroup) -> Option<usize> {
+        let is_restored = |it: &SharedConfig| {
+            let name = it.directory().name_of(it.directory().own_group());
+            name == group.name() && it.cluster() != group.cluster()
+        };
+        let mut servers = self.servers_of_other_groups().into_iter();
+        servers.find(|it| self.servers[*it].shared_config().is_some_and(is_restored))
     }
 
     /// Marks what the loss of a group and its `backup` have to do with the latest move.
@@ -218,9 +230,10 @@ async fn take_backup(sim: &Simulation, servers: &[usize]) -> Option<Backup> {
 /// `None` if no other group is left, so that home is restored alone.
 async fn ask_other_groups(sim: &Simulation, backup: &Machine) -> Option<SharedConfig> {
     let (config, mut forgotten) = ((backup.shared_config().clone(), backup.stamp()), Vec::new());
+    let mut restored_server = None;
     loop {
         let servers = sim.world().servers_of_other_groups();
-        let Some(joined) = sim.choose(&servers) else {
+        let Some(joined) = restored_server.take().or_else(|| sim.choose(&servers)) else {
             let clusters = Vec::from_iter(sim.world().members.keys().map(|(it, _)| *it));
             clusters
                 .into_iter()
@@ -240,9 +253,13 @@ async fn ask_other_groups(sim: &Simulation, backup: &Machine) -> Option<SharedCo
             if let Some((_, answer)) = read_group(sim, &group).await {
                 restore.add_answer(answer);
             } else if sim.now() > until {
-                sim.world().stop_for_good(group.cluster());
-                sim.world().marks.hit(Mark::GroupForgotten);
-                forgotten.push(group.name().to_owned());
+                // The operator knows of a restore that the joined group has missed, and joins that.
+                restored_server = sim.world().restored_server_of(&group);
+                if restored_server.is_none() {
+                    sim.world().stop_for_good(group.cluster());
+                    sim.world().marks.hit(Mark::GroupForgotten);
+                    forgotten.push(group.name().to_owned());
+                }
                 break;
             }
             sim.sleep(10 * MS).await;
