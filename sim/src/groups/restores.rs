@@ -121,7 +121,7 @@ pub(super) async fn lose_sides_of_move(sim: Simulation) {
 
 /// Returns the backups of the groups to lose, at the moment of the loss.
 async fn back_up_sides_of_move(sim: &Simulation) -> Option<Vec<Backup>> {
-    let loses_target = sim.chance(300_000);
+    let loses_target = sim.chance(450_000);
     let loss_phase = match loses_target {
         true => MovePhase::TargetStarted,
         false => sim.choose(&LOSS_PHASES)?,
