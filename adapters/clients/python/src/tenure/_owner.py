@@ -45,7 +45,7 @@ def note_failure(servers: Servers, server: Server, spawner: Spawner) -> None:
         owner.server = None
     # An owner that passes its check and fails every request must not cost an attempt each time.
     is_urgent = owner.has_served or not server.is_learned
-    is_repeated = owner.checked < owner.urgent_until
+    is_repeated = owner.needs_repeated_check()
     if is_urgent:
         owner.urgent_until = now() + TIMEOUT_MAX  # the next attempt may hang so long
     interval = _RECOVERY_INTERVAL if is_urgent else _CHECK_INTERVAL
@@ -93,7 +93,7 @@ def _repeat_if_urgent(servers: Servers, owner: Owner, spawner: Spawner) -> None:
         if servers.owner is owner and owner.checked == checked and not owner.server:
             _check_all(servers, owner, spawner)
 
-    if checked < owner.urgent_until:
+    if owner.needs_repeated_check():
         spawner.spawn(repeat(), is_optional=True)
 
 

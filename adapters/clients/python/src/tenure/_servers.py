@@ -56,6 +56,9 @@ class Owner:
     server: Server | None = None
     """The first server that passed its check, unless it has failed since."""
 
+    def needs_repeated_check(self) -> bool:
+        return self.checked < self.urgent_until
+
 
 class Servers:
     """The servers of a cluster. Threads share it without a mutex: any mix of values is safe."""
