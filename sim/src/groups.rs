@@ -157,6 +157,9 @@ async fn run_until_settled(sim: Simulation) {
     }
     if sim.chance(600_000) {
         sim.spawn_awaited(restores::lose_sides_of_move(sim.clone()));
+        if sim.chance(400_000) {
+            sim.spawn_awaited(restores::lose_home_after_restore(sim.clone()));
+        }
     }
     while sim.chance(200_000) {
         sim.spawn_awaited(restores::lose_and_restore_group(sim.clone()));

@@ -68,6 +68,13 @@ impl Checks {
         self.lost.contains(&cluster)
     }
 
+    /// The cluster as which the group with this name runs.
+    pub(super) fn cluster_of_group(&self, name: &str) -> Option<ClusterId> {
+        let mut all = self.configs.values();
+        let found = all.find(|it| it.directory().name_of(it.directory().own_group()) == name);
+        found.map(SharedConfig::cluster)
+    }
+
     pub(super) fn has_losses(&self) -> bool {
         !self.lost.is_empty()
     }

@@ -6,14 +6,14 @@ use super::memory_disk::{MemoryDisk, SnapshotFile};
 use super::move_progress::{MovePhase, MoveProgress};
 use super::servers::address_of;
 use super::tasks::Simulation;
-use super::{FAULTS_END, GroupWorld, ZONES};
+use super::{FAULTS_END, GroupWorld, LOAD_END, ZONES};
 use crate::Nanos;
 use crate::run::coverage::Mark;
 use crate::scenario::{MS, SECOND};
 use std::time::Duration;
-use tenure_core::base::ids::{ClusterId, ServerGroupId};
+use tenure_core::base::ids::{ChangeId, ClusterId, ServerGroupId};
 use tenure_core::config::{
-    Change, GroupChange, GroupStage, HomeRestore, ServerGroup, SharedConfig,
+    Change, ConfigAt, GroupChange, GroupStage, HomeRestore, ServerGroup, SharedConfig,
 };
 use tenure_core::machine::{Machine, RestoreTimes};
 
@@ -62,14 +62,10 @@ impl GroupWorld {
             .collect()
     }
 
-    /// A server of `group`, if that runs as another cluster than the one that it is listed with.
-    fn restored_server_of(&self, group: &ServerGroup) -> Option<usize> {
-        let is_restored = |it: &SharedConfig| {
-            let name = it.directory().name_of(it.directory().own_group());
-            name == group.name() && it.cluster() != group.cluster()
-        };
-        let mut servers = self.servers_of_other_groups().into_iter();
-        servers.find(|it| self.servers[*it].shared_config().is_some_and(is_restored))
+    /// The cluster of `group`, if that is another one than it is listed with.
+    fn restored_cluster_of(&self, group: &ServerGroup) -> Option<ClusterId> {
+        let cluster = self.checks.cluster_of_group(group.name());
+        cluster.filter(|it| *it != group.cluster())
     }
 
     /// Marks what the loss of a group and its `backup` have to do with the latest move.
@@ -109,6 +105,23 @@ pub(super) async fn lose_and_restore_group(sim: Simulation) {
     if let Some(backup) = take_backup(&sim, &servers).await {
         wait_for_any_step(&sim, 4 * SECOND).await;
         lose_and_restore(sim, backup).await;
+    }
+}
+
+/// Loses home right after the restore of another group, which often has had no copy by then.
+pub(super) async fn lose_home_after_restore(sim: Simulation) {
+    wait_for_any_step(&sim, 4 * SECOND).await;
+    let home = sim.world().home;
+    let Some(backup) = back_up_cluster(&sim, home).await else {
+        return;
+    };
+    let restores = || sim.world().marks.count(Mark::GroupRestored);
+    let before = restores();
+    while sim.now() < LOAD_END {
+        sim.sleep(5 * MS).await;
+        if restores() > before {
+            return lose_and_restore(sim.clone(), backup).await;
+        }
     }
 }
 
@@ -195,6 +208,10 @@ async fn lose_and_restore(sim: Simulation, backup: Backup) {
         false => return,
     };
     let mut world = sim.world();
+    // A restore of home may have forgotten the group meanwhile.
+    if world.checks.is_lost(cluster) {
+        return;
+    }
     let (taken, now) = (backup.taken, world.date());
     let times = RestoreTimes { taken, now };
     let machine = match restored {
@@ -227,47 +244,103 @@ async fn take_backup(sim: &Simulation, servers: &[usize]) -> Option<Backup> {
     Some(Backup { machine, taken })
 }
 
-/// `None` if no other group is left, so that home is restored alone.
+/// `None` if no other group is left that could name all owners, so that home is restored alone.
 async fn ask_other_groups(sim: &Simulation, backup: &Machine) -> Option<SharedConfig> {
-    let (config, mut forgotten) = ((backup.shared_config().clone(), backup.stamp()), Vec::new());
-    let mut restored_server = None;
+    let config = (backup.shared_config().clone(), backup.stamp());
+    let (mut flags, mut needs_group) = (RestoreFlags::default(), false);
     loop {
-        let servers = sim.world().servers_of_other_groups();
-        let Some(joined) = restored_server.take().or_else(|| sim.choose(&servers)) else {
+        flags.join.retain(|it| !sim.world().checks.is_lost(*it));
+        if (needs_group || flags.join.is_empty()) && !flags.join_further_group(sim) {
             let clusters = Vec::from_iter(sim.world().members.keys().map(|(it, _)| *it));
             clusters
                 .into_iter()
                 .for_each(|it| sim.world().stop_for_good(it));
             return None;
-        };
-        let mut restore = HomeRestore::new(config.clone(), forgotten.clone());
-        if !sim
-            .read_config(joined)
-            .await
-            .is_some_and(|it| restore.add_answer(it))
-        {
+        }
+        needs_group = false;
+        let mut restore = HomeRestore::new(config.clone(), flags.forget.clone());
+        if !ask_joined_groups(sim, &flags.join, &mut restore).await {
             continue;
         }
-        let until = sim.now() + SILENCE_TIMEOUT;
-        while let Some(group) = restore.unanswered_groups().pop() {
-            if let Some((_, answer)) = read_group(sim, &group).await {
-                restore.add_answer(answer);
-            } else if sim.now() > until {
-                // The operator knows of a restore that the joined group has missed, and joins that.
-                restored_server = sim.world().restored_server_of(&group);
-                if restored_server.is_none() {
-                    sim.world().stop_for_good(group.cluster());
-                    sim.world().marks.hit(Mark::GroupForgotten);
-                    forgotten.push(group.name().to_owned());
-                }
-                break;
-            }
-            sim.sleep(10 * MS).await;
-        }
-        if let Some(restored) = restore.finish() {
+        if let Some(silent) = ask_listed_groups(sim, &mut restore).await {
+            flags.join_or_forget(sim, &silent);
+        } else if let Some(restored) = restore.finish() {
             return Some(restored);
+        } else {
+            needs_group = true;
         }
     }
+}
+
+/// What an operator passes to the restore of home.
+#[derive(Default)]
+struct RestoreFlags {
+    join: Vec<ClusterId>,
+    forget: Vec<String>,
+}
+
+impl RestoreFlags {
+    /// Returns false if there is none.
+    fn join_further_group(&mut self, sim: &Simulation) -> bool {
+        let servers = sim.world().servers_of_other_groups().into_iter();
+        let clusters = servers.filter_map(|it| sim.world().servers[it].cluster());
+        let further = Vec::from_iter(clusters.filter(|it| !self.join.contains(it)));
+        self.join.extend(sim.choose(&further));
+        !further.is_empty()
+    }
+
+    /// The operator knows of a restore that the other groups have missed.
+    fn join_or_forget(&mut self, sim: &Simulation, silent: &ServerGroup) {
+        let mut world = sim.world();
+        match world.restored_cluster_of(silent) {
+            Some(cluster) if self.join.contains(&cluster) => {}
+            Some(cluster) => self.join.push(cluster),
+            None => {
+                world.stop_for_good(silent.cluster());
+                world.marks.hit(Mark::GroupForgotten);
+                self.forget.push(silent.name().to_owned());
+            }
+        }
+    }
+}
+
+/// Returns whether any has answered.
+async fn ask_joined_groups(
+    sim: &Simulation,
+    clusters: &[ClusterId],
+    restore: &mut HomeRestore,
+) -> bool {
+    let mut has_answer = false;
+    for cluster in clusters {
+        let servers = sim.world().servers_of(*cluster);
+        let server = sim.choose(&servers).expect("a cluster has servers");
+        if let Some(answer) = sim.read_config(server).await {
+            has_answer |= add_answer(sim, restore, answer);
+        }
+    }
+    has_answer
+}
+
+/// Returns a group that stays silent.
+async fn ask_listed_groups(sim: &Simulation, restore: &mut HomeRestore) -> Option<ServerGroup> {
+    let until = sim.now() + SILENCE_TIMEOUT;
+    while let Some(group) = restore.unanswered_groups().pop() {
+        if let Some((_, answer)) = read_group(sim, &group).await {
+            add_answer(sim, restore, answer);
+        } else if sim.now() > until {
+            return Some(group);
+        }
+        sim.sleep(10 * MS).await;
+    }
+    None
+}
+
+fn add_answer(sim: &Simulation, restore: &mut HomeRestore, answer: ConfigAt) -> bool {
+    let is_outdated = answer.0.directory().copied_change() == ChangeId::default();
+    sim.world()
+        .marks
+        .hit_if(is_outdated, Mark::HomeLostBeforeCopy);
+    restore.add_answer(answer)
 }
 
 /// Returns false if home refuses the backup. It may only if the group is forgotten, or unknown to it.

@@ -350,6 +350,7 @@ marks! {
     BothSidesLost = Fault "source_and_target_lost",
     PauseRestored = Fault "backup_of_a_pause_restored",
     MovedZonesRestored = Fault "backup_with_moved_zones_restored",
+    HomeLostBeforeCopy = Fault "home_lost_before_a_restored_group_has_its_copy",
     HomeRestored = Fault "home_lost_and_restored",
     GroupRestored = Fault "group_lost_and_restored",
     GroupForgotten = Fault "group_forgotten",

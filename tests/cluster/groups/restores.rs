@@ -137,6 +137,39 @@ fn a_restored_home_learns_all_groups_and_users_since_its_backup() {
 }
 
 #[test]
+fn home_is_not_restored_through_a_group_that_has_had_no_copy() {
+    let mut groups = Groups::home_only(&[]);
+    groups.operate(HOME, "zone shop locks=1000");
+    let backup = groups.save_backup(HOME);
+    groups.add_group("perth", 1);
+    groups.move_zones("shop", "perth");
+    groups.fence_of_new_lock(HOME, "shop", "moved");
+    // The founders of oslo learn of their zone one by one, so they have no leader while home runs.
+    let oslo = groups.add_group("oslo", 2);
+    oslo.clone().for_each(|it| groups.servers[it].kill());
+    groups.operate(HOME, "zone ci group=oslo");
+    for founder in oslo.clone() {
+        groups.restart(founder);
+        groups.servers[founder].wait_for_line(PATIENCE, "the other founder", |it| {
+            it.contains("when all its members are up").then_some(())
+        });
+        groups.servers[founder].signal(Signal::STOP);
+    }
+    groups.servers[HOME].kill();
+    oslo.clone()
+        .for_each(|it| groups.servers[it].signal(Signal::CONT));
+
+    let join = format!("--join {}", groups.http(oslo.start));
+    assert_refused(
+        groups.restore(HOME, &backup, &join),
+        "add a server of another group to --join",
+    );
+    groups.servers[HOME] = groups.restore(HOME, &backup, &format!("{join},{}", groups.http(1)));
+    groups.wait_until_ready(HOME);
+    assert_eq!(groups.lock_names("shop"), ["moved"]);
+}
+
+#[test]
 fn the_zone_of_a_forgotten_group_is_created_anew_with_higher_fences_or_restored_alone() {
     let mut groups = Groups::start(&[], 1);
     let old = groups.fence_of_new_lock(HOME, "shop", "saved");

@@ -21,6 +21,8 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Home first waits for the servers of the lost group.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(15);
 
+const ONLY_OUTDATED: &str = "the groups that answer were founded or restored just before home was lost, and may not know all other groups: add a server of another group to --join. If none runs, stop them too, and restore all groups (docs/GROUPS.md)";
+
 /// The way to the groups that still run.
 struct OtherGroups<'a> {
     dialer: Dialer,
@@ -75,6 +77,13 @@ pub(super) async fn restore_from_backup(
         .register_at_home(&(saved, time), &genesis, &joined.0)
         .await?;
     Ok((genesis, state))
+}
+
+fn add_joined_group(restore: &mut HomeRestore, answer: ConfigAt) -> Result<(), StartError> {
+    let reason =
+        "--join names a server of home: stop all of them for good, and name one of another group";
+    let fits = restore.add_answer(answer).then_some(());
+    fits.ok_or_else(|| StartError::RestoreAmongGroups(reason.to_owned()))
 }
 
 fn http_addresses(servers: &[Member]) -> Vec<String> {
@@ -147,11 +156,16 @@ impl OtherGroups<'_> {
         mut restore: HomeRestore,
         how: &Restore,
     ) -> Result<SharedConfig, StartError> {
-        if !how.join.is_empty() && !restore.add_answer(self.wait_for_config(&how.join).await?) {
-            let reason = "--join names a server of home: stop all of them for good, and name one of another group";
-            return Err(StartError::RestoreAmongGroups(reason.to_owned()));
+        if !how.join.is_empty() {
+            add_joined_group(&mut restore, self.wait_for_config(&how.join).await?)?;
         }
         loop {
+            // They may be of several groups, whose addresses no other group knows.
+            for address in how.join.chunks(1).filter(|_| how.join.len() > 1) {
+                if let Ok(answer) = self.read_config(address).await {
+                    add_joined_group(&mut restore, answer)?;
+                }
+            }
             let mut silent = None;
             for group in restore.unanswered_groups() {
                 let answer = self.read_config(&http_addresses(group.servers())).await;
@@ -168,9 +182,11 @@ impl OtherGroups<'_> {
             if let Some((group, error)) = silent {
                 let name = group.name();
                 self.pause(format!(
-                    "the restore waits for group {name} ({error}): start its servers, or stop them for good and add --forget {name}"
+                    "the restore waits for group {name} ({error}): start its servers, add one to --join if they have new addresses, or stop them for good and add --forget {name}"
                 ))
                 .await;
+            } else if restore.unanswered_groups().is_empty() {
+                return Err(StartError::RestoreAmongGroups(ONLY_OUTDATED.to_owned()));
             }
         }
     }

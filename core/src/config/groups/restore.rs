@@ -3,6 +3,9 @@
 //! Another group asks home: home records its new cluster, and it serves nothing before it has copied the
 //! present directory. Home asks all other groups before it starts, and takes the newest of what they know.
 //!
+//! A move begins only when all groups have its plan, so any group can name all owners. That does not hold
+//! for a new or restored group before its first copy: it knows no more than its backup.
+//!
 //! If the source of a running move is lost, only the target can tell whether it has the zones. One that
 //! answers as a cluster has them. A silent one may have them, so it blocks until an operator forgets it.
 
@@ -109,6 +112,7 @@ impl SharedConfig {
         let directory = &self.directory;
         match directory.is_home() {
             true => (self.version().change, true),
+            false if !directory.has_users() => Default::default(),
             false => (directory.copying, directory.copying == directory.copied),
         }
     }
@@ -149,6 +153,7 @@ impl HomeRestore {
         let undecided = directory.running_move().filter(|it| {
             it.source == ServerGroupId::HOME
                 || directory.stage_of(it.source) == GroupStage::Forgotten
+                || self.answers.contains_key(&it.source) && !self.is_up_to_date(it.source)
         });
         let must_answer = |id: &ServerGroupId| match directory.stage_of(*id) {
             GroupStage::Founding | GroupStage::Started => true,
@@ -158,6 +163,12 @@ impl HomeRestore {
         let mut groups = directory.groups.clone();
         groups.retain(|id, _| must_answer(id) && !self.answers.contains_key(id));
         groups.into_values().collect()
+    }
+
+    /// Whether groups have answered, and none of them has had its first copy. There may then be owners
+    /// that no answer names.
+    pub fn has_only_outdated_answers(&self) -> bool {
+        !self.answers.is_empty() && !self.answers.keys().any(|id| self.is_up_to_date(*id))
     }
 
     /// What is known of all groups, with home and with the servers of those that are to be forgotten.
@@ -172,7 +183,7 @@ impl HomeRestore {
 
     /// The configuration for the restored home. `None` while a group must still answer.
     pub fn finish(&self) -> Option<SharedConfig> {
-        if !self.unanswered_groups().is_empty() {
+        if !self.unanswered_groups().is_empty() || self.has_only_outdated_answers() {
             return None;
         }
         let (newest, its_time) = self.newest();
@@ -185,7 +196,7 @@ impl HomeRestore {
             }
         }
         let mut directory = self.merged_directory();
-        let is_lost = |it: &ZoneMove| !self.answers.contains_key(&it.source);
+        let is_lost = |it: &ZoneMove| !self.is_up_to_date(it.source);
         match directory.running_move() {
             Some(running) if is_lost(running) => directory.end_move(MoveOutcome::SourceLost),
             Some(running) if running.stage != MoveStage::Begun => {
@@ -195,6 +206,12 @@ impl HomeRestore {
         }
         restored.directory = directory;
         Some(restored)
+    }
+
+    /// Whether a group has answered, and knows of all moves that have begun.
+    fn is_up_to_date(&self, id: ServerGroupId) -> bool {
+        let answer = self.answers.get(&id);
+        answer.is_some_and(|(it, _)| it.directory.has_users())
     }
 
     fn all(&self) -> impl Iterator<Item = &ConfigAt> {
