@@ -30,8 +30,8 @@ pub use change::{AppliedChange, Change, ChangeConflict, Invite, Refused};
 pub use codec::FormError;
 pub use groups::{
     ConfigAt, CopyStep, Directory, Founder, FounderStep, GroupChange, GroupInvite, GroupStage,
-    GroupStatus, HOME_NAME, HomeRestore, MoveOutcome, MovePlan, MoveStage, MoveStep, ServerChange,
-    ServerGroup, SnapshotOffer, ZoneMove, ZoneOwner,
+    GroupStatus, HOME_NAME, HomeRestore, HomeRestoreError, MoveOutcome, MovePlan, MoveStage,
+    MoveStep, ServerChange, ServerGroup, SnapshotOffer, ZoneMove, ZoneOwner,
 };
 pub(crate) use member_admission::AdmissionRules;
 pub use member_admission::UsedInvite;

@@ -23,7 +23,7 @@ mod zone_move;
 pub use change::{GroupChange, GroupStatus, ServerChange};
 pub use copy::CopyStep;
 pub use founder::{Founder, FounderStep};
-pub use restore::{ConfigAt, HomeRestore};
+pub use restore::{ConfigAt, HomeRestore, HomeRestoreError};
 pub use zone_move::{MoveOutcome, MovePlan, MoveStage, MoveStep, SnapshotOffer, ZoneMove};
 
 /// The name of the first group.

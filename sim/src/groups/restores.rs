@@ -13,7 +13,8 @@ use crate::scenario::{MS, SECOND};
 use std::time::Duration;
 use tenure_core::base::ids::{ChangeId, ClusterId, ServerGroupId};
 use tenure_core::config::{
-    Change, ConfigAt, GroupChange, GroupStage, HomeRestore, ServerGroup, SharedConfig,
+    Change, ConfigAt, GroupChange, GroupStage, HomeRestore, HomeRestoreError, ServerGroup,
+    SharedConfig,
 };
 use tenure_core::machine::{Machine, RestoreTimes};
 
@@ -264,10 +265,16 @@ async fn ask_other_groups(sim: &Simulation, backup: &Machine) -> Option<SharedCo
         }
         if let Some(silent) = ask_listed_groups(sim, &mut restore).await {
             flags.join_or_forget(sim, &silent);
-        } else if let Some(restored) = restore.finish() {
-            return Some(restored);
-        } else {
-            needs_group = true;
+            continue;
+        }
+        match restore.finish() {
+            Ok(restored) if !flags.join_missed_groups(sim, &restored) => return Some(restored),
+            Ok(_) => {}
+            Err(HomeRestoreError::OnlyOutdatedAnswers) => needs_group = true,
+            Err(error) => {
+                let property = "the backup of the latest home is accepted";
+                sim.world().errors.record(property, format!("{error:?}"));
+            }
         }
     }
 }
@@ -289,6 +296,17 @@ impl RestoreFlags {
         !further.is_empty()
     }
 
+    /// Adds the groups that run again, and that `restored` has as forgotten. Returns whether there are any.
+    fn join_missed_groups(&mut self, sim: &Simulation, restored: &SharedConfig) -> bool {
+        let (directory, world) = (restored.directory(), sim.world());
+        let groups = directory.groups().iter();
+        let forgotten = groups.filter(|(id, _)| directory.stage_of(**id) == GroupStage::Forgotten);
+        let running = forgotten.filter_map(|(_, it)| world.checks.cluster_of_group(it.name()));
+        let missed = Vec::from_iter(running.filter(|it| !self.join.contains(it)));
+        self.join.extend(&missed);
+        !missed.is_empty()
+    }
+
     /// The operator knows of a restore that the other groups have missed.
     fn join_or_forget(&mut self, sim: &Simulation, silent: &ServerGroup) {
         let mut world = sim.world();
@@ -304,21 +322,21 @@ impl RestoreFlags {
     }
 }
 
-/// Returns whether any has answered.
+/// Returns whether all have answered.
 async fn ask_joined_groups(
     sim: &Simulation,
     clusters: &[ClusterId],
     restore: &mut HomeRestore,
 ) -> bool {
-    let mut has_answer = false;
     for cluster in clusters {
         let servers = sim.world().servers_of(*cluster);
         let server = sim.choose(&servers).expect("a cluster has servers");
-        if let Some(answer) = sim.read_config(server).await {
-            has_answer |= add_answer(sim, restore, answer);
+        let answer = sim.read_config(server).await;
+        if !answer.is_some_and(|it| add_answer(sim, restore, it)) {
+            return false;
         }
     }
-    has_answer
+    true
 }
 
 /// Returns a group that stays silent.
@@ -352,9 +370,8 @@ async fn register_at_home(sim: &Simulation, backup: &SharedConfig, genesis: &Sha
     );
     let next_change = |home: &SharedConfig| {
         let directory = home.directory();
-        // A restored home may have given the number to a later group.
         let group = directory.groups().get(&id)?;
-        if group.name() != backup.directory().name_of(id) || group.cluster() == cluster {
+        if !home.has_group_of(backup) || group.cluster() == cluster {
             return None;
         }
         let undecided = directory

@@ -164,7 +164,13 @@ fn home_is_not_restored_through_a_group_that_has_had_no_copy() {
         groups.restore(HOME, &backup, &join),
         "add a server of another group to --join",
     );
+    // Only this address leads to perth.
+    groups.servers[1].kill();
     groups.servers[HOME] = groups.restore(HOME, &backup, &format!("{join},{}", groups.http(1)));
+    groups.servers[HOME].wait_for_line(PATIENCE, "the silent address", |it| {
+        it.contains("waits for a server of --join").then_some(())
+    });
+    groups.restart(1);
     groups.wait_until_ready(HOME);
     assert_eq!(groups.lock_names("shop"), ["moved"]);
 }
@@ -226,6 +232,41 @@ fn all_groups_are_restored_unless_a_backup_knows_more_zones_than_that_of_home() 
     groups.servers[1] = groups.restore(1, &older, &join);
     groups.fence_of_new_lock(HOME, "shop", "new");
     assert_eq!(groups.lock_names("shop"), ["new", "saved"]);
+}
+
+#[test]
+fn the_restore_of_a_group_finds_a_home_that_is_restored_meanwhile() {
+    let mut groups = Groups::start(&[], 1);
+    groups.add_group("oslo", 1);
+    groups.operate(HOME, "zone ci group=oslo");
+    groups.fence_of_new_lock(2, "ci", "saved");
+    groups.fence_of_new_lock(HOME, "shop", "saved");
+    let (perth, home) = (groups.save_backup(1), groups.save_backup(HOME));
+    groups.servers[..2].iter_mut().for_each(Process::kill);
+    let join = format!("--join {}", groups.http(2));
+    let waits = groups.restore(1, &perth, &join);
+    waits.wait_for_line(PATIENCE, "the lost home", |it| {
+        it.contains("waits for home").then_some(())
+    });
+    let _home = groups.restore(9, &home, &format!("{join} --forget perth"));
+    groups.fence_of_new_lock(1, "shop", "new");
+}
+
+#[test]
+fn the_backup_of_a_group_does_not_replace_a_later_group_with_its_number() {
+    let mut groups = Groups::start(&[], 1);
+    let home = groups.save_backup(HOME);
+    groups.add_group("oslo", 1);
+    groups.operate(HOME, "zone ci group=oslo");
+    groups.fence_of_new_lock(2, "ci", "old");
+    let oslo = groups.save_backup(2);
+    groups.servers.iter_mut().for_each(Process::kill);
+    groups.servers[HOME] = groups.restore(HOME, &home, "--forget perth");
+    groups.wait_until_ready(HOME);
+    groups.add_group("lima", 1);
+    groups.operate(HOME, "zone ci group=lima");
+    let join = format!("--join {}", groups.http(HOME));
+    assert_refused(groups.restore(2, &oslo, &join), "before the group oslo");
 }
 
 #[test]

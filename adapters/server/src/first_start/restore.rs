@@ -8,7 +8,9 @@ use crate::server::StartError;
 use crate::settings::{Restore, Settings};
 use std::time::Duration;
 use tenure_core::base::ids::{ClusterId, ServerGroupId};
-use tenure_core::config::{ConfigAt, HOME_NAME, HomeRestore, Member, SharedConfig};
+use tenure_core::config::{
+    ConfigAt, HOME_NAME, HomeRestore, HomeRestoreError, Member, SharedConfig,
+};
 use tenure_core::machine::Machine;
 use tenure_core::wire::groups::{EncodedConfig, GroupMessage, GroupReply, GroupRequest};
 use tenure_http::client::groups::{self, ANSWER_TIMEOUT, GroupCallError};
@@ -20,8 +22,6 @@ use tenure_rt::sync::watch;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Home first waits for the servers of the lost group.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(15);
-
-const ONLY_OUTDATED: &str = "the groups that answer were founded or restored just before home was lost, and may not know all other groups: add a server of another group to --join. If none runs, stop them too, and restore all groups (docs/GROUPS.md)";
 
 /// The way to the groups that still run.
 struct OtherGroups<'a> {
@@ -70,20 +70,32 @@ pub(super) async fn restore_from_backup(
             "--forget is for a backup of home: restore that first, and then this one with --join";
         return Err(StartError::RestoreAmongGroups(reason.to_owned()));
     }
-    let joined = others.wait_for_config(&how.join).await?;
     let shared = saved.for_restored_group(cluster);
     let state = backup.into_restored_machine(&genesis, Some(shared), &secrets)?;
     others
-        .register_at_home(&(saved, time), &genesis, &joined.0)
+        .register_at_home(&(saved, time), &genesis, &how.join)
         .await?;
     Ok((genesis, state))
 }
 
-fn add_joined_group(restore: &mut HomeRestore, answer: ConfigAt) -> Result<(), StartError> {
-    let reason =
-        "--join names a server of home: stop all of them for good, and name one of another group";
-    let fits = restore.add_answer(answer).then_some(());
-    fits.ok_or_else(|| StartError::RestoreAmongGroups(reason.to_owned()))
+/// `None` if the restore must wait.
+fn refusal_reason(error: &HomeRestoreError) -> Option<String> {
+    match error {
+        HomeRestoreError::Unanswered => None,
+        HomeRestoreError::OnlyOutdatedAnswers => Some(
+            "the groups that answer were founded or restored just before home was lost, and may not know all other groups: add a server of another group to --join. If none runs, stop them too, and restore all groups (docs/GROUPS.md)".to_owned(),
+        ),
+        HomeRestoreError::AbandonedBackup(zone) => Some(format!(
+            "the other groups follow a home that was restored from before the zone {zone} was created or moved: use a backup of that home, or stop all groups and restore them all (docs/GROUPS.md)"
+        )),
+    }
+}
+
+fn home_addresses(joined: &SharedConfig) -> Vec<String> {
+    match joined.directory().is_home() {
+        true => http_addresses(&joined.servers_for_clients()),
+        false => http_addresses(joined.directory().servers_of(ServerGroupId::HOME)),
+    }
 }
 
 fn http_addresses(servers: &[Member]) -> Vec<String> {
@@ -156,39 +168,73 @@ impl OtherGroups<'_> {
         mut restore: HomeRestore,
         how: &Restore,
     ) -> Result<SharedConfig, StartError> {
-        if !how.join.is_empty() {
-            add_joined_group(&mut restore, self.wait_for_config(&how.join).await?)?;
-        }
+        let mut unanswered = how.join.clone();
         loop {
-            // They may be of several groups, whose addresses no other group knows.
-            for address in how.join.chunks(1).filter(|_| how.join.len() > 1) {
-                if let Ok(answer) = self.read_config(address).await {
-                    add_joined_group(&mut restore, answer)?;
+            let silent_address = self.ask_joined(&mut restore, &mut unanswered).await?;
+            let silent_group = self.ask_listed(&mut restore).await;
+            match (restore.finish(), silent_address) {
+                (Ok(shared), None) => {
+                    self.require_stopped(&restore, &how.forget).await?;
+                    return Ok(shared);
                 }
-            }
-            let mut silent = None;
-            for group in restore.unanswered_groups() {
-                let answer = self.read_config(&http_addresses(group.servers())).await;
-                match answer.map(|it| (it.0.cluster() == group.cluster(), restore.add_answer(it))) {
-                    Ok((true, true)) => {}
-                    Ok(_) => silent = Some((group, "another group has its address".to_owned())),
-                    Err(error) => silent = Some((group, error.to_string())),
-                }
-            }
-            if let Some(shared) = restore.finish() {
-                self.require_stopped(&restore, &how.forget).await?;
-                return Ok(shared);
-            }
-            if let Some((group, error)) = silent {
-                let name = group.name();
-                self.pause(format!(
-                    "the restore waits for group {name} ({error}): start its servers, add one to --join if they have new addresses, or stop them for good and add --forget {name}"
-                ))
-                .await;
-            } else if restore.unanswered_groups().is_empty() {
-                return Err(StartError::RestoreAmongGroups(ONLY_OUTDATED.to_owned()));
+                (_, Some(reason)) => self.pause(reason).await,
+                (Err(error), None) => match (refusal_reason(&error), silent_group) {
+                    (Some(reason), _) => return Err(StartError::RestoreAmongGroups(reason)),
+                    (None, Some(reason)) => self.pause(reason).await,
+                    (None, None) => {}
+                },
             }
         }
+    }
+
+    /// Asks the servers of `--join`, and keeps those whose groups have not answered: no other group may know
+    /// them. Returns why the restore waits for one.
+    async fn ask_joined(
+        &self,
+        restore: &mut HomeRestore,
+        addresses: &mut Vec<String>,
+    ) -> Result<Option<String>, StartError> {
+        let mut silent = Vec::new();
+        for address in std::mem::take(addresses) {
+            if restore.has_answer_for(&address) {
+                continue;
+            }
+            let answer = self.read_config(std::slice::from_ref(&address)).await;
+            match answer.map(|it| restore.add_answer(it)) {
+                Ok(true) => {}
+                Ok(false) => {
+                    let reason = "--join names a server of home: stop all of them for good, and name one of another group";
+                    return Err(StartError::RestoreAmongGroups(reason.to_owned()));
+                }
+                Err(GroupCallError::Refused(reason)) => {
+                    return Err(StartError::RestoreAmongGroups(reason));
+                }
+                Err(error) => silent.push((address, error)),
+            }
+        }
+        silent.retain(|(address, _)| !restore.has_answer_for(address));
+        addresses.extend(silent.iter().map(|(address, _)| address.clone()));
+        Ok(silent.first().map(|(_, error)| {
+            format!("the restore waits for a server of --join ({error}): start it, or remove it from --join")
+        }))
+    }
+
+    /// Asks the groups that the backup and the answers name. Returns why the restore waits for one.
+    async fn ask_listed(&self, restore: &mut HomeRestore) -> Option<String> {
+        let mut silent = None;
+        for group in restore.unanswered_groups() {
+            let answer = self.read_config(&http_addresses(group.servers())).await;
+            match answer.map(|it| (it.0.cluster() == group.cluster(), restore.add_answer(it))) {
+                Ok((true, true)) => {}
+                Ok(_) => silent = Some((group, "another group has its address".to_owned())),
+                Err(error) => silent = Some((group, error.to_string())),
+            }
+        }
+        let (group, error) = silent?;
+        let name = group.name();
+        Some(format!(
+            "the restore waits for group {name} ({error}): start its servers, add one to --join if they have new addresses, or stop them for good and add --forget {name}"
+        ))
     }
 
     /// Refuses the restore of home while a server of it, or of a group that is to be forgotten, answers.
@@ -215,10 +261,8 @@ impl OtherGroups<'_> {
         &self,
         (saved, time): &ConfigAt,
         genesis: &SharedConfig,
-        joined: &SharedConfig,
+        join: &[String],
     ) -> Result<(), StartError> {
-        let home = joined.directory().groups().get(&ServerGroupId::HOME);
-        let home = home.map_or_else(|| joined.servers_for_clients(), |it| it.servers().to_vec());
         let message = GroupMessage::Restore {
             group: saved.directory().own_group(),
             backup: EncodedConfig::new(saved, *time),
@@ -226,10 +270,9 @@ impl OtherGroups<'_> {
             server: genesis.members()[0].clone(),
         };
         loop {
-            match self
-                .call_any(&http_addresses(&home), message.clone(), RECORD_TIMEOUT)
-                .await
-            {
+            // Home may be restored meanwhile, at other addresses.
+            let home = home_addresses(&self.wait_for_config(join).await?.0);
+            match self.call_any(&home, message.clone(), RECORD_TIMEOUT).await {
                 Ok(_) => return Ok(()),
                 Err(GroupCallError::Refused(reason)) => {
                     return Err(StartError::RestoreAmongGroups(reason));

@@ -97,8 +97,8 @@ impl SharedConfig {
         restored
     }
 
-    /// At home: the name of a zone whose creation or move the `backup` of another group knows, and home does
-    /// not, because it was itself restored from an older one. Both groups might serve that zone.
+    /// The name of a zone whose creation or move a `backup` knows, and this configuration does not, because
+    /// home was restored from an older one. Two groups might serve that zone.
     pub fn zone_newer_in<'a>(&self, backup: &'a Self) -> Option<&'a str> {
         let newer = backup.zones.iter().find(|(id, zone)| {
             self.zones.get(id).is_none_or(|own| own.name != zone.name)
@@ -107,15 +107,34 @@ impl SharedConfig {
         newer.map(|(_, zone)| zone.name.as_str())
     }
 
-    /// The newest change of home of which this has anything, and whether it has all of it.
-    fn knowledge_of_home(&self) -> (ChangeId, bool) {
+    /// At home: whether it has the group of this `backup`. A home that was restored from before that group
+    /// may have given its number to another one.
+    pub fn has_group_of(&self, backup: &Self) -> bool {
+        let own = backup.directory.own;
+        self.directory.group_named(backup.directory.name_of(own)) == Some(own)
+    }
+
+    /// The newest change of home of which this has all, and the newest of which it has anything. The first
+    /// counts more, since an unfinished copy may have brought almost nothing.
+    fn knowledge_of_home(&self) -> (ChangeId, ChangeId) {
         let directory = &self.directory;
         match directory.is_home() {
-            true => (self.version().change, true),
-            false if !directory.has_users() => Default::default(),
-            false => (directory.copying, directory.copying == directory.copied),
+            true => (self.version().change, self.version().change),
+            false => (directory.copied, directory.copying),
         }
     }
+}
+
+/// Why home can't be restored with the answers so far.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum HomeRestoreError {
+    /// A group must still answer.
+    Unanswered,
+    /// No group that has answered has had its first copy, so there may be owners that none of them knows.
+    OnlyOutdatedAnswers,
+    /// The groups follow a home that was restored from an older backup. Only this backup knows of the
+    /// creation or move of the zone with this name, and they may have served it since.
+    AbandonedBackup(String),
 }
 
 /// What a restore of home has learned.
@@ -165,10 +184,10 @@ impl HomeRestore {
         groups.into_values().collect()
     }
 
-    /// Whether groups have answered, and none of them has had its first copy. There may then be owners
-    /// that no answer names.
-    pub fn has_only_outdated_answers(&self) -> bool {
-        !self.answers.is_empty() && !self.answers.keys().any(|id| self.is_up_to_date(*id))
+    /// Whether the group of the server with this HTTP address has answered.
+    pub fn has_answer_for(&self, http: &str) -> bool {
+        let mut members = self.answers.values().flat_map(|(it, _)| it.members());
+        members.any(|it| it.http == http)
     }
 
     /// What is known of all groups, with home and with the servers of those that are to be forgotten.
@@ -181,11 +200,9 @@ impl HomeRestore {
         known
     }
 
-    /// The configuration for the restored home. `None` while a group must still answer.
-    pub fn finish(&self) -> Option<SharedConfig> {
-        if !self.unanswered_groups().is_empty() || self.has_only_outdated_answers() {
-            return None;
-        }
+    /// The configuration for the restored home.
+    pub fn finish(&self) -> Result<SharedConfig, HomeRestoreError> {
+        self.check_answers()?;
         let (newest, its_time) = self.newest();
         let mut restored = self.backup.0.with_users_and_zones_of(newest);
         restored.retention = self.backup.0.retention;
@@ -205,7 +222,22 @@ impl HomeRestore {
             Some(_) | None => {}
         }
         restored.directory = directory;
-        Some(restored)
+        Ok(restored)
+    }
+
+    fn check_answers(&self) -> Result<(), HomeRestoreError> {
+        let (backup, answers) = (&self.backup.0, self.answers.values());
+        let mut later = answers.filter(|(it, _)| it.directory.copied >= backup.version().change);
+        if let Some(zone) = later.find_map(|(it, _)| it.zone_newer_in(backup)) {
+            return Err(HomeRestoreError::AbandonedBackup(zone.into()));
+        }
+        if !self.unanswered_groups().is_empty() {
+            return Err(HomeRestoreError::Unanswered);
+        }
+        match self.answers.is_empty() || self.answers.keys().any(|id| self.is_up_to_date(*id)) {
+            true => Ok(()),
+            false => Err(HomeRestoreError::OnlyOutdatedAnswers),
+        }
     }
 
     /// Whether a group has answered, and knows of all moves that have begun.
@@ -247,6 +279,8 @@ impl HomeRestore {
         for (id, (answer, _)) in &self.answers {
             if let Some(group) = merged.groups.get_mut(id) {
                 (group.cluster, group.servers) = (answer.cluster, answer.servers_for_clients());
+                // The others may have missed its restore.
+                group.first_heir = None;
             }
         }
         // An older directory may have the target of an aborted move.

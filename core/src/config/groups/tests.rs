@@ -332,3 +332,4 @@ proptest! {
 }
 
 mod moves;
+mod restores;

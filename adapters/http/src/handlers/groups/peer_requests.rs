@@ -207,7 +207,13 @@ async fn record_restore(
         if is_recorded(&shared) {
             return Ok(());
         }
-        require_silence(context, &shared, id).await?;
+        if !shared.has_group_of(backup) {
+            let name = backup.directory().name_of(id);
+            let detail = format!(
+                "home was restored from before the group {name} was founded: stop all groups, and restore them all with a newer backup of home"
+            );
+            return Err(Problem::new(codes::CONFIG_UNFIT, detail));
+        }
         let change = match (
             shared.move_end_in(&backup.group_status()),
             shared.zone_newer_in(backup),
@@ -216,11 +222,12 @@ async fn record_restore(
             (None, None) => GroupChange::Restore(id, cluster, server.clone()),
             (None, Some(zone)) => {
                 let detail = format!(
-                    "home was restored from before the zone {zone} was created or moved: use an older backup of this group, or restore home from a newer one"
+                    "home was restored from before the zone {zone} was created or moved: use an older backup of this group, or stop all groups, and restore them all with a newer backup of home"
                 );
                 return Err(Problem::new(codes::CONFIG_UNFIT, detail));
             }
         };
+        require_silence(context, &shared, id).await?;
         context.try_group_change(&shared, "restore", change).await?;
     }
     Err(Problem::from_failure(&Failure::Busy))

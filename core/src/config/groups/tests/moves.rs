@@ -1,9 +1,9 @@
-//! The steps of a move, and the directories after a restore.
+//! The steps of a move, and the loss of its groups.
 
 use super::*;
 use crate::base::ids::SnapshotId;
 
-const OSLO: ServerGroupId = ServerGroupId::new(2);
+pub(super) const OSLO: ServerGroupId = ServerGroupId::new(2);
 const FOUNDERS: [NodeId; 2] = [NodeId::new(1), NodeId::new(2)];
 
 fn plan(zones: &[u32], target: ServerGroupId) -> GroupChange {
@@ -20,7 +20,7 @@ fn step(shared: &mut SharedConfig, step: MoveStep) -> Result<(), ChangeConflict>
 }
 
 /// Home and perth, while `shop` is paused at perth for its move to oslo.
-fn paused() -> (SharedConfig, SharedConfig) {
+pub(super) fn paused() -> (SharedConfig, SharedConfig) {
     let (mut home, mut perth) = started();
     for change in [
         invite("oslo", 2, HOUR_MS),
@@ -40,7 +40,7 @@ fn paused() -> (SharedConfig, SharedConfig) {
     (home, perth)
 }
 
-fn commit(source: &mut SharedConfig) {
+pub(super) fn commit(source: &mut SharedConfig) {
     for node in FOUNDERS {
         step(source, MoveStep::Copied(node, 7)).unwrap();
     }
@@ -192,97 +192,6 @@ fn only_a_later_group_creates_the_zone_of_a_forgotten_one_anew() {
         );
     }
     assert_eq!(home.directory.owner_of(SHOP), lima);
-}
-
-#[test]
-fn a_restored_home_asks_the_groups_that_others_know_and_takes_the_newest_users() {
-    let (backup, _) = started();
-    let (mut home, mut perth) = paused();
-    let oslo = move_target(&home, &perth);
-    commit(&mut perth);
-    try_change(&mut home, &users_or_zones_change(0, 1)).unwrap();
-    copy(&mut perth, &home, 100);
-    let mut restore = HomeRestore::new(config_at(&backup), Vec::new());
-    assert!(!restore.add_answer(config_at(&home)));
-    for (name, answer) in [("perth", &perth), ("oslo", &oslo)] {
-        assert_eq!(restore.finish(), None);
-        assert_eq!(unanswered_names(&restore), [name]);
-        assert!(restore.add_answer(config_at(answer)));
-    }
-    let restored = restore.finish().unwrap();
-    assert_eq!(restored.directory.owner_of(SHOP), OSLO);
-    let time_left = |it: &SharedConfig, now| it.rights.keys()[0].until.since(now);
-    assert_eq!(
-        time_left(&restored, time(&backup)),
-        time_left(&perth, time(&perth))
-    );
-}
-
-fn config_at(shared: &SharedConfig) -> ConfigAt {
-    (shared.clone(), time(shared))
-}
-
-fn unanswered_names(restore: &HomeRestore) -> Vec<String> {
-    Vec::from_iter(restore.unanswered_groups().into_iter().map(|it| it.name))
-}
-
-/// The configuration with which oslo starts after the pause.
-fn move_target(home: &SharedConfig, perth: &SharedConfig) -> SharedConfig {
-    let genesis = home.group_genesis(OSLO).unwrap();
-    let target = perth.for_move_target(&genesis, (Slot::new(900), time(perth)));
-    target.unwrap()
-}
-
-#[test]
-fn a_restored_source_without_a_copy_does_not_decide_its_move() {
-    let (home, perth) = paused();
-    let restored_perth = config_at(&perth.for_restored_group(ClusterId([9; 16])));
-    let mut restore = HomeRestore::new(config_at(&home), Vec::new());
-    restore.add_answer(restored_perth.clone());
-    assert_eq!(unanswered_names(&restore), ["oslo"]);
-    restore.add_answer(config_at(&move_target(&home, &perth)));
-    assert_eq!(restore.finish().unwrap().directory.owner_of(SHOP), OSLO);
-
-    // A third group knows of the move, whose target is lost.
-    let mut lima = perth.clone();
-    lima.directory.own = ServerGroupId::new(3);
-    let mut restore = HomeRestore::new(config_at(&home), vec!["oslo".into()]);
-    restore.add_answer(restored_perth);
-    restore.add_answer(config_at(&lima));
-    let last_move = restore.finish().unwrap().directory.last_move.unwrap();
-    assert_eq!(last_move.outcome(), Some(MoveOutcome::SourceLost));
-}
-
-#[test]
-fn home_is_not_restored_from_the_answers_of_new_and_restored_groups_alone() {
-    let (backup, old_perth) = started();
-    let (home, perth) = paused();
-    let restored = old_perth.for_restored_group(ClusterId([9; 16]));
-    for outdated in [founded().1, restored] {
-        let mut restore = HomeRestore::new(config_at(&backup), Vec::new());
-        restore.add_answer(config_at(&outdated));
-        assert!(restore.unanswered_groups().is_empty());
-        assert_eq!(restore.finish(), None);
-        restore.add_answer(config_at(&move_target(&home, &perth)));
-        assert_eq!(restore.finish().unwrap().directory.owner_of(SHOP), OSLO);
-    }
-}
-
-#[test]
-fn a_restored_home_does_not_take_the_users_of_an_unfinished_first_copy() {
-    let (backup, old_perth) = started();
-    let (mut home, mut perth) = paused();
-    try_change(&mut home, &users_or_zones_change(0, 1)).unwrap();
-    copy(&mut perth, &home, 100);
-    let oslo = move_target(&home, &perth);
-    try_change(&mut home, &users_or_zones_change(4, 0)).unwrap();
-    let mut restored = old_perth.for_restored_group(old_perth.cluster);
-    copy(&mut restored, &home, 1);
-    assert!(restored.directory.copying > oslo.directory.copying);
-    let mut restore = HomeRestore::new(config_at(&backup), Vec::new());
-    restore.add_answer(config_at(&restored));
-    restore.add_answer(config_at(&oslo));
-    assert_eq!(restore.finish().unwrap().rights.keys().len(), 1);
 }
 
 /// Stored configurations must stay readable.
