@@ -157,14 +157,14 @@ fn run_search(options: &SearchOptions) -> ExitCode {
     ExitCode::from(u8::from(found.violation.is_some() || is_short))
 }
 
-/// In a hunt one seed in so many also runs the scenarios of [`EXTRA`]. Turns of their own would give
+/// In a hunt one seed in so many also runs each of these scenarios. Turns of their own would give
 /// the seeds other scenarios, and the fixed seeds of `.ci/run` would miss rare marks.
-const EXTRA_EVERY: u64 = 32;
-const EXTRA: [Scenario; 4] = [
-    Scenario::Work,
-    Scenario::LateRequests,
-    Scenario::History,
-    Scenario::Groups,
+const EXTRA: [(Scenario, u64); 4] = [
+    (Scenario::Work, 32),
+    (Scenario::LateRequests, 32),
+    (Scenario::History, 32),
+    // Its seeds are quick, and only one in ten has its rarest marks.
+    (Scenario::Groups, 8),
 ];
 
 /// The scenario of the `index`-th seed of a hunt: every other seed runs the swarm, the rest take
@@ -173,7 +173,9 @@ fn scenario_for_seed_index(index: u64) -> Scenario {
     let others = Scenario::ALL
         .iter()
         .map(|(_, scenario)| *scenario)
-        .filter(|scenario| *scenario != Scenario::Swarm && !EXTRA.contains(scenario));
+        .filter(|scenario| {
+            *scenario != Scenario::Swarm && EXTRA.iter().all(|(extra, _)| extra != scenario)
+        });
     let other = others.cycle().nth((index / 2) as usize);
     let other = other.unwrap_or(Scenario::Swarm);
     if index.is_multiple_of(2) {
@@ -252,8 +254,10 @@ fn run_seeds(options: &Options, totals: &mut Totals, commit: &str, began: Instan
         let scenario = options
             .scenario
             .unwrap_or_else(|| scenario_for_seed_index(index));
-        let has_extra = options.scenario.is_none() && (index + 1).is_multiple_of(EXTRA_EVERY);
-        let extra = EXTRA.into_iter().filter(|_| has_extra);
+        let is_due = |every| options.scenario.is_none() && (index + 1).is_multiple_of(every);
+        let extra = EXTRA
+            .into_iter()
+            .filter_map(|(it, every)| is_due(every).then_some(it));
         for scenario in std::iter::once(scenario).chain(extra) {
             if let Some(failure) = totals.run_seed(scenario, seed, Verbosity::Silent) {
                 print_failure(failure, commit);
