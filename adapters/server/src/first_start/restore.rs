@@ -187,18 +187,16 @@ impl OtherGroups<'_> {
         }
     }
 
-    /// Asks the servers of `--join`, and keeps those whose groups have not answered: no other group may know
-    /// them. Returns why the restore waits for one.
+    /// Asks the servers of `--join`, and keeps the silent ones. Returns why the restore waits for one.
+    ///
+    /// Each must answer. No other group may know its group, and one that lists its address may be outdated.
     async fn ask_joined(
         &self,
         restore: &mut HomeRestore,
         addresses: &mut Vec<String>,
     ) -> Result<Option<String>, StartError> {
-        let mut silent = Vec::new();
+        let mut silent = None;
         for address in std::mem::take(addresses) {
-            if restore.has_answer_for(&address) {
-                continue;
-            }
             let answer = self.read_config(std::slice::from_ref(&address)).await;
             match answer.map(|it| restore.add_answer(it)) {
                 Ok(true) => {}
@@ -209,14 +207,15 @@ impl OtherGroups<'_> {
                 Err(GroupCallError::Refused(reason)) => {
                     return Err(StartError::RestoreAmongGroups(reason));
                 }
-                Err(error) => silent.push((address, error)),
+                Err(error) => {
+                    addresses.push(address);
+                    silent = Some(error);
+                }
             }
         }
-        silent.retain(|(address, _)| !restore.has_answer_for(address));
-        addresses.extend(silent.iter().map(|(address, _)| address.clone()));
-        Ok(silent.first().map(|(_, error)| {
-            format!("the restore waits for a server of --join ({error}): start it, or remove it from --join")
-        }))
+        Ok(silent.map(|error| format!(
+            "the restore waits for a server of --join ({error}): start it, or name another server of its group instead. Leave a group out only if it is stopped for good, or waits for its first zone or for home"
+        )))
     }
 
     /// Asks the groups that the backup and the answers name. Returns why the restore waits for one.
@@ -233,7 +232,7 @@ impl OtherGroups<'_> {
         let (group, error) = silent?;
         let name = group.name();
         Some(format!(
-            "the restore waits for group {name} ({error}): start its servers, add one to --join if they have new addresses, or stop them for good and add --forget {name}"
+            "the restore waits for group {name} ({error}): start its servers, add one to --join if they have new addresses, or, if they are stopped for good or their restore waits for home, add --forget {name}"
         ))
     }
 

@@ -184,12 +184,6 @@ impl HomeRestore {
         groups.into_values().collect()
     }
 
-    /// Whether the group of the server with this HTTP address has answered.
-    pub fn has_answer_for(&self, http: &str) -> bool {
-        let mut members = self.answers.values().flat_map(|(it, _)| it.members());
-        members.any(|it| it.http == http)
-    }
-
     /// What is known of all groups, with home and with the servers of those that are to be forgotten.
     pub fn known_groups(&self) -> Directory {
         let mut known = self.directory_before_forgetting();
