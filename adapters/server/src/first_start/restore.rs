@@ -172,17 +172,23 @@ impl OtherGroups<'_> {
         loop {
             let silent_address = self.ask_joined(&mut restore, &mut unanswered).await?;
             let silent_group = self.ask_listed(&mut restore).await;
-            match (restore.finish(), silent_address) {
-                (Ok(shared), None) => {
+            if let Some(reason) = silent_address {
+                self.pause(reason).await;
+                continue;
+            }
+            let error = match restore.finish() {
+                Ok(shared) => {
                     self.require_stopped(&restore, &how.forget).await?;
                     return Ok(shared);
                 }
-                (_, Some(reason)) => self.pause(reason).await,
-                (Err(error), None) => match (refusal_reason(&error), silent_group) {
-                    (Some(reason), _) => return Err(StartError::RestoreAmongGroups(reason)),
-                    (None, Some(reason)) => self.pause(reason).await,
-                    (None, None) => {}
-                },
+                Err(error) => error,
+            };
+            if let Some(reason) = refusal_reason(&error) {
+                return Err(StartError::RestoreAmongGroups(reason));
+            }
+            // If no group is silent, an answer has named more groups, and those are asked at once.
+            if let Some(reason) = silent_group {
+                self.pause(reason).await;
             }
         }
     }
