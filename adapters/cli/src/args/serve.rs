@@ -51,7 +51,8 @@ pub(crate) struct ServeArgs {
     #[arg(long, value_name = "HOST:PORT", conflicts_with_all = ["config", "dev"], requires = "data", value_parser = parse_http_address)]
     pub(crate) listen: Option<Address>,
     /// Join a cluster: HTTP addresses of its members or of a load balancer. Once it has joined, a server that finds no
-    /// other member asks here for their addresses. With --restore: servers of other groups.
+    /// other member asks here for their addresses. With --restore: servers of other groups. To restore home, all of them
+    /// must answer; for another group, one is enough.
     #[arg(
         long,
         value_name = "HOST:PORT,…",
