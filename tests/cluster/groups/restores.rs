@@ -267,6 +267,61 @@ fn the_backup_of_a_group_does_not_replace_a_later_group_with_its_number() {
     groups.operate(HOME, "zone ci group=lima");
     let join = format!("--join {}", groups.http(HOME));
     assert_refused(groups.restore(2, &oslo, &join), "before the group oslo");
+
+    groups.servers.iter_mut().for_each(Process::kill);
+    groups.servers[HOME] = groups.restore(HOME, &oslo, "--alone");
+    groups.fence_of_new_lock(HOME, "ci", "new");
+    assert_eq!(groups.lock_names("ci"), ["new", "old"]);
+}
+
+#[test]
+fn a_newer_backup_of_home_is_refused_while_groups_follow_an_older_one() {
+    let mut groups = Groups::start(&[], 1);
+    groups.fence_of_new_lock(HOME, "shop", "saved");
+    let perth = groups.save_backup(1);
+    let older = groups.folder.path().join("older");
+    std::fs::rename(groups.save_backup(HOME), &older).expect("it exists");
+    groups.add_group("oslo", 1);
+    groups.move_zones("shop", "oslo");
+    let newer = groups.save_backup(HOME);
+    groups.servers.iter_mut().for_each(Process::kill);
+    groups.servers[HOME] = groups.restore(HOME, &older, "--forget perth");
+    groups.wait_until_ready(HOME);
+    groups.servers[1] = groups.restore(1, &perth, &format!("--join {}", groups.http(HOME)));
+    groups.fence_of_new_lock(1, "shop", "held");
+
+    groups.servers[HOME].kill();
+    let flags = format!("--join {} --forget oslo", groups.http(1));
+    assert_refused(
+        groups.restore(HOME, &newer, &flags),
+        "restored from before the zone shop was created or moved: use a backup of that home",
+    );
+}
+
+#[test]
+fn home_asks_a_server_of_join_whose_address_another_group_lists() {
+    let mut groups = Groups::start(&[], 1);
+    let oslo = groups.add_group("oslo", 3);
+    groups.operate(HOME, "zone ci group=oslo");
+    groups.fence_of_new_lock(oslo.start, "ci", "saved");
+    groups.fence_of_new_lock(HOME, "shop", "saved");
+    let (perth, home) = (groups.save_backup(1), groups.save_backup(HOME));
+    groups.servers[1].kill();
+    groups.operate(HOME, "group forget perth");
+    // A change of users returns when oslo has it, and all earlier changes.
+    assert_eq!(groups.operate(HOME, "user add ann").1, "");
+    oslo.clone().for_each(|it| groups.servers[it].kill());
+
+    let reused = oslo.end - 1;
+    let join = format!("--join {}", groups.http(HOME));
+    groups.servers[reused] = groups.restore(reused, &perth, &join);
+    groups.fence_of_new_lock(reused, "shop", "restored");
+    groups.servers[HOME].kill();
+    (oslo.start..reused).for_each(|it| groups.restart(it));
+    let join = format!("--join {},{}", groups.http(oslo.start), groups.http(reused));
+    groups.servers[HOME] = groups.restore(HOME, &home, &join);
+    groups.wait_until_ready(HOME);
+    assert_eq!(groups.lock_names("shop"), ["restored", "saved"]);
 }
 
 #[test]

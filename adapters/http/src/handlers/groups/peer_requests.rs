@@ -210,7 +210,7 @@ async fn record_restore(
         if !shared.has_group_of(backup) {
             let name = backup.directory().name_of(id);
             let detail = format!(
-                "home was restored from before the group {name} was founded: stop all groups, and restore them all with a newer backup of home"
+                "home was restored from before the group {name} was founded: stop all groups, and restore them all with a backup of home that has this group, or restore only this one with --alone"
             );
             return Err(Problem::new(codes::CONFIG_UNFIT, detail));
         }
