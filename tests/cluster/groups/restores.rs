@@ -9,15 +9,27 @@ impl Groups {
         file
     }
 
+    /// Leaves only the token key. That of home stays in place, since other servers read it when they start.
+    fn empty_data_directory(&self, server: usize) {
+        let data = self.data(server);
+        std::fs::create_dir_all(&data).expect("there is room");
+        for entry in std::fs::read_dir(&data).expect("it exists") {
+            let path = entry.expect("it can be read").path();
+            if path.is_dir() {
+                std::fs::remove_dir_all(path).expect("its server has stopped");
+            } else if !path.ends_with("token.key") {
+                std::fs::remove_file(path).expect("its server has stopped");
+            }
+        }
+        if server != HOME {
+            let key = self.data(HOME).join("token.key");
+            std::fs::copy(key, data.join("token.key")).expect("there is room");
+        }
+    }
+
     /// Starts a server from a backup, at the address of `server` and with its emptied data directory.
     fn restore(&self, server: usize, backup: &Path, flags: &str) -> Process {
-        let key = self.folder.path().join("token.key");
-        if !key.exists() {
-            std::fs::copy(self.data(HOME).join("token.key"), &key).expect("there is room");
-        }
-        drop(std::fs::remove_dir_all(self.data(server)));
-        std::fs::create_dir(self.data(server)).expect("there is room");
-        std::fs::copy(key, self.data(server).join("token.key")).expect("there is room");
+        self.empty_data_directory(server);
         let mut command = Command::new(tenure());
         command
             .args([
