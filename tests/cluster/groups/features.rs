@@ -277,10 +277,12 @@ fn the_history_comes_from_each_earlier_owner_and_is_complete_for_a_new_zone() {
     groups.operate(HOME, "acquire first --zone shop --ttl 1h");
     let perth = groups.add_group("perth", 1).start;
     groups.move_zones("shop", "perth");
+    let folder = groups.data(perth).join("history");
+    wait_until("the first write has created it", || folder.exists());
     // From here on, this group has no history to pass on.
     groups.servers[perth].kill();
-    std::fs::remove_dir_all(groups.data(perth).join("history")).expect("it is there");
-    std::fs::write(groups.data(perth).join("history"), "").expect("there is room");
+    std::fs::remove_dir_all(&folder).expect("it is there");
+    std::fs::write(&folder, "").expect("there is room");
     groups.restart(perth);
     let oslo = groups.add_group("oslo", 1).start;
     groups.move_zones("shop", "oslo");
