@@ -331,5 +331,6 @@ proptest! {
     }
 }
 
+mod messages;
 mod moves;
 mod restores;

@@ -1,0 +1,84 @@
+//! The bytes of the messages between groups, which may run different versions during an upgrade.
+
+use super::moves::{commit, paused};
+use super::*;
+use crate::base::ids::SnapshotId;
+use crate::base::time::TimeOfDay;
+use crate::protocol::history_record::{LogPoint, LogSpan};
+use crate::wire::groups::{EncodedConfig, GroupMessage, GroupReply, GroupRequest};
+use alloc::boxed::Box;
+
+const SNAPSHOT: SnapshotId = SnapshotId {
+    slot: Slot::new(300),
+    hash: 0x0123_4567_89ab_cdef,
+};
+
+fn encoded_config() -> EncodedConfig {
+    EncodedConfig::new(&new_home(), ClusterTime::from_nanos(1 << 40))
+}
+
+/// One request of each kind, with its name in the golden file.
+#[rustfmt::skip]
+fn requests() -> Vec<(&'static str, GroupRequest)> {
+    let (cluster, node) = (ClusterId([9; 16]), NodeId::new(2));
+    let founder = |step| GroupMessage::Founder(Some((ChangeId::new(5), step)));
+    let offer = SnapshotOffer { id: SNAPSHOT, http: "a:7600".into() };
+    let point = |slot| LogPoint { slot: Slot::new(slot), time: TimeOfDay::from_millis(slot << 30) };
+    let messages = [
+        ("sync", GroupMessage::Sync(cluster, None)),
+        ("sync_config", GroupMessage::Sync(cluster, Some(encoded_config()))),
+        ("founder", GroupMessage::Founder(None)),
+        ("founder_ready", founder(MoveStep::Ready(node))),
+        ("founder_offer", founder(MoveStep::Offer(offer))),
+        ("founder_copied", founder(MoveStep::Copied(node, 77))),
+        ("snapshot", GroupMessage::Snapshot(SNAPSHOT)),
+        ("read_config", GroupMessage::ReadConfig),
+        ("restore", GroupMessage::Restore { group: PERTH, backup: encoded_config(), cluster, server: server(3, "b") }),
+        ("history", GroupMessage::History(SHOP, LogSpan { after: point(8), through: point(300) })),
+    ];
+    Vec::from(messages.map(|(name, it)| (name, GroupRequest::new(ClusterId([7; 16]), it))))
+}
+
+/// One reply of each kind, with its name in the golden file.
+fn replies() -> Vec<(&'static str, GroupReply)> {
+    let (_, mut perth) = paused();
+    let directory = Box::new(perth.directory.clone());
+    commit(&mut perth);
+    vec![
+        ("status", GroupReply::Status(perth.group_status())),
+        ("directory", GroupReply::Directory(directory)),
+        ("config", GroupReply::Config(encoded_config())),
+        ("done", GroupReply::Done),
+    ]
+}
+
+#[test]
+fn the_bytes_of_the_messages_are_the_golden_ones() {
+    let requests = requests().into_iter().map(|(name, it)| (name, it.encode()));
+    let replies = replies().into_iter().map(|(name, it)| (name, it.encode()));
+    let found = Vec::from_iter(requests.chain(replies).map(|(name, bytes)| {
+        let hex = String::from_iter(bytes.iter().map(|it| format!("{it:02x}")));
+        format!("{name} {hex}")
+    }));
+    let golden = include_str!("../../../../../tests/vectors/groups.txt").lines();
+    let golden = Vec::from_iter(golden.filter(|line| !line.starts_with('#')));
+    assert!(found == golden, "the bytes are:\n{}", found.join("\n"));
+}
+
+#[test]
+fn a_message_reads_back_and_a_truncated_one_is_refused() {
+    for (name, request) in requests() {
+        let bytes = request.encode();
+        assert_eq!(GroupRequest::parse(&bytes), Some(request), "{name}");
+        let mut prefixes = (0..bytes.len()).map(|end| &bytes[..end]);
+        assert_eq!(prefixes.find_map(GroupRequest::parse), None, "{name}");
+    }
+    for (name, reply) in replies() {
+        let bytes = reply.encode();
+        assert_eq!(GroupReply::parse(&bytes), Some(reply), "{name}");
+        let mut prefixes = (0..bytes.len()).map(|end| &bytes[..end]);
+        assert_eq!(prefixes.find_map(GroupReply::parse), None, "{name}");
+    }
+    let time = ClusterTime::from_nanos(1 << 40);
+    assert_eq!(encoded_config().parse(), Some((new_home(), time)));
+}
