@@ -201,13 +201,7 @@ impl Groups {
     /// Runs a command that must succeed, and returns its standard output and error.
     fn operate(&self, server: usize, words: &str) -> (String, String) {
         let output = self.try_operate(server, words);
-        let logs = || Vec::from_iter(self.servers.iter().map(Process::output)).join("\n");
-        assert!(
-            output.status.success(),
-            "{words}: {}{}",
-            text(&output.stderr),
-            logs()
-        );
+        assert!(output.status.success(), "{words}: {}", text(&output.stderr));
         (text(&output.stdout), text(&output.stderr))
     }
 
@@ -260,6 +254,17 @@ impl Groups {
         Native::connect(self.client(server), PATIENCE)
             .expect("it listens")
             .in_zone(zone)
+    }
+}
+
+/// A test that fails shows the output of all servers.
+impl Drop for Groups {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            for (index, server) in self.servers.iter().enumerate() {
+                eprintln!("--- server {index}\n{}", server.output());
+            }
+        }
     }
 }
 

@@ -4,7 +4,8 @@ use super::*;
 
 impl Groups {
     fn save_backup(&self, server: usize) -> PathBuf {
-        let file = self.folder.path().join(format!("backup-{server}"));
+        let folder = tempfile::tempdir_in(&self.folder).expect("there is room");
+        let file = folder.keep().join("backup");
         self.operate(server, &format!("snapshot save {}", file.display()));
         file
     }
@@ -70,8 +71,9 @@ impl Groups {
     }
 }
 
+/// Returns the output of the server.
 #[track_caller]
-fn assert_refused(mut server: Process, reason: &str) {
+fn assert_refused(mut server: Process, reason: &str) -> String {
     assert_eq!(
         server.wait_for_exit(PATIENCE).code(),
         Some(78),
@@ -79,6 +81,7 @@ fn assert_refused(mut server: Process, reason: &str) {
         server.output()
     );
     assert!(server.output().contains(reason), "{}", server.output());
+    server.output()
 }
 
 #[test]
@@ -100,6 +103,8 @@ fn a_restored_group_serves_its_zones_except_those_that_have_moved_since() {
         "a server of group perth runs at",
     );
     groups.servers[1].kill();
+    // One server of `--join` that answers is enough.
+    let join = format!("--join {},{}", groups.http(1), groups.http(2));
     let _restored = groups.restore(9, &backup, &join);
     assert!(groups.fence_of_new_lock(HOME, "shop", "new") > lost);
     assert_eq!(groups.lock_names("shop"), ["new", "saved"]);
@@ -226,10 +231,9 @@ fn a_backup_from_before_the_first_move_needs_a_flag() {
 fn all_groups_are_restored_unless_a_backup_knows_more_zones_than_that_of_home() {
     let mut groups = Groups::start(&[], 1);
     groups.fence_of_new_lock(HOME, "shop", "saved");
-    let (perth, home) = (groups.save_backup(1), groups.save_backup(HOME));
-    let older = perth.with_extension("older");
-    std::fs::rename(perth, &older).expect("it exists");
+    let (older, home) = (groups.save_backup(1), groups.save_backup(HOME));
     groups.operate(HOME, "zone late group=perth");
+    groups.fence_of_new_lock(HOME, "late", "saved");
     let newer = groups.save_backup(1);
     groups.servers.iter_mut().for_each(Process::kill);
 
@@ -240,10 +244,16 @@ fn all_groups_are_restored_unless_a_backup_knows_more_zones_than_that_of_home() 
     groups.servers[HOME] = groups.restore(HOME, &home, "--forget perth");
     groups.wait_until_ready(HOME);
     let join = format!("--join {}", groups.http(HOME));
-    assert_refused(groups.restore(1, &newer, &join), "before the zone late");
+    let refusal = assert_refused(groups.restore(1, &newer, &join), "before the zone late");
+    assert!(refusal.contains("with --alone"), "{refusal}");
     groups.servers[1] = groups.restore(1, &older, &join);
     groups.fence_of_new_lock(HOME, "shop", "new");
     assert_eq!(groups.lock_names("shop"), ["new", "saved"]);
+
+    groups.servers.iter_mut().for_each(Process::kill);
+    groups.servers[HOME] = groups.restore(HOME, &newer, "--alone");
+    groups.fence_of_new_lock(HOME, "late", "new");
+    assert_eq!(groups.lock_names("late"), ["new", "saved"]);
 }
 
 #[test]
@@ -278,7 +288,8 @@ fn the_backup_of_a_group_does_not_replace_a_later_group_with_its_number() {
     groups.add_group("lima", 1);
     groups.operate(HOME, "zone ci group=lima");
     let join = format!("--join {}", groups.http(HOME));
-    assert_refused(groups.restore(2, &oslo, &join), "before the group oslo");
+    let refusal = assert_refused(groups.restore(2, &oslo, &join), "before the group oslo");
+    assert!(refusal.contains("with --alone"), "{refusal}");
 
     groups.servers.iter_mut().for_each(Process::kill);
     groups.servers[HOME] = groups.restore(HOME, &oslo, "--alone");
@@ -290,9 +301,7 @@ fn the_backup_of_a_group_does_not_replace_a_later_group_with_its_number() {
 fn a_newer_backup_of_home_is_refused_while_groups_follow_an_older_one() {
     let mut groups = Groups::start(&[], 1);
     groups.fence_of_new_lock(HOME, "shop", "saved");
-    let perth = groups.save_backup(1);
-    let older = groups.folder.path().join("older");
-    std::fs::rename(groups.save_backup(HOME), &older).expect("it exists");
+    let (perth, older) = (groups.save_backup(1), groups.save_backup(HOME));
     groups.add_group("oslo", 1);
     groups.move_zones("shop", "oslo");
     let newer = groups.save_backup(HOME);

@@ -222,7 +222,7 @@ async fn record_restore(
             (None, None) => GroupChange::Restore(id, cluster, server.clone()),
             (None, Some(zone)) => {
                 let detail = format!(
-                    "home was restored from before the zone {zone} was created or moved: use an older backup of this group, or stop all groups, and restore them all with a newer backup of home"
+                    "home was restored from before the zone {zone} was created or moved: use an older backup of this group. To keep this backup, stop all groups, and restore them all with a newer backup of home, or restore only this one with --alone"
                 );
                 return Err(Problem::new(codes::CONFIG_UNFIT, detail));
             }
