@@ -275,7 +275,7 @@ impl Directory {
     /// entry that begins a pause is the last such one.
     pub(crate) fn serves_at(&self, zone: ZoneId, slot: Slot) -> bool {
         let is_paused = || self.pause_start(zone).is_some_and(|after| slot > after);
-        self.is_empty() || self.owns(zone) && self.has_users() && !is_paused()
+        self.is_empty() || self.owns(zone) && self.has_first_copy() && !is_paused()
     }
 
     /// Whether a zone of this group is paused for a move.
@@ -283,13 +283,9 @@ impl Directory {
         self.pause_start(zone).is_some()
     }
 
-    fn has_users(&self) -> bool {
+    /// Whether this group has copied the users and the directory of home at least once. Home needs no copy.
+    pub fn has_first_copy(&self) -> bool {
         self.is_home() || self.copied > ChangeId::default()
-    }
-
-    /// The newest change of home that this group has copied completely.
-    pub const fn copied_change(&self) -> ChangeId {
-        self.copied
     }
 
     pub(super) fn check(&self, is_zone: impl Fn(ZoneId) -> bool) -> Result<(), &'static str> {

@@ -11,7 +11,7 @@ use crate::Nanos;
 use crate::run::coverage::Mark;
 use crate::scenario::{MS, SECOND};
 use std::time::Duration;
-use tenure_core::base::ids::{ChangeId, ClusterId, ServerGroupId};
+use tenure_core::base::ids::{ClusterId, ServerGroupId};
 use tenure_core::config::{
     Change, ConfigAt, GroupChange, GroupStage, HomeRestore, HomeRestoreError, ServerGroup,
     SharedConfig,
@@ -354,7 +354,7 @@ async fn ask_listed_groups(sim: &Simulation, restore: &mut HomeRestore) -> Optio
 }
 
 fn add_answer(sim: &Simulation, restore: &mut HomeRestore, answer: ConfigAt) -> bool {
-    let is_outdated = answer.0.directory().copied_change() == ChangeId::default();
+    let is_outdated = !answer.0.directory().has_first_copy();
     sim.world()
         .marks
         .hit_if(is_outdated, Mark::HomeLostBeforeCopy);

@@ -237,7 +237,7 @@ impl HomeRestore {
     /// Whether a group has answered, and knows of all moves that have begun.
     fn is_up_to_date(&self, id: ServerGroupId) -> bool {
         let answer = self.answers.get(&id);
-        answer.is_some_and(|(it, _)| it.directory.has_users())
+        answer.is_some_and(|(it, _)| it.directory.has_first_copy())
     }
 
     fn all(&self) -> impl Iterator<Item = &ConfigAt> {

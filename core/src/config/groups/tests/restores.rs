@@ -104,7 +104,7 @@ fn a_group_that_answers_a_restore_of_home_is_not_forgotten() {
 }
 
 #[test]
-fn home_is_not_restored_from_a_backup_that_an_earlier_restore_has_gone_back_behind() {
+fn a_newer_backup_of_home_is_refused_once_a_group_follows_an_older_one() {
     let (mut home, mut perth) = started();
     let mut abandoned = home.clone();
     change_group(&mut abandoned, zone("ci", PERTH)).unwrap();
