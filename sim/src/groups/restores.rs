@@ -287,12 +287,21 @@ struct RestoreFlags {
 }
 
 impl RestoreFlags {
-    /// Returns false if there is none.
+    /// Returns false if there is none. It mostly names a group without a copy, if one runs: that has only one
+    /// server, so a uniform choice would rarely test its outdated answer.
     fn join_further_group(&mut self, sim: &Simulation) -> bool {
-        let servers = sim.world().servers_of_other_groups().into_iter();
-        let clusters = servers.filter_map(|it| sim.world().servers[it].cluster());
-        let further = Vec::from_iter(clusters.filter(|it| !self.join.contains(it)));
-        self.join.extend(sim.choose(&further));
+        let cluster_of = |server: usize| sim.world().servers[server].cluster();
+        let mut further = sim.world().servers_of_other_groups();
+        further.retain(|it| cluster_of(*it).is_some_and(|it| !self.join.contains(&it)));
+        let lacks_copy = |server: &usize| {
+            let world = sim.world();
+            let shared = world.servers[*server].shared_config();
+            shared.is_some_and(|it| !it.directory().has_first_copy())
+        };
+        if further.iter().any(lacks_copy) && sim.chance(800_000) {
+            further.retain(lacks_copy);
+        }
+        self.join.extend(sim.choose(&further).and_then(cluster_of));
         !further.is_empty()
     }
 
