@@ -103,3 +103,6 @@ impl GroupReply {
         postcard::from_bytes(bytes).ok()
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -331,6 +331,5 @@ proptest! {
     }
 }
 
-mod messages;
 mod moves;
 mod restores;

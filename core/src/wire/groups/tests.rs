@@ -1,17 +1,37 @@
 //! The bytes of the messages between groups, which may run different versions during an upgrade.
 
-use super::moves::{commit, paused};
 use super::*;
-use crate::base::ids::SnapshotId;
+use crate::base::ids::{NodeId, Slot};
 use crate::base::time::TimeOfDay;
-use crate::protocol::history_record::{LogPoint, LogSpan};
-use crate::wire::groups::{EncodedConfig, GroupMessage, GroupReply, GroupRequest};
-use alloc::boxed::Box;
+use crate::config::{Change, GroupChange, SnapshotOffer};
+use crate::protocol::history_record::LogPoint;
+use alloc::string::String;
+use alloc::{format, vec};
 
 const SNAPSHOT: SnapshotId = SnapshotId {
     slot: Slot::new(300),
     hash: 0x0123_4567_89ab_cdef,
 };
+
+fn server(node: u64, peer: &str) -> Member {
+    Member {
+        node: NodeId::new(node),
+        peer: peer.into(),
+        ..Member::default()
+    }
+}
+
+fn new_home() -> SharedConfig {
+    SharedConfig::genesis(ClusterId([7; 16]), vec![server(1, "home")]).unwrap()
+}
+
+/// The golden configuration of a group whose zone is paused for a move.
+fn paused_source() -> SharedConfig {
+    let golden = include_str!("../../../../tests/vectors/config-6.hex");
+    let hex = golden.lines().nth(1).unwrap();
+    let byte = |at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
+    SharedConfig::parse(&Vec::from_iter((0..hex.len()).step_by(2).map(byte))).unwrap()
+}
 
 fn encoded_config() -> EncodedConfig {
     EncodedConfig::new(&new_home(), ClusterTime::from_nanos(1 << 40))
@@ -33,19 +53,27 @@ fn requests() -> Vec<(&'static str, GroupRequest)> {
         ("founder_copied", founder(MoveStep::Copied(node, 77))),
         ("snapshot", GroupMessage::Snapshot(SNAPSHOT)),
         ("read_config", GroupMessage::ReadConfig),
-        ("restore", GroupMessage::Restore { group: PERTH, backup: encoded_config(), cluster, server: server(3, "b") }),
-        ("history", GroupMessage::History(SHOP, LogSpan { after: point(8), through: point(300) })),
+        ("restore", GroupMessage::Restore { group: ServerGroupId::new(1), backup: encoded_config(), cluster, server: server(3, "b") }),
+        ("history", GroupMessage::History(ZoneId::new(1), LogSpan { after: point(8), through: point(300) })),
     ];
     Vec::from(messages.map(|(name, it)| (name, GroupRequest::new(ClusterId([7; 16]), it))))
 }
 
 /// One reply of each kind, with its name in the golden file.
 fn replies() -> Vec<(&'static str, GroupReply)> {
-    let (_, mut perth) = paused();
-    let directory = Box::new(perth.directory.clone());
-    commit(&mut perth);
+    let mut source = paused_source();
+    let directory = Box::new(source.directory().clone());
+    // The copies of both founders commit the move, whose outcome is then in the status.
+    for node in [1, 2] {
+        let step = MoveStep::Copied(NodeId::new(node), 7);
+        let change = Change::Group(GroupChange::Move(ChangeId::new(9), step));
+        let last = source.version().change;
+        let slot = Slot::new(last.get() + 1);
+        let time = ClusterTime::from_nanos(last.get() * 1_000_000_000);
+        source = source.apply(slot, time, "", last, &change).unwrap();
+    }
     vec![
-        ("status", GroupReply::Status(perth.group_status())),
+        ("status", GroupReply::Status(source.group_status())),
         ("directory", GroupReply::Directory(directory)),
         ("config", GroupReply::Config(encoded_config())),
         ("done", GroupReply::Done),
@@ -60,7 +88,7 @@ fn the_bytes_of_the_messages_are_the_golden_ones() {
         let hex = String::from_iter(bytes.iter().map(|it| format!("{it:02x}")));
         format!("{name} {hex}")
     }));
-    let golden = include_str!("../../../../../tests/vectors/groups.txt").lines();
+    let golden = include_str!("../../../../tests/vectors/groups.txt").lines();
     let golden = Vec::from_iter(golden.filter(|line| !line.starts_with('#')));
     assert!(found == golden, "the bytes are:\n{}", found.join("\n"));
 }
