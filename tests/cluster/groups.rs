@@ -20,6 +20,7 @@ use tenure_tests::release::Release;
 
 mod faults;
 mod features;
+mod forwarded_headers;
 mod machines;
 mod moves;
 mod restores;

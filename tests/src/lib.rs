@@ -6,6 +6,7 @@ pub mod binary;
 pub mod files;
 pub mod full_log;
 pub mod http;
+pub mod http2;
 pub mod loopback;
 pub mod members;
 pub mod native;

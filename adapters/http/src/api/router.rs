@@ -142,7 +142,7 @@ impl Router {
         trace: TraceId,
     ) -> Result<RouteOutcome, Problem> {
         let (parts, body) = request.into_parts();
-        let source = original_source(&parts.headers, source)?;
+        let source = original_source(&parts, source)?;
         let mut head = RequestHead::new(parts, source, trace);
         match self {
             Self::Ready(state) => {

@@ -2,6 +2,7 @@
 //! follow none, or drop their API key if they do.
 
 use super::Context;
+use crate::request::authentication::reject_credential;
 use crate::request::head::{RequestHead, RequestZone};
 use crate::request::path::is_zone_scoped;
 use crate::request::trace_id::TRACEPARENT;
@@ -9,7 +10,7 @@ use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::{Body, Request, Response};
 use crate::transport::connection_info::Source;
 use bytes::Bytes;
-use http::header::{ACCEPT_LANGUAGE, CONTENT_LENGTH, EXPECT, HOST, ORIGIN, TE};
+use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, Uri, Version};
 use std::net::Ipv4Addr;
 use tenure_core::base::ids::{ServerGroupId, ZoneId};
@@ -17,7 +18,7 @@ use tenure_core::config::{Directory, GroupStage, SharedConfig};
 use tenure_core::node::output::{Failure, NotReady};
 use tenure_core::wire::codes;
 use tenure_host::PublishedConfig;
-use tenure_rt::tls::ForwardedClient;
+use tenure_rt::tls::{AuthenticatedUser, ForwardedClient};
 
 /// The header that describes the client of a forwarded request.
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("tenure-forwarded-for");
@@ -25,23 +26,34 @@ const FORWARDED_FOR: HeaderName = HeaderName::from_static("tenure-forwarded-for"
 const OWNER: HeaderName = HeaderName::from_static("tenure-owner");
 /// The ID of the group that has answered a forwarded request or `/readyz`, or that a client means.
 const GROUP: HeaderName = HeaderName::from_static("tenure-group");
-/// These concern the client's connection, or checks that have passed.
-const NOT_FORWARDED: [HeaderName; 7] = [
-    GROUP,
-    ACCEPT_LANGUAGE,
-    CONTENT_LENGTH,
-    EXPECT,
-    HOST,
-    ORIGIN,
-    TE,
+/// The headers of a client that the owner gets. No other one may pass: hyper removes the headers that
+/// `Connection` names, also those that this server has added.
+pub(crate) const FORWARDED_HEADERS: [&str; 11] = [
+    "accept",
+    "authorization",
+    "content-type",
+    "idempotency-key",
+    "if-match",
+    "last-event-id",
+    "lock-session",
+    "lock-token",
+    "on-behalf-of",
+    "sent-after",
+    "traceparent",
 ];
 
 /// Where a request comes from: its connection, or the client for which a server has forwarded it.
-pub(crate) fn original_source(headers: &HeaderMap, source: Source) -> Result<Source, Problem> {
-    let Some(client) = headers.get(FORWARDED_FOR) else {
+pub(crate) fn original_source(head: &Parts, source: Source) -> Result<Source, Problem> {
+    let sender = source.connection_user();
+    let Some(client) = head.headers.get(FORWARDED_FOR) else {
+        // Servers use HTTP/2 only to forward, so such a request never has the rights of its sender.
+        if sender == AuthenticatedUser::Server && head.version == Version::HTTP_2 {
+            let reason = "the forwarded request names no client: remove `Tenure-Forwarded-For` from `Connection`";
+            return Err(reject_credential(reason, source.client_ip()));
+        }
         return Ok(source);
     };
-    let client = ForwardedClient::parse(client.as_bytes(), &source.connection_user());
+    let client = ForwardedClient::parse(client.as_bytes(), &sender);
     let refusal = || Problem::bad_value("Tenure-Forwarded-For", "only servers send this header");
     Ok(source.on_behalf_of(client.ok_or_else(refusal)?))
 }
@@ -127,7 +139,8 @@ impl Context {
         uri: &Uri,
         body: Bytes,
     ) -> HandlerResult {
-        let (config, upstreams) = (self.config(), self.head.source.upstreams());
+        let config = self.config();
+        let upstreams = self.head.source.upstreams();
         let name = config.shared().directory().name_of(group);
         let unreachable = |error: &dyn std::fmt::Display| {
             let detail = format!("group {name} can't be reached: {error}");
@@ -169,9 +182,11 @@ impl Context {
     }
 
     fn forwarded_request(&self, uri: &Uri, body: Bytes) -> Result<Request, Problem> {
-        let mut headers = self.headers().clone();
-        for name in NOT_FORWARDED {
-            headers.remove(name);
+        let mut headers = HeaderMap::new();
+        for (name, value) in self.headers() {
+            if FORWARDED_HEADERS.contains(&name.as_str()) {
+                headers.append(name, value.clone());
+            }
         }
         let address = self.client_ip().unwrap_or(Ipv4Addr::UNSPECIFIED.into());
         let client = ForwardedClient::describe(address, self.connection_user().principal());

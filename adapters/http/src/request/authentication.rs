@@ -44,7 +44,7 @@ fn unauthenticated_error(user: AuthenticatedUser, from: Option<IpAddr>) -> Probl
 }
 
 /// Logs that a credential is refused, and returns the error for its client.
-fn reject_credential(reason: &str, from: Option<IpAddr>) -> Problem {
+pub(crate) fn reject_credential(reason: &str, from: Option<IpAddr>) -> Problem {
     log_refused_credential(from, reason);
     Problem::new(codes::UNAUTHENTICATED, reason.to_owned())
 }

@@ -7,6 +7,7 @@ use crate::api::operation::ApiOperation;
 use crate::api::route_lookup::find_operation;
 use crate::api::routes::OPERATIONS;
 use crate::client::percent_encode;
+use crate::context::forwarding::FORWARDED_HEADERS;
 use crate::request::path::is_zone_scoped;
 use http::{Method, StatusCode, Uri};
 use serde_json::Value;
@@ -356,4 +357,12 @@ fn a_name_with_two_meanings_is_described_for_each_operation() {
     let zone = &DOCUMENT["paths"]["/v1/zones/{zone}"]["put"]["requestBody"]["content"];
     let state = &zone["application/json"]["schema"]["properties"]["state"];
     assert_eq!(state["enum"][0], "open");
+}
+
+#[test]
+fn every_header_of_an_operation_is_forwarded_to_the_owner() {
+    for header in OPERATIONS.iter().flat_map(ApiOperation::accepted_headers) {
+        let name = header.to_ascii_lowercase();
+        assert!(FORWARDED_HEADERS.contains(&name.as_str()), "{header}");
+    }
 }

@@ -1,7 +1,8 @@
 //! The connections to other groups that belong to the connection of one client.
 //!
 //! They end with it, so the owner of a zone notices when the client is gone. They use HTTP/2, whose
-//! pings show that the owner is alive while a claim waits.
+//! pings show that the owner is alive while a claim waits. The owner also recognizes them by that
+//! version, so a server's own requests must use HTTP/1.1.
 
 use crate::transport::body::Body;
 use hyper::client::conn::http2::{Builder, SendRequest};

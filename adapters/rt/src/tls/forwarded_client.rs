@@ -20,13 +20,12 @@ impl ForwardedClient {
         let proof = match principal {
             Principal::Local => "local".to_owned(),
             Principal::Root => "root".to_owned(),
-            Principal::Server => "server".to_owned(),
             Principal::Certificate(name) => name.to_owned(),
             Principal::Key(KeyHash(hash)) => {
                 let digits = hash.map(|byte| format!("{byte:02x}"));
                 format!("key:{}", digits.concat())
             }
-            Principal::Anonymous | Principal::Itself => "anonymous".to_owned(),
+            Principal::Anonymous | Principal::Itself | Principal::Server => "anonymous".to_owned(),
         };
         format!("{address} {proof}")
     }
@@ -40,8 +39,8 @@ impl ForwardedClient {
         let user = match proof.split_once(':').unwrap_or((proof, "")) {
             ("local", "") => AuthenticatedUser::Local,
             ("root", "") => AuthenticatedUser::Root,
-            ("server", "") => AuthenticatedUser::Server,
-            ("anonymous", "") => AuthenticatedUser::Anonymous,
+            // No server needs to be forwarded. Version 0.2.0 may take a stranger for one.
+            ("anonymous" | "server", "") => AuthenticatedUser::Anonymous,
             ("cert", name) => AuthenticatedUser::Certified(intern_user_name(name).ok()?),
             ("key", digits) => AuthenticatedUser::Enrolled(parse_key_hash(digits)?),
             _ => return None,
@@ -73,7 +72,6 @@ mod tests {
             Principal::Local,
             Principal::Anonymous,
             Principal::Root,
-            Principal::Server,
             key,
             certified,
         ] {
@@ -93,5 +91,14 @@ mod tests {
                 assert!(read(sender).is_none());
             }
         }
+    }
+
+    #[test]
+    fn the_rights_of_a_server_are_neither_sent_nor_accepted() {
+        let address: IpAddr = "10.0.0.9".parse().unwrap();
+        let sent = ForwardedClient::describe(address, Principal::Server);
+        assert_eq!(sent, "10.0.0.9 anonymous");
+        let read = ForwardedClient::parse(b"10.0.0.9 server", &AuthenticatedUser::Server);
+        assert_eq!(read.unwrap().identity.user(), AuthenticatedUser::Anonymous);
     }
 }
