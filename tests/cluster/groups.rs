@@ -16,7 +16,7 @@ use tenure_tests::http::{Http, Response};
 use tenure_tests::members::wait_until;
 use tenure_tests::native::{self, Native};
 use tenure_tests::process::Process;
-use tenure_tests::release::Release;
+use tenure_tests::release::{Release, USERS_LEVEL};
 
 mod faults;
 mod features;
@@ -24,6 +24,7 @@ mod forwarded_headers;
 mod machines;
 mod moves;
 mod restores;
+mod upgrades;
 
 use machines::Machines;
 
@@ -125,18 +126,20 @@ impl Groups {
 
     /// Follows the manual. `flags` are those of home's server.
     fn start(flags: &'static [&'static str], founders: usize) -> Self {
-        let mut groups = Self::home_only(flags);
-        groups.add_group("perth", founders);
-        groups.operate(HOME, "zone shop group=perth");
+        Self::home_only(flags).with_perth(founders)
+    }
+
+    /// Adds the group `perth` with the zone `shop`. Its servers run this version.
+    fn with_perth(mut self, founders: usize) -> Self {
+        self.program = tenure().to_owned();
+        self.add_group("perth", founders);
+        self.operate(HOME, "zone shop group=perth");
         for server in 1..=founders {
             wait_until("the zone is served", || {
-                groups
-                    .try_operate(server, "ls --zone shop")
-                    .status
-                    .success()
+                self.try_operate(server, "ls --zone shop").status.success()
             });
         }
-        groups
+        self
     }
 
     fn data(&self, server: usize) -> PathBuf {
@@ -299,14 +302,9 @@ fn every_server_serves_every_zone_with_the_users_of_home() {
     }
     let bearer = format!("Bearer {key}");
     let as_ci = [("Authorization", bearer.as_str())];
-    let programs = Vec::from_iter(Release::built().into_iter().map(Release::program));
+    let programs = moves::client_programs();
     for (zone, (taker, other)) in [("shop", (HOME, 1)), ("default", (2, HOME))] {
-        for (number, program) in programs
-            .iter()
-            .map(PathBuf::as_path)
-            .chain([tenure()])
-            .enumerate()
-        {
+        for (number, program) in programs.iter().enumerate() {
             let lock = format!("ci/{number}");
             let mut command = groups.command(
                 program,

@@ -29,6 +29,7 @@ NODE = ROOT / "adapters/clients/node"
 MANUAL = (ROOT / "README.md", ROOT / "docs/CLIENTS.md")
 # A folder for each release that has these clients, with programs that were written for them.
 PROGRAMS = ROOT / "tests/released/programs"
+RELEASES = ROOT / "tests/released/releases.txt"
 # These only end a test that hangs. The first is below the ttl `LONG` of the cases.
 CASE_SECONDS = 150
 CHECK_SECONDS = 300
@@ -39,6 +40,8 @@ PACES = (1, 2, 5)
 DRIVERS = ("go", "node", "python-threads", "python-asyncio", "rust")
 # A driver's name, a case, and whether it uses TLS.
 Play = tuple[str, Case, bool]
+# Runs the program of a release, with the folder of a released client or with none.
+RunProgram = Callable[[str, Path | None], Awaitable[None]]
 
 
 class Again(Exception):
@@ -197,25 +200,34 @@ class Run:
         subprocess.run(["tar", "-x"], input=archive, cwd=folder, check=True)
         return folder
 
-    async def python_program(self, commit: str, is_released: bool) -> None:
-        """Runs the program of a release, with the installed client or with that of the release."""
-        path = str(self.released_client(commit, "python") / "src") if is_released else ""
+    async def python_program(self, commit: str, client: Path | None) -> None:
+        """Runs the program of a release, with a released client or with the installed one."""
+        path = str(client / "src") if client else ""
         said = await self.output(sys.executable, PROGRAMS / commit / "program.py", PYTHONPATH=path)
         assert said.startswith(path or sys.prefix), f"it used the client in {said}"
 
-    async def node_program(self, commit: str, is_released: bool) -> None:
+    async def node_program(self, commit: str, client: Path | None) -> None:
         """Like `python_program`. `install-node` compiled it with the installed types."""
         program = self.room / f"node/tools/test/program-{commit}.js"
-        if is_released:  # inside of a package, its own name means that package
-            program = Path(shutil.copy(program, self.released_client(commit, "node")))
+        if client:  # inside of a package, its own name means that package
+            program = Path(shutil.copy(program, client))
         await self.output("node", program)
 
-    async def programs(self, language: str, run: Callable[[str, bool], Awaitable[None]]) -> None:
-        for commit in sorted(folder.name for folder in PROGRAMS.iterdir()):
-            await self.test(f"{language}::program_of_{commit}", partial(run, commit, False))
-            name = f"{language}::client_of_{commit}"
-            if not self.skips("releases", name):
-                await self.test(name, partial(run, commit, True))
+    async def programs(self, language: str, run: RunProgram) -> None:
+        """Runs each program with the installed client, and with each released one that it fits."""
+        commits = [row.split()[0] for row in RELEASES.read_text().splitlines() if row[0] != "#"]
+        written: list[str] = []
+        tests = []
+        for commit in (commit for commit in commits if (PROGRAMS / commit).exists()):
+            written.append(commit)
+            tests.append(self.test(f"{language}::program_of_{commit}", partial(run, commit, None)))
+            if self.skips("releases", f"{language}::client_of_{commit}"):
+                continue
+            client = self.released_client(commit, language)
+            for program in written:
+                name = f"{language}::client_of_{commit}::program_of_{program}"
+                tests.append(self.test(name, partial(run, program, client)))
+        await asyncio.gather(*tests)  # they mostly wait for a lease to end
 
     async def python_checks(self) -> None:
         types, generator = PYTHON / "src/tenure/_schema.py", PYTHON / "generate.py"

@@ -8,6 +8,9 @@ const FORGOTTEN_MS: f64 = 5_000.0;
 /// machine.
 const LATER_MS: f64 = 600_000.0;
 
+/// A field that a server counts from its own start.
+const NOT_STORED: &str = "last_heard_ms";
+
 /// Sentences for people that a release wrote differently.
 const REWORDED: [(&str, &str); 1] = [(
     "nothing but a release ends it: if its holder is lost, an operator has to take it; `expires` gives it an end",
@@ -18,12 +21,16 @@ const REWORDED: [(&str, &str); 1] = [(
 pub(crate) fn assert_includes(location: &str, old: &Value, new: &Value) {
     match (old, new) {
         (Value::Object(old), Value::Object(new)) => {
-            for (name, old) in old {
+            let is_past_event = old.contains_key("time");
+            for (name, old) in old.iter().filter(|(name, _)| *name != NOT_STORED) {
                 let location = format!("{location}.{name}");
                 let Some(new) = new.get(name) else {
                     panic!("{location} is gone: it was {old}");
                 };
-                if !is_moved_by_time(&location, name, old, new) {
+                if is_past_event && name == "age_ms" {
+                    // It grows with the time of day, also while no server runs.
+                    assert!(new.as_u64() >= old.as_u64(), "{location}: {old}, {new}");
+                } else if !is_moved_by_time(&location, name, old, new) {
                     assert_includes(&location, old, new);
                 }
             }

@@ -1,14 +1,15 @@
-//! The history of a released cluster begins with its upgrade.
+//! If a release had no history, that begins with the upgrade.
 
 use crate::fixtures::{Server, Store};
 use serde_json::Value;
 use tenure_tests::loopback::private_address;
 use tenure_tests::members::wait_until;
-use tenure_tests::release::Release;
+use tenure_tests::release::{GROUPS_LEVEL, Release};
 
 #[test]
 fn the_history_begins_with_the_upgrade_and_has_the_locks_from_before() {
-    for release in Release::all() {
+    let without_history = |release: &Release| release.level() < GROUPS_LEVEL;
+    for release in Release::all().into_iter().filter(without_history) {
         for name in ["log", "snapshot"] {
             let store = Store::from_release(release, name);
             let server = Server::start_single(&store, private_address()).wait_until_ready();

@@ -420,6 +420,8 @@ VALUES = {
     "TICKET": "7", "TIME": "30s", "TIMES": "1", "TOKEN": "7." + "1" * 64, "ZONE": "zone",
     "HOST": "127.0.0.1", "HOST,…": "localhost", "LIMIT": "name", "N|none": "1", "ORDER": "oldest", "PATH": "data", "QUEUE": "name",
     "RETRY": "back", "RIGHT": "lock deploy/*", "SECRET": "@key.pem", "TEXT|@FILE|@-": "text", "URL": "http://127.0.0.1:7609", "USER": "name",
+    "GROUP": "name", "GROUP,…": "perth,oslo", "ID|all|CONDITION": "all", "NUMBER": "1", "PERMISSION": "lock deploy/*",
+    "PLACE": "au.perth", "POSITION": "7.1", "TIME|POSITION": "7.1", "ADDRESS": "127.0.0.1:7600",
 }
 
 
@@ -430,7 +432,7 @@ def commands(folder):
     lines = []
     for page in sorted(os.listdir(f"{folder}/man")):
         name = page.removesuffix(".1").removeprefix("tenure").removeprefix("-")
-        verbs = name.split("-", 1) if name.startswith(("member-", "config-", "user-", "limit-", "snapshot-")) else [name]
+        verbs = name.split("-", 1) if name.startswith(("member-", "config-", "user-", "limit-", "snapshot-", "group-")) else [name]
         shown = subprocess.run([BINARY, *filter(None, [*verbs, "--help"])], check=True, capture_output=True, text=True).stdout
         usage = re.search("Usage: (.*)", shown)[1]
         if "<COMMAND>" in usage:

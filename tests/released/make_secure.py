@@ -41,15 +41,19 @@ def wait_until(what: str, is_so: Callable[[], bool]) -> None:
 class Cluster:
     """Servers whose data directories are in the current folder."""
 
-    def __init__(self, binary: Path) -> None:
+    def __init__(self, binary: Path, destination: Path) -> None:
         self._binary = binary
+        self.destination = destination
         self._servers: list[subprocess.Popen[bytes]] = []
 
-    def start(self, *arguments: str) -> None:
+    def spawn(self, *arguments: str) -> None:
         number = len(self._servers)
         place = ["--listen", f"{HOST}:{PORTS[number]}", "--data", f"data-{number + 1}"]
         self._servers.append(subprocess.Popen([self._binary, "serve", *arguments, *place]))
-        wait_until("the server is a member", lambda: len(self.roles()) == number + 1)
+
+    def start(self, *arguments: str) -> None:
+        self.spawn(*arguments)
+        wait_until("the server is a member", lambda: len(self.roles()) == len(self._servers))
 
     def kill(self) -> None:
         for server in self._servers:
@@ -118,38 +122,46 @@ def add_work(cluster: Cluster, keys: dict[str, str]) -> dict[str, str]:
     }
 
 
-def main(binary: Path, folder: Path) -> None:
+def store(cluster: Cluster, name: str, recording: dict[str, Any]) -> None:
+    """Kills the servers, and writes the recording and the current folder."""
+    authority = ["curl", "-fsk", f"https://{HOST}:{PORTS[0]}/ca.crt", "-o", "ca.crt"]
+    subprocess.run(authority, check=True)
+    cluster.kill()
+    text = json.dumps(recording, indent=1, sort_keys=True)
+    (cluster.destination / f"{name}.json").write_text(text + "\n")
+    archive = str(cluster.destination / f"{name}.tar.gz")
+    pack = ["tar", "--sparse", "--owner=0", "--group=0", "-czf", archive]
+    subprocess.run([*pack, *sorted(os.listdir())], check=True)
+
+
+def run_in_scratch_folder(write: Callable[[Cluster], None]) -> None:
     assert [name for _, name in socket.if_nameindex()] == ["lo"], "run this in `unshare --net`"
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     subprocess.run(["ip", "addr", "add", f"{HOST}/24", "dev", "lo"], check=True)
     # With a clock that is years behind, whatever expires by the date fails the tests at once.
     library = subprocess.check_output(["faketime", "now", "printenv", "LD_PRELOAD"], text=True)
     os.environ.update(LD_PRELOAD=library.strip(), FAKETIME="-800d", DONT_FAKE_MONOTONIC="1")
-    cluster = Cluster(binary)
-    try:
-        cluster.start("--bootstrap")
-        for _ in PORTS[1:]:
-            line = cluster.run("member", "invite").split()
-            cluster.start(
-                "--join", f"{HOST}:{PORTS[0]}", "--invite", line[line.index("--invite") + 1]
-            )
-        wait_until("all vote", lambda: cluster.roles() == ["voter"] * 3)
-        keys = add_users(cluster)
-        tokens = add_work(cluster, keys)
-        authority = ["curl", "-fsk", f"https://{HOST}:{PORTS[0]}/ca.crt", "-o", "ca.crt"]
-        subprocess.run(authority, check=True)
-        cluster.run("snapshot", "save", "tenure.backup")
-        looks = {command: cluster.rows(command) for command in LISTS}
-    finally:
-        cluster.kill()
-    stored = {"keys": keys, "tokens": tokens, "looks": looks}
-    (folder / "secure.json").write_text(json.dumps(stored, indent=1, sort_keys=True) + "\n")
-    pack = ["tar", "--sparse", "--owner=0", "--group=0", "-czf", str(folder / "secure.tar.gz")]
-    subprocess.run([*pack, *sorted(os.listdir())], check=True)
+    cluster = Cluster(Path(sys.argv[1]).resolve(), Path(sys.argv[2]).resolve())
+    with tempfile.TemporaryDirectory() as scratch:
+        os.chdir(scratch)
+        try:
+            write(cluster)
+        finally:
+            cluster.kill()
+
+
+def write_three_servers(cluster: Cluster) -> None:
+    cluster.start("--bootstrap")
+    for _ in PORTS[1:]:
+        line = cluster.run("member", "invite").split()
+        cluster.start("--join", f"{HOST}:{PORTS[0]}", "--invite", line[line.index("--invite") + 1])
+    wait_until("all vote", lambda: cluster.roles() == ["voter"] * 3)
+    keys = add_users(cluster)
+    tokens = add_work(cluster, keys)
+    cluster.run("snapshot", "save", "tenure.backup")
+    looks = {command: cluster.rows(command) for command in LISTS}
+    store(cluster, "secure", {"keys": keys, "tokens": tokens, "looks": looks})
 
 
 if __name__ == "__main__":
-    paths = Path(sys.argv[1]).resolve(), Path(sys.argv[2]).resolve()
-    with tempfile.TemporaryDirectory() as scratch:
-        os.chdir(scratch)
-        main(*paths)
+    run_in_scratch_folder(write_three_servers)

@@ -8,7 +8,7 @@ use std::process::Command;
 use tenure_tests::binary::tenure;
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE, wait_until};
-use tenure_tests::release::Release;
+use tenure_tests::release::{GROUPS_LEVEL, Release, USERS_LEVEL};
 
 fn stop(members: &mut Members, member: usize) {
     members.signal(member, Signal::TERM);
@@ -23,19 +23,21 @@ fn upgrade(members: &mut Members, member: usize) {
 }
 
 /// Starts a released program, and expects that it ends with this code and reason.
-fn assert_refused(
-    members: &mut Members,
-    member: usize,
-    release: Release,
-    (code, reason): (i32, &str),
-) {
+fn assert_refused(members: &mut Members, member: usize, release: Release, code: i32, reason: &str) {
     start(members, member, &release.program());
     let (ended, output) = members.wait_for_exit(member);
     assert!(output.contains(reason), "{release:?}: {output}");
     assert_eq!(ended, Some(code), "{release:?}: {output}");
 }
 
-const UPGRADED_DATA: (i32, &str) = (70, "superblock version 2");
+/// Expects that a released program does not open the data of a cluster at a higher level.
+fn assert_data_refused(members: &mut Members, member: usize, release: Release) {
+    let reason = match release.level() {
+        ..GROUPS_LEVEL => "superblock version 2",
+        _ => "the data needs level",
+    };
+    assert_refused(members, member, release, 70, reason);
+}
 
 /// Three servers of a release, at which a client holds the lock `db`.
 fn released_cluster(release: Release) -> (Members, u64) {
@@ -68,10 +70,14 @@ fn a_server_can_step_back_until_the_last_one_is_upgraded() {
         let (mut members, held) = released_cluster(release);
         (2..=3).for_each(|member| upgrade(&mut members, member));
         let found = run(&members, &["doctor"]);
-        assert!(found.contains("0.1.0: server 1"), "{found}");
+        let version = match release.level() {
+            ..GROUPS_LEVEL => "0.1.0: server 1".to_owned(),
+            level => format!("(level {level}): server 1"),
+        };
+        assert!(found.contains(&version), "{found}");
         let level = format!("the cluster uses level {}", release.level());
         assert!(found.contains(&level), "{found}");
-        if release.level() > 1 {
+        if release.level() == USERS_LEVEL {
             wait_until("a snapshot keeps the first release out", || {
                 let files = fs::read_dir(members.data(3).join("snap")).expect("it exists");
                 let mut paths = files.flatten().map(|file| file.path());
@@ -86,7 +92,10 @@ fn a_server_can_step_back_until_the_last_one_is_upgraded() {
             stop(&mut members, member);
             let earlier = releases.iter().filter(|it| it.level() < release.level());
             for earlier in earlier.filter(|_| member == 3) {
-                assert_refused(&mut members, member, *earlier, (70, "reads 10"));
+                match release.level() {
+                    USERS_LEVEL => assert_refused(&mut members, member, *earlier, 70, "reads 10"),
+                    _ => assert_data_refused(&mut members, member, *earlier),
+                }
             }
             start(&mut members, member, &release.program());
             wait_until_ready(&members, member);
@@ -110,13 +119,13 @@ fn after_the_rise_no_older_program_serves() {
 
         // The other servers need not have applied the rise.
         (1..=3).for_each(|member| members.kill(member));
-        (1..=3).for_each(|member| assert_refused(&mut members, member, release, UPGRADED_DATA));
+        (1..=3).for_each(|member| assert_data_refused(&mut members, member, release));
 
         (1..=2).for_each(|member| members.start(member));
         wait_until_ready(&members, 1);
         fs::remove_dir_all(&data).expect("it exists");
         fs::rename(image, data).expect("it exists");
-        assert_refused(&mut members, 3, release, (70, "members refuse server 3"));
+        assert_refused(&mut members, 3, release, 70, "members refuse server 3");
         assert!(members.output().contains("upgrade the refused server"));
         assert_eq!(fence(&members, "db"), held);
     }
@@ -136,13 +145,13 @@ fn a_new_or_restored_cluster_admits_no_older_program() {
 
         for mut members in [Members::bootstrap(2), restored] {
             members.invite(2, &[]);
-            assert_refused(&mut members, 2, release, (77, "needs level"));
+            assert_refused(&mut members, 2, release, 77, "needs level");
             // The invitation was not used up.
             members.start(2);
             await_latest_level(&members, 2);
             for member in 1..=2 {
                 members.kill(member);
-                assert_refused(&mut members, member, release, UPGRADED_DATA);
+                assert_data_refused(&mut members, member, release);
             }
         }
     }

@@ -7,7 +7,7 @@ use crate::fixtures::{Server, Store};
 use serde_json::Value;
 use std::time::Duration;
 use tenure_tests::loopback::private_address;
-use tenure_tests::release::Release;
+use tenure_tests::release::{GROUPS_LEVEL, Release};
 
 /// Locks that become free soon after a start, and for how long they are held at least: one of a
 /// client that disconnected, and one that was lost.
@@ -27,10 +27,11 @@ fn a_log_alone_opens() {
 fn only_the_first_start_warns_that_the_end_of_the_log_is_unknown() {
     for release in Release::all() {
         let (store, address) = (Store::from_release(release, "log"), private_address());
-        for is_first in [true, false] {
+        // The release with groups also records the end of its log.
+        for is_warned in [release.level() < GROUPS_LEVEL, false] {
             let server = Server::start_single(&store, address).wait_until_ready();
             let output = server.output_of_start();
-            assert_eq!(output.contains("log-end is missing"), is_first, "{output}");
+            assert_eq!(output.contains("log-end is missing"), is_warned, "{output}");
             server.stop();
         }
     }

@@ -4,6 +4,11 @@ use crate::binary::{tenure, tests};
 use crate::skip::can_run;
 use std::path::PathBuf;
 
+/// The level of the first release with TLS, users and backups.
+pub const USERS_LEVEL: u8 = 2;
+/// The level of the first release with groups and a history.
+pub const GROUPS_LEVEL: u8 = 3;
+
 /// A released version.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Release {
@@ -46,6 +51,20 @@ impl Release {
             true => releases,
             false => Vec::new(),
         }
+    }
+
+    /// Those of [`Release::all`] with at least this level.
+    pub fn all_from_level(level: u8) -> Vec<Self> {
+        Vec::from_iter(Self::all().into_iter().filter(|it| it.level >= level))
+    }
+
+    /// Those of [`Release::built`] with at least this level.
+    ///
+    /// # Panics
+    ///
+    /// As that function.
+    pub fn built_from_level(level: u8) -> Vec<Self> {
+        Vec::from_iter(Self::built().into_iter().filter(|it| it.level >= level))
     }
 
     /// The abbreviated commit, which names the release.

@@ -1,6 +1,5 @@
-//! Groups together with direct clients, a balancer, the webhook, upgrades, key rotation and the history.
+//! Groups together with direct clients, a balancer, the webhook, key rotation and the history.
 
-use super::moves::run_under_lock;
 use super::*;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -201,55 +200,6 @@ fn the_webhook_names_the_group_of_its_server_and_of_each_zone() {
     let ready = reader.join().ok().flatten().expect("the listener goes on");
     let owners = [&ready, &ready["zones"][0], &ready["zones"][1]].map(|it| &it["group"]);
     assert_eq!(owners, ["perth", "home", "perth"]);
-}
-
-#[test]
-fn a_released_cluster_gets_groups_after_its_upgrade_and_all_restart_one_by_one() {
-    let Some(released) = Release::built().pop().map(Release::program) else {
-        return;
-    };
-    let mut groups = Groups::home_on(Machines::Loopback(Vec::new()), &released, &[]);
-    groups.add_two_home_servers();
-    groups.operate(HOME, "zone shop locks=1000");
-    let key = groups.operate(HOME, "user add ci --admin").0;
-    let mut holder = run_under_lock(&groups, &released, "old", key.trim());
-    let restart = |groups: &mut Groups, server| {
-        groups.restart(server);
-        groups.wait_until_ready(server);
-    };
-    groups.program = tenure().to_owned();
-    for server in 0..3 {
-        restart(&mut groups, server);
-        if server < 2 {
-            let refusal = text(&groups.try_operate(HOME, "group invite perth").stderr);
-            assert!(refusal.contains("upgrade"), "{refusal}");
-        }
-    }
-    wait_until("the level rises", || {
-        let status = groups.send(HOME, "GET /v1/server", &[]).json();
-        status["level"] == status["program_level"]
-    });
-    groups.program = released;
-    let outdated = groups
-        .start_invited("group invite perth --count 1", "")
-        .start;
-    assert!(!groups.servers[outdated].wait_for_exit(PATIENCE).success());
-    assert_eq!(
-        groups.state_of("perth"),
-        "invited",
-        "{}",
-        groups.servers[outdated].output()
-    );
-    groups.program = tenure().to_owned();
-    let perth = groups.add_group("perth", 3);
-    groups.move_zones("shop", "perth");
-    perth.for_each(|server| restart(&mut groups, server));
-    std::fs::write(groups.folder.path().join("stop"), "").expect("there is room");
-    assert!(
-        holder.wait_for_exit(PATIENCE).success(),
-        "{}",
-        holder.output()
-    );
 }
 
 #[test]

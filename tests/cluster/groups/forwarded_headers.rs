@@ -1,8 +1,9 @@
 //! No header of a client changes who it is for the group to which its request is forwarded.
 
-use super::{Groups, HOME, PATIENCE};
+use super::{Groups, HOME, Machines, PATIENCE};
 use serde_json::Value;
 use tenure_tests::http2;
+use tenure_tests::release::{GROUPS_LEVEL, Release};
 
 const PERTH: usize = 1;
 const SECRET: &str = "confidential";
@@ -114,6 +115,16 @@ fn assert_no_header_reveals_secrets(groups: &Groups) {
 #[test]
 fn no_header_lets_a_client_read_more_through_another_group() {
     assert_no_header_reveals_secrets(&Groups::start(&["--require-keys"], 1));
+}
+
+/// Requests go both ways, so this version is tested once as the owner and once as the forwarder.
+#[test]
+fn one_upgraded_end_is_enough() {
+    for release in Release::built_from_level(GROUPS_LEVEL) {
+        let machines = Machines::Loopback(Vec::new());
+        let home = Groups::home_on(machines, &release.program(), &["--require-keys"]);
+        assert_no_header_reveals_secrets(&home.with_perth(1));
+    }
 }
 
 #[test]

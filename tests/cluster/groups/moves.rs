@@ -127,8 +127,10 @@ fn two_commands_and_three_joins_move_a_zone_of_a_secure_cluster_under_load() {
 }
 
 /// This version's program, and those of the releases.
-fn client_programs() -> Vec<PathBuf> {
-    let released = Release::built().into_iter().map(Release::program);
+pub(super) fn client_programs() -> Vec<PathBuf> {
+    let released = Release::built_from_level(USERS_LEVEL)
+        .into_iter()
+        .map(Release::program);
     released.chain([tenure().to_owned()]).collect()
 }
 

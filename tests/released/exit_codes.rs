@@ -1,0 +1,48 @@
+//! Scripts get the exit codes that a release gave them.
+
+use std::path::Path;
+use std::process::Command;
+use tenure_tests::binary::tenure;
+use tenure_tests::loopback::private_address;
+use tenure_tests::members::Members;
+use tenure_tests::release::Release;
+
+const LIST: &str = "exit_codes.txt";
+/// The first level whose release has such a list.
+const LISTED_FROM_LEVEL: u8 = 3;
+
+#[test]
+fn commands_exit_with_the_codes_of_each_release() {
+    for release in Release::all_from_level(LISTED_FROM_LEVEL) {
+        check_exit_codes(&release.text(LIST), tenure());
+    }
+}
+
+/// This also shows that the list is right.
+#[test]
+fn a_released_program_keeps_its_exit_codes_with_this_server() {
+    for release in Release::built_from_level(LISTED_FROM_LEVEL) {
+        check_exit_codes(&release.text(LIST), &release.program());
+    }
+}
+
+fn check_exit_codes(list: &str, program: &Path) {
+    let mut members = Members::new(1);
+    members.start_all();
+    let folder = tempfile::tempdir().expect("a folder can be made");
+    let rows = Vec::from_iter(list.lines().filter(|row| !row.starts_with('#')));
+    assert!(rows.len() > 40, "the list is whole");
+    std::os::unix::fs::symlink(program, folder.path().join("tenure")).expect("there is room");
+    for row in rows {
+        let (code, line) = row.split_once(' ').expect("a code and a line");
+        let output = Command::new("sh")
+            .args(["-c", &format!("PATH=$PWD:$PATH; {line}")])
+            .current_dir(&folder)
+            .env("HOME", folder.path())
+            .env("TENURE_ENDPOINTS", members.client(1).to_string())
+            .env("UNUSED_ADDRESS", format!("{}:7601", private_address()))
+            .output()
+            .expect("sh runs");
+        assert_eq!(output.status.code(), code.parse().ok(), "{row}: {output:?}");
+    }
+}

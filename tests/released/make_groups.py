@@ -1,0 +1,96 @@
+#!/usr/bin/env python3
+"""make_groups.py BINARY FOLDER: writes a secure cluster with groups and history with a new release.
+
+`groups.tar.gz` has the data of `home`, of `perth`, to which the zone `shop` has moved, and of
+`oslo`, which waits for its first zone; and a backup of the first two. `groups.json` has the secrets
+and the last output of each list. Like make_secure.py, this needs a network namespace of its own.
+"""
+
+import subprocess
+
+from make_secure import HOST, PORTS, Cluster, run_in_scratch_folder, store, wait_until
+
+# The history lasts ten years, which is the maximum.
+HISTORY_AGE = "3650d"
+STATE = (
+    "user ls",
+    "ls",
+    "ls --zone shop",
+    "limit ls --zone shop",
+    "items jobs --failed --zone shop",
+)
+
+
+def add_group(cluster: Cluster, name: str) -> str:
+    """Returns the invitation, which the server needs until it has a zone."""
+    line = cluster.run("group", "invite", name, "--count", "1").split()
+    invitation = line[line.index("--invite") + 1]
+    cluster.spawn("--join", f"{HOST}:{PORTS[0]}", "--invite", invitation)
+    wait_until("the group waits", lambda: "waiting" in cluster.run("group", "ls"))
+    return invitation
+
+
+def add_events(cluster: Cluster, key: str, zone: str, suffix: str) -> str:
+    """Causes events of each kind. Returns the token of the lock `held/SUFFIX`."""
+
+    def run(line: str, *command: str) -> str:
+        return cluster.run(*line.split(), "--zone", zone, *command, api_key=key)
+
+    run(f"lock released/{suffix} --holder ann --value here", "--", "true")
+    run(f"acquire expired/{suffix} --holder ann --ttl 1s")
+    run(f"lock expired/{suffix} --holder waiter --wait 1m", "--", "true")
+    fence = run(f"acquire forced/{suffix} --holder ann --ttl 1h").split(".")[0]
+    run(f"force-unlock forced/{suffix} --fence {fence} --reason stuck")
+    run(f"limit add {suffix} --group {suffix} --max 3")
+    run(f"lock --limits {suffix}=web --holder ann", "--", "true")
+    run(f"push jobs name=good-{suffix} --data data")
+    run("work jobs --once --holder worker", "--", "true")
+    run(f"push jobs name=bad-{suffix} --data data --attempts 1")
+    try:
+        failing = 'echo "no stock" >"$ITEM_REASON_FILE"; exit 3'
+        run("work jobs --once --holder worker", "--", "sh", "-c", failing)
+    except subprocess.CalledProcessError as error:
+        assert error.returncode == 3
+    return run(f"acquire held/{suffix} --holder ann --ttl 24h")
+
+
+def servers_time() -> str:
+    """The time of day that the servers have."""
+    return subprocess.check_output(["date", "-u", "+%FT%T.%3NZ"], text=True).strip()
+
+
+def write(cluster: Cluster) -> None:
+    cluster.start("--bootstrap")
+    cluster.run("config", "set", f"history_age={HISTORY_AGE}")
+    cluster.run("zone", "shop", "locks=100")
+    key = cluster.run("user", "add", "ann", "--admin")
+    start = servers_time()
+    tokens = {"held/home": add_events(cluster, key, "default", "home")}
+    tokens["held/before"] = add_events(cluster, key, "shop", "before")
+    add_group(cluster, "perth")
+    cluster.run("group", "move", "shop", "--to", "perth")
+    tokens["held/after"] = add_events(cluster, key, "shop", "after")
+    keys = {"admin": key, "invitation": add_group(cluster, "oslo")}
+    end = servers_time()
+    wait_until(
+        "perth has copied the history",
+        lambda: "released/before" in cluster.run("history", "--zone", "shop", "--from", start),
+    )
+    history = [
+        f"history {question} --zone {zone}"
+        for zone in ("default", "shop")
+        for question in (
+            f"--reserved --from {start} --to {end}",
+            f"--holders --from {start} --to {end}",
+            f"--stats --from {start} --to {end}",
+            f"--at {end}",
+        )
+    ]
+    for name, port in (("perth", PORTS[1]), ("home", PORTS[0])):
+        cluster.run("snapshot", "save", f"{name}.backup", "--endpoints", f"{HOST}:{port + 1}")
+    looks = {command: cluster.rows(command) for command in (*STATE, "group ls", *history)}
+    store(cluster, "groups", {"keys": keys, "tokens": tokens, "looks": looks})
+
+
+if __name__ == "__main__":
+    run_in_scratch_folder(write)
