@@ -389,6 +389,15 @@ impl Node {
 
     /// Checks every invariant. This takes time in proportion to the size of the state.
     pub fn audit(&self) -> Result<(), Violation> {
+        self.audit_local_state()?;
+        self.machine.audit().map_err(|message| Violation {
+            component: "machine",
+            invariant: alloc::format!("{message}"),
+        })
+    }
+
+    /// Checks the invariants outside of the lock machine.
+    fn audit_local_state(&self) -> Result<(), Violation> {
         let violation = |component: &'static str| {
             move |message: &str| Violation {
                 component,
@@ -397,11 +406,7 @@ impl Node {
         };
         self.replica.audit().map_err(violation("replica"))?;
         self.pending.audit().map_err(violation("node"))?;
-        self.watches.audit().map_err(violation("node"))?;
-        self.machine.audit().map_err(|message| Violation {
-            component: "machine",
-            invariant: alloc::format!("{message}"),
-        })
+        self.watches.audit().map_err(violation("node"))
     }
 
     fn dispatch_input(&mut self, input: Input) {

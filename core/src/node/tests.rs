@@ -206,6 +206,8 @@ struct World {
     /// The preferred location of the leader, and the location of one server.
     preferred: Option<(&'static str, u64, &'static str)>,
     limits: NodeLimits,
+    /// The start and the applied slot of each server at its last audit, unless it wrote a snapshot.
+    audited: BTreeMap<u64, Option<(Boot, Slot)>>,
 }
 
 impl World {
@@ -255,6 +257,7 @@ impl World {
             on_behalf_of: None,
             preferred,
             limits,
+            audited: BTreeMap::new(),
         };
         for node in 1..=size {
             world.start(node);
@@ -434,9 +437,18 @@ impl World {
         }
     }
 
-    fn audit(&self) {
-        for node in self.nodes.values() {
-            assert_eq!(node.audit(), Ok(()));
+    /// A lock machine changes only by entries and while it writes a snapshot. Its audit at every
+    /// other step would take most of a test's time.
+    fn audit(&mut self) {
+        for (id, node) in &self.nodes {
+            let state = (node.id_and_boot().1, node.machine.applied());
+            let is_idle = node.machine.snapshot_in_progress().is_none();
+            let state = is_idle.then_some(state);
+            let audited = self.audited.insert(*id, state);
+            match is_idle && audited == Some(state) {
+                true => assert_eq!(node.audit_local_state(), Ok(())),
+                false => assert_eq!(node.audit(), Ok(())),
+            }
         }
     }
 
