@@ -4,13 +4,11 @@ use std::collections::BTreeSet;
 use std::io::Write;
 use std::process::{Command, Stdio};
 use std::time::Instant;
-use tenure_tests::binary::{can_run_program, tests};
+use tenure_tests::binary::{can_run_program, read_page, tests};
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE};
 
-const PAGE: &str = include_str!("../../docs/METRICS.md");
-const DASHBOARD: &str = include_str!("../../docs/prometheus/dashboard.json");
-const ALERTS: &str = include_str!("../../docs/prometheus/alerts.yml");
+const DASHBOARD: &str = "prometheus/dashboard.json";
 
 /// The metrics of a server that has done some work.
 fn scrape() -> String {
@@ -88,7 +86,8 @@ fn prometheus_accepts_the_metrics() {
 fn every_metric_has_its_row_and_no_rule_names_another() {
     let text = scrape();
     let exported = metric_names(&text);
-    let rows: BTreeSet<_> = PAGE
+    let page = read_page("METRICS.md");
+    let rows: BTreeSet<_> = page
         .lines()
         .filter_map(|line| line.strip_prefix("| `"))
         .collect();
@@ -103,19 +102,17 @@ fn every_metric_has_its_row_and_no_rule_names_another() {
         bytes > Some(1 << 20),
         "the log has a segment at least: {log:?}"
     );
-    for (file, text) in [
-        ("the page", PAGE),
-        ("the rules", ALERTS),
-        ("the dashboard", DASHBOARD),
-    ] {
-        let unknown: Vec<_> = metric_names(text).difference(&exported).copied().collect();
+    for file in ["METRICS.md", "prometheus/alerts.yml", DASHBOARD] {
+        let text = read_page(file);
+        let unknown: Vec<_> = metric_names(&text).difference(&exported).copied().collect();
         assert!(unknown.is_empty(), "{file}: no server tells {unknown:?}");
     }
 }
 
 #[test]
 fn every_panel_shows_a_metric() {
-    let dashboard: serde_json::Value = serde_json::from_str(DASHBOARD).expect("it is JSON");
+    let dashboard: serde_json::Value =
+        serde_json::from_str(&read_page(DASHBOARD)).expect("it is JSON");
     let panels = dashboard["panels"].as_array().expect("it has panels");
     assert!(!panels.is_empty());
     for panel in panels {

@@ -4,6 +4,7 @@
 use std::io::Write;
 use std::process::{Command, Output, Stdio};
 use tempfile::TempDir;
+use tenure_tests::binary::read_page;
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE};
 
@@ -18,7 +19,7 @@ fn program_of(page: &str) -> TempDir {
 
 /// Checks a receipt without the service.
 fn check(receipt: &str, keys: &str) -> Output {
-    let folder = program_of(include_str!("../../docs/FENCING.md"));
+    let folder = program_of(&read_page("FENCING.md"));
     let file = folder.path().join("program.mjs");
     let mut node = Command::new("node")
         .args([file.as_os_str(), receipt.as_ref()])
@@ -76,7 +77,7 @@ fn a_receipt_of_one_server_is_checked_by_the_keys_of_another() {
 
 #[test]
 fn the_client_in_the_manual_works_with_the_lock_and_releases_it() {
-    let folder = program_of(include_str!("../../docs/HTTP.md"));
+    let folder = program_of(&read_page("HTTP.md"));
     let mut members = Members::new(3);
     members.start_all();
     let leader = members.leader(PATIENCE);

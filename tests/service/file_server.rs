@@ -3,6 +3,7 @@
 use crate::backends::World;
 use std::time::Duration;
 use tenure_service::{Fence, Key, LockService, TokenText};
+use tenure_tests::binary::read_page;
 use tenure_tests::files::{Access, Files, Refused};
 
 const NOW: Duration = Duration::ZERO;
@@ -122,7 +123,7 @@ async fn open<L: LockService>(files: &Files<L>, file: &str) -> TokenText {
 /// The code in the manual is the code that runs.
 #[test]
 fn the_manual_shows_the_code() {
-    let page = include_str!("../../docs/FENCING.md");
+    let page = read_page("FENCING.md");
     let code = include_str!("../src/files.rs");
     let mut excerpts = 0;
     for block in page.split("```rust\n").skip(1) {

@@ -25,6 +25,16 @@ pub fn tests() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
+/// The text of a file in `docs`. It is not built in, since an edit of it would then rebuild the tests.
+///
+/// # Panics
+///
+/// The file can't be read.
+pub fn read_page(name: &str) -> String {
+    let file = tests().join("../docs").join(name);
+    std::fs::read_to_string(&file).unwrap_or_else(|error| panic!("{file:?}: {error}"))
+}
+
 /// Like [`can_run`], for a test that needs a program of this name on the `PATH`.
 ///
 /// # Panics

@@ -8,6 +8,7 @@ use Outcome::{Config, Damage, OtherKey, Whole};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, thread};
+use tenure_tests::binary::read_page;
 use tenure_tests::members::{Members, wait_until};
 
 #[derive(Clone, Copy, Debug)]
@@ -253,7 +254,7 @@ fn a_replaced_server_starts_only_without_the_file_that_says_so() {
 
 #[test]
 fn the_manual_names_every_file() {
-    let manual = include_str!("../../../docs/DEPLOYING.md");
+    let manual = read_page("DEPLOYING.md");
     let rows = ROWS
         .iter()
         .map(|(row, _)| *row)

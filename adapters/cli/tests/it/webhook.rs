@@ -7,12 +7,13 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::fs;
 use std::process::Command;
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
+use tenure_tests::binary::read_page;
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE, wait_until};
 use tenure_tests::process::Process;
 
-const PAGE: &str = include_str!("../../../../docs/DEPLOYING.md");
 const WARNING: &str = "the webhook can't be notified";
 
 /// Adds the table `[notify]` to the file of a member.
@@ -79,6 +80,7 @@ fn wait_for_line(process: &Process, text: &str) {
 
 /// The first block of the manual's section in this language.
 fn example(language: &str) -> &'static str {
+    static PAGE: LazyLock<String> = LazyLock::new(|| read_page("DEPLOYING.md"));
     let section = PAGE.split("## Notify a load balancer").nth(1);
     let block = section.and_then(|text| text.split(&format!("```{language}\n")).nth(1));
     let block = block.and_then(|text| text.split("```").next());

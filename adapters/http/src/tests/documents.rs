@@ -25,7 +25,6 @@ use tenure_core::wire::codes;
 use tenure_rt::block_on;
 
 const GOLDEN: &str = include_str!("../../../../tests/vectors/http.txt");
-const MANUAL: &str = include_str!("../../../../docs/HTTP.md");
 const SLOT: Slot = Slot::new(42);
 
 fn grant() -> Grant {
@@ -312,11 +311,13 @@ fn the_cluster_tells_which_server_takes_no_clients() {
 /// The status of a code in the table of the manual: `| status | codes | …`.
 fn documented_status(code: &str) -> Option<u16> {
     let quoted = format!("`{code}`");
-    MANUAL.lines().find_map(|line| {
-        let mut cells = line.strip_prefix("| ")?.split('|');
-        let status = cells.next()?.trim().parse().ok()?;
-        cells.next()?.contains(&quoted).then_some(status)
-    })
+    super::manual::read_page("docs/HTTP.md")
+        .lines()
+        .find_map(|line| {
+            let mut cells = line.strip_prefix("| ")?.split('|');
+            let status = cells.next()?.trim().parse().ok()?;
+            cells.next()?.contains(&quoted).then_some(status)
+        })
 }
 
 #[test]

@@ -7,12 +7,14 @@ use std::str::FromStr;
 use std::sync::Arc;
 use tenure_rt::spawn;
 
-const MANUAL: &str = include_str!("../../../../docs/HTTP.md");
-const README: &str = include_str!("../../../../README.md");
-const FENCING: &str = include_str!("../../../../docs/FENCING.md");
-const CONCEPTS: &str = include_str!("../../../../docs/CONCEPTS.md");
 /// Examples for statements of the manual that have none there.
 const MORE: &str = include_str!("more.txt");
+
+/// A page is not built in, since an edit of it would then rebuild all tests.
+pub(super) fn read_page(path: &str) -> String {
+    let file = format!("{}/../../{path}", env!("CARGO_MANIFEST_DIR"));
+    std::fs::read_to_string(file).expect("the page exists")
+}
 
 /// A curl command, with the options that the manual uses.
 #[derive(Debug, Default)]
@@ -118,7 +120,10 @@ fn matches_pattern(text: &str, pattern: &str) -> bool {
 
 #[test]
 fn the_examples_of_the_manual_do_what_they_say() {
-    assert!(run_all(MANUAL) >= 12, "the manual has examples");
+    assert!(
+        run_all(&read_page("docs/HTTP.md")) >= 12,
+        "the manual has examples"
+    );
 }
 
 #[test]
@@ -128,12 +133,12 @@ fn what_the_manual_tells_without_an_example_is_so() {
 
 #[test]
 fn the_examples_of_fencing_do_what_they_say() {
-    assert_eq!(run_all(FENCING), 6, "examples");
+    assert_eq!(run_all(&read_page("docs/FENCING.md")), 6, "examples");
 }
 
 #[test]
 fn the_examples_of_the_concepts_do_what_they_say() {
-    assert_eq!(run_all(CONCEPTS), 20, "examples");
+    assert_eq!(run_all(&read_page("docs/CONCEPTS.md")), 20, "examples");
 }
 
 /// Runs the examples of a page, and returns their number.
@@ -189,7 +194,8 @@ fn mask_numbers(line: &str) -> String {
 
 #[test]
 fn the_walk_of_the_readme_goes_as_it_says() {
-    let mut blocks = README.split("```");
+    let readme = read_page("README.md");
+    let mut blocks = readme.split("```");
     let walk = blocks.find_map(|block| block.strip_prefix("console\n"));
     let steps = walk.expect("there is one").split("$ curl ").skip(1);
     let steps: Vec<Vec<&str>> = steps.map(|step| step.lines().collect()).collect();
@@ -282,7 +288,8 @@ fn every_route_has_its_example() {
         "GET /openapi.json",
     ] {
         let heading = format!("### {route}\n");
-        let (_, section) = MANUAL
+        let manual = read_page("docs/HTTP.md");
+        let (_, section) = manual
             .split_once(&heading)
             .unwrap_or_else(|| panic!("no {heading}"));
         let section = section.split("\n#").next().unwrap_or_default();

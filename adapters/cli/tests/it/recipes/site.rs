@@ -5,12 +5,13 @@ use serde_json::Value;
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
+use std::sync::LazyLock;
 use std::{env, fs};
 use tenure_tests::binary;
 use tenure_tests::members::{Members, PATIENCE, wait_until};
 use tenure_tests::process::Process;
 
-pub(super) const PAGE: &str = include_str!("../../../../../docs/RECIPES.md");
+pub(super) static PAGE: LazyLock<String> = LazyLock::new(|| binary::read_page("RECIPES.md"));
 
 /// A program that notes its start, and runs until the test tells it the code to end with.
 pub(super) const WAITS: &str = r#"echo "$WHO" >>started

@@ -470,9 +470,15 @@ fn comment(source: &str, definition: &str) -> String {
     comment.join(" ")
 }
 
+/// The page is not built in, since an edit of it would then rebuild all tests.
+fn read_document() -> String {
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/WIRE.md");
+    std::fs::read_to_string(file).unwrap()
+}
+
 #[test]
 fn the_document_has_a_row_for_every_command_and_every_code() {
-    let document = include_str!("../../../../../docs/WIRE.md");
+    let document = read_document();
     let check = |start: &str, meaning: &str| {
         let end = format!(" {meaning} |");
         let is_row = |line: &str| line.starts_with(start) && line.ends_with(&end);
@@ -503,7 +509,7 @@ fn the_document_has_a_row_for_every_command_and_every_code() {
 
 #[test]
 fn the_exchange_in_the_document_has_golden_bytes() {
-    let document = include_str!("../../../../../docs/WIRE.md");
+    let document = read_document();
     let golden = [
         include_str!("../../../../../tests/vectors/client_requests.txt"),
         include_str!("../../../../../tests/vectors/client_answers.txt"),
