@@ -31,6 +31,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ),
     ("fuzz", &["core", "history"]),
     ("tests", &["core", "service"]),
+    ("tests/tidy", &[]),
 ];
 
 /// The crates that may know whether they run under the simulator.

@@ -9,6 +9,9 @@ mod module_graph;
 mod settings;
 mod shared_lints;
 mod sizes;
+#[path = "../src/skip.rs"]
+#[expect(unreachable_pub, reason = "the file belongs to a library")]
+mod skip;
 mod skips;
 mod source;
 mod unsafety;

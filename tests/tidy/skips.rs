@@ -1,8 +1,8 @@
 //! Checks that no test passes without running, unless its skip is asked for and shown.
 
+use crate::skip::can_run;
 use crate::source;
 use std::process::Command;
-use tenure_tests::skip::can_run;
 
 /// Set in a child process, in which the test lacks what it needs.
 const INSIDE: &str = "TENURE_INSIDE_SKIP";

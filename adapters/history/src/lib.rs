@@ -17,7 +17,7 @@
 //! | `view` | reads the history of a zone as it was at one moment |
 //! | `search` | events, grants, statistics, and extracts for other servers |
 //! | `store` | appends, commits, fills gaps, and deletes what is too old or too much |
-//! | `threads` | runs a store and its searches |
+//! | `threads` | runs a store and its searches, with the feature of this name |
 
 mod files;
 mod format;
@@ -25,6 +25,7 @@ mod search;
 mod store;
 #[cfg(test)]
 mod tests;
+#[cfg(feature = "threads")]
 mod threads;
 mod view;
 mod zone_log;
@@ -35,5 +36,6 @@ pub use search::extract::Extract;
 pub use search::filter::{Filter, Period};
 pub use search::statistics::{LockWaits, Percentiles, Statistics, Step};
 pub use store::{OpenError, Store};
+#[cfg(feature = "threads")]
 pub use threads::{History, HistoryThread, Unavailable};
 pub use view::{Coverage, ZoneView};

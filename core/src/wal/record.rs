@@ -134,7 +134,8 @@ impl RecordHeader {
     pub(super) fn encode(&self, seed: u32) -> [u8; HEAD_BYTES] {
         let crc = head_crc(seed, &self.encode_with_crc(0));
         let bytes = self.encode_with_crc(crc);
-        debug_assert_eq!(Self::decode(&bytes, seed), Ok(*self));
+        #[cfg(test)]
+        assert_eq!(Self::decode(&bytes, seed), Ok(*self));
         bytes
     }
 
