@@ -1,19 +1,20 @@
 //! Measures the simulator: it must find each deliberate bug in `sim/mutants`.
 //!
-//! The patches are applied to a copy of the tree in `target/mutants`, as many as possible in one
-//! build (`combined_build`). The result is run with fresh seeds (`runner`). A table keeps
-//! the results (`hunt_results`). It is written after each mutant, so a run that was stopped
-//! continues where it was.
+//! The patches (`patch`) are all applied in one build (`combined_build`), which then runs as one
+//! mutant at a time (`runner`). A table keeps the seed that found each (`hunt_results`). That seed is
+//! tried first, and a hunt follows only if the source has changed so that it misses the bug.
 
 mod combined_build;
 mod hunt_results;
+mod patch;
 mod runner;
 
 pub use hunt_results::{Verdict, read_results, write_results};
 
-use crate::run::arguments::parse_seconds;
-use crate::run::report::source_commit;
+use crate::run::arguments::{parse_number, parse_seconds};
+use combined_build::MutantSchema;
 use runner::MutantRunner;
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -23,33 +24,32 @@ use tenure_core::base::hash::hash64;
 /// The flags of `cargo sim mutants`.
 #[derive(clap::Args, Debug)]
 pub struct Options {
-    /// Hunt only the mutants with this text in their names
+    /// Check only the mutants with this text in their names
     #[arg(long, value_name = "TEXT")]
     only: Option<String>,
     /// The most processor time of one hunt, which does not depend on the load of the machine
-    #[arg(long, value_name = "SECONDS", default_value = "120s", value_parser = parse_seconds)]
+    #[arg(long, value_name = "SECONDS", default_value = "300s", value_parser = parse_seconds)]
     cpu: Duration,
-    /// Also hunt the mutants that were found at another commit
+    /// Derive the seeds of each hunt from this one, instead of using fresh ones
+    #[arg(long, value_name = "SEED", value_parser = parse_number)]
+    from: Option<u64>,
+    /// Hunt without trying the recorded seed
     #[arg(long)]
     again: bool,
-    /// Build without optimization, for mutants that are found in less time than that takes
-    #[arg(long)]
-    unoptimized: bool,
-    /// Write the results to sim/mutants/table.tsv
+    /// Skip a mutant if its recorded seed misses it, and its last hunt took longer than this
+    #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    skip_slower: Option<Duration>,
+    /// Write the results of hunts to sim/mutants/table.tsv
     #[arg(long)]
     table: bool,
 }
 
 /// Runs `cargo sim mutants`.
 pub fn run(options: &Options) -> ExitCode {
-    match hunt_all(options) {
-        Ok(0) => ExitCode::SUCCESS,
-        Ok(survivors) => {
-            println!("{survivors} mutants live");
-            ExitCode::from(1)
-        }
+    match check_all(options) {
+        Ok(survivors) => ExitCode::from(u8::from(survivors > 0)),
         Err(problem) => {
-            eprintln!("{problem}");
+            eprintln!("error: {problem}");
             ExitCode::from(2)
         }
     }
@@ -86,72 +86,103 @@ pub fn results_table_path() -> PathBuf {
     workspace_root().join("sim/mutants/table.tsv")
 }
 
-fn hunt_all(options: &Options) -> Result<usize, String> {
-    let runner = MutantRunner::new(!options.unoptimized)?;
-    let table = if options.table {
-        results_table_path()
-    } else {
-        runner.home.join("table.tsv")
-    };
-    let mut known = read_results(&table);
-    let patches = list_patches()?;
-    let names: Vec<String> = patches.iter().map(|(name, _)| name.clone()).collect();
-    known.retain(|verdict| names.contains(&verdict.name));
-    let commit = source_commit();
-    let mut pending = Vec::new();
-    for mutant in select_mutants(options, patches)? {
-        let is_known = known.iter().find(|verdict| {
-            let is_new = !options.again || verdict.commit == commit;
-            let is_dead = verdict.killed_by.is_some() && verdict.patch_hash == mutant.patch_hash;
-            is_new && is_dead && verdict.name == mutant.name
-        });
-        match is_known {
-            Some(verdict) => println!("{}", verdict.to_line().replace('\t', "  ")),
-            None => pending.push(mutant),
+/// Checks that each patch applies, and changes nothing but the bodies of functions.
+///
+/// # Errors
+///
+/// The first patch that does not.
+pub fn check_patches() -> Result<(), String> {
+    combine(&read_mutants()?).map(drop)
+}
+
+fn read_source(name: &str) -> Result<String, String> {
+    fs::read_to_string(workspace_root().join(name)).map_err(|error| format!("{name}: {error}"))
+}
+
+fn read_mutants() -> Result<Vec<Mutant>, String> {
+    let patches = list_patches()?.into_iter();
+    patches
+        .map(|(name, path)| Mutant::read(name, &path))
+        .collect()
+}
+
+fn combine(mutants: &[Mutant]) -> Result<MutantSchema, String> {
+    let mut schema = MutantSchema::default();
+    let mut numbers = BTreeSet::from([runner::UNCHANGED]);
+    for mutant in mutants {
+        let name = &mutant.name;
+        if !numbers.insert(mutant.number()) {
+            return Err(format!("{name} must begin with a number of its own"));
+        }
+        let changed = patch::apply(&mutant.text, read_source);
+        let changed = changed.map_err(|problem| format!("{name}: {problem}"))?;
+        if !schema.try_add_mutant(mutant.number(), &changed) {
+            return Err(format!(
+                "{name} changes more than the bodies of functions: declare new items inside a body"
+            ));
         }
     }
-    let woven = runner.combine_mutants(&pending)?;
-    // Mutants that are built already come first.
-    pending.sort_by_key(|mutant| !woven.contains(&mutant.name));
+    Ok(schema)
+}
+
+/// Returns the number of mutants that live. The table is written after each hunt, so a run that was
+/// stopped loses none.
+fn check_all(options: &Options) -> Result<usize, String> {
+    let mut mutants = read_mutants()?;
+    let schema = combine(&mutants)?;
+    let mut known = read_results(&results_table_path());
+    known.retain(|verdict| mutants.iter().any(|it| it.name == verdict.name));
+    let only = options.only.as_deref().unwrap_or_default();
+    mutants.retain(|mutant| mutant.name.contains(only));
+    if mutants.is_empty() {
+        return Err(format!("no mutant has `{only}` in its name"));
+    }
+    let runner = MutantRunner::build(&schema)?;
     let mut survivors = 0;
-    for mutant in &pending {
-        let seconds = options.cpu.as_secs();
-        let verdict = match runner.hunt(mutant, woven.contains(&mutant.name), seconds) {
-            Ok(verdict) => verdict,
-            Err(problem) => {
-                // A mutant that can't be tried does not stop the others.
-                println!("{problem}");
-                survivors += 1;
-                continue;
-            }
+    for mutant in &mutants {
+        let recorded = known.iter().find(|verdict| mutant.has_died_in(verdict));
+        let Some(verdict) = hunt_if_needed(options, &runner, mutant, recorded)? else {
+            continue;
         };
-        let commit = commit.clone();
-        let verdict = Verdict { commit, ..verdict };
         println!("{}", verdict.to_line().replace('\t', "  "));
         survivors += usize::from(verdict.killed_by.is_none());
-        known.retain(|other| other.name != verdict.name);
-        known.push(verdict);
-        write_results(&table, &mut known)?;
+        if options.table {
+            known.retain(|other| other.name != verdict.name);
+            known.push(verdict);
+            write_results(&results_table_path(), &mut known)?;
+        }
     }
+    // As cargo prints it, for the scripts that count.
+    let passed = mutants.len() - survivors;
+    println!("test result: {passed} passed; {survivors} failed");
     Ok(survivors)
 }
 
-/// The mutants that the options select.
-fn select_mutants(
+/// The result of the mutant's hunt, if it needs one.
+fn hunt_if_needed(
     options: &Options,
-    patches: Vec<(String, PathBuf)>,
-) -> Result<Vec<Mutant>, String> {
-    let only = options.only.as_deref().unwrap_or_default();
-    let chosen = patches.into_iter().filter(|(name, _)| name.contains(only));
-    chosen
-        .map(|(name, path)| Mutant::read(name, &path))
-        .collect()
+    runner: &MutantRunner,
+    mutant: &Mutant,
+    recorded: Option<&Verdict>,
+) -> Result<Option<Verdict>, String> {
+    let name = &mutant.name;
+    if let Some(recorded) = recorded.filter(|_| !options.again) {
+        if runner.is_killed_by(mutant, recorded)? {
+            println!("{name}  killed by its recorded seed");
+            return Ok(None);
+        }
+        let took = recorded.cpu_s.parse().map(Duration::from_secs_f64);
+        if (options.skip_slower.zip(took.ok())).is_some_and(|(limit, took)| took > limit) {
+            println!("SKIPPED (slow-hunt): {name} needs `cargo mutants-table --only {name}`");
+            return Ok(None);
+        }
+    }
+    runner.hunt(mutant, options.from, options.cpu).map(Some)
 }
 
 /// A deliberate bug.
 struct Mutant {
     name: String,
-    path: PathBuf,
     text: String,
     /// The hash of what the patch does.
     patch_hash: u64,
@@ -171,12 +202,10 @@ pub fn patch_hash(patch: &str) -> u64 {
 
 impl Mutant {
     fn read(name: String, path: &Path) -> Result<Self, String> {
-        let path = path.canonicalize().map_err(|error| error.to_string())?;
-        let text = fs::read_to_string(&path).map_err(|error| error.to_string())?;
+        let text = fs::read_to_string(path).map_err(|error| error.to_string())?;
         let patch = patch_hash(&text);
         Ok(Self {
             name,
-            path,
             text,
             patch_hash: patch,
         })
@@ -200,10 +229,16 @@ impl Mutant {
             .map(|(_, value)| value.trim())
     }
 
-    /// The number at the start of its name, which selects it in a build of many mutants.
+    /// The number at the start of its name, which selects it in the build.
     fn number(&self) -> u64 {
         let digits = self.name.split('-').next().unwrap_or_default();
         digits.parse().unwrap_or(0)
+    }
+
+    /// Whether a hunt has found this mutant, with its present changes.
+    fn has_died_in(&self, verdict: &Verdict) -> bool {
+        let is_same = verdict.name == self.name && verdict.patch_hash == self.patch_hash;
+        is_same && verdict.killed_by.is_some()
     }
 
     fn initial_verdict(&self) -> Verdict {

@@ -2,27 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::process::Command;
 use tenure_sim::mutants::{
-    list_patches, patch_hash, read_results, results_table_path, workspace_root,
+    check_patches, list_patches, patch_hash, read_results, results_table_path,
 };
 
 #[test]
 fn every_mutant_applies() {
-    for (name, path) in list_patches().expect("the mutants are there") {
-        let path = path.canonicalize().expect("the patch has a path");
-        let checked = Command::new("git")
-            .args(["apply", "--check"])
-            .arg(&path)
-            .current_dir(workspace_root())
-            .output()
-            .expect("git runs");
-        let stderr = String::from_utf8_lossy(&checked.stderr);
-        assert!(
-            checked.status.success(),
-            "{name} no longer applies: {stderr}"
-        );
-    }
+    assert_eq!(check_patches(), Ok(()));
 }
 
 /// After a change of a mutant, or for a new one, run `cargo mutants-table --only NAME`.

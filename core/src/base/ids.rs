@@ -2,6 +2,7 @@
 
 use alloc::format;
 use alloc::string::String;
+use core::cmp::Ordering;
 use core::fmt;
 use core::time::Duration;
 use serde::{Deserialize, Serialize};
@@ -286,18 +287,29 @@ impl fmt::Display for SnapshotId {
 /// The number of an attempt to lead: an epoch, a round in it, and the server that owns the round.
 ///
 /// (Paxos Made Simple, §2.2: "different proposers choose their numbers from disjoint sets".)
-#[derive(
-    Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd, Serialize, Deserialize,
-)]
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq, Serialize, Deserialize)]
 pub struct Ballot {
-    // Ballots are ordered by the order of the fields. The epoch comes first, so ballots of two
-    // memberships are not compared by their rounds.
     /// The membership this ballot belongs to.
     pub epoch: Epoch,
     /// The number of the attempt.
     pub round: Round,
     /// The server that makes the attempt. It breaks the tie between two servers in the same round.
     pub node: NodeId,
+}
+
+impl Ord for Ballot {
+    /// The epoch comes first, so ballots of two memberships are not compared by their rounds.
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        (self.epoch, self.round, self.node).cmp(&(other.epoch, other.round, other.node))
+    }
+}
+
+impl PartialOrd for Ballot {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
 }
 
 impl Ballot {

@@ -2,8 +2,9 @@
 //! each function that a patch changes becomes a choice among several bodies, by a number that the
 //! process gets at its start. A build takes minutes, and a hunt mostly less than a second.
 //!
-//! A patch that changes more than bodies (a field, a signature) gets its own build.
+//! So a patch changes no field and no signature. It can declare a `static` or an `impl` in a body.
 
+use super::patch::ChangedFile;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -135,16 +136,13 @@ pub(super) struct MutantSchema {
 }
 
 impl MutantSchema {
-    /// Takes the changes of mutant `number`: file name, text before, text after. Returns false, and
-    /// takes nothing, if the mutant changes more than function bodies.
-    pub(super) fn try_add_mutant(
-        &mut self,
-        number: u64,
-        changed: &[(String, String, String)],
-    ) -> bool {
+    /// Takes the changes of mutant `number`. Returns false, and takes nothing, if the mutant changes
+    /// more than function bodies.
+    pub(super) fn try_add_mutant(&mut self, number: u64, changed: &[ChangedFile]) -> bool {
         let mut taken = Vec::new();
-        for (name, old, new) in changed {
-            let (before, after) = (find_functions(old), find_functions(new));
+        for ChangedFile { name, old, new } in changed {
+            let before = find_functions(old);
+            let after = find_functions(new);
             let names = |functions: &[Function<'_>]| -> Vec<String> {
                 functions
                     .iter()
@@ -170,11 +168,6 @@ impl MutantSchema {
         true
     }
 
-    /// The files with alternative function bodies.
-    pub(super) fn changed_files(&self) -> impl Iterator<Item = &str> {
-        self.files.keys().map(String::as_str)
-    }
-
     /// The text of file `name` with the alternative bodies.
     pub(super) fn combined_source(&self, name: &str, text: &str) -> String {
         let root = if name.starts_with("core/") {
@@ -182,11 +175,11 @@ impl MutantSchema {
         } else {
             "tenure_core"
         };
-        let functions = find_functions(text);
         let mut woven = text.to_owned();
         let Some(choices) = self.files.get(name) else {
             return woven;
         };
+        let functions = find_functions(text);
         // From the end, so that earlier positions stay valid.
         for (index, bodies) in choices.iter().rev() {
             let Some(Function { at, body, .. }) = functions.get(*index) else {

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 /// The first line of the file. It is not read as a result, because `patch` is no number.
-const HEAD: &str = "mutant\tpatch\tkilled by\tseed\tCPU s\tscenario\tgroup\tcommit\n";
+const HEAD: &str = "mutant\tpatch\tkilled by\tseed\tCPU s\tscenario\tgroup\n";
 
 /// The result of one mutant's hunt.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -23,8 +23,6 @@ pub struct Verdict {
     pub scenario: String,
     /// The group of deliberate bugs to which it belongs.
     pub group: String,
-    /// The commit whose source was changed.
-    pub commit: String,
 }
 
 impl Verdict {
@@ -40,7 +38,6 @@ impl Verdict {
             &self.cpu_s,
             &self.scenario,
             &self.group,
-            &self.commit,
         ]
         .join("\t")
     }
@@ -58,7 +55,6 @@ impl Verdict {
             cpu_s: field(),
             scenario: field(),
             group: field(),
-            commit: field(),
         })
     }
 

@@ -14,12 +14,12 @@ impl A {
 trait T { fn none(&self); }
 "#;
 
-fn changed(old: &str, new: &str) -> Vec<(String, String, String)> {
-    vec![(
-        "core/a.rs".to_owned(),
-        OLD.to_owned(),
-        OLD.replace(old, new),
-    )]
+fn changed(old: &str, new: &str) -> [ChangedFile; 1] {
+    [ChangedFile {
+        name: "core/a.rs".to_owned(),
+        old: OLD.to_owned(),
+        new: OLD.replace(old, new),
+    }]
 }
 
 #[test]
@@ -51,5 +51,5 @@ fn what_changes_more_than_bodies_is_not_woven() {
     let mut loom = MutantSchema::default();
     assert!(!loom.try_add_mutant(1, &changed("field: u8 }", "field: u16 }")));
     assert!(!loom.try_add_mutant(2, &changed("fn two(self)", "fn two(&self)")));
-    assert_eq!(loom.changed_files().count(), 0);
+    assert_eq!(loom.combined_source("core/a.rs", OLD), OLD);
 }

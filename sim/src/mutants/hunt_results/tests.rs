@@ -9,7 +9,6 @@ fn verdict() -> Verdict {
         cpu_s: "0.130".to_owned(),
         scenario: "swarm".to_owned(),
         group: "F".to_owned(),
-        commit: "abc".to_owned(),
     }
 }
 
@@ -23,7 +22,7 @@ fn a_line_is_read_as_it_was_written() {
         assert_eq!(Verdict::parse(&verdict.to_line()), Some(verdict));
     }
     let old = Verdict::parse("08-x\t0000000000000001\ta law\t0x1\t0.1");
-    assert_eq!(old.map(|old| old.commit), Some(String::new()));
+    assert_eq!(old.map(|old| old.group), Some(String::new()));
 }
 
 #[test]
