@@ -1,13 +1,13 @@
 # shellcheck shell=bash
-# What `run` and `long` share: the build, how steps are chosen and counted, and how a seed is run.
+# What `quick`, `run`, `long` and `soak` share: the build, how steps are chosen and counted, and how a seed is run.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 # The caller's settings must not choose other seeds or builds.
-unset RUSTFLAGS RUST_TEST_THREADS TENURE_SEED TENURE_SEEDS TENURE_MOVES TENURE_RELEASES TENURE_TEST_PART ONLY FULL "${!PROPTEST_@}"
+unset RUSTFLAGS RUST_TEST_THREADS TENURE_SEED TENURE_SEEDS TENURE_MOVES TENURE_RELEASES TENURE_SLOW_DISKS TENURE_TEST_PART TENURE_TEST_PACKAGES ONLY FULL "${!PROPTEST_@}"
 CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-${HOME:-/tmp}/.cache/tenure/ci-target}")
 export CARGO_TARGET_DIR
 export CARGO_TERM_COLOR=never
-export CARGO_INCREMENTAL=0 # everything is built once
+unset CARGO_INCREMENTAL # the profiles decide
 export PATH="$PATH:/usr/sbin:$CARGO_TARGET_DIR/tools/bin"
 built="$CARGO_TARGET_DIR/ci"
 logs="$CARGO_TARGET_DIR/logs/${0##*/}"
@@ -27,6 +27,8 @@ choose() { # list, name...
 }
 
 is_chosen() { [[ $chosen == *" $1 "* ]]; }
+
+is_skipped() { [[ ",${TENURE_SKIP:-}," == *",$1,"* ]]; }
 
 # Also chooses a step if one of those that need it is chosen.
 choose_for() { # step, name...
@@ -57,20 +59,26 @@ count() { # exit status, log
 
 # Runs a step if it is chosen, and fails if that fails.
 step() { # name, command...
-  local name=$1 log="$logs/$1.log" begin=$SECONDS status=0 passed failed skipped
+  local name=$1 log="$logs/$1.log" begin=$SECONDS status=0 cpu=0 passed failed skipped
   is_chosen "$name" || return 0
-  if [[ ",${TENURE_SKIP:-}," == *",$name,"* ]]; then
+  if is_skipped "$name"; then
     echo "SKIPPED ($name): the whole step" >"$log"
   else
-    "${@:2}" >"$log" 2>&1 </dev/null || status=$?
+    # In a subshell, since `time` would also count other steps that end meanwhile.
+    (
+      TIMEFORMAT='%0U + %0S'
+      time "${@:2}" >"$log" 2>&1 </dev/null
+    ) 2>"$logs/$name.cpu" || status=$?
+    cpu=$(($(tail -n 1 "$logs/$name.cpu")))
   fi
   read -r passed failed skipped < <(count "$status" "$log")
   echo "$name ${passed:=0} ${failed:=1} ${skipped:=0}" >>"$totals"
-  printf '%-12s %4d s  %5d passed  %3d failed  %3d skipped\n' "$name" "$((SECONDS - begin))" "$passed" "$failed" "$skipped"
+  printf '%-12s %4d s  %4d CPU s  %5d passed  %3d failed  %3d skipped\n' \
+    "$name" "$((SECONDS - begin))" "$cpu" "$passed" "$failed" "$skipped"
   grep -aoE 'SKIPPED \([a-z0-9-]+\): .*' "$log"
   [ "$failed" -gt 0 ] || return 0
   echo "--- of $log"
-  grep -aE -A 3 '^test .* FAILED$|panicked at|^error' "$log" | head -n 60
+  grep -aE -A 3 '^test .* FAILED|panicked at|^error' "$log" | head -n 60
   grep -aE -A 12 '^ *not ok' "$log" | head -n 60 # what Node.js says
   echo "--- its end"
   tail -n 20 "$log"
@@ -78,8 +86,14 @@ step() { # name, command...
   return 1
 }
 
+# Lists each test program, and each test that took more than 5 s, the slowest first.
+list_times() {
+  cat "$logs"/*.log | grep -aE '^(program|test) .* <[0-9.]+s>$' | sed -E 's/(.*) <(.*)s>$/\2 s  \1/' |
+    awk '$3 == "program" || $1 > 5' | sort -rn
+}
+
 # Prints the last line, and exits. A chosen step without a result has failed.
-finish() {
+finish() { # the minutes that two cores may take with a warm cache
   local name
   wait
   for name in $chosen; do
@@ -87,16 +101,20 @@ finish() {
     echo "$name did not run"
     echo "$name 0 1 0" >>"$totals"
   done
-  echo "$((SECONDS / 60)) min $((SECONDS % 60)) s; the logs are in $logs"
+  list_times >"$logs/times"
+  echo "$((SECONDS / 60)) min $((SECONDS % 60)) s; the logs and the \`times\` of tests are in $logs"
+  [ "$SECONDS" -le $((60 * $1)) ] || echo "warning: the budget is $1 min with a warm cache"
   awk '{ passed += $2; failed += $3; skipped += $4 }
     END { print passed + 0 " passed, " failed + 0 " failed, " skipped + 0 " skipped"; exit failed > 0 }' "$totals"
   exit
 }
 
 # The README's command with the long tests, always built alike. That builds the program and the simulator, too.
+cargo_test() { test_workspace --all-features --profile ci "$@"; }
+
 # `timeout` is for a test that hangs.
-cargo_test() {
-  timeout --foreground 3600 cargo test --workspace --all-features --profile ci --locked \
+test_workspace() {
+  timeout --foreground 3600 cargo test --workspace --locked \
     --config "target.'cfg(unix)'.runner = ['$PWD/.ci/test-runner']" "$@"
 }
 
@@ -106,7 +124,7 @@ forget_other_checkout() {
   local mark="$CARGO_TARGET_DIR/checkout" profile
   [ "$(cat "$mark" 2>/dev/null)" != "$PWD" ] || return 0
   for profile in ci dev; do cargo clean -q --workspace --profile "$profile" || return; done
-  echo "$PWD" >"$mark"
+  mkdir -p "$CARGO_TARGET_DIR" && echo "$PWD" >"$mark"
 }
 
 build() { forget_other_checkout && cargo_test -q --no-run; }
@@ -114,11 +132,20 @@ build() { forget_other_checkout && cargo_test -q --no-run; }
 # Runs a command while the processor has nothing else to do, so that it delays no test.
 when_idle() { nice -n 19 "$@"; }
 
+# Ends a command and its descendants after a time, with the status 124. They are in a process group of their own, so
+# this passes on Ctrl-C.
+run_for() ( # seconds, command...
+  timeout --kill-after=10 "$@" &
+  trap 'kill $!; wait; exit 130' INT TERM
+  wait $!
+)
+
+# Runs a command with the built program in TENURE. The time is for a registry or a test that hangs.
+with_program() { TENURE="$built/tenure" run_for 600 "$@"; }
+
 # The clients for Go, Python, TypeScript and Rust, while leaders are killed and connections cut.
-# `timeout` is for a registry or a test that hangs.
-conformance() { # variable=value...
-  env "$@" TENURE="$built/tenure" TENURE_RUST_DRIVER="$built/examples/conformance-driver" \
-    timeout --kill-after=10 600 tests/conformance/run
+conformance() { # driver...
+  TENURE_RUST_DRIVER="$built/examples/conformance-driver" with_program tests/conformance/run "$@"
 }
 
 # Runs one line of .ci/seeds.

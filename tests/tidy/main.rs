@@ -1,6 +1,7 @@
 //! Rules about the source that neither rustc nor clippy checks.
 
 mod biased_select;
+mod ci_scripts;
 mod cited_rules;
 mod core_dependencies;
 mod crate_graph;
