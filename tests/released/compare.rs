@@ -30,6 +30,8 @@ pub(crate) fn assert_includes(location: &str, old: &Value, new: &Value) {
                 if is_past_event && name == "age_ms" {
                     // It grows with the time of day, also while no server runs.
                     assert!(new.as_u64() >= old.as_u64(), "{location}: {old}, {new}");
+                } else if name == "now" {
+                    assert!(new.as_str() >= old.as_str(), "{location}: {old}, {new}");
                 } else if !is_moved_by_time(&location, name, old, new) {
                     assert_includes(&location, old, new);
                 }

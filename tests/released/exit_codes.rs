@@ -1,5 +1,6 @@
 //! Scripts get the exit codes that a release gave them.
 
+use crate::rolling_upgrade::{start, wait_until_ready};
 use std::path::Path;
 use std::process::Command;
 use tenure_tests::binary::tenure;
@@ -14,21 +15,26 @@ const LISTED_FROM_LEVEL: u8 = 3;
 #[test]
 fn commands_exit_with_the_codes_of_each_release() {
     for release in Release::all_from_level(LISTED_FROM_LEVEL) {
-        check_exit_codes(&release.text(LIST), tenure());
+        check_exit_codes(&release.text(LIST), tenure(), tenure());
     }
 }
 
-/// This also shows that the list is right.
 #[test]
-fn a_released_program_keeps_its_exit_codes_with_this_server() {
+fn a_released_program_exits_as_listed_with_its_own_server_and_with_this_one() {
     for release in Release::built_from_level(LISTED_FROM_LEVEL) {
-        check_exit_codes(&release.text(LIST), &release.program());
+        let list = release.text(LIST);
+        let released = release.program();
+        check_exit_codes(&list, &released, &released);
+        // No program can check the backup of a later level.
+        let rows = list.lines().filter(|row| !row.contains("tenure snapshot"));
+        check_exit_codes(&Vec::from_iter(rows).join("\n"), &released, tenure());
     }
 }
 
-fn check_exit_codes(list: &str, program: &Path) {
+fn check_exit_codes(list: &str, program: &Path, server: &Path) {
     let mut members = Members::new(1);
-    members.start_all();
+    start(&mut members, 1, server);
+    wait_until_ready(&members, 1);
     let folder = tempfile::tempdir().expect("a folder can be made");
     let rows = Vec::from_iter(list.lines().filter(|row| !row.starts_with('#')));
     assert!(rows.len() > 40, "the list is whole");
