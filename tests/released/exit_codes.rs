@@ -1,6 +1,6 @@
 //! Scripts get the exit codes that a release gave them.
 
-use crate::rolling_upgrade::{start, wait_until_ready};
+use crate::rolling_upgrade::wait_until_ready;
 use std::path::Path;
 use std::process::Command;
 use tenure_tests::binary::tenure;
@@ -33,7 +33,9 @@ fn a_released_program_exits_as_listed_with_its_own_server_and_with_this_one() {
 
 fn check_exit_codes(list: &str, program: &Path, server: &Path) {
     let mut members = Members::new(1);
-    start(&mut members, 1, server);
+    let mut serve = Command::new(server);
+    serve.args(["serve", "--bootstrap", "--config"]);
+    members.start_with(1, serve.arg(members.config_file(1)));
     wait_until_ready(&members, 1);
     let folder = tempfile::tempdir().expect("a folder can be made");
     let rows = Vec::from_iter(list.lines().filter(|row| !row.starts_with('#')));
