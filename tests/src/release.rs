@@ -54,17 +54,26 @@ impl Release {
     }
 
     /// Those of [`Release::all`] with at least this level.
+    ///
+    /// # Panics
+    ///
+    /// No release has that level, so a test would check nothing.
     pub fn all_from_level(level: u8) -> Vec<Self> {
-        Vec::from_iter(Self::all().into_iter().filter(|it| it.level >= level))
+        let releases = Vec::from_iter(Self::all().into_iter().filter(|it| it.level >= level));
+        assert_ne!(releases, [], "no release has level {level}");
+        releases
     }
 
     /// Those of [`Release::built`] with at least this level.
     ///
     /// # Panics
     ///
-    /// As that function.
+    /// As that function and [`Release::all_from_level`].
     pub fn built_from_level(level: u8) -> Vec<Self> {
-        Vec::from_iter(Self::built().into_iter().filter(|it| it.level >= level))
+        let built = Self::built();
+        let mut releases = Self::all_from_level(level);
+        releases.retain(|release| built.contains(release));
+        releases
     }
 
     /// The abbreviated commit, which names the release.
