@@ -39,6 +39,7 @@ use crate::replica::message::Message;
 use crate::replica::{Effect, Replica};
 pub use crate::replica::{LogWindow, QueueUsage, ReplicaBounds};
 use admission::leader_loss::LeaderStatus;
+use admission::outdated_refusals::Freshness;
 use admission::rate_limiter::{AlarmThrottle, RateLimiter};
 use admission::readiness::PeerReports;
 use admission::stale_requests::EntryTimes;
@@ -469,7 +470,7 @@ impl Node {
                 self.emit_history_if_due();
                 self.replica.prepare_for_shutdown(now, &mut self.effects);
             }
-            Input::Request { tag, request } => self.on_request(tag, request),
+            Input::Request { tag, request } => self.on_request(tag, request, Freshness::Unknown),
             Input::Gone { tag, returns } => self.on_caller_disconnected(tag, returns),
             Input::Closed { conn } => self.on_connection_closed(conn),
             Input::Congestion { conn, is_congested } => self.on_congestion(conn, is_congested),

@@ -81,6 +81,10 @@ pub const COMMAND_ID_WINDOW: usize = 64 << 10;
 pub const WAITING_MAX: usize = 128 << 10;
 /// Reads of one server that wait for the leader, and also those that wait for a budget.
 pub const READS_MAX: usize = 16 << 10;
+/// One in this many of those reads may be for a request with an unknown API key.
+pub const STRANGER_SHARE_OF_READS: usize = 64;
+/// A server asks the leader at most this often for such requests alone.
+pub const STRANGER_READ_INTERVAL: Duration = Duration::from_millis(10);
 /// Work of one round for each lane of reads (`machine/view/read_budget.rs`), about half a millisecond.
 pub const READ_WORK_MAX: usize = 16 << 10;
 /// How long a lane of reads rests when its budget leaves queries over. Without the rest, each round of

@@ -5,7 +5,7 @@ use super::Node;
 use super::input::{
     Admin, ClientRequest, Convert, Proof, Query, Request, Watch, write_signing_text,
 };
-use super::output::{BadProofTarget, Failure, OperatorEvent, Reply};
+use super::output::{BadProofTarget, Failure, NotReady, OperatorEvent, Reply};
 use super::pending_commands::{ProposedCommand, ReplyTo};
 use super::rights::RateLimit;
 use crate::base::feature_level::Level;
@@ -22,9 +22,11 @@ use crate::protocol::session_name::canonicalize;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use bytes::Bytes;
+use outdated_refusals::Freshness;
 use stale_requests::Deadline;
 
 pub(super) mod leader_loss;
+pub(super) mod outdated_refusals;
 pub(super) mod rate_limiter;
 pub(super) mod readiness;
 mod served_zones;
@@ -34,35 +36,38 @@ pub(super) mod token_authority;
 const NOT_EXPLAINED: &str = "only a request that changes something can be explained";
 
 impl Node {
-    pub(super) fn on_request(&mut self, tag: Tag, request: Box<Request>) {
+    pub(super) fn on_request(&mut self, tag: Tag, request: Box<Request>, freshness: Freshness) {
         let zone = request.zone;
-        let copy = self.is_sole_voter_starting().then(|| request.clone());
         let before = self.out.len();
-        match (self.admit_request(tag, request), copy) {
-            (Ok(()), _) => {}
-            (Err(RejectReason::Failed(Failure::NoQuorum)), Some(mut request)) => {
-                self.out.truncate(before); // the audit log gets the second attempt
-                request.timing.arrived = Some(self.arrival_time(&request));
-                self.defer_early_request(tag, request);
-            }
-            (Err(stop), _) => self.reject_request(tag, zone, stop),
+        let may_defer = freshness == Freshness::Unknown;
+        let checked = self.check_request(&request);
+        if may_defer && let Some(sender) = self.sender_to_defer(&request, checked.as_ref().err()) {
+            self.out.truncate(before); // the audit log gets the second attempt
+            return self.defer_request(tag, request, sender);
         }
+        let copy = (may_defer && self.may_lack_current_level()).then(|| request.clone());
+        let Err(stop) = checked.and_then(|admitted| self.route_request(tag, request, admitted))
+        else {
+            return;
+        };
+        if let Some(request) = copy
+            && let Some(sender) = self.sender_to_defer(&request, Some(&stop))
+        {
+            self.out.truncate(before);
+            return self.defer_request(tag, request, sender);
+        }
+        self.reject_request(tag, zone, stop);
     }
 
-    /// Whether the cluster has one voter, and this server has applied no new entry since its start. It
-    /// does not know the level and the users yet, but will soon, and no other server knows them earlier.
-    fn is_sole_voter_starting(&self) -> bool {
-        self.config.quorum() == 1 && self.machine.applied() <= self.readiness.decided_slot_at_boot()
-    }
-
-    fn admit_request(&mut self, tag: Tag, request: Box<Request>) -> Result<(), RejectReason> {
-        self.check_request_age(&request)?;
-        self.check_serves_request(&request)?;
-        let deadline = self.request_deadline(&request);
+    /// Checks the age and the sender of a request.
+    fn check_request(&mut self, request: &Request) -> Result<Admitted, RejectReason> {
+        self.check_request_age(request)?;
+        self.check_serves_request(request)?;
+        let deadline = self.request_deadline(request);
         let user = if deadline == Deadline::MISSED {
-            self.authorize_unlogged(&request)?
+            self.authorize_unlogged(request)?
         } else {
-            self.authorize(&request)?
+            self.authorize(request)?
         };
         if deadline == Deadline::MISSED && self.has_recent_entry() {
             return Err(self.too_late_failure().into());
@@ -71,26 +76,7 @@ impl Node {
         if request.has_bad_signature() {
             return Err(Failure::BadProof.into());
         }
-        if let ClientRequest::Explain {
-            ask: inner,
-            is_stale,
-        } = request.ask
-        {
-            let inner = *inner;
-            self.dry_run_request(
-                tag,
-                (
-                    Request {
-                        ask: inner,
-                        ..*request
-                    },
-                    user,
-                ),
-                is_stale,
-            )
-        } else {
-            self.route_request(tag, (request, user), deadline)
-        }
+        Ok(Admitted { user, deadline })
     }
 
     /// Checks the rights of a request, but writes only a refusal to the audit log.
@@ -121,16 +107,17 @@ impl Node {
     fn route_request(
         &mut self,
         tag: Tag,
-        (request, user): (Box<Request>, Bytes),
-        deadline: Deadline,
+        request: Box<Request>,
+        Admitted { user, deadline }: Admitted,
     ) -> Result<(), RejectReason> {
-        let (arrived, lane) = (self.arrival_time(&request), request.lane());
-        let Request {
-            zone,
-            ask: client_request,
-            ..
-        } = &*request;
-        let zone = *zone;
+        if let ClientRequest::Explain { ask, is_stale } = request.ask {
+            let ask = *ask;
+            return self.dry_run_request(tag, Request { ask, ..*request }, user, is_stale);
+        }
+        let arrived = self.arrival_time(&request);
+        let lane = request.lane();
+        let zone = request.zone;
+        let client_request = &request.ask;
         if let ClientRequest::Admin(Admin::HandOver { to }) = client_request {
             self.replica
                 .on_hand_over_request(self.now, *to, &mut self.effects);
@@ -178,7 +165,8 @@ impl Node {
     fn dry_run_request(
         &mut self,
         tag: Tag,
-        (request, user): (Request, Bytes),
+        request: Request,
+        user: Bytes,
         is_stale: bool,
     ) -> Result<(), RejectReason> {
         let zone = request.zone;
@@ -272,19 +260,21 @@ impl Node {
                 return Ok(RequestPlan::Reply(self.server_list_reply()));
             }
             ClientRequest::Me => return Ok(RequestPlan::Reply(self.whoami_reply(identity))),
-            ClientRequest::Elsewhere { ask: request, .. } => return self.plan_for_unknown_zone(identity, request.inner()),
+            ClientRequest::Elsewhere { zone, ask } => return self.plan_for_unknown_zone(identity, &zone, ask.inner()),
         });
         self.check_cluster_level(operation.required_level())?;
         Ok(RequestPlan::Propose(operation))
     }
 
-    /// The answer to a request for a zone that does not exist. A request that needs no rule gets
-    /// the same answer as in an existing zone.
+    /// The answer to a request for a zone that its adapter did not know. For a user, a request that needs
+    /// no rule gets the same answer as in an existing zone.
     fn plan_for_unknown_zone(
         &self,
         identity: &Identity,
+        zone: &str,
         request: &ClientRequest,
     ) -> Result<RequestPlan, RejectReason> {
+        let exists = self.machine.shared_config().zone_named(zone).is_some();
         let is_proof = request.gives_back().is_some()
             || matches!(
                 request,
@@ -292,10 +282,15 @@ impl Node {
                     | ClientRequest::CloseSession { .. }
                     | ClientRequest::Read(Query::SessionContents { .. })
             );
-        if *request == ClientRequest::Me {
+        if !exists && identity.principal == Principal::Local {
+            Err(Failure::NoSuchZone.into())
+        } else if *request == ClientRequest::Me {
             Ok(RequestPlan::Reply(self.whoami_reply(identity)))
         } else if *request == ClientRequest::Servers {
             Ok(RequestPlan::Reply(self.server_list_reply()))
+        } else if exists {
+            // The adapter must route it anew: the zone may belong to another group.
+            Err(Failure::NotReady(NotReady::NewZone).into())
         } else if is_proof {
             Err(Failure::BadProof.into())
         } else {
@@ -477,6 +472,13 @@ impl Node {
             .add_query(tag, (identity.clone(), zone), query, self.now);
         Ok(())
     }
+}
+
+/// What the checks of a request have found.
+struct Admitted {
+    /// The user's name for the log.
+    user: Bytes,
+    deadline: Deadline,
 }
 
 /// Why a request is not proposed.

@@ -290,7 +290,7 @@ schema! { asks [
     Servers,
     /// Ask which user the client is, and which rights it has.
     Me,
-    /// A request for a zone that does not exist. A user who may not see all zones gets the same
+    /// A request for a zone that the adapter does not know. A user who may not see all zones gets the same
     /// answer as for an existing zone.
     Elsewhere {
         /// The name of the zone.
@@ -560,7 +560,7 @@ impl ClientRequest {
         )
     }
 
-    /// Whether this server answers at once, even if its log makes no progress.
+    /// Whether the answer needs no space in the log of this server.
     pub const fn is_answered_here(&self) -> bool {
         matches!(
             self,

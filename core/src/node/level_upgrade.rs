@@ -14,7 +14,8 @@ use core::time::Duration;
 const REPEAT_AFTER: Duration = Duration::from_secs(1);
 
 /// Why a command is refused before its level.
-const LEVEL_TOO_LOW: &str = "some servers run a version without this feature: upgrade them first";
+pub(super) const LEVEL_TOO_LOW: &str =
+    "some servers run a version without this feature: upgrade them first";
 
 /// What this server has stored and sent about levels.
 #[derive(Debug)]

@@ -574,6 +574,9 @@ pub enum NotReady {
         "the request can't be forwarded to the group of its zone, which may be down or moving the zone: try a new connection, or see `tenure group ls`"
     )]
     OtherGroup,
+    /// This server did not know the zone of the request when that arrived, and has learned of it since.
+    #[error("it has only just learned of the zone: repeat the request")]
+    NewZone,
     /// The zone of the request is paused for a move.
     #[error("the zone is being moved to another group: try again in a moment")]
     ZoneMoving,

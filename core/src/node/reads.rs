@@ -2,16 +2,19 @@
 //! slot, the query joins the stale ones in the `backlog`, which `budget` answers within a budget.
 
 use super::Node;
+use super::admission::outdated_refusals::Freshness;
 use super::input::{Query, Request};
 use super::output::Failure;
 use crate::base::ids::{Boot, Slot, Tag, ZoneId};
-use crate::base::limits::{FORWARD_RETRY, REQUEST_TIMEOUT};
+use crate::base::limits::{
+    FORWARD_RETRY, REQUEST_TIMEOUT, STRANGER_READ_INTERVAL, STRANGER_SHARE_OF_READS,
+};
 use crate::base::time::{ClusterTime, HostTime};
 use crate::collections::visit_counting_map::CountedMap;
 use crate::config::Identity;
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
 use alloc::collections::btree_map::Entry;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use backlog::QueryBacklog;
 use core::time::Duration;
@@ -36,8 +39,16 @@ enum DeferredRead {
     Query((Identity, ZoneId), Query),
     /// Whether the ticket, session or fence in this request exists.
     UnappliedId(Box<Request>),
-    /// A request that came before this server could check it.
-    Early(Box<Request>),
+    /// A request that the state of this server refuses.
+    Request(Box<Request>),
+}
+
+/// What this server knows about the sender of a deferred request.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Sender {
+    Authenticated,
+    /// Its API key is unknown. Anybody can send such requests, so they have limits of their own.
+    Stranger,
 }
 
 /// Queries that share one request to the leader.
@@ -59,6 +70,11 @@ pub(super) struct PendingReads {
     queries: CountedMap<Tag, Box<PendingQuery>>,
     /// The queries for the next batch.
     unsent: Vec<(Tag, u64)>,
+    /// Those of `queries` that are from strangers.
+    strangers: BTreeSet<Tag>,
+    /// Requests of strangers that wait for a batch of others, or for `next_stranger_batch_at`.
+    unsent_strangers: Vec<(Tag, u64)>,
+    next_stranger_batch_at: HostTime,
     /// The number of the last query.
     last_number: u64,
     batches: BTreeMap<u64, ReadBatch>,
@@ -104,10 +120,15 @@ impl PendingReads {
         query: Query,
         born: HostTime,
     ) {
-        self.add(tag, DeferredRead::Query(by, query), born);
+        self.add(
+            tag,
+            DeferredRead::Query(by, query),
+            Sender::Authenticated,
+            born,
+        );
     }
 
-    fn add(&mut self, tag: Tag, question: DeferredRead, born: HostTime) {
+    fn add(&mut self, tag: Tag, question: DeferredRead, sender: Sender, born: HostTime) {
         self.check_at = self.check_at.or(Some(born.plus(FORWARD_RETRY)));
         self.last_number += 1;
         let number = self.last_number;
@@ -117,12 +138,38 @@ impl PendingReads {
             number,
         };
         self.queries.insert(tag, Box::new(query));
-        self.unsent.push((tag, number));
+        match sender {
+            Sender::Authenticated => self.unsent.push((tag, number)),
+            Sender::Stranger => {
+                self.strangers.insert(tag);
+                self.unsent_strangers.push((tag, number));
+            }
+        }
+    }
+
+    /// Whether another read of such a sender fits, if there may be `max` in all.
+    fn has_room_for(&self, sender: Sender, max: usize) -> bool {
+        // A stranger that disconnects leaves its place in the list until the next batch.
+        let strangers = self.strangers.len().max(self.unsent_strangers.len());
+        self.len() < max
+            && (sender == Sender::Authenticated
+                || strangers < max.div_ceil(STRANGER_SHARE_OF_READS))
+    }
+
+    /// Adds the requests of strangers to the next batch, if there is one anyway, or one is due for them.
+    fn add_strangers_to_batch(&mut self, now: HostTime) {
+        if !self.unsent_strangers.is_empty()
+            && (!self.unsent.is_empty() || now >= self.next_stranger_batch_at)
+        {
+            self.unsent.append(&mut self.unsent_strangers);
+            self.next_stranger_batch_at = now.plus(STRANGER_READ_INTERVAL);
+        }
     }
 
     pub(super) fn cancel_query(&mut self, tag: Tag) {
         self.backlog.remove(tag);
         self.queries.remove(&tag);
+        self.strangers.remove(&tag);
     }
 
     /// Repeats all unanswered queries under a new nonce, because the leader has changed.
@@ -139,6 +186,7 @@ impl PendingReads {
             late.extend(is_late.then_some(*tag));
             !is_late
         });
+        self.strangers.retain(|tag| self.queries.contains_key(tag));
         let batches = self.batches.values_mut().map(|batch| &mut batch.queries);
         for tags in batches.chain(core::iter::once(&mut self.unsent)) {
             tags.retain(|(tag, _)| self.queries.contains_key(tag));
@@ -173,32 +221,41 @@ impl PendingReads {
     }
 
     pub(super) fn wake_at(&self) -> Option<HostTime> {
-        self.check_at.into_iter().chain(self.resume_at).min()
+        let of_strangers =
+            (!self.unsent_strangers.is_empty()).then_some(self.next_stranger_batch_at);
+        let times = [self.check_at, self.resume_at, of_strangers];
+        times.into_iter().flatten().min()
     }
 }
 
 impl Node {
     /// Answers a request with a number that this server does not know, when it is up to date.
     pub(super) fn defer_unapplied_id_reply(&mut self, tag: Tag, request: Box<Request>) {
-        self.defer_until_caught_up(tag, DeferredRead::UnappliedId(request));
+        self.defer_until_caught_up(
+            tag,
+            DeferredRead::UnappliedId(request),
+            Sender::Authenticated,
+        );
     }
 
-    /// Handles a request as a new one, when this server is up to date.
-    pub(super) fn defer_early_request(&mut self, tag: Tag, request: Box<Request>) {
-        self.defer_until_caught_up(tag, DeferredRead::Early(request));
+    /// Checks a request again when this server is up to date.
+    pub(super) fn defer_request(&mut self, tag: Tag, mut request: Box<Request>, sender: Sender) {
+        request.timing.arrived = Some(self.arrival_time(&request));
+        self.defer_until_caught_up(tag, DeferredRead::Request(request), sender);
     }
 
-    fn defer_until_caught_up(&mut self, tag: Tag, question: DeferredRead) {
+    fn defer_until_caught_up(&mut self, tag: Tag, question: DeferredRead, sender: Sender) {
         if let Err(failure) = self.check_leader_available() {
             return self.reply_failure(tag, failure);
         }
-        if self.reads.len() >= self.limits.queues.reads {
+        if !self.reads.has_room_for(sender, self.limits.queues.reads) {
             return self.reply_failure(tag, Failure::Busy);
         }
-        self.reads.add(tag, question, self.now);
+        self.reads.add(tag, question, sender, self.now);
     }
 
     pub(super) fn request_read_index(&mut self) {
+        self.reads.add_strangers_to_batch(self.now);
         // Without a leader the queries wait, and go to the next leader at once.
         if self.reads.unsent.is_empty() || self.replica.leader().is_none() {
             return;
@@ -231,14 +288,18 @@ impl Node {
                 if queued.get().number != number {
                     continue;
                 }
-                match queued.remove().read {
+                let read = queued.remove().read;
+                self.reads.strangers.remove(&tag);
+                match read {
                     DeferredRead::Query(by, query) => {
                         self.serve_query(tag, (&by.0, by.1), query, stamp)
                     }
                     DeferredRead::UnappliedId(queued) => {
                         self.reply(tag, self.unapplied_id_reply(&queued))
                     }
-                    DeferredRead::Early(request) => self.on_request(tag, request),
+                    DeferredRead::Request(request) => {
+                        self.on_request(tag, request, Freshness::CaughtUp)
+                    }
                 }
             }
         }

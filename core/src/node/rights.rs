@@ -227,17 +227,7 @@ fn can_waive_rights(request: &ClientRequest) -> bool {
 }
 
 impl Node {
-    fn refuse_credentials(
-        &mut self,
-        request: &Request,
-        reason: Unauthenticated,
-        may_be_outdated: bool,
-    ) -> RejectReason {
-        // The API key may be newer than this configuration, and a client would discard it after a
-        // refusal.
-        if may_be_outdated && reason == Unauthenticated::UnknownKey {
-            return Failure::NoQuorum.into();
-        }
+    fn refuse_credentials(&mut self, request: &Request, reason: Unauthenticated) -> RejectReason {
         // A client that sent no proof is not worth a line in the audit log.
         if reason != Unauthenticated::Nothing {
             self.report_operator_event(audit_log::audit_event(
@@ -252,15 +242,14 @@ impl Node {
     pub(super) fn authorize(&mut self, request: &Request) -> Result<Bytes, RejectReason> {
         self.check_session_rights(request)?;
         let is_of_users = request.is_from_user();
-        let may_be_outdated = is_of_users && !self.is_user_list_current();
         let is_stale = matches!(request.ask, ClientRequest::Stale(_));
-        if may_be_outdated && !is_stale && !self.was_user_list_current() {
+        if is_of_users && !is_stale && !self.was_user_list_current() {
             return Err(Failure::NoQuorum.into());
         }
         let enforcement = self.machine.shared_config().rights().enforcement();
         let user = match self.authenticate(request.principal) {
             Ok(user) => user,
-            Err(reason) => return Err(self.refuse_credentials(request, reason, may_be_outdated)),
+            Err(reason) => return Err(self.refuse_credentials(request, reason)),
         };
         if request.on_behalf_of.is_some() && !is_of_users {
             return Err(Failure::Invalid(NO_SERVICE).into());
@@ -304,8 +293,6 @@ impl Node {
                     Ok(logged),
                 )
             }
-            // The right may be newer than this configuration.
-            Err(_) if may_be_outdated && !is_stale => return Err(Failure::NoQuorum.into()),
             Err(no) => {
                 let finding = AuditReason::Refused(no.forbidden.clone());
                 let rejection = match no.masked_reply {
@@ -321,15 +308,9 @@ impl Node {
         result
     }
 
-    /// Whether this server knows the current users. After a start or a network failure it would
-    /// refuse new users, and accept removed ones.
-    fn is_user_list_current(&self) -> bool {
-        self.replica.leader().is_some() && self.was_user_list_current()
-    }
-
-    /// Whether this server knew the current users until it lost the leader a moment ago. A request
-    /// that the known rights allow then waits for the next leader. If it was cut off and the rights
-    /// have changed, the log refuses the request.
+    /// Whether this server follows the log, or did until it lost the leader a moment ago. After a start
+    /// or a network failure it would accept removed users. A request that the known rights allow waits for
+    /// the next leader. If the rights have changed meanwhile, the log refuses the request.
     fn was_user_list_current(&self) -> bool {
         self.had_leader_recently()
             && self.machine.applied() >= self.readiness.decided_slot_at_boot()
@@ -347,7 +328,7 @@ impl Node {
         let shared = self.machine.shared_config();
         let (zone, zone_name) = if let ClientRequest::Elsewhere { zone, .. } = request {
             // For a zone that does not exist, only rules for all zones count.
-            (None, zone.clone())
+            (shared.zone_named(zone), zone.clone())
         } else {
             (Some(zone), self.zone_name(zone))
         };

@@ -150,7 +150,7 @@ impl NotReady {
                 request.is_clients() && request.gives_back().is_none()
             }
             Self::Behind { .. } | Self::Forked { .. } | Self::OnlyVotes => request.is_clients(),
-            Self::OtherGroup | Self::ZoneMoving => request.is_of_zone(),
+            Self::OtherGroup | Self::NewZone | Self::ZoneMoving => request.is_of_zone(),
         }
     }
 }

@@ -10,6 +10,7 @@ use crate::config::{PermittedLocks, User, Verb};
 use crate::machine::{LockOwnerRef, Machine};
 use crate::node::Node;
 use crate::node::admission::RejectReason;
+use crate::node::admission::outdated_refusals::Freshness;
 use crate::node::input::{ClientRequest, Request};
 use crate::node::output::Failure;
 use crate::protocol::command::{Command, Operation};
@@ -174,7 +175,7 @@ impl Node {
             if let Err(failure) = self.check_request_age(&request) {
                 self.reply_failure(tag, failure);
             } else if self.resume_session_check(&request, &mut budget).is_ready() {
-                self.on_request(tag, request);
+                self.on_request(tag, request, Freshness::Unknown);
             } else {
                 self.checked_sessions.waiting.insert(tag, request);
             }

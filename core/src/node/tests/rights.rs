@@ -17,6 +17,7 @@ mod cut_off;
 mod grant_hint;
 mod guessed_ids;
 mod history;
+mod outdated_refusals;
 mod proposed_requests;
 mod quota;
 mod recheck;
@@ -520,7 +521,7 @@ fn a_zone_that_a_user_may_not_see_is_like_one_that_there_is_not() {
         {
             continue;
         }
-        let zone = String::from("prod");
+        let zone = String::from("nowhere");
         let elsewhere = ClientRequest::Elsewhere {
             zone,
             ask: Box::new(body.clone()),
@@ -537,7 +538,7 @@ fn a_zone_that_a_user_may_not_see_is_like_one_that_there_is_not() {
         let text = |reply: &Reply| match reply {
             Reply::Servers { .. } | Reply::Me { .. } => "who".into(),
             Reply::Decided { answer, .. } => alloc::format!("{answer:?}"),
-            other => alloc::format!("{other:?}"),
+            other => alloc::format!("{other:?}").replace("nowhere", "prod"),
         };
         assert_eq!(text(&none), text(&hidden), "{body:?}");
     }

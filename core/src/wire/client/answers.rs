@@ -168,17 +168,13 @@ pub(super) fn put_register_error(
     if bad.code == codes::INVALID_COMMAND {
         put_int(out, n::INVALID_COMMAND, bad.number.into());
     }
-    if bad.code == codes::UNKNOWN_ZONE {
-        put_error_code(out, bad.code, bad.reason); // a mistake of a user, not of a program
-    } else {
-        let text = alloc::format!(
-            "{} {:#06x}: {}",
-            command_name(bad.number),
-            bad.number,
-            bad.reason
-        );
-        put_error_code(out, bad.code, text.trim_start());
-    }
+    let text = alloc::format!(
+        "{} {:#06x}: {}",
+        command_name(bad.number),
+        bad.number,
+        bad.reason
+    );
+    put_error_code(out, bad.code, text.trim_start());
     put_execute(out, failure_opcode(execute));
 }
 

@@ -168,28 +168,21 @@ fn required_session(client: &RetryIdentity, request: &ClientRequest) -> Option<S
 }
 
 /// Reads the request that the command `execute` makes with these registers.
-///
-/// If the server `hides` which zones exist, the node decides how to answer a request for an unknown
-/// one.
+/// The node decides how to answer one for an unknown zone.
 pub(super) fn read_request(
     registers: &Registers,
     shared: &SharedConfig,
     execute: u16,
-    hides: bool,
 ) -> Result<Box<Request>, RegisterError> {
     if let Some(bad) = registers.pending_error() {
         return Err(bad);
     }
-    let (zone, elsewhere) = match read_zone(registers, shared) {
-        Ok(zone) => (zone, false),
-        Err(_) if hides => (ZoneId::new(0), true),
-        Err(bad) => return Err(bad),
-    };
+    let zone = read_zone(registers, shared);
     let body = read_request_body(registers, execute)?;
     let client = read_retry_identity(registers, matches!(body, ClientRequest::Acquire(_)))?;
     let trace = registers.bytes16(n::TRACE).map_or(0, u128::from_be_bytes);
     Ok(Box::new(Request {
-        zone,
+        zone: zone.unwrap_or_default(),
         principal: Principal::default(),
         on_behalf_of: read_on_behalf_of(registers),
         client,
@@ -201,7 +194,7 @@ pub(super) fn read_request(
             sent_after: Field::get(registers, n::SENT_AFTER)?,
             follows: Field::get(registers, n::RENEWAL)?,
         },
-        ask: if elsewhere {
+        ask: if zone.is_none() {
             let zone = registers.text(n::ZONE).cloned().unwrap_or_default();
             let zone = String::from_utf8_lossy(&zone).into_owned();
             let body = Box::new(body);
@@ -247,19 +240,12 @@ fn read_request_body(registers: &Registers, execute: u16) -> Result<ClientReques
     Ok(request)
 }
 
-/// The tenant with this name, as this server knows it. A new tenant reaches all servers within a
-/// moment.
-pub(super) fn read_zone(
-    registers: &Registers,
-    shared: &SharedConfig,
-) -> Result<ZoneId, RegisterError> {
-    let Some(name) = registers.text(n::ZONE) else {
-        return Ok(ZoneId::new(0));
-    };
-    let name = core::str::from_utf8(name).ok();
-    let zone = name.and_then(|name| shared.zone_named(name));
-    let reason = "there is no such zone";
-    zone.ok_or(RegisterError::new(codes::UNKNOWN_ZONE, n::ZONE, reason))
+/// The zone that the registers name, if this server knows it.
+pub(super) fn read_zone(registers: &Registers, shared: &SharedConfig) -> Option<ZoneId> {
+    match registers.text(n::ZONE) {
+        Some(name) => shared.zone_named(core::str::from_utf8(name).ok()?),
+        None => Some(ZoneId::new(0)),
+    }
 }
 
 /// How the server recognizes a retry: by its number in the session, or otherwise by its identifier.

@@ -207,9 +207,7 @@ impl ServerConnection {
         ];
         let uses_zone = command.param == Param::Nothing && !needs_no_zone.contains(&command.number);
         let zone = requests::read_zone(self.current_stream_registers(), config.shared());
-        let Some(zone) = zone
-            .ok()
-            .filter(|_| uses_zone && self.principal != Principal::Anonymous)
+        let Some(zone) = zone.filter(|_| uses_zone && self.principal != Principal::Anonymous)
         else {
             self.prologue = prologue.record(command, bytes).then_some(prologue);
             return false;
@@ -403,13 +401,8 @@ impl ServerConnection {
             // If the API key cannot be read, the connection must not go on as it was.
             (self.principal, self.is_key_valid) = (Principal::Key(KeyHash::default()), false);
         }
-        let hides = self.principal != Principal::Local;
-        let mut request = requests::read_request(
-            self.current_stream_registers(),
-            config.shared(),
-            execute,
-            hides,
-        )?;
+        let mut request =
+            requests::read_request(self.current_stream_registers(), config.shared(), execute)?;
         if self.open.len() >= REQUESTS_MAX {
             let reason = "too many requests of this connection are waiting for an answer";
             return Err(RegisterError::new(codes::BUSY, execute, reason));

@@ -36,9 +36,10 @@ fn a_user_waits_for_the_next_leader_like_a_client_without_a_key() {
     let allowed = claim_at(&mut world, receiver, LOCK);
     // An operator may have allowed this one lately.
     let other = claim_at(&mut world, receiver, "billing/7");
-    assert_eq!(world.reply(other), Some(&Reply::Failed(Failure::NoQuorum)));
+    assert_eq!(world.reply(other), None);
     world.cut.truncate(without_leader);
     world.run(MS * 2_000);
+    assert!(world.reply(other).is_some_and(is_forbidden));
     assert!(matches!(world.answer(allowed), Answer::Granted(_)));
 }
 

@@ -262,7 +262,8 @@ fn a_zone_is_known_by_its_name_as_soon_as_the_configuration_has_it() {
         server
             .read_requests(config, &mut buffer, &mut incoming, &mut out)
             .unwrap();
-        incoming.first().map(|incoming| incoming.request.zone)
+        let request = &incoming[0].request;
+        request.ask.is_of_zone().then_some(request.zone)
     };
     assert_eq!(zone_of(&before), None);
     assert_eq!(zone_of(&after), Some(ZoneId::new(1)));
@@ -281,9 +282,12 @@ fn bad_values_are_named_and_the_connection_lives() {
         &join(&[NAME, b"\x30\x04", &[0; 7], b"\x01\x70\0"]),
         codes::BAD_VALUE,
     ); // a try that waits
-    refused_as(
+    let (incoming, _) = read(
+        &mut server(),
         &join(&[b"\x90\x03\0\x04acme", NAME, b"\x70\0"]),
-        codes::UNKNOWN_ZONE,
+    );
+    assert!(
+        matches!(&incoming[0].request.ask, ClientRequest::Elsewhere { zone, .. } if zone == "acme")
     );
     let (incoming, _) = read(
         &mut server(),
