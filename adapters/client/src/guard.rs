@@ -16,7 +16,7 @@ use tenure_core::protocol::answer::{Answer, Grant};
 use tenure_core::protocol::command::{Mode, Write};
 use tenure_core::protocol::key::{Key, KeyKind};
 use tenure_core::protocol::lock_set::LockSet;
-use tenure_core::query::{Claim, EventId, LockEvent, LockEventKind, Scope};
+use tenure_core::query::{Claim, EventId, ItemView, LockEvent, LockEventKind, Scope};
 use tenure_core::wire::client::ServerMessage;
 use tenure_rt::clock::{self, millis};
 use tenure_rt::select;
@@ -43,6 +43,8 @@ pub struct Guard {
     /// The events of the lock. Requested only when a task waits for news, since they cost a call.
     watch: Option<GuardWatch>,
     held: bool,
+    /// The item of a resumed grant, until [`Self::into_item`] takes it.
+    resumed_item: Option<Box<ItemView>>,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -62,8 +64,18 @@ impl Guard {
             events: news,
             watch: None,
             held: true,
+            resumed_item: None,
             _permit: permit,
         }
+    }
+
+    pub(crate) fn with_resumed_item(mut self, item: Option<&ItemView>) -> Self {
+        self.resumed_item = item.cloned().map(Box::new);
+        self
+    }
+
+    pub(crate) const fn take_resumed_item(&mut self) -> Option<Box<ItemView>> {
+        self.resumed_item.take()
     }
 
     /// The number to send to your storage with each write. It is greater than that of every earlier

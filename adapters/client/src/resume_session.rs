@@ -18,7 +18,7 @@ pub struct Resumed {
     /// The client that keeps the session alive.
     pub client: Client,
     /// A guard for each lock of the session, the oldest first. A re-entrant grant has one guard for
-    /// each time that it was taken.
+    /// each time that it was taken. [`Guard::into_item`] gives a worker its item.
     pub guards: Vec<Guard>,
     /// The waiting claims of the session, with their positions. A lock that one of them gets later
     /// has no guard: it ends with the session.
@@ -58,12 +58,13 @@ impl Client {
             else {
                 return Err(Error::Confused);
             };
-            let proved = contents.grants.into_iter().zip(tokens);
+            let proved = contents.grants.iter().zip(tokens);
             for ((grant, token), news) in proved.zip(reply.grant_events) {
                 after = grant.fence;
                 for _ in 0..grant.entered.max(1) {
                     let of = (client.uncounted_clone(), client.take_guard_permit()?);
-                    guards.push(Guard::new(of, grant.clone(), token, slot, news.clone()));
+                    let guard = Guard::new(of, grant.clone(), token, slot, news.clone());
+                    guards.push(guard.with_resumed_item(contents.item_of(grant)));
                 }
             }
             waiting.extend(contents.waiting); // only the first page has them

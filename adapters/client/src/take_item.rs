@@ -113,6 +113,23 @@ pub struct ItemGuard {
     item: ItemView,
 }
 
+impl Guard {
+    /// The guard of an item, if this guard of a [resumed session](Client::resume) holds one.
+    ///
+    /// # Errors
+    ///
+    /// Returns the guard itself if it holds no item.
+    pub fn into_item(mut self) -> Result<ItemGuard, Box<Self>> {
+        match self.take_resumed_item() {
+            Some(item) => Ok(ItemGuard {
+                guard: self,
+                item: *item,
+            }),
+            None => Err(Box::new(self)),
+        }
+    }
+}
+
 impl ItemGuard {
     /// The item, as it was when the worker got it.
     pub const fn item(&self) -> &ItemView {

@@ -335,9 +335,7 @@ impl<'a> RowSource for ItemRows<'a> {
     }
 
     fn text_bytes(view: &ItemView) -> usize {
-        let failure = view.last_failure.as_ref();
-        let failure = failure.map_or(0, |it| it.worker.len() + it.reason.len());
-        ROW_BYTES + view.channel.as_bytes().len() + view.data.len() + view.holder.len() + failure
+        ROW_BYTES + view.text_bytes()
     }
 }
 

@@ -1,7 +1,7 @@
 //! Shows the grants and waiting claims of one session.
 
 use super::waiting_claim_list::waiting_text_bytes;
-use super::{QueryProgress, QueryReader, WaitingView, take_page, take_page_within_bytes};
+use super::{ItemView, QueryProgress, QueryReader, WaitingView, take_page, take_page_within_bytes};
 use crate::base::ids::{Fence, RequestSeq, SessionId};
 use crate::base::limits::{HOLDER_BYTES_MAX, KEY_BYTES_MAX, PAGE_MAX, SESSION_WINDOW};
 use crate::machine::ReadBudget;
@@ -29,10 +29,22 @@ pub struct SessionContents {
     pub next: RequestSeq,
     /// The session's grants, the oldest first, at most `PAGE_MAX`.
     pub grants: Vec<Grant>,
+    /// The items that those grants hold, in the same order. Each has the fence of its grant.
+    pub items: Vec<ItemView>,
     /// Whether more grants follow.
     pub more: bool,
     /// The session's waiting claims, at most `PAGE_MAX`. Only on the first page.
     pub waiting: Vec<WaitingView>,
+}
+
+impl SessionContents {
+    /// The item that a grant of this page holds.
+    pub fn item_of(&self, grant: &Grant) -> Option<&ItemView> {
+        let at = self
+            .items
+            .binary_search_by_key(&Some(grant.fence), |item| item.fence);
+        self.items.get(at.ok()?)
+    }
 }
 
 impl QueryReader<'_> {
@@ -56,7 +68,9 @@ impl QueryReader<'_> {
         let session = machine.session_view(zone, id, now);
         let session = session.ok_or(Refusal::SessionGone)?;
         let grants = machine.session_grant_views((zone, id), *last, now);
-        let (grants, more) = take_page(PAGE_MAX, grants, grant_text_bytes, budget);
+        let grants = grants.map(|grant| (machine.item_view_by_fence(zone, grant.fence), grant));
+        let (page, more) = take_page(PAGE_MAX, grants, grant_text_bytes, budget);
+        let (items, grants): (Vec<_>, _) = page.into_iter().unzip();
         let is_first = after == Fence::default();
         let waiting = machine
             .session_waiting_views(zone, id, now)
@@ -75,13 +89,14 @@ impl QueryReader<'_> {
             grace_ms: machine.session_grace_ms(zone, id),
             next,
             grants,
+            items: items.into_iter().flatten().collect(),
             more,
             waiting,
         }))
     }
 }
 
-fn grant_text_bytes(grant: &Grant) -> usize {
+fn grant_text_bytes((item, grant): &(Option<ItemView>, Grant)) -> usize {
     let keys = grant.parts.iter().map(|part| part.key.as_bytes().len());
-    grant.holder.len() + keys.sum::<usize>()
+    grant.holder.len() + keys.sum::<usize>() + item.as_ref().map_or(0, ItemView::text_bytes)
 }

@@ -14,6 +14,31 @@ async fn resumed(server: &Server, session: SessionText) -> Result<crate::Resumed
 }
 
 #[test]
+fn a_resumed_worker_has_its_item_and_can_complete_it() {
+    test(async {
+        let server = Server::start().await;
+        let first = in_session(&server, 3_600_000);
+        first
+            .push("mails", "hello")
+            .send()
+            .await
+            .expect("it is pushed");
+        let _lock = first.lock("x").acquire().await.expect("it is free");
+        let _item = first.take("mails").acquire().await.expect("it is ready");
+        let session = first.leave().await.expect("it has one");
+        let mut resumed = resumed(&server, session).await.expect("it lives");
+        let item = resumed
+            .guards
+            .remove(1)
+            .into_item()
+            .expect("it holds the item");
+        assert_eq!(item.item().data, "hello");
+        item.done().await.expect("it is the worker");
+        assert!(resumed.guards.remove(0).into_item().is_err());
+    });
+}
+
+#[test]
 fn a_resumed_session_has_its_locks_and_its_queue_position() {
     test(async {
         let server = Server::start().await;

@@ -265,10 +265,15 @@ fn reentry_count_field(entered: u32) -> Option<u32> {
     (entered > 0).then_some(entered)
 }
 
-impl GrantBody<'_> {
+impl<'a> GrantBody<'a> {
     /// The same grant with its `location`.
     pub(crate) fn with_location(self, location: Option<String>) -> Self {
         Self { location, ..self }
+    }
+
+    pub(crate) fn with_item(self, item: Option<&'a ItemView>) -> Self {
+        let item = item.map(ItemBody::of);
+        Self { item, ..self }
     }
 }
 
@@ -279,8 +284,9 @@ pub(crate) fn grant_response(
     slot: Slot,
     warnings: Vec<String>,
 ) -> Response {
-    let mut body = GrantBody::of(grant, token).with_location(location);
-    body.item = item.map(ItemBody::of);
+    let mut body = GrantBody::of(grant, token)
+        .with_location(location)
+        .with_item(item);
     body.warnings.extend(warnings.into_iter().map(Cow::Owned));
     let mut response = json_ok_at_slot(slot, &body);
     if grant.replayed {

@@ -88,7 +88,9 @@ documents! {
         /// A number that no request has used so far.
         next_seq: u64 = view.next.get(),
         grants: Vec<GrantBody<'a>> =
-            view.grants.iter().zip(tokens).map(|held| session_grant_body(context, held)).collect(),
+            view.grants.iter().zip(tokens)
+                .map(|(grant, token)| session_grant_body(context, grant, *token).with_item(view.item_of(grant)))
+                .collect(),
         tickets: Vec<WaitingBody<'a>> = view.waiting.iter().map(WaitingBody::of).collect(),
         cursor?: Option<String> = context.cursors().encode_next_cursor(&view.grants, view.more, |last| last.fence),
     }
@@ -116,12 +118,16 @@ documents! {
 }
 
 /// A grant of a session, whose token is never bound to a key.
-fn session_grant_body<'a>(
-    context: &Context,
-    (grant, &token): (&'a Grant, &Token),
-) -> GrantBody<'a> {
-    let (fence, key) = (grant.fence, None);
-    let body = GrantBody::of(grant, &TokenText { fence, token, key });
+fn session_grant_body<'a>(context: &Context, grant: &'a Grant, token: Token) -> GrantBody<'a> {
+    let fence = grant.fence;
+    let body = GrantBody::of(
+        grant,
+        &TokenText {
+            fence,
+            token,
+            key: None,
+        },
+    );
     body.with_location(chosen_lock_url(context, grant))
 }
 

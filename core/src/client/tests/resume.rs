@@ -27,6 +27,7 @@ fn session_contents(grace_ms: Option<u32>) -> Reply {
             grace_ms,
             next: RequestSeq::new(8),
             grants: vec![grant],
+            items: vec![],
             more: false,
             waiting: vec![],
         }),

@@ -42,6 +42,13 @@ pub struct ItemView {
 }
 
 impl ItemView {
+    /// The size of its texts and data.
+    pub(crate) fn text_bytes(&self) -> usize {
+        let failure = self.last_failure.as_ref();
+        let failure = failure.map_or(0, |it| it.worker.len() + it.reason.len());
+        self.channel.as_bytes().len() + self.data.len() + self.holder.len() + failure
+    }
+
     /// The key after which the next page of a list begins.
     pub fn cursor(&self) -> Key {
         let key = self.channel.with_pair(ITEM_NAME, Value::U64(self.id.get()));

@@ -523,7 +523,9 @@ impl ClientConnection {
                 let more = registers.flag(n::MORE)?;
                 self.work.finish(end, decode_read_point(registers)?, more)
             }
-            n::BELONGINGS => self.session_rows.finish(registers)?,
+            n::BELONGINGS => self
+                .session_rows
+                .finish(registers, self.work.take_items())?,
             n::SERVERS => ServerMessage::Servers {
                 by: Field::get(registers, n::SERVER_ID)?,
                 applied: Field::get(registers, n::LOG_INDEX)?,

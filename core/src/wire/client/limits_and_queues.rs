@@ -184,6 +184,11 @@ impl LimitAndQueueRows {
         self.items.pop().map(Box::new)
     }
 
+    /// The items that came with the grants of a session.
+    pub(super) fn take_items(&mut self) -> Vec<ItemView> {
+        take(&mut self.items)
+    }
+
     /// The list that the command `end` ends.
     pub(super) fn finish(&mut self, end: u16, at: ReadPoint, more: bool) -> ServerMessage {
         fn page<T>(rows: &mut Vec<T>, more: bool) -> RowPage<T> {

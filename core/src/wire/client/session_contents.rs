@@ -2,12 +2,13 @@
 
 use super::client_connection::ServerMessage;
 use super::fields::{Field, Fields};
+use super::limits_and_queues::put_item;
 use super::stream_registers::{RegisterError, Registers};
 use super::{opcodes as n, put_execute, put_flag};
 use crate::base::token::Token;
 use crate::protocol::answer::Grant;
 use crate::protocol::lock_set::LockSet;
-use crate::query::{SessionContents, WaiterView, WaitingView};
+use crate::query::{ItemView, SessionContents, WaiterView, WaitingView};
 use alloc::vec::Vec;
 use bytes::BytesMut;
 
@@ -28,6 +29,7 @@ pub(super) fn put_session_contents(
         token.put(out, n::UNLOCK_TOKEN);
         put_execute(out, n::GRANT_ROW);
     }
+    of.items.iter().for_each(|item| put_item(out, Some(item)));
     of.waiting
         .iter()
         .for_each(|claim| put_waiting_claim(out, claim));
@@ -77,7 +79,11 @@ impl SessionContentRows {
     }
 
     /// Ends the answer: returns all rows with their session.
-    pub(super) fn finish(&mut self, registers: &Registers) -> Result<ServerMessage, RegisterError> {
+    pub(super) fn finish(
+        &mut self,
+        registers: &Registers,
+        items: Vec<ItemView>,
+    ) -> Result<ServerMessage, RegisterError> {
         let (grants, tokens) = core::mem::take(&mut self.grants).into_iter().unzip();
         let contents = SessionContents {
             session: Field::get(registers, n::SESSION_ID)?,
@@ -87,6 +93,7 @@ impl SessionContentRows {
             grace_ms: Field::get(registers, n::GRACE_MS)?,
             next: Field::get(registers, n::REQUEST_SEQ)?,
             grants,
+            items,
             more: registers.flag(n::MORE)?,
             waiting: core::mem::take(&mut self.waiting),
         };

@@ -155,6 +155,7 @@ pub(super) fn session_contents(grants: Vec<Grant>) -> SessionContents {
         grace_ms: Some(2_000),
         next: RequestSeq::new(8),
         grants,
+        items: vec![],
         more: true,
         waiting: vec![WaitingView {
             waiter: lock_with_priority().waiters.remove(0),
