@@ -70,7 +70,7 @@ impl Fitness {
         self.disk_latency() >= WRITE_HANG_AFTER
     }
 
-    fn disk_latency(self) -> Duration {
+    pub(super) fn disk_latency(self) -> Duration {
         Duration::from_micros(self.disk_us.into())
     }
 }

@@ -157,3 +157,19 @@ fn a_transfer_waits_for_the_promise_of_its_successor() {
         assert_eq!(world.leaders(), [3], "{sync_ms} ms");
     }
 }
+
+#[test]
+fn a_follower_whose_disk_hangs_gets_its_entries_again_ever_more_rarely() {
+    let mut world = with_slow_disks(&[3], 60_000);
+    world.submit(1, RetryIdentity::None, acquire("a", 0));
+    world.run(MS * 9_000);
+    let sent_to = |node| {
+        world
+            .transfers
+            .iter()
+            .filter(|it| (it.0, it.1) == (1, node))
+            .count()
+    };
+    let again = sent_to(3).saturating_sub(sent_to(2));
+    assert!(again < 15, "{again}");
+}

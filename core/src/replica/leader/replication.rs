@@ -2,6 +2,7 @@
 
 use super::LeaderState;
 use crate::base::ids::{Ballot, NodeId, Slot};
+use crate::base::limits::DISK_TIMEOUT;
 use crate::base::time::HostTime;
 use crate::entry::Entry;
 use crate::replica::leader_fitness::DiskSpace;
@@ -19,7 +20,7 @@ const IN_FLIGHT_MAX: usize = 16;
 /// arrived in time, so one accept will.
 const IN_FLIGHT_AT_FIRST: usize = 1;
 /// How long a follower may answer pings without acknowledging anything, before the leader assumes
-/// that an accept was lost.
+/// that an accept was lost. The time that its disk takes is added, so that a hung one is not flooded.
 const RESEND_AFTER: Duration = Duration::from_millis(120);
 
 /// A follower's progress, as the leader knows it.
@@ -168,12 +169,14 @@ impl Replica {
         let Some(progress) = leading.progress.get_mut(&from) else {
             return;
         };
+        let fitness = self.peers.get(&from).map(|peer| peer.fitness);
+        let fitness = fitness.unwrap_or_default();
+        let timeout = RESEND_AFTER + fitness.disk_latency().min(DISK_TIMEOUT);
         if progress.acked.next() >= leading.next {
             progress.progress_at = self.now;
-        } else if self.now.since(progress.progress_at) >= RESEND_AFTER {
+        } else if self.now.since(progress.progress_at) >= timeout {
             progress.progress_at = self.now;
-            let peer = self.peers.get(&from);
-            if peer.is_some_and(|peer| peer.fitness.space == DiskSpace::Full) {
+            if fitness.space == DiskSpace::Full {
                 return; // it would accept nothing
             }
             // This is the leader's guess. It does not know what the follower has, least of all
