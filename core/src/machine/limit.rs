@@ -10,6 +10,7 @@ use super::store::ReopenScope;
 use super::store::records::{Lock, Ticket};
 use super::store::wait_queue_order::QueueKey;
 use super::{Machine, len_to_u64};
+use crate::base::feature_level::Level;
 use crate::base::hash::hash64;
 use crate::base::ids::ZoneId;
 use crate::base::limits::PERMITS_MAX;
@@ -76,6 +77,20 @@ pub(super) fn limit_name_hash(name: &str) -> u64 {
 /// That hash for the limit of a counter.
 pub(super) fn counter_limit_hash(counter: &[u8]) -> u64 {
     limit_name_hash(reserved_pair_text(counter, LIMIT_NAME))
+}
+
+impl Limit {
+    /// The counter of this limit in which all claims of `group` count, if that gives all of its values.
+    fn sole_counter_for(&self, group: &Group) -> Option<Key> {
+        let pairs = group.as_key().as_bytes();
+        let found = self
+            .group
+            .raw_pairs()
+            .map(|it| RawPair::find(pairs, it.name));
+        let concrete = found.map(|pair| pair.filter(|it| *it != it.to_wildcard()));
+        let values: Vec<RawPair<'_>> = concrete.collect::<Option<_>>()?;
+        Some(Key::for_limit_counter(&self.name, values.into_iter()))
+    }
 }
 
 impl Machine {
@@ -169,10 +184,7 @@ impl Machine {
             if !self.has_search_cache() {
                 self.dequeue_overridden_claims(&limit);
             }
-            if self.can_override_unblock_channels(&limit) {
-                self.items
-                    .schedule_limit_reopening(zone, &limit.name, ReopenScope::Dissolve);
-            }
+            self.dissolve_overridden_groups(&limit);
         } else {
             self.items
                 .schedule_limit_reopening(zone, &limit.name, ReopenScope::Limit);
@@ -183,23 +195,24 @@ impl Machine {
         Ok(Answer::LimitSet { is_new })
     }
 
-    /// Whether channels may wait at a counter that a new override replaces. If it gives all values of its
-    /// limit, that is one counter.
-    fn can_override_unblock_channels(&self, by: &Limit) -> bool {
-        let own = by.group.as_key().as_bytes();
+    /// Frees the channels that wait at a counter which a new override replaces.
+    fn dissolve_overridden_groups(&mut self, by: &Limit) {
         let limit = by
             .overridden_name()
             .and_then(|it| self.limit_store.get(by.zone, it));
-        let counter = limit.and_then(|limit| {
-            let found = limit
-                .group
-                .raw_pairs()
-                .map(|it| RawPair::find(own, it.name));
-            let concrete = found.map(|pair| pair.filter(|it| *it != it.to_wildcard()));
-            let values: Vec<RawPair<'_>> = concrete.collect::<Option<_>>()?;
-            Some(Key::for_limit_counter(&limit.name, values.into_iter()))
-        });
-        counter.is_none_or(|it| self.items.has_group_at_lock(by.zone, it.as_bytes()))
+        let counter = limit.and_then(|limit| limit.sole_counter_for(&by.group));
+        let scope = self.scope_of_dissolving(counter.as_ref());
+        if counter.is_none_or(|it| self.items.has_group_at_lock(by.zone, it.as_bytes())) {
+            self.items
+                .schedule_limit_reopening(by.zone, &by.name, scope);
+        }
+    }
+
+    /// The groups to dissolve for a change that concerns one counter, or any. The channels of other
+    /// counters stay: each would cost the next search a step.
+    fn scope_of_dissolving(&self, counter: Option<&Key>) -> ReopenScope {
+        let counter = counter.filter(|_| self.level >= Level::VERSION_0_3);
+        counter.map_or(ReopenScope::Dissolve, ReopenScope::dissolve_at)
     }
 
     /// Takes the claims to which a new override applies out of the queues of its limit, by the rules of
@@ -242,9 +255,14 @@ impl Machine {
         let zone = command.zone;
         let at = self.require_limit(zone, name)?;
         self.reviews.check_not_under_review(zone, name)?;
+        let limit = self.limit_store.at(at);
+        let counter = limit
+            .overridden_name()
+            .and_then(|_| limit.sole_counter_for(&limit.group));
+        let scope = self.scope_of_dissolving(counter.as_ref());
         let overrides = len_to_u64(self.limit_store.remove(at));
         self.record_limit_change(command);
-        self.dissolve_groups_of_limit(zone, name);
+        self.dissolve_groups_of_limit(zone, name, scope);
         self.on_limit_changed(zone, name, events);
         Ok(Answer::LimitRemoved { overrides })
     }

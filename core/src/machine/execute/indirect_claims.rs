@@ -13,6 +13,7 @@
 //! on the channel.
 
 use super::dry_run::DryRun;
+use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
 use crate::collections::record_table::Ref;
 use crate::config::Access;
@@ -170,6 +171,19 @@ impl Machine {
         }
         self.check_taints(zone, &acquire.parts, &acquire.tolerates)?;
         let resolved = self.resolve_indirect_locks((zone, requested), (queue_key, None), search)?;
+        self.check_indirect_claim_fits(command, acquire, queue_key, resolved)
+    }
+
+    /// Refuses a new claim that would exceed a quota with these locks, or that would have to wait and
+    /// may not.
+    fn check_indirect_claim_fits(
+        &self,
+        command: &Command,
+        acquire: &Acquire,
+        queue_key: QueueKey,
+        resolved: ResolvedLocks,
+    ) -> Result<ResolvedLocks, Refusal> {
+        let zone = command.zone;
         let exceeded = match &resolved {
             ResolvedLocks::Free { parts, .. } => self.exceeded_zone_limit(zone, parts.len(), true),
             ResolvedLocks::Blocked(part) if acquire.wait_ms == 0 => {
@@ -205,10 +219,41 @@ impl Machine {
             machine.plan_indirect_claim((command, acquire), (&requested, queue_key), search)
         });
         self.budget.spend_search_visits(passed);
-        let resolved = self.check_against_deferred_claims(own, queue_key, plan)?;
+        let resolved = match self.check_against_deferred_claims(own, queue_key, plan) {
+            // Proposed again in each entry, it would time out before a long search ends.
+            Err(Refusal::Outdated) if self.can_search_while_waiting(acquire) => {
+                let workers = ResolvedLocks::Blocked(requested.last().clone());
+                let resolved =
+                    self.check_indirect_claim_fits(command, acquire, queue_key, workers)?;
+                let queued = self.execute_indirect_plan(origin, command, acquire, from, resolved);
+                let lock = self.locks.get(zone, requested.last().key.as_bytes());
+                if let Some(queue) = lock.and_then(|lock| lock.queue) {
+                    self.postpone_queue(zone, queue);
+                }
+                return Ok(queued);
+            }
+            resolved => resolved?,
+        };
+        Ok(self.execute_indirect_plan(origin, command, acquire, from, resolved))
+    }
+
+    /// Whether a new claim joins the waiting workers although its search is unfinished.
+    fn can_search_while_waiting(&self, acquire: &Acquire) -> bool {
+        self.level >= Level::VERSION_0_3 && acquire.wait_ms > 0 && acquire.parts.is_for_item()
+    }
+
+    fn execute_indirect_plan(
+        &mut self,
+        origin: LogPosition,
+        command: &Command,
+        acquire: &Acquire,
+        from: RequestSource,
+        resolved: ResolvedLocks,
+    ) -> (Answer, Option<RequestOutcome>) {
+        let zone = command.zone;
         let holder = self.holder_name_to_store(command, acquire, from.session());
         let mut options = self.grant_options_for(command, acquire, holder);
-        Ok(match resolved {
+        match resolved {
             ResolvedLocks::Free { parts, turn } => {
                 turn.iter()
                     .for_each(|it| self.items.advance_round_robin(zone, it));
@@ -223,12 +268,13 @@ impl Machine {
                     key: Key::copied(part.key.as_bytes()),
                     mode: part.mode,
                 };
+                let requested = acquire.requested_locks();
                 options.requested =
                     Some(Box::new(LockSet::from_sorted(requested.iter().map(copy))));
                 let (ticket, action) = ((origin.ticket_id(), zone), TicketAction::Acquire(options));
                 self.enqueue_claim(&claimed, ticket, acquire.wait_ms, action, from)
             }
-        })
+        }
     }
 
     /// What would become of a new indirect claim. The refusal is `Outdated` if the search is unfinished.

@@ -101,6 +101,10 @@ impl SnapshotRecord for GroupReopening {
                 to.u8(3);
                 to.u64(hash);
             }
+            ReopenScope::DissolveLock(hash) => {
+                to.u8(4);
+                to.u64(hash);
+            }
         }
     }
 
@@ -112,8 +116,13 @@ impl SnapshotRecord for GroupReopening {
                 1 => ReopenScope::Dissolve,
                 2 => ReopenScope::Limit,
                 3 => ReopenScope::Lock(from.u64()?),
+                4 if from.version >= 14 => ReopenScope::DissolveLock(from.u64()?),
                 other => {
-                    return from.invalid_value_error(1, "the groups to open, 1 to 3", other.into());
+                    return from.invalid_value_error(
+                        1,
+                        "groups to open that this version has",
+                        other.into(),
+                    );
                 }
             },
         })

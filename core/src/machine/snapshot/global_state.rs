@@ -19,9 +19,11 @@ use crate::machine::{Machine, SLOT_MAX, len_to_u64};
 use alloc::collections::VecDeque;
 
 /// The version of the content, its first two bytes. Any change of the format gets a new version,
-/// and what a release wrote can still be read. Version 13 has the numbers of renewals, what
-/// the searches for channels remember, a pass over the waiting claims, and the time of day.
-pub(super) const VERSION: u16 = 13;
+/// and what a release wrote can still be read. Version 14 can dissolve the groups at one counter.
+pub(super) const VERSION: u16 = 14;
+/// The version with the numbers of renewals, what the searches for channels remember, a pass over the
+/// waiting claims, and the time of day. A cluster at the third level writes it.
+const VERSION_WITH_TIME_OF_DAY: u16 = 13;
 /// The version with the tables of limits and items. A cluster at the second level writes it.
 const VERSION_WITH_ITEMS: u16 = 12;
 /// The version with the level, users, and the servers of waiting clients. A cluster at the second
@@ -40,8 +42,10 @@ const RECHECK: u8 = 4;
 pub(super) fn format_version(machine: &Machine) -> u16 {
     if machine.level == Level::FIRST {
         VERSION_OF_FIRST_LEVEL
-    } else if machine.level >= Level::SENDER_TIME {
+    } else if machine.level >= Level::VERSION_0_3 {
         VERSION
+    } else if machine.level == Level::SENDER_TIME {
+        VERSION_WITH_TIME_OF_DAY
     } else if machine.limit_store.len() + machine.items.len() == 0 {
         VERSION_WITH_USERS
     } else {
@@ -178,8 +182,13 @@ fn read_cluster_level(from: &mut StateReader<'_>) -> ReadResult<Level> {
         return Ok(Level::FIRST);
     }
     let number = from.u16()?;
+    let expected = match from.version {
+        VERSION => Level::VERSION_0_3,
+        VERSION_WITH_TIME_OF_DAY => Level::SENDER_TIME,
+        _ => Level::IN_TIME,
+    };
     match Level::new(number).filter(|level| *level > Level::FIRST) {
-        Some(level) if (level >= Level::SENDER_TIME) == (from.version >= 13) => Ok(level),
+        Some(level) if level == expected => Ok(level),
         Some(_) => from.invalid_value_error(2, "a level that writes this version", number.into()),
         None => from.invalid_value_error(2, "a level that this program supports", number.into()),
     }

@@ -474,10 +474,14 @@ impl Machine {
     }
 
     /// Frees the channels that wait because of a limit or an override which is removed.
-    pub(in crate::machine) fn dissolve_groups_of_limit(&mut self, zone: ZoneId, limit: &str) {
-        for name in [limit, TOO_MANY_LIMITS] {
-            self.items
-                .schedule_limit_reopening(zone, name, ReopenScope::Dissolve);
-        }
+    pub(in crate::machine) fn dissolve_groups_of_limit(
+        &mut self,
+        zone: ZoneId,
+        limit: &str,
+        scope: ReopenScope,
+    ) {
+        self.items.schedule_limit_reopening(zone, limit, scope);
+        self.items
+            .schedule_limit_reopening(zone, TOO_MANY_LIMITS, ReopenScope::Dissolve);
     }
 }

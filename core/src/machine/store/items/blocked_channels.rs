@@ -47,6 +47,19 @@ pub(in crate::machine) enum ReopenScope {
     Limit,
     /// The groups at the lock with this hash are opened.
     Lock(u64),
+    /// The channels leave the groups at the lock with this hash.
+    DissolveLock(u64),
+}
+
+impl ReopenScope {
+    /// The scope of a change that concerns only the channels at this counter.
+    pub(in crate::machine) fn dissolve_at(counter: &Key) -> Self {
+        Self::DissolveLock(hash64(counter.as_bytes()))
+    }
+
+    const fn is_dissolving(self) -> bool {
+        matches!(self, Self::Dissolve | Self::DissolveLock(_))
+    }
 }
 
 /// Groups that have to be opened. A collision of hashes opens further ones, which changes no result.
@@ -200,6 +213,7 @@ impl Items {
                 ReopenScope::Dissolve,
                 ReopenScope::Limit,
                 ReopenScope::Lock(lock),
+                ReopenScope::DissolveLock(lock),
             ] {
                 self.remove_reopening_if_done(GroupReopening { zone, limit, scope });
             }
@@ -249,13 +263,17 @@ impl Items {
         &self,
         GroupReopening { zone, limit, scope }: GroupReopening,
     ) -> Option<Ref<ChannelGroup>> {
-        let (includes_open, first, last) = match scope {
-            ReopenScope::Dissolve => (true, 0, u64::MAX),
-            ReopenScope::Limit => (false, 0, u64::MAX),
-            ReopenScope::Lock(lock) => (false, lock, lock),
+        let locks = match scope {
+            ReopenScope::Dissolve | ReopenScope::Limit => 0..=u64::MAX,
+            ReopenScope::Lock(lock) | ReopenScope::DissolveLock(lock) => lock..=lock,
         };
-        let all = (zone, limit, false, first, 0)..=(zone, limit, includes_open, last, u32::MAX);
-        let (.., slot) = self.group_index.range(all).next()?;
+        let first_of = |is_open| {
+            let entry = |lock, slot| (zone, limit, is_open, lock, slot);
+            let all = entry(*locks.start(), 0)..=entry(*locks.end(), u32::MAX);
+            self.group_index.range(all).next()
+        };
+        let open = || scope.is_dissolving().then(|| first_of(true)).flatten();
+        let (.., slot) = first_of(false).or_else(open)?;
         Ref::from_raw(*slot)
     }
 
@@ -273,7 +291,7 @@ impl Items {
             return false;
         };
         match self.first_group_to_reopen(reopening) {
-            Some(group) if reopening.scope == ReopenScope::Dissolve => {
+            Some(group) if reopening.scope.is_dissolving() => {
                 self.pop_from_group(group);
             }
             Some(group) => self.set_group_availability(group, LockAvailability::All),

@@ -125,6 +125,39 @@ fn an_override_for_another_tenant_leaves_a_backlog_in_its_group() {
 }
 
 #[test]
+fn pausing_and_resuming_a_tenant_with_items_leaves_the_backlog_of_another_in_its_group() {
+    let mut world = slow_world();
+    world.set_limit("per-tenant", "tenant", 1);
+    let holders = ["a", "big"].map(|it| world.acquire_granted(&job(&format!("tenant={it:?}"), 0)));
+    world.load((0..50).map(|n| push_to(&format!(r#"n={n}u32, tenant="big""#), 0)));
+    world.run(&push_to(r#"tenant="a""#, 0));
+    world.run(&take());
+    let before = world.machine.applied().get();
+    world.run(&set("per-tenant/a", r#"tenant="a""#, Some(0)));
+    world.run(&take());
+    world.run(&release_grant(&holders[0]));
+    let name = "per-tenant/a".into();
+    world.run(&Operation::RemoveLimit { name });
+    world.restart();
+    assert_eq!(
+        world.acquire_granted(&take()).key(),
+        &channel_of(r#"tenant="a""#)
+    );
+    let entries = world.machine.applied().get() - before;
+    assert!(entries < 20, "{entries}");
+}
+
+#[test]
+fn a_take_that_may_wait_is_queued_while_its_search_is_unfinished() {
+    let mut world = slow_world();
+    world.push_unwanted(0..20);
+    world.run(&push_to(r#"host="a""#, 0));
+    let (ticket, _) = world.queued(RetryIdentity::None, wait(r#"host="a""#));
+    world.restart();
+    assert_eq!(offers(&world.finish_work()), [ticket]);
+}
+
+#[test]
 fn pushes_that_long_selectors_make_costly_fill_an_entry_soon_and_none_is_put_off() {
     let mut world = World::new();
     world.audits = false;
