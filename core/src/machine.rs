@@ -75,6 +75,7 @@ pub(crate) mod store;
 mod view;
 pub mod work_queue;
 
+pub(crate) use delivery::offer_timeout::OpenOffer;
 pub use execute::dry_run::DryRun;
 pub use integrity::audit::Violation;
 pub(crate) use lock::locks_by_owner::LockOwnerRef;
@@ -248,6 +249,7 @@ pub struct Machine {
     /// The events of locks. They are not part of the agreed state.
     event_logs: ZoneEventLogs,
     ended_grants: Vec<EndedGrant>,
+    new_offers: Vec<OpenOffer>,
     history: HistoryRecorder,
 
     /// A buffer that every entry reuses.
@@ -420,6 +422,7 @@ impl Machine {
             "slots are applied once, in order"
         );
         self.ended_grants.clear();
+        self.new_offers.clear();
         let earlier_events = events.len();
         let clock = self.stamp.max(entry.stamp());
         let mut later = Vec::with_capacity(entry.commands().count());

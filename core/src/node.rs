@@ -15,6 +15,7 @@ mod apply;
 mod idle_time_entries;
 pub mod input;
 mod level_upgrade;
+mod offer_timers;
 pub mod output;
 mod pending_commands;
 mod queue_usage;
@@ -50,6 +51,7 @@ use apply::state_digests::StateDigests;
 use bytes::Bytes;
 use input::{DiskSpace, Input};
 use level_upgrade::LevelUpgrade;
+use offer_timers::OfferTimers;
 use output::{Failure, HaltReason, OperatorEvent, Output, Reply};
 use pending_commands::PendingCommands;
 use pending_commands::restart_cleanup::RestartCleanup;
@@ -76,6 +78,7 @@ pub struct Node {
     apply_progress: ApplyProgress,
     outbox: Outbox,
     pending: PendingCommands,
+    offer_timers: OfferTimers,
     entry_times: EntryTimes,
     reads: PendingReads,
     disk_reads: DiskReads,
@@ -260,6 +263,7 @@ impl Node {
         );
         let mut node = Self {
             level_upgrade: LevelUpgrade::new(machine.level()),
+            offer_timers: OfferTimers::start_all(&machine, now),
             replica,
             machine,
             apply_progress: ApplyProgress::default(),
@@ -347,6 +351,7 @@ impl Node {
             self.disconnects_wake_at(),
             self.rights_check_wake_at(),
             self.level_upgrade_wake_at(),
+            self.offer_wake_at(),
             self.expiry_wake_at(),
         ];
         let others = others.into_iter().flatten();
@@ -468,6 +473,7 @@ impl Node {
             Input::Stop => {
                 self.readiness.draining = true;
                 self.emit_history_if_due();
+                self.request_time_entry_before_stop();
                 self.replica.prepare_for_shutdown(now, &mut self.effects);
             }
             Input::Request { tag, request } => self.on_request(tag, request, Freshness::Unknown),
@@ -485,6 +491,7 @@ impl Node {
         self.continue_reauthorizing();
         self.continue_session_checks();
         self.tick_pending_commands();
+        self.tick_offers();
         self.tick_reads();
         self.halt_if_diverged();
         self.tick_watches();

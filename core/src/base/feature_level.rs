@@ -14,7 +14,7 @@ impl Level {
     /// Time counts from the sender: a request can carry its client's deadline, and only a renewal
     /// that names its predecessor shortens a lease. The log has the time of day, for the history.
     pub const SENDER_TIME: Self = Self(3);
-    /// The rules of version 0.3. Servers of 0.2.0 cannot return to a cluster at this level.
+    /// The time for the answer to an offer starts when the offer is decided.
     pub const VERSION_0_3: Self = Self(4);
     /// The newest level that this program knows. A new cluster begins with it.
     pub const LATEST: Self = Self::VERSION_0_3;

@@ -229,6 +229,9 @@ pub const OFFER_MS: u64 = 5_000;
 /// How long an offer to a waiting claim is valid if a server has the client's connection, since
 /// that server answers at once. After that the claims behind it go first.
 pub const ANSWER_MS: u64 = 1_000;
+/// From level 4 on, the leader ends an offer after one of these times. If it does not, the offer ends
+/// this much later.
+pub const OFFER_RESERVE_MS: u64 = 10_000;
 /// How long a client without a connection may take to ask again for its waiting claim or its static
 /// lock, in agreed time.
 pub const POSITION_RETENTION: Duration = Duration::from_secs(30);

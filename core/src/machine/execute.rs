@@ -54,6 +54,7 @@ impl Machine {
             Operation::Confirm { ticket } => {
                 self.confirm_offer((zone, *ticket), command.command_id, events)
             }
+            Operation::ExpireOffer { ticket, until } => self.expire_offer(zone, *ticket, *until),
             Operation::CallerLeft {
                 ticket,
                 last,
@@ -186,6 +187,7 @@ impl Machine {
                 no_grants_lost(self.plan_config_change(origin, command, change)?)
             }
             Operation::Confirm { .. }
+            | Operation::ExpireOffer { .. }
             | Operation::Detach { .. }
             | Operation::CallerLeft { .. }
             | Operation::Unheard { .. } => {

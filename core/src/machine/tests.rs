@@ -70,6 +70,8 @@ pub(super) struct World {
     pub(super) boot: u64,
     pub(super) principal: &'static str,
     audits: bool,
+    /// The offers that the leader measures, each with the time at which it ends them.
+    offers: Vec<(u64, OpenOffer)>,
 }
 
 impl World {
@@ -93,6 +95,7 @@ impl World {
     fn without_leader(limits: Limits) -> Self {
         Self {
             machine: Machine::with_limits(limits),
+            offers: Vec::new(),
             ms: 1000,
             seq: 0,
             zone: 0,
@@ -121,7 +124,40 @@ impl World {
     }
 
     pub(super) fn apply_entry(&mut self, kind: EntryKind, commands: &[Bytes]) -> Vec<Event> {
-        self.apply(&Entry::new(kind, self.stamp(), commands))
+        let mut events = self.expire_offers();
+        events.extend(self.apply(&Entry::new(kind, self.stamp(), commands)));
+        events
+    }
+
+    /// Does what a leader with a fast log has done since the last entry.
+    fn expire_offers(&mut self) -> Vec<Event> {
+        let due = self.offers.extract_if(.., |(at, _)| *at <= self.ms);
+        let open = due.filter(|(_, offer)| self.machine.is_offer_open(offer));
+        let first_seq = self.machine.applied().get() << 16;
+        let commands = Vec::from_iter(open.zip(first_seq..).map(|((_, offer), seq)| {
+            log_codec::encode(&Command {
+                zone: offer.zone(),
+                principal: Bytes::new(),
+                client: RetryIdentity::None,
+                command_id: CommandId {
+                    node: NodeId::new(9),
+                    boot: Boot::new(1),
+                    seq,
+                },
+                validity: Validity::ALWAYS,
+                operation: offer.expiry(),
+            })
+        }));
+        if commands.is_empty() {
+            return Vec::new();
+        }
+        let mut events = self.apply(&Entry::new(
+            EntryKind::Batch,
+            self.machine.stamp(),
+            &commands,
+        ));
+        events.retain(|event| !matches!(event, Event::Answered { .. }));
+        events
     }
 
     fn stamp(&self) -> ClusterTime {
@@ -132,6 +168,9 @@ impl World {
         let mut events = Vec::new();
         let slot = self.machine.applied().next();
         self.machine.apply(slot, entry, &mut events);
+        let ends_at = |offer: &OpenOffer| (self.ms + offer.timeout().as_millis() as u64, *offer);
+        self.offers
+            .extend(self.machine.new_offers().iter().map(ends_at));
         if self.audits {
             assert_eq!(self.machine.audit(), Ok(()));
         }

@@ -102,6 +102,7 @@ impl Node {
             self.out
                 .extend(ended.map(|ended| Output::Event(OperatorEvent::Ended(ended))));
         }
+        self.offer_timers.on_entry_applied(&self.machine, self.now);
         self.emit_history_if_due();
         self.begin_snapshot_if_due();
         self.record_digest();

@@ -9,6 +9,9 @@ use core::time::Duration;
 /// While a deadline is pending, the log gets a timestamp at least this often (rule 19). This limits
 /// how much agreed time a change of leader can lose.
 const STAMP_INTERVAL: Duration = Duration::from_secs(10);
+/// A new leader begins with this interval and doubles it. Otherwise no lease would end at a server that
+/// crashes every few seconds.
+const FIRST_STAMP_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Node {
     /// The leader writes an entry when a deadline has passed, and from time to time while one is
@@ -24,13 +27,22 @@ impl Node {
         }
     }
 
+    /// Without a successor, the time since the last entry would be lost.
+    pub(super) fn request_time_entry_before_stop(&mut self) {
+        if self.machine.next_deadline().is_some() {
+            self.replica.request_time_entry();
+        }
+    }
+
     fn time_entry_due_at(&self) -> Option<ClusterTime> {
         let (deadline, last) = (self.machine.next_deadline()?, self.machine.stamp());
         // Below that level a backlog holds up all zones, so it must end as soon as possible.
         if deadline == last && self.machine.level() >= Level::SENDER_TIME {
             return Some(last.plus(BACKLOG_PAUSE));
         }
-        Some(deadline.min(last.plus(STAMP_INTERVAL)))
+        let led_for = self.now.since(self.replica.leading_since()?);
+        let interval = (led_for / 2).clamp(FIRST_STAMP_INTERVAL, STAMP_INTERVAL);
+        Some(deadline.min(last.plus(interval)))
     }
 
     /// When the leader must check for expired deadlines. Agreed time never runs faster than the

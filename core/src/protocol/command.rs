@@ -249,6 +249,13 @@ schema! { operations [
         /// The ticket that is offered its locks.
         ticket: TicketId,
     },
+    /// End an offer that was not confirmed in time. Only the leader sends this.
+    ExpireOffer {
+        /// The ticket that is offered its locks.
+        ticket: TicketId,
+        /// The deadline of the offer. One that ends later is another offer, and stays.
+        until: ClusterTime,
+    },
     /// Report that a server has no connection of the session's client any more.
     Detach {
         /// The session.
@@ -313,6 +320,7 @@ impl Operation {
             Self::Configure(Configure { change: Change::Retention(_) | Change::Group(_), .. }) => Level::SENDER_TIME,
             Self::CallerLeft { .. } | Self::Unheard(_) => Level::IN_TIME,
             Self::ReportFailure { .. } => Level::SENDER_TIME,
+            Self::ExpireOffer { .. } => Level::VERSION_0_3,
             Self::Acquire(_) | Self::Convert(_) | Self::Write(_) | Self::Force(_) | Self::Kill(_)
             | Self::Configure(_) | Self::Confirm { .. } | Self::Detach { .. } => Level::FIRST,
         })
@@ -345,7 +353,7 @@ impl Operation {
             Self::Kill(kill) => kill.cause.check(),
             Self::Write(write) => write.check(),
             Self::ReportFailure { reason, .. } => check_reason(reason),
-            Self::Detach { .. } | Self::CallerLeft { .. } | Self::Unheard { .. } => {
+            Self::Detach { .. } | Self::CallerLeft { .. } | Self::Unheard { .. } | Self::ExpireOffer { .. } => {
                 let is_own = (client == RetryIdentity::None).then_some(());
                 is_own.ok_or("only servers can send this command")
             }

@@ -346,6 +346,11 @@ impl Replica {
         leading.is_some_and(|leading| slot > leading.start)
     }
 
+    /// Since when this server leads, if it does.
+    pub(crate) fn leading_since(&self) -> Option<HostTime> {
+        self.role.leading().map(|leading| leading.since)
+    }
+
     /// Agreed time at `now`, if this server leads.
     pub fn leader_time(&mut self, now: HostTime) -> Option<ClusterTime> {
         match &mut self.role {

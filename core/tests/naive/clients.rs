@@ -257,6 +257,24 @@ impl Clients {
                 let (zone, ticket) = self.pick_ticket(*ticket)?;
                 self.command_from(&Sender::Anonymous, zone, Operation::Confirm { ticket })
             }
+            RequestSpec::ExpireOffer {
+                ticket,
+                is_present_offer,
+            } => {
+                let (zone, ticket) = self
+                    .pick_ticket(*ticket)
+                    .filter(|_| self.level >= Level::VERSION_0_3)?;
+                let until = if *is_present_offer {
+                    ClusterTime::MAX
+                } else {
+                    ClusterTime::ZERO
+                };
+                self.command_from(
+                    &Sender::Anonymous,
+                    zone,
+                    Operation::ExpireOffer { ticket, until },
+                )
+            }
             RequestSpec::Left {
                 ticket,
                 by,

@@ -128,6 +128,11 @@ pub(crate) enum RequestSpec {
         ticket: u8,
         by: Server,
     },
+    /// The leader ends the present offer to a claim, or one that has ended.
+    ExpireOffer {
+        ticket: u8,
+        is_present_offer: bool,
+    },
     /// A server lost the client of a claim, for the last request or an earlier one.
     Left {
         ticket: u8,
@@ -338,6 +343,8 @@ fn acquiring_request(mood: Contention) -> impl Strategy<Value = RequestSpec> {
         10 => (sender(mood), 0u8..8, vec((0u8..5, 0u8..SHARES), 1..4), 0u8..8)
             .prop_map(|(sender, grant, parts, wait)| RequestSpec::Convert { sender, grant, parts, wait }),
         6 => (0u8..6, server()).prop_map(|(ticket, by)| RequestSpec::Confirm { ticket, by }),
+        5 => (0u8..6, proptest::bool::weighted(0.8))
+            .prop_map(|(ticket, is_present_offer)| RequestSpec::ExpireOffer { ticket, is_present_offer }),
         7 => (0u8..8, retry_kind()).prop_map(|(nth, how)| RequestSpec::Again { nth, how }),
         2 => (0u8..6).prop_map(|nth| RequestSpec::Forwarded { nth }),
     ]

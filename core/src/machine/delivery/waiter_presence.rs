@@ -13,9 +13,7 @@
 
 use crate::base::feature_level::Level;
 use crate::base::ids::{NodeId, TicketId, ZoneId};
-use crate::base::limits::{
-    ANSWER_MS, DEADLOCK_VISITS_MAX, MEMBERS_MAX, OFFER_MS, POSITION_RETENTION,
-};
+use crate::base::limits::{DEADLOCK_VISITS_MAX, MEMBERS_MAX, OFFER_MS, POSITION_RETENTION};
 use crate::base::time::ClusterTime;
 use crate::collections::record_table::Ref;
 use crate::machine::Machine;
@@ -76,7 +74,7 @@ impl PresenceState {
 
 impl WaiterPresence {
     /// Whether a client may still wait, as far as the log knows.
-    const fn is_possibly_present(&self) -> bool {
+    pub(super) const fn is_possibly_present(&self) -> bool {
         self.is_polling || !self.servers.is_empty()
     }
 
@@ -101,22 +99,6 @@ impl WaiterPresence {
 }
 
 impl Ticket {
-    /// When an offer ends that is made now. It ends soon if a server has a client, and later if a
-    /// client has to come back. A conversion gets no other offer, so this one lasts longer while it
-    /// may have a client.
-    pub(in crate::machine) fn offer_deadline(&self, now: ClusterTime) -> ClusterTime {
-        let callers = self.presence.as_ref();
-        if self.converted_grant().is_some()
-            && callers.is_some_and(|callers| callers.is_possibly_present())
-        {
-            return self.deadline.min(now.plus(POSITION_RETENTION));
-        }
-        let is_connected =
-            self.converted_grant().is_none() && callers.is_some_and(|callers| !callers.is_polling);
-        let ms = if is_connected { ANSWER_MS } else { OFFER_MS };
-        now.plus(Duration::from_millis(ms))
-    }
-
     fn reset_arrival_time(&mut self, now: ClusterTime) {
         self.since = now;
         if let TicketAction::Acquire(options) = &mut self.action {
@@ -150,6 +132,11 @@ impl Ticket {
     pub(in crate::machine) fn has_caller_at(&self, node: NodeId) -> bool {
         let callers = self.presence.as_ref();
         callers.is_none_or(|callers| callers.search_server_index(node).is_ok())
+    }
+
+    /// Whether a client that needs no connection has missed an offer, and must repeat the claim.
+    pub(in crate::machine) fn awaits_polling_client(&self) -> bool {
+        self.is_passed_over() && self.presence.as_ref().is_some_and(|it| it.is_polling)
     }
 
     /// Whether others go before this claim until a client of it is there again.

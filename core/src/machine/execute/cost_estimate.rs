@@ -94,6 +94,7 @@ impl Machine {
             Operation::Renew { .. }
             | Operation::KeepAlive { .. }
             | Operation::Unheard(_)
+            | Operation::ExpireOffer { .. }
             | Operation::OpenSession { .. }
             | Operation::Detach { .. }
             | Operation::CloseSession { .. }

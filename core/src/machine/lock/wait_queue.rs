@@ -280,15 +280,6 @@ impl Machine {
         }
     }
 
-    /// Offers its locks to a claim and reserves them. The claim may have lost its client, so its
-    /// server is asked (rule 32).
-    pub(in crate::machine) fn offer_locks(&mut self, at: Ref<Ticket>) {
-        let ticket = self.tickets.at(at);
-        assert!(!ticket.offered, "locks are offered once to the same caller");
-        let until = ticket.offer_deadline(self.stamp);
-        self.update_and_requeue_ticket(at, |ticket| ticket.mark_offered(until));
-    }
-
     /// Removes a claim from its queues, changes it, and adds it again at its new position. Marks
     /// its locks for [`Self::serve_marked_locks`].
     pub(in crate::machine) fn update_and_requeue_ticket(

@@ -17,8 +17,9 @@ use core::time::Duration;
 pub struct PositionView {
     /// The claim's id.
     pub ticket: TicketId,
-    /// The number of claims before it plus one, or 0 while the lock is being offered to it. A claim
-    /// that is before it in the queues of two keys is counted twice.
+    /// The number of claims before it plus one. A claim that is before it in the queues of two keys is
+    /// counted twice. It is 0 while the lock is being offered to it, or after its client has missed an
+    /// offer and must repeat the claim.
     pub position: u64,
     /// The nearest claims before it, in queue order; at most `AHEAD_SHOWN_MAX`.
     pub ahead: Vec<WaiterView>,
@@ -54,8 +55,8 @@ impl Machine {
         let ticket = self.tickets.get(zone, &id)?;
         self.is_ticket_alive(ticket).then(|| PositionView {
             ticket: id,
-            position: self.reported_position(ticket),
-            ahead: if ticket.offered {
+            position: self.position_for_client(ticket),
+            ahead: if ticket.offered || ticket.awaits_polling_client() {
                 Vec::new()
             } else {
                 self.waiters_ahead_of(ticket, now)
@@ -68,7 +69,16 @@ impl Machine {
     pub(crate) fn queue_position_by_id(&self, zone: ZoneId, id: TicketId) -> Option<u64> {
         let ticket = self.tickets.get(zone, &id)?;
         self.is_ticket_alive(ticket)
-            .then(|| self.reported_position(ticket))
+            .then(|| self.position_for_client(ticket))
+    }
+
+    /// A client that asks for its position repeats its claim at 0. Only that brings back a claim that
+    /// has missed its offer.
+    fn position_for_client(&self, ticket: &Ticket) -> u64 {
+        match ticket.awaits_polling_client() {
+            true => 0,
+            false => self.reported_position(ticket),
+        }
     }
 
     /// The position of a waiting claim: 0 while the lock is being offered to it.

@@ -22,6 +22,7 @@ use crate::machine::snapshot::SnapshotSlice;
 use crate::machine::{Machine, StateScope};
 use crate::node::Node;
 use crate::node::input::DiskSpace;
+use crate::node::offer_timers::OfferTimers;
 use crate::node::output::{Failure, OperatorEvent, Output, RetiredMachine, SnapshotRestorePlan};
 use crate::replica::{FetchedChunk, Replica};
 use alloc::boxed::Box;
@@ -438,6 +439,7 @@ impl Node {
             before.total_record_visits(),
             self.machine.total_record_visits(),
         );
+        self.offer_timers = OfferTimers::start_all(&self.machine, self.now);
         self.checked_sessions = crate::node::CheckedSessions::default();
         self.reset_digests();
         self.out.push(Output::Retire(RetiredMachine::new(before)));

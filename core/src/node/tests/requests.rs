@@ -11,6 +11,7 @@ use crate::query::LockView;
 mod abandoned_tickets;
 mod cut_off;
 mod deadlines;
+mod offer_timeouts;
 mod undelivered;
 
 /// Three servers, the first of which leads.

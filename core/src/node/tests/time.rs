@@ -106,3 +106,32 @@ fn what_a_deposed_leader_wrote_alone_brings_no_time_back_after_a_power_cut() {
         run_until(world, |world| world.leaders() == [1]);
     });
 }
+
+/// Starts the only server again after each `run` for a minute. Returns whether a lease of 10 s has ended.
+fn lease_ends_between_restarts(run: Duration, is_orderly: bool) -> bool {
+    let mut world = World::new(1);
+    world.run(MS * 50);
+    world.submit(1, RetryIdentity::None, acquire("a", 0));
+    let end = world.now.plus(MS * 60_000);
+    while world.now < end {
+        world.run(run);
+        if is_orderly {
+            world.step(1, Input::Stop);
+        }
+        world.start(1);
+    }
+    world.run(MS * 50);
+    let other = world.submit(1, RetryIdentity::None, acquire("a", 0));
+    world.run(MS);
+    matches!(world.answer(other), Answer::Granted(_))
+}
+
+#[test]
+fn a_server_that_crashes_every_few_seconds_ends_leases() {
+    assert!(lease_ends_between_restarts(MS * 3_000, false));
+}
+
+#[test]
+fn a_server_writes_the_time_before_it_stops() {
+    assert!(lease_ends_between_restarts(MS * 900, true));
+}

@@ -170,6 +170,19 @@ fn golden_bodies() {
 }
 
 #[test]
+fn golden_offer_expiry() {
+    let ticket = TicketId::new(1);
+    let until = crate::base::time::ClusterTime::from_nanos(2);
+    let command = command(
+        RetryIdentity::None,
+        Operation::ExpireOffer { ticket, until },
+    );
+    let bytes = encode(&command);
+    assert_eq!(hex(&bytes), "0303616e6e000205ac022a020102");
+    assert_eq!(decode(&bytes), Ok(command));
+}
+
+#[test]
 fn every_cut_and_every_addition_is_refused() {
     for (operation, _) in samples() {
         let bytes = encode(&command(session_client(), operation));

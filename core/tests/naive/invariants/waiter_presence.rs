@@ -4,7 +4,7 @@
 use super::{Checked, Ledger, Step, WaitingClaim, ensure, nanos};
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Boot, NodeId, TicketId, ZoneId};
-use tenure_core::base::limits::{ANSWER_MS, OFFER_MS, POSITION_RETENTION};
+use tenure_core::base::limits::{ANSWER_MS, OFFER_MS, OFFER_RESERVE_MS, POSITION_RETENTION};
 use tenure_core::protocol::answer::{Answer, Event, Grant};
 use tenure_core::protocol::command::{Command, CommandId, Lifetime, Operation, RetryIdentity};
 
@@ -48,7 +48,9 @@ impl WaitingClaim {
         }
         let comes_back = self.callers.returns || self.converts.is_some();
         let is_probed = level >= Level::IN_TIME && !comes_back;
-        now + if is_probed { ANSWER_MS } else { OFFER_MS } * MS
+        let is_measured = level >= Level::VERSION_0_3 && self.converts.is_none();
+        let reserve = if is_measured { OFFER_RESERVE_MS } else { 0 };
+        now + (reserve + if is_probed { ANSWER_MS } else { OFFER_MS }) * MS
     }
 }
 
@@ -112,7 +114,7 @@ impl Ledger {
                     && waiting.offered
                     && !was_transferred_before(step, command_id, id);
                 if returns && is_back && waiting.converts.is_none() {
-                    waiting.ends = self.now + OFFER_MS * MS;
+                    waiting.ends = waiting.offer_ends(self.now, self.level, &self.boots);
                 }
                 let is_converted = waiting.offered && waiting.converts.is_some();
                 if is_converted && !waiting.callers.is_present(&self.boots) {
@@ -125,6 +127,7 @@ impl Ledger {
                     return;
                 }
             }
+            Operation::ExpireOffer { .. } => return waiting.ends = self.now + 1,
             Operation::Confirm { .. } => {}
             _ => {
                 waiting

@@ -55,6 +55,9 @@ impl Zone {
                 self.serve(now, limits, seen, emitted);
                 self.confirm(*ticket, command.command_id, now, reported, emitted)
             }
+            Operation::ExpireOffer { ticket, until } => {
+                self.expire_offer(*ticket, until.as_nanos(), now)
+            }
             Operation::CallerLeft {
                 ticket,
                 last,
@@ -395,9 +398,10 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
         Operation::Kill(kill) => is_valid_cause(&kill.cause),
         Operation::Write(write) => is_valid_write(write),
         // Servers send these without a client.
-        Operation::Detach { .. } | Operation::CallerLeft { .. } | Operation::Unheard { .. } => {
-            command.client == RetryIdentity::None
-        }
+        Operation::Detach { .. }
+        | Operation::CallerLeft { .. }
+        | Operation::Unheard { .. }
+        | Operation::ExpireOffer { .. } => command.client == RetryIdentity::None,
         Operation::Pass { .. }
         | Operation::SetLimit { .. }
         | Operation::RemoveLimit { .. }
@@ -492,6 +496,7 @@ pub(crate) fn make_non_retry(operation: &mut Operation, keys: &[Key]) -> Option<
         Operation::Renew { .. }
         | Operation::Detach { .. }
         | Operation::Confirm { .. }
+        | Operation::ExpireOffer { .. }
         | Operation::CallerLeft { .. }
         | Operation::Unheard { .. }
         | Operation::KeepAlive { .. }

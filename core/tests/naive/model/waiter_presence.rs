@@ -7,7 +7,7 @@ use super::{MS, Model, Nanos, Ticket, Zone, nanos};
 use core::mem::take;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Boot, NodeId, TicketId};
-use tenure_core::base::limits::{ANSWER_MS, OFFER_MS, POSITION_RETENTION};
+use tenure_core::base::limits::{ANSWER_MS, OFFER_MS, OFFER_RESERVE_MS, POSITION_RETENTION};
 use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{Answer, Event, Refusal};
 use tenure_core::protocol::command::{Command, CommandId, RetryIdentity};
@@ -119,12 +119,31 @@ impl Zone {
     pub(super) fn offer_ends(&self, ticket: &Ticket, now: Nanos) -> Nanos {
         let callers = &ticket.callers;
         let has_client = callers.returns || !callers.servers.is_empty();
+        let reserve = if self.level >= Level::VERSION_0_3 {
+            OFFER_RESERVE_MS
+        } else {
+            0
+        };
         match ticket.converts {
             _ if self.level < Level::IN_TIME => now + OFFER_MS * MS,
             Some(_) if has_client => ticket.waits_until.min(now + nanos(POSITION_RETENTION)),
-            None if !callers.returns => now + ANSWER_MS * MS,
-            Some(_) | None => now + OFFER_MS * MS,
+            Some(_) => now + OFFER_MS * MS,
+            None if callers.returns => now + (OFFER_MS + reserve) * MS,
+            None => now + (ANSWER_MS + reserve) * MS,
         }
+    }
+
+    /// The leader lets an offer end with the next entry.
+    pub(super) fn expire_offer(&mut self, id: TicketId, until: Nanos, now: Nanos) -> Answer {
+        let mut offers = self
+            .tickets
+            .iter_mut()
+            .filter(|one| one.offered && one.converts.is_none());
+        let Some(ticket) = offers.find(|one| one.id == id && one.until <= until) else {
+            return Answer::Refused(Refusal::NoSuchTicket);
+        };
+        ticket.until = now + 1;
+        Answer::Offered { ticket: id }
     }
 
     /// Ends offers that no server has answered.
