@@ -8,5 +8,6 @@ pub(crate) mod moved_copy_file;
 pub(crate) mod open;
 pub(crate) mod peers_file;
 pub(crate) mod permissions;
+pub(crate) mod require_keys_file;
 pub(crate) mod small_files;
 pub(crate) mod wal_adapter;

@@ -16,6 +16,7 @@
 //! the tokens of another.
 
 use crate::JoinError;
+use crate::data_dir::require_keys_file;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -172,6 +173,11 @@ impl Settings {
             poll_interval: RELOAD_EVERY,
             webhook: None,
         }
+    }
+
+    /// Sets whether clients on loopback need an API key. `None` keeps the setting of the last start.
+    pub fn set_require_keys(&mut self, require_keys: Option<bool>) {
+        self.require_keys = require_keys.unwrap_or_else(|| require_keys_file::is_set(&self.data));
     }
 
     /// Makes this server found a cluster.
@@ -371,7 +377,7 @@ impl SettingsFile {
             settings.bind = Some(trim_pasted_value(text).parse().map_err(no_ip)?);
         }
         check_advertised_addresses(&settings.member, settings.bind)?;
-        settings.require_keys = self.require_keys.unwrap_or_default();
+        settings.set_require_keys(self.require_keys);
         if let Some(tls) = &self.tls {
             settings.certificates = Some(resolve_path_field(folder, "tls", tls)?);
         }

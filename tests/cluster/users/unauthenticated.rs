@@ -321,6 +321,30 @@ fn an_operator_finds_a_single_server_that_has_moved_by_its_file() {
 }
 
 #[test]
+fn a_server_requires_keys_until_a_start_says_otherwise() {
+    let mut server = Server::start("require_keys = true", |_| {});
+    let listen = server.http().to_string();
+    let by_flags = ["--data", "data", "--listen", &listen];
+    let by_file = ["--config", "tenure.toml"];
+    let starts: [(&[&str], &[&str], &str, u16); 7] = [
+        (&by_file, &[], "", 401),
+        (&by_flags, &[], "", 401),
+        (&by_flags, &["--no-require-keys"], "", 200),
+        (&by_file, &[], "", 200),
+        (&by_flags, &["--require-keys"], "", 401),
+        (&by_file, &[], "require_keys = false", 200),
+        (&by_flags, &[], "", 200),
+    ];
+    for (way, flags, settings, status) in starts {
+        server.process.kill();
+        write_config(server.folder.path(), settings, server.host);
+        server.process = serve(server.folder.path(), &[way, flags].concat());
+        let answer = request(server.http(), "GET", "/v1/locks", None);
+        assert_eq!(answer.status, status, "{way:?} {flags:?} {settings}");
+    }
+}
+
+#[test]
 fn doctor_reports_a_member_that_was_started_without_requiring_keys() {
     let first = Server::start("require_keys = true", |_| {});
     let at = SocketAddr::new(first.host, 7610);
@@ -333,6 +357,7 @@ fn doctor_reports_a_member_that_was_started_without_requiring_keys() {
     second.wait_for_line(PATIENCE, "it joins", follows);
     second.kill();
     words.retain(|word| *word != "--require-keys");
+    words.push("--no-require-keys");
     let _open = Process::start(&mut first.tenure(&words));
     wait_until("doctor reports it", || {
         let doctor = run(&mut first.tenure(&["doctor", "--root", "data"]));

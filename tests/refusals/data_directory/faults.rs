@@ -259,7 +259,7 @@ fn the_manual_names_every_file() {
         .iter()
         .map(|(row, _)| *row)
         .filter(|row| !row.contains('/'));
-    for row in rows.chain(["founding", "superseded"]) {
+    for row in rows.chain(["founding", "superseded", "require-keys"]) {
         let is_named = |end| manual.contains(&format!("\n| `{row}{end}"));
         assert!(is_named("`") || is_named("/`"), "{row}");
     }

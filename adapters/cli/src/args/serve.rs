@@ -31,9 +31,12 @@ pub(crate) struct ServeArgs {
     /// Let the development server use TLS. With --listen on loopback, use --require-keys; at other addresses TLS is always on.
     #[arg(long, requires = "dev", conflicts_with_all = ["config", "listen", "bootstrap", "restore"])]
     pub(crate) tls: bool,
-    /// Refuse clients without an API key on loopback, too, as behind a proxy. Operators use --root.
+    /// Refuse clients without an API key on loopback, too, as behind a proxy. Operators use --root. The data directory remembers it.
     #[arg(long, requires = "listen", conflicts_with_all = ["config", "dev"])]
     pub(crate) require_keys: bool,
+    /// Undo --require-keys of an earlier start.
+    #[arg(long, requires = "listen", conflicts_with_all = ["config", "dev", "require_keys"], hide_short_help = true)]
+    pub(crate) no_require_keys: bool,
     /// Create a new cluster with this server as its first member.
     #[arg(long, conflicts_with_all = ["dev", "join"])]
     pub(crate) bootstrap: bool,
@@ -139,6 +142,7 @@ mod tests {
             ("--names h", &[listen]),
             ("--token-key f", &[listen]),
             ("--require-keys", &[listen]),
+            ("--no-require-keys", &[listen]),
             ("--servers 3", &[dev]),
             ("--port 7700", &[dev]),
             ("--member 1", &[dev]),

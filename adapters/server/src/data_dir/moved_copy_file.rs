@@ -58,8 +58,7 @@ pub(crate) fn store(dir: &Path, copy: &MovedCopy) -> io::Result<()> {
 /// The removal is durable, since another copy may replace the data next.
 pub(crate) fn remove(dir: &Path) -> io::Result<()> {
     if exists(dir) {
-        std::fs::remove_file(dir.join(NAME))?;
-        std::fs::File::open(dir)?.sync_all()?;
+        small_files::remove_durably(dir, NAME)?;
     }
     Ok(())
 }

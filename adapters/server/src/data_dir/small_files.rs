@@ -32,6 +32,12 @@ pub(crate) fn replace_durably(dir: &Path, name: &str, bytes: &[u8]) -> io::Resul
     File::open(dir)?.sync_all()
 }
 
+/// Removes the file `name` in `dir`. That is durable when the function returns.
+pub(crate) fn remove_durably(dir: &Path, name: &str) -> io::Result<()> {
+    fs::remove_file(dir.join(name))?;
+    File::open(dir)?.sync_all()
+}
+
 /// The content of a file: the XXH3 of `rest` in eight bytes, and then `rest`.
 pub(crate) fn with_checksum(rest: &[u8]) -> Vec<u8> {
     [&hash64(rest).to_le_bytes(), rest].concat()
