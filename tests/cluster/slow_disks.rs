@@ -2,12 +2,14 @@
 
 use rustix::process::Signal;
 use std::collections::BTreeSet;
+use std::net::TcpStream;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 use tenure_core::base::ids::NodeId;
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE, wait_until};
+use tenure_tests::process::is_alive;
 
 /// How long a case may take. With syncs of a second an election takes 8 s, and a grant 2 s.
 const CASE_TIMEOUT: Duration = Duration::from_secs(90);
@@ -207,4 +209,27 @@ fn a_leader_whose_read_of_old_entries_hangs_steps_aside() {
         let state = members.state(behind, PATIENCE);
         state.is_some_and(|state| state.applied >= missed)
     });
+}
+
+#[test]
+fn a_server_that_is_stopped_during_a_hung_sync_closes_its_ports_and_says_why_it_stays() {
+    let (mut members, [leader, follower, _]) = start();
+    set_sync_ms(&members, follower, 600_000);
+    wait_for_stable_leader(&members, leader, "hung");
+    members.signal(follower, Signal::TERM);
+    let ports = [
+        members.http(follower),
+        members.client(follower),
+        members.peer(follower),
+    ];
+    wait_until("its ports are closed", || {
+        ports.iter().all(|port| TcpStream::connect(port).is_err())
+    });
+    let process = members.process(follower);
+    // A sync that no other thread waits for does not keep this process.
+    wait_until("it exits, or tells why not", || {
+        !is_alive(process.id()) || process.output().contains("exits when its disk")
+    });
+    set_sync_ms(&members, follower, 0);
+    assert_eq!(members.wait_for_exit(follower).0, Some(0));
 }

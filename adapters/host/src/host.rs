@@ -192,6 +192,11 @@ pub struct Host<N, L: Log, P> {
     age_queries: Vec<(Option<OldTokenCount>, oneshot::Sender<AgeCounts>)>,
 }
 
+/// The log of a host that has stopped, and the threads that write beside it. Dropping it waits for them.
+pub struct OpenStorage {
+    _parts: Box<dyn Send>,
+}
+
 impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     /// A host that runs `node` with `log`.
     pub fn new(node: N, log: L, peers: P, inbox: Inbox, options: HostOptions) -> Self {
@@ -276,7 +281,19 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     /// # Errors
     ///
     /// The server must not continue.
-    pub async fn run(mut self) -> Result<(), HostError> {
+    pub async fn run(self) -> Result<(), HostError> {
+        self.run_and_keep_storage().await.0
+    }
+
+    /// Like [`Self::run`], but leaves it to the caller when to wait for the disk.
+    pub async fn run_and_keep_storage(mut self) -> (Result<(), HostError>, OpenStorage) {
+        let ended = self.run_until_stopped().await;
+        // The threads end before the log releases the data directory.
+        let parts = Box::new((self.snapshots, self.history, self.log));
+        (ended, OpenStorage { _parts: parts })
+    }
+
+    async fn run_until_stopped(&mut self) -> Result<(), HostError> {
         let store = self.log.take_snapshot_store();
         let history = self.history.as_ref().map(|it| it.history().clone());
         self.snapshots
@@ -306,7 +323,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             yield_now().await;
             self.gather_inputs().await?;
         }
-        let Some(error) = self.failed else {
+        let Some(error) = self.failed.take() else {
             return Ok(());
         };
         self.snapshots = SnapshotThread::unstarted(); // ends what they do now, which may fail

@@ -35,7 +35,7 @@ mod wall_clock;
 
 pub use arrival_clock::ArrivalClock;
 pub use group_dialer::{ForwardingPermit, GroupDialer};
-pub use host::{Host, HostError, HostOptions, NodeInterface, Status};
+pub use host::{Host, HostError, HostOptions, NodeInterface, OpenStorage, Status};
 pub use log_rate_limit::LogRateLimiter;
 pub use metrics::Metrics;
 pub use node_input_queues::{AgeCounts, Conn, LogInstant, NodeSender, QueueFull, Replies, Stopped};

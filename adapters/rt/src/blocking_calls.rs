@@ -32,10 +32,10 @@ thread_local! {
 /// The system provides no epoll instance, or no thread.
 #[cfg(not(madsim))]
 pub fn block_on<F: Future<Output: Send> + Send>(main: F) -> io::Result<F::Output> {
-    let (mut main, mut output) = (std::pin::pin!(main), None);
-    thread_takeover::run_with_standby(&mut |context| match output {
-        Some(_) => Poll::Ready(()),
-        None => main.as_mut().poll(context).map(|it| output = Some(it)),
+    let mut main = std::pin::pin!(main);
+    let mut output = None;
+    thread_takeover::run_with_standby(&mut |context| {
+        main.as_mut().poll(context).map(|it| output = Some(it))
     })?;
     Ok(output.expect("the runtime runs until `main` has ended"))
 }

@@ -22,7 +22,7 @@ pub use join::{JoinError, read_invitation};
 pub use peer_silence_metric::SILENCE_METRIC;
 pub use root_access::{RootAccess, RootError};
 pub use security::cert_folder::{CertFileError, reload_certificates};
-pub use server::{Server, StartError};
+pub use server::{Server, StartError, StoppedServer};
 pub use settings::{
     ClusterSource, Join, JoinCredential, Restore, Settings, SettingsError, TokenKeyLocation,
 };

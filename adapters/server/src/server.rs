@@ -2,7 +2,7 @@
 
 use crate::console::stderr_writer;
 use crate::data_dir::wal_adapter::FileLog;
-use crate::data_dir::{disk_usage, history, members_file, open, peers_file};
+use crate::data_dir::{disk_usage, history, members_file, open, peers_file, require_keys_file};
 use crate::first_start::{self, BootstrapListeners};
 use crate::http_thread::{HttpListener, HttpThread};
 use crate::notify::{self, Reporter};
@@ -39,8 +39,10 @@ use tenure_rt::{clock, open_file_limit, select, spawn};
 use tenure_tcp::{DiscoveryHandle, Mesh, PeerAddresses, StorePeers, native_server};
 
 pub use error::StartError;
+pub use stopped::StoppedServer;
 
 mod error;
+mod stopped;
 
 /// How many files a server may have open besides the connections of its clients: at most 97 for
 /// peers and unidentified connections, and some for its log and snapshots.
@@ -94,6 +96,7 @@ impl Server {
         let (listening, early, owner) = first_start(settings, listening, report).await?;
         let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
         let (disk, keeper, recovered, restored) = open::open_data_dir(&settings.data, owner, seed)?;
+        require_keys_file::store(&settings.data, settings.require_keys)?;
         let secrets = token_key::load(&settings.token_key)?;
         let (listening, security) = listening.with_certificate(early, &secrets, settings)?;
 
@@ -187,25 +190,19 @@ impl Server {
         self.host.status()
     }
 
-    /// Runs until the server is asked to stop.
-    ///
-    /// # Errors
-    ///
-    /// The server must not continue. After `HaltReason::Role`, start it again at once from
-    /// [`Settings::for_restart`]. This needs a new runtime, because the tasks of this start end with
-    /// their runtime.
+    /// Runs until the server is asked to stop, or must not continue.
     ///
     /// # Panics
     ///
     /// An invariant of the node is broken.
-    pub fn run(self) -> BoxedFuture<'static, Result<(), HostError>> {
+    pub fn run(self) -> BoxedFuture<'static, StoppedServer> {
         Box::pin(async move {
-            let ended = self.host.run().await;
+            let (ended, storage) = self.host.run_and_keep_storage().await;
             if let Err(HostError::Superseded(by)) = &ended {
                 first_start::write_superseded_marker(&self.data, *by);
             }
             self.http.join().await;
-            ended
+            StoppedServer::new(ended, storage)
         })
     }
 }

@@ -8,7 +8,6 @@ use crate::output::server_log;
 use crate::output::text::join_with;
 use rustix::time::{ClockId, clock_gettime};
 use std::io::Write as _;
-use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -23,7 +22,7 @@ use tenure_server::notify::{Notifier, Reporter};
 use tenure_server::settings::resolve_path;
 use tenure_server::{
     BootstrapError, ClusterSource, CounterReader, HostError, Join, JoinCredential, JoinError,
-    Restore, Server, Settings, StartError, Status, TokenKeyLocation,
+    Restore, Server, Settings, StartError, Status, StoppedServer, TokenKeyLocation,
 };
 
 pub(crate) mod dev_cluster;
@@ -56,8 +55,21 @@ fn run_with_restarts(serve: &ServeArgs) -> Result<(), Exit> {
         // Each start has its own runtime, which closes everything that the previous start had open.
         let observers = (parent.as_deref(), notifier.reporter());
         let served = run_server_once(serve, &settings, banner.take(), observers, bind_timeout);
-        if blocking_calls::block_on(served)??.is_break() {
+        let Some(Ended {
+            server,
+            was_stopped,
+        }) = blocking_calls::block_on(served)??
+        else {
             return Ok(());
+        };
+        match server.close() {
+            Ok(()) => return Ok(()),
+            Err(HostError::Halt(HaltReason::Role { .. })) if was_stopped => return Ok(()),
+            Err(HostError::Halt(HaltReason::Role { epoch })) => {
+                tracing::info!(%epoch, "the role of this server has changed: it restarts itself");
+                notifier.reporter().on_starting();
+            }
+            Err(error) => return Err(host_error_to_exit(error)),
         }
         settings = settings.for_restart();
         bind_timeout = REOPEN_TIMEOUT;
@@ -88,7 +100,8 @@ fn build_settings(serve: &ServeArgs) -> Result<(Settings, Option<String>), Exit>
         let mut settings =
             Settings::from_address(at, origin, data, token_key).map_err(Exit::config)?;
         settings.names.clone_from(&serve.names);
-        settings.require_keys = serve.require_keys;
+        let is_given = serve.require_keys || serve.no_require_keys;
+        settings.set_require_keys(is_given.then_some(serve.require_keys));
         settings.member.location = serve.location.clone().unwrap_or_default();
         let founds = serve.bootstrap || serve.restore.is_some();
         let founded = founds.then(|| cluster_founded_message(&settings));
@@ -217,16 +230,22 @@ fn no_tls_warning() -> String {
     )
 }
 
-/// Runs one server until an operator or a signal stops it, or until its role changes. In the second
-/// case it continues: it is opened again at once. `bind_timeout` is how long its addresses may still be
-/// in use.
+/// A server that has run.
+struct Ended {
+    server: StoppedServer,
+    /// Whether a signal or the parent process has stopped it.
+    was_stopped: bool,
+}
+
+/// Runs one server until it ends. `None` if it is stopped while it starts. `bind_timeout` is how long its
+/// addresses may still be in use.
 async fn run_server_once(
     serve: &ServeArgs,
     settings: &Settings,
     banner: Option<String>,
     (parent, reporter): (Option<&ParentProcess>, &Reporter),
     bind_timeout: Duration,
-) -> Result<ControlFlow<()>, Exit> {
+) -> Result<Option<Ended>, Exit> {
     server_log::set_server_id(settings.member.node);
     let mut stop = StopSignals::listen()?;
     let mut stop_request = std::pin::pin!(async {
@@ -238,7 +257,7 @@ async fn run_server_once(
     });
     let server = select! { biased;
         started = start_server(settings, reporter, bind_timeout) => started.map_err(|error| start_error_to_exit(serve, error))?,
-        () = &mut stop_request => return Ok(ControlFlow::Break(())),
+        () = &mut stop_request => return Ok(None),
     };
     server_log::set_server_id(server.id()); // a server that has just joined knows its number now
     match banner {
@@ -252,23 +271,13 @@ async fn run_server_once(
         *lock(&parent.counters) = Some(server.disk_counters());
     }
     let mut run = std::pin::pin!(server.run());
-    let (ended, was_stopped) = select! { biased;
-        ended = &mut run => (ended, false),
+    Ok(Some(select! { biased;
+        server = &mut run => Ended { server, was_stopped: false },
         () = &mut stop_request => {
             sender.stop().await;
-            (run.await, true)
+            Ended { server: run.await, was_stopped: true }
         }
-    };
-    match ended {
-        Ok(()) => Ok(ControlFlow::Break(())),
-        Err(HostError::Halt(HaltReason::Role { .. })) if was_stopped => Ok(ControlFlow::Break(())),
-        Err(HostError::Halt(HaltReason::Role { epoch })) => {
-            tracing::info!(%epoch, "the role of this server has changed: it restarts itself");
-            reporter.on_starting();
-            Ok(ControlFlow::Continue(()))
-        }
-        Err(error) => Err(host_error_to_exit(error)),
-    }
+    }))
 }
 
 async fn start_server(

@@ -20,10 +20,14 @@ const IDLE_POLLS_MAX: u32 = 400;
 type PollMain<'f> = &'f mut (dyn FnMut(&mut Context<'_>) -> Poll<()> + Send);
 
 struct StandbyState<'f> {
-    runtime: Runtime,
-    /// Locked by the thread that is in the runtime.
-    main: Mutex<PollMain<'f>>,
+    /// Locked by the thread that is in the runtime. `None` once the standby thread has ended it.
+    work: Mutex<Option<Work<'f>>>,
     calls: Mutex<CallState>,
+}
+
+struct Work<'f> {
+    runtime: Runtime,
+    main: PollMain<'f>,
 }
 
 #[derive(Default)]
@@ -57,11 +61,11 @@ impl CallState {
     }
 }
 
-/// Polls `main` until it is ready. It may be polled again after that.
+/// Polls `main` until it is ready.
 pub(super) fn run_with_standby(main: PollMain<'_>) -> io::Result<()> {
+    let runtime = crate::start::build_runtime()?;
     let shared = StandbyState {
-        runtime: crate::start::build_runtime()?,
-        main: Mutex::new(main),
+        work: Mutex::new(Some(Work { runtime, main })),
         calls: Mutex::default(),
     };
     thread::scope(|scope| {
@@ -82,9 +86,10 @@ pub(super) fn run_with_standby(main: PollMain<'_>) -> io::Result<()> {
 impl StandbyState<'_> {
     /// Runs the runtime on the main thread. Returns `None` when the main future has ended.
     fn run_until_blocking_call(&self) -> Option<BlockingCall> {
-        let main = self.main.lock();
-        let mut main = main.expect("the main future does not panic on the standby thread");
-        self.runtime.block_on(poll_fn(|context| {
+        let work = self.work.lock();
+        let mut work = work.expect("the main future does not panic on the standby thread");
+        let Work { runtime, main } = work.as_mut()?;
+        runtime.block_on(poll_fn(|context| {
             NEXT_CALL.set(Some(None));
             let polled = (*main)(context);
             match (polled, NEXT_CALL.take().flatten()) {
@@ -130,19 +135,26 @@ impl StandbyState<'_> {
         }
     }
 
-    /// Runs the runtime on the standby thread, until the call has ended.
+    /// Runs the runtime on the standby thread, until the call or the main future has ended.
     fn take_over_runtime(&self) {
-        let Ok(mut main) = self.main.try_lock() else {
+        let Ok(mut work) = self.work.try_lock() else {
             return; // the main thread is back
         };
-        self.runtime.block_on(poll_fn(|context| {
+        let Some(Work { runtime, main }) = work.as_mut() else {
+            return;
+        };
+        let has_main_ended = runtime.block_on(poll_fn(|context| {
             let mut calls = lock(&self.calls);
             if calls.begun == calls.ended {
-                return Poll::Ready(());
+                return Poll::Ready(false);
             }
             calls.waker = Some(context.waker().clone());
             drop(calls);
-            (*main)(context)
+            (*main)(context).map(|()| true)
         }));
+        if has_main_ended {
+            // The process cannot end before the call. Its tasks must, or their sockets would stay open.
+            *work = None;
+        }
     }
 }
