@@ -37,7 +37,16 @@ fn usual_port(member: usize) -> u16 {
 ///
 /// The condition does not become true in time.
 pub fn wait_until(label: &str, condition: impl Fn() -> bool) {
-    let until = Instant::now() + PATIENCE;
+    wait_within(PATIENCE, label, condition);
+}
+
+/// Like [`wait_until`], with another timeout.
+///
+/// # Panics
+///
+/// The condition is not true in time.
+pub fn wait_within(timeout: Duration, label: &str, condition: impl Fn() -> bool) {
+    let until = Instant::now() + timeout;
     while !condition() {
         assert!(Instant::now() < until, "never: {label}");
         std::thread::park_timeout(Duration::from_millis(5));

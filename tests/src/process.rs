@@ -2,6 +2,7 @@
 
 use rustix::process::{Pid, Signal, kill_process};
 use std::io::{BufRead as _, BufReader, Read};
+use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -55,13 +56,16 @@ impl Process {
         self.child.id()
     }
 
-    /// Sends a signal to the process.
+    /// Sends a signal to the process. After SIGSTOP, it waits until the process has stopped.
     ///
     /// # Panics
     ///
     /// The process has ended.
     pub fn signal(&self, signal: Signal) {
         signal_process(self.id(), signal).expect("it runs");
+        if signal == Signal::STOP {
+            wait_until_stopped(self.id());
+        }
     }
 
     /// Kills the process with SIGKILL, and waits until it is gone.
@@ -145,11 +149,26 @@ pub fn signal_process(id: u32, signal: Signal) -> rustix::io::Result<()> {
     kill_process(id.expect("a process has a number above zero"), signal)
 }
 
+/// Waits until all threads of a process have stopped. Linux gives SIGSTOP to the main thread, and the
+/// others run on until that one has returned from a sync. A server answers requests meanwhile.
+fn wait_until_stopped(id: u32) {
+    crate::members::wait_until("all threads have stopped", || {
+        let threads = std::fs::read_dir(format!("/proc/{id}/task"));
+        let mut threads = threads.into_iter().flatten().flatten();
+        threads.all(|it| matches!(thread_state(&it.path()), None | Some('T' | 'Z' | 'X')))
+    });
+}
+
+/// The state of the thread or process with this folder in `/proc`, unless it is gone.
+fn thread_state(folder: &Path) -> Option<char> {
+    let stat = std::fs::read_to_string(folder.join("stat")).ok()?;
+    stat.rsplit(')').next()?.trim_start().chars().next()
+}
+
 /// Whether a process runs. A zombie does not.
 pub fn is_alive(id: u32) -> bool {
-    let stat = std::fs::read_to_string(format!("/proc/{id}/stat")).unwrap_or_default();
-    let state = stat.rsplit(')').next().unwrap_or_default().trim_start();
-    !state.is_empty() && !state.starts_with(['Z', 'X'])
+    let state = thread_state(Path::new(&format!("/proc/{id}")));
+    !matches!(state, None | Some('Z' | 'X'))
 }
 
 impl Drop for Process {
@@ -199,4 +218,18 @@ impl CapturedOutput {
             lines = waited.unwrap_or_else(PoisonError::into_inner).0;
         }
     }
+}
+
+/// The nearest descendant of a process that was started under this name.
+pub fn find_descendant(ancestor: u32, name: &str) -> Option<u32> {
+    let read =
+        |id: u32, file| std::fs::read_to_string(format!("/proc/{id}/{file}")).unwrap_or_default();
+    let entries = std::fs::read_dir("/proc").ok()?;
+    let ids = entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
+    let mut children =
+        ids.filter(|id| read(*id, "status").contains(&format!("\nPPid:\t{ancestor}\n")));
+    children.find_map(|id| match read(id, "cmdline").starts_with(name) {
+        true => Some(id),
+        false => find_descendant(id, name),
+    })
 }
