@@ -202,10 +202,10 @@ operations! {
         headers: KEYED, error_codes: ITEM;
     POST "/v1/queues/{queue}:retry" retryItems, work_queues::retry_matching => Json(schema_for::<ChangedItemsBody>),
         "Retry failed items", "Retries the failed items that match `selector`, up to `limit`. After an error, some may have been retried.",
-        in_example: &["selector"];
+        headers: KEYED, in_example: &["selector"];
     POST "/v1/queues/{queue}:drop" dropItems, work_queues::remove_matching => Json(schema_for::<ChangedItemsBody>),
         "Drop items", "Removes the items that match `selector` and `state`, up to `limit`, except those that workers have. After an error, some may have been removed.",
-        in_example: &["selector", "state"], error_codes: &[codes::MISSING];
+        headers: KEYED, in_example: &["selector", "state"], error_codes: &[codes::MISSING];
 
     // Waiting claims, events and sessions.
     GET "/v1/tickets" listTickets, tickets::list => Json(schema_for::<TicketsBody>),

@@ -84,6 +84,11 @@ pub(crate) fn require_sequence_number(client: RetryIdentity) -> Result<(), Probl
         .ok_or_else(|| Problem::missing_field("seq", detail))
 }
 
+/// The key for one of the commands that a request with `key` makes.
+pub(crate) fn derive_key(key: RequestId, part: &[u8]) -> RequestId {
+    hash_idempotency_key(&[b"\0", &key.get().to_be_bytes()[..], part].concat())
+}
+
 /// Hashes an idempotency key of any length to 128 bits. The hash is cryptographic, so other clients
 /// cannot find a second key for the same ID.
 fn hash_idempotency_key(key: &[u8]) -> RequestId {

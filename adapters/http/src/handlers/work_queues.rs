@@ -1,5 +1,6 @@
 //! Work queues: push and take items, end attempts, and list, retry and drop items.
 
+use crate::context::retry_identity::derive_key;
 use crate::context::{
     Context, answer_to_problem, next_answer_with_token, reply_to_problem, respond,
 };
@@ -11,7 +12,8 @@ use crate::response::dry_run;
 use crate::response::json_document::{add_header_if_stale, documents, json_ok_at_slot};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use std::num::NonZeroU32;
-use tenure_core::base::ids::ItemId;
+use tenure_core::base::hash::hash64;
+use tenure_core::base::ids::{ItemId, RequestId};
 use tenure_core::base::limits::ATTEMPTS_DEFAULT;
 use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::node::input::{ClientRequest, Query};
@@ -21,6 +23,7 @@ use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::{ItemQuery, ItemState, ItemView, QueueView, RowPage};
+use tenure_core::wire::codes;
 
 /// How many changes of one request wait for the log at the same time. They can share an entry.
 const CHANGES_AT_ONCE: usize = 64;
@@ -29,7 +32,7 @@ requests! {
     PushParams { channel, data, data_hex, replace, delay, item_priority, attempts, retry }
     TakeParams {
         row_selector, order, tolerates, holder, ttl, expires, wait, r#async, public_key, signature, session, seq,
-        done_through
+        done_through, deadlines
     }
     /// The end of an attempt.
     ReportParams { token, signature, session, seq, done_through }
@@ -150,6 +153,7 @@ pub(crate) async fn take_item(context: Context, fields: Box<TakeParams>) -> Hand
         session: fields.session,
         seq: fields.seq,
         done_through: fields.done_through,
+        deadlines: fields.deadlines,
         ..ClaimParams::default()
     });
     locks::acquire_lock_set(context, next, claim).await
@@ -292,6 +296,12 @@ async fn change_matching_items(
     change: fn(Key, ItemId) -> ClientRequest,
 ) -> HandlerResult {
     let queue = query.queue.clone();
+    let page_start = query
+        .paging
+        .after
+        .as_ref()
+        .map(ToString::to_string)
+        .unwrap_or_default();
     // A dry run checks the permission, also if no item matches.
     let dry_run = dry_run::to_dry_run(change(queue.clone(), ItemId::new(0)));
     context.query_node(dry_run).await?;
@@ -307,10 +317,21 @@ async fn change_matching_items(
         .cursors()
         .encode_next_row_cursor(&page, ItemView::cursor);
     drop(page);
+    let key = match context.idempotency_identity()? {
+        RetryIdentity::Key(key) if !context.is_dry_run() => {
+            Some(derive_key(key, page_start.as_bytes()))
+        }
+        _ => None,
+    };
+    if let Some(key) = key {
+        bind_key_to_items(context, key, &listed, |item| change(queue.clone(), item)).await?;
+    }
     let mut changed = Vec::new();
     for batch in listed.chunks(CHANGES_AT_ONCE) {
         let send = |item: &ItemId| {
-            context.start_node_call(RetryIdentity::None, change(queue.clone(), *item))
+            let key = key.map(|key| derive_key(key, &item.get().to_be_bytes()));
+            let client = key.map_or(RetryIdentity::None, RetryIdentity::Key);
+            context.start_node_call(client, change(queue.clone(), *item))
         };
         for mut call in batch.iter().map(send).collect::<Result<Vec<_>, _>>()? {
             let (answer, _, at) = next_answer_with_token(&mut call).await?;
@@ -326,6 +347,31 @@ async fn change_matching_items(
         slot,
         &ChangedItemsBody::of(&queue, &changed, cursor),
     ))
+}
+
+/// Lets a request with a key change only the items that its first attempt has found. The log remembers
+/// the key with a change of an item that cannot exist, whose number stands for the list.
+async fn bind_key_to_items(
+    context: &Context,
+    key: RequestId,
+    items: &[ItemId],
+    change: impl Fn(ItemId) -> ClientRequest,
+) -> Result<(), Problem> {
+    let numbers = Vec::from_iter(items.iter().flat_map(|item| item.get().to_be_bytes()));
+    let list = ItemId::new(hash64(&numbers) | 1 << 63);
+    match context
+        .submit_change(RetryIdentity::Key(key), change(list))
+        .await?
+    {
+        (Answer::Refused(Refusal::NoSuchItem), _) => Ok(()),
+        (Answer::Refused(Refusal::RequestIdReused), _) if items.is_empty() => Ok(()),
+        (Answer::Refused(Refusal::RequestIdReused), _) => {
+            let detail = "an earlier request with this key has found other items, so nothing was changed: \
+                          to change the items that match at present, use a new key";
+            Err(Problem::new(codes::REQUEST_ID_REUSED, detail))
+        }
+        (answer, slot) => Err(answer_to_problem(answer, slot)),
+    }
 }
 
 /// The queue in the address, as the key of its channel without pairs.
