@@ -313,6 +313,11 @@ impl Context {
         self.head.source.count_as_waiting()
     }
 
+    /// Whether the client itself has ended an answer that continues.
+    pub(crate) fn has_client_hung_up(&self) -> bool {
+        self.head.source.has_client_hung_up()
+    }
+
     /// The context for a query of this server itself. The client needs no right for what the server
     /// learns by it.
     pub(crate) fn for_internal_query(&self) -> Self {

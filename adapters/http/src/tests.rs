@@ -4,6 +4,7 @@ mod bounds;
 mod claims;
 mod concurrent_lists;
 mod configuration;
+mod connection_locks;
 mod convert;
 mod disconnect;
 mod documents;
@@ -23,6 +24,7 @@ mod openapi;
 mod operators;
 mod proxies;
 mod readiness;
+mod repeated_keys;
 mod router;
 #[cfg(feature = "long-tests")]
 mod schemas;

@@ -13,6 +13,7 @@
 
 pub mod blocking_calls;
 pub mod clock;
+pub mod close_monitor;
 pub mod connection_limit;
 pub mod hyper_executor;
 pub mod lease_clock;

@@ -1,5 +1,6 @@
 //! TCP connections. No other module uses a socket of the runtime.
 
+use crate::close_monitor::{CloseMonitor, CloseReporter};
 use crate::tls::{
     AuthenticatedUser, AuthorityId, Connector, PeerIdentity, TlsAcceptor, TlsStream,
     is_peer_without_tls,
@@ -395,6 +396,7 @@ pub struct Stream {
     /// Whether bytes were written and not flushed. In the simulator a flush without any bytes sends
     /// an empty packet, and two servers that flush after each read would do so forever.
     dirty: bool,
+    close_reporter: Option<CloseReporter>,
 }
 
 impl Stream {
@@ -403,7 +405,15 @@ impl Stream {
             inner,
             identity: caller,
             dirty: false,
+            close_reporter: None,
         }
+    }
+
+    /// Begins to follow how the connection ends.
+    pub fn close_monitor(&mut self) -> CloseMonitor {
+        self.close_reporter
+            .get_or_insert_with(CloseReporter::new)
+            .monitor()
     }
 
     fn plain(socket: TcpStream) -> Self {
@@ -527,7 +537,12 @@ impl AsyncRead for Stream {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        self.transport().poll_read(context, buffer)
+        let room = buffer.remaining();
+        let read = self.transport().poll_read(context, buffer);
+        if let Some(reporter) = self.close_reporter.as_ref().filter(|_| room > 0) {
+            reporter.on_read(&read, buffer.remaining() < room);
+        }
+        read
     }
 }
 
@@ -539,6 +554,9 @@ impl AsyncWrite for Stream {
     ) -> Poll<io::Result<usize>> {
         let written = self.transport().poll_write(context, bytes);
         self.dirty |= matches!(written, Poll::Ready(Ok(_)));
+        self.close_reporter
+            .iter()
+            .for_each(|it| it.on_write(&written));
         written
     }
 
@@ -548,6 +566,9 @@ impl AsyncWrite for Stream {
         }
         let flushed = self.transport().poll_flush(context);
         self.dirty = !matches!(flushed, Poll::Ready(Ok(())));
+        self.close_reporter
+            .iter()
+            .for_each(|it| it.on_write(&flushed));
         flushed
     }
 

@@ -3,6 +3,7 @@
 
 use crate::context::retry_identity::require_sequence_number;
 use crate::context::{Context, reply_to_problem, respond};
+use crate::handlers::acquire::connection_lock::Heartbeat;
 use crate::handlers::acquire::lock_claim_params::build_lock_set;
 use crate::handlers::acquire::{any_of, connection_lock};
 use crate::handlers::limits;
@@ -82,6 +83,7 @@ pub(crate) async fn acquire_lock_set(
         return Err(Problem::missing_field("Idempotency-Key", detail));
     }
     let is_connected = matches!(claim.ttl, Some(TtlParam::Connected));
+    let heartbeat = Heartbeat::choose(claim.deadlines, is_connected)?;
     let limited = claim.limits.clone();
     let acquire = claim.into_acquire(locks, &context)?;
     let detail = "a lock with ttl=connection can't have a key, a session or `async`";
@@ -96,7 +98,7 @@ pub(crate) async fn acquire_lock_set(
     };
     if is_connected {
         return Box::pin(connection_lock::acquire_while_connected(
-            &context, acquire, warnings,
+            &context, acquire, heartbeat, warnings,
         ))
         .await;
     }

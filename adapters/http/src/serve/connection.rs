@@ -29,6 +29,8 @@ pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a connection that has had no request may take to close. Hyper would wait for the rest of
 /// a first head.
 const UNUSED_CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The least time for the answer to a ping.
+const PING_TIMEOUT_MIN: Duration = Duration::from_secs(2);
 /// The maximum size of a connection's buffer, and of a head. For a longer head hyper itself
 /// answers, without a document.
 const BUFFER_BYTES_MAX: u32 = 64 << 10;
@@ -36,8 +38,9 @@ const BUFFER_BYTES_MAX: u32 = 64 << 10;
 /// native clients.
 pub(crate) const STREAMS_MAX: u32 = 64;
 
-/// The limits of every connection.
-pub(crate) fn connection_builder() -> auto::Builder<Executor> {
+/// The limits of every connection. A client of HTTP/2 that has stopped reading answers no ping, and is
+/// disconnected after `timeout`.
+pub(crate) fn connection_builder(timeout: Duration) -> auto::Builder<Executor> {
     let mut bound = auto::Builder::new(Executor);
     // A client that closes its end while it waits is gone. Hyper then drops the future of the
     // answer, unless half-closed connections are allowed. If more bytes follow the request, hyper
@@ -48,6 +51,9 @@ pub(crate) fn connection_builder() -> auto::Builder<Executor> {
         .half_close(false);
     bound
         .http2()
+        .timer(Executor)
+        .keep_alive_interval(timeout / 3)
+        .keep_alive_timeout(PING_TIMEOUT_MIN.max(timeout - timeout / 3))
         .max_concurrent_streams(STREAMS_MAX)
         .max_header_list_size(BUFFER_BYTES_MAX)
         .initial_stream_window_size(BUFFER_BYTES_MAX)
@@ -61,12 +67,13 @@ pub(crate) fn connection_builder() -> auto::Builder<Executor> {
 ///
 /// The first bytes show the version of HTTP.
 pub(crate) async fn serve_connection(
-    stream: Stream,
+    mut stream: Stream,
     from: SocketAddr,
     router: Router,
     mut timeout: Duration,
 ) -> bool {
     let open = OpenRequests::default();
+    let close_monitor = stream.close_monitor();
     let (waits, mut waiting) = RequestCounter::new();
     let caller = stream.peer_identity().clone();
     if caller.user() == AuthenticatedUser::Root {
@@ -82,6 +89,7 @@ pub(crate) async fn serve_connection(
         let source = Source::new(caller.clone(), Some(from.ip()))
             // With HTTP/2 hyper always continues to read.
             .with_wait_counter((!is_http2).then(|| waits.clone()))
+            .with_close_monitor(close_monitor.clone())
             .with_list_permit(permit.clone())
             .with_upstreams(upstreams.clone());
         let (router, request) = (router.clone(), request.map(Body::new));
@@ -102,7 +110,7 @@ pub(crate) async fn serve_connection(
             Ok::<_, Infallible>(answer.map(|body| body.inspect_frame(on_frame)))
         }
     });
-    let bound = connection_builder();
+    let bound = connection_builder(timeout);
     let socket = SharedSocket::new(stream);
     let mut served = pin!(bound.serve_connection(socket.clone(), service));
     // An HTTP/2 client is first asked to close the connection, so that a request which is on its

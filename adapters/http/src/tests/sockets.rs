@@ -16,6 +16,8 @@ use tenure_rt::tls::OperatorCerts;
 use tenure_rt::{clock, spawn};
 
 const LOCK: &str = "/v1/locks/deploy/prod";
+/// The chunk with an empty line.
+pub(super) const FIRST_HEARTBEAT: &str = "\r\n1\r\n\n\r\n";
 
 pub(super) fn served(world: &World) -> HttpServerConfig {
     HttpServerConfig {

@@ -1,9 +1,8 @@
 //! Work queues: their routes, and the claims of workers.
 
-use super::sockets::{send_text, serve_at_free_port};
+use super::sockets::{FIRST_HEARTBEAT, read_until, send_text, serve_at_free_port};
 use super::test_server::{TestResponse, World, test};
-use crate::transport::body::Body;
-use http::{Method as M, Request};
+use http::Method as M;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use tenure_core::base::limits::ITEM_BYTES_MAX;
@@ -89,10 +88,16 @@ fn a_worker_that_loses_its_connection_has_failed_its_attempt() {
         let world = World::real().await;
         world.push("attempts=1&data=deadly").await;
         world.push("data=harmless").await;
-        let request = Request::post(format!("{TAKE}?ttl=connection")).body(Body::empty());
-        let answer = world.begin(request.expect("it is a request")).await;
-        assert_eq!(answer.status(), 200);
-        drop(answer);
+        let mut stream = Stream::connect(serve_at_free_port(&world).await)
+            .await
+            .expect("it listens");
+        send_text(
+            &mut stream,
+            &format!("POST {TAKE}?ttl=connection HTTP/1.1\r\nHost: x\r\n\r\n"),
+        )
+        .await;
+        read_until(&mut stream, |text| text.ends_with(FIRST_HEARTBEAT)).await;
+        drop(stream);
         assert_eq!(data(&world.take("wait=20s").await), "harmless");
         assert_eq!(world.items("state=failed", "data").await, json!(["deadly"]));
         let causes = world.items("state=failed", "last_failure").await;

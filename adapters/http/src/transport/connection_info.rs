@@ -4,6 +4,7 @@ use crate::transport::disconnect::{CountGuard, RequestCounter};
 use crate::transport::list_request_limit::ListPermit;
 use crate::transport::upstream::Upstreams;
 use std::net::IpAddr;
+use tenure_rt::close_monitor::CloseMonitor;
 use tenure_rt::tls::{AuthenticatedUser, ForwardedClient, PeerIdentity};
 
 /// Where a request comes from. The default stands for this process.
@@ -15,6 +16,7 @@ pub(crate) struct Source {
     list_permit: Option<ListPermit>,
     upstreams: Option<Upstreams>,
     is_forwarded: bool,
+    close_monitor: Option<CloseMonitor>,
 }
 
 impl Source {
@@ -56,8 +58,24 @@ impl Source {
         }
     }
 
+    /// The same for a connection that tells how it has ended.
+    pub(crate) fn with_close_monitor(self, monitor: CloseMonitor) -> Self {
+        let close_monitor = Some(monitor);
+        Self {
+            close_monitor,
+            ..self
+        }
+    }
+
     pub(crate) const fn is_forwarded(&self) -> bool {
         self.is_forwarded
+    }
+
+    /// Whether the client itself has ended its answer. A server that forwards a request ends it also if
+    /// it stops, or if its own connection to the client is reset.
+    pub(crate) fn has_client_hung_up(&self) -> bool {
+        let monitor = self.close_monitor.as_ref();
+        !self.is_forwarded && monitor.is_some_and(CloseMonitor::has_client_hung_up)
     }
 
     pub(crate) fn upstreams(&self) -> Upstreams {

@@ -199,6 +199,8 @@ fields! {
     follows: u32 = Custom(parsers::parse_count), Number(0, u32::MAX as u64), "0",
         "The `renewal` of the last answer, or 0 after the grant. Only with it does a shorter `ttl` move the end of the lease earlier.";
     reentrant: bool = FLAG, Flag, "true", "The session can take the lock again while it holds it.";
+    deadlines: bool = FLAG, Flag, "true",
+        "With `ttl=connection`: each line after the grant has `deadline_ms`, until when the lock is held, counted from the request.";
     all_entries: bool = FLAG, Flag, "true", "Release the lock even if the session has taken it several times.";
     identifier: String = Custom(parsers::parse_session_name), TextOr(PAIRS), "web-1",
         "A name for the client: any text of at most 1 KiB, or pairs in any order, given like `key_values` or as text: `{app=\"web\"}`. No two open sessions can have the same.";
