@@ -24,6 +24,7 @@ mod forwarded_headers;
 mod machines;
 mod moves;
 mod restores;
+mod trust;
 mod upgrades;
 
 use machines::Machines;
@@ -43,6 +44,8 @@ struct Groups {
     /// For each server, the line that its invitation has printed.
     join_lines: Vec<String>,
     servers: Vec<Process>,
+    /// The libraries that servers preload. Their control files are beside the data directories.
+    preloads: Vec<PathBuf>,
 }
 
 fn text(bytes: &[u8]) -> String {
@@ -55,20 +58,43 @@ impl Groups {
         Self::home_on(Machines::Loopback(Vec::new()), tenure(), flags)
     }
 
-    fn home_on(mut machines: Machines, program: &Path, flags: &'static [&'static str]) -> Self {
+    fn home_on(machines: Machines, program: &Path, flags: &'static [&'static str]) -> Self {
+        Self::without_servers(machines, program, flags).with_home()
+    }
+
+    /// Home without TLS. All servers preload the libraries with these sources.
+    fn with_preloads(sources: &[&str]) -> Self {
+        let mut groups = Self::without_servers(Machines::Loopback(Vec::new()), tenure(), &[]);
+        for source in sources {
+            let library = groups.folder.path().join(source).with_extension("so");
+            crate::preload::compile(source, &library);
+            groups.preloads.push(library);
+        }
+        groups.with_home()
+    }
+
+    fn without_servers(
+        mut machines: Machines,
+        program: &Path,
+        flags: &'static [&'static str],
+    ) -> Self {
         machines.reserve(1);
-        let mut groups = Self {
+        Self {
+            preloads: Vec::new(),
             folder: tempfile::tempdir().expect("there is room"),
             machines,
             program: program.to_owned(),
             home_flags: flags,
             join_lines: vec![String::new()],
             servers: Vec::new(),
-        };
-        let home = groups.run_home(&[&["--bootstrap"], flags].concat());
-        groups.servers.push(home);
-        groups.wait_until_ready(HOME);
-        groups
+        }
+    }
+
+    fn with_home(mut self) -> Self {
+        let home = self.run_home(&[&["--bootstrap"], self.home_flags].concat());
+        self.servers.push(home);
+        self.wait_until_ready(HOME);
+        self
     }
 
     /// Runs a command that prints join lines, and starts a server for each. Returns their indexes.
@@ -154,8 +180,23 @@ impl Groups {
         (self.http(server).ip(), self.http(server).port() + 1).into()
     }
 
+    fn server_command(&self, server: usize) -> Command {
+        let mut command = self.machines.server_command(server, &self.program);
+        if !self.preloads.is_empty() {
+            let data = self.data(server);
+            command.env(
+                "LD_PRELOAD",
+                std::env::join_paths(&self.preloads).expect("they have no colon"),
+            );
+            command.env("SLOW_DISK", data.with_extension("ms"));
+            command.env("HUNG_READS", data.with_extension("reads"));
+            command.env("PAUSED_THREADS", data);
+        }
+        command
+    }
+
     fn run_home(&self, flags: &[&str]) -> Process {
-        let mut command = self.machines.server_command(HOME, &self.program);
+        let mut command = self.server_command(HOME);
         command.args(["serve", "--listen", &self.http(HOME).to_string(), "--data"]);
         Process::start(command.arg(self.data(HOME)).args(flags))
     }
@@ -170,11 +211,7 @@ impl Groups {
                 "FILE" => self.data(HOME).join("token.key").display().to_string(),
                 word => word.to_owned(),
             });
-        Process::start(
-            self.machines
-                .server_command(server, &self.program)
-                .args(words),
-        )
+        Process::start(self.server_command(server).args(words))
     }
 
     fn wait_until_ready(&self, server: usize) {
