@@ -15,6 +15,7 @@ use claims::{grace_of, revoke_delay_of, ttl_of};
 use servers::RetryableGrant;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Boot, ChangeId, Fence, NodeId, SessionId, TicketId, Version, ZoneId};
+use tenure_core::base::time::ClusterTime;
 use tenure_core::config::{Access, Change};
 use tenure_core::protocol::answer::{Answer, Event, Grant};
 use tenure_core::protocol::command::{
