@@ -48,6 +48,7 @@ use tenure_rt::tls::{AuthenticatedUser, OperatorCerts};
 pub(crate) mod forwarding;
 mod grant_proof;
 mod if_match;
+pub(crate) mod item_list_key;
 pub(crate) mod retry_identity;
 mod session_proof;
 

@@ -85,7 +85,7 @@ pub(crate) fn require_sequence_number(client: RetryIdentity) -> Result<(), Probl
 }
 
 /// The key for one of the commands that a request with `key` makes.
-pub(crate) fn derive_key(key: RequestId, part: &[u8]) -> RequestId {
+pub(super) fn derive_key(key: RequestId, part: &[u8]) -> RequestId {
     hash_idempotency_key(&[b"\0", &key.get().to_be_bytes()[..], part].concat())
 }
 

@@ -1,6 +1,6 @@
 //! Work queues: push and take items, end attempts, and list, retry and drop items.
 
-use crate::context::retry_identity::derive_key;
+use crate::context::item_list_key::ItemListKey;
 use crate::context::{
     Context, answer_to_problem, next_answer_with_token, reply_to_problem, respond,
 };
@@ -12,8 +12,7 @@ use crate::response::dry_run;
 use crate::response::json_document::{add_header_if_stale, documents, json_ok_at_slot};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use std::num::NonZeroU32;
-use tenure_core::base::hash::hash64;
-use tenure_core::base::ids::{ItemId, RequestId};
+use tenure_core::base::ids::ItemId;
 use tenure_core::base::limits::ATTEMPTS_DEFAULT;
 use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::node::input::{ClientRequest, Query};
@@ -23,7 +22,6 @@ use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::{ItemQuery, ItemState, ItemView, QueueView, RowPage};
-use tenure_core::wire::codes;
 
 /// How many changes of one request wait for the log at the same time. They can share an entry.
 const CHANGES_AT_ONCE: usize = 64;
@@ -296,12 +294,7 @@ async fn change_matching_items(
     change: fn(Key, ItemId) -> ClientRequest,
 ) -> HandlerResult {
     let queue = query.queue.clone();
-    let page_start = query
-        .paging
-        .after
-        .as_ref()
-        .map(ToString::to_string)
-        .unwrap_or_default();
+    let key = ItemListKey::of_request(context, &queue, query.paging.after.as_ref(), change)?;
     // A dry run checks the permission, also if no item matches.
     let dry_run = dry_run::to_dry_run(change(queue.clone(), ItemId::new(0)));
     context.query_node(dry_run).await?;
@@ -317,20 +310,20 @@ async fn change_matching_items(
         .cursors()
         .encode_next_row_cursor(&page, ItemView::cursor);
     drop(page);
-    let key = match context.idempotency_identity()? {
-        RetryIdentity::Key(key) if !context.is_dry_run() => {
-            Some(derive_key(key, page_start.as_bytes()))
-        }
-        _ => None,
-    };
-    if let Some(key) = key {
-        bind_key_to_items(context, key, &listed, |item| change(queue.clone(), item)).await?;
+    if let Some(key) = &key
+        && !key.begin(&listed).await?
+    {
+        return Ok(json_ok_at_slot(
+            slot,
+            &ChangedItemsBody::of(&queue, &[], None),
+        ));
     }
     let mut changed = Vec::new();
     for batch in listed.chunks(CHANGES_AT_ONCE) {
         let send = |item: &ItemId| {
-            let key = key.map(|key| derive_key(key, &item.get().to_be_bytes()));
-            let client = key.map_or(RetryIdentity::None, RetryIdentity::Key);
+            let client = key
+                .as_ref()
+                .map_or(RetryIdentity::None, |key| key.for_item(*item));
             context.start_node_call(client, change(queue.clone(), *item))
         };
         for mut call in batch.iter().map(send).collect::<Result<Vec<_>, _>>()? {
@@ -343,35 +336,13 @@ async fn change_matching_items(
             }
         }
     }
+    if let Some(key) = key.filter(|_| cursor.is_none()) {
+        key.complete().await?;
+    }
     Ok(json_ok_at_slot(
         slot,
         &ChangedItemsBody::of(&queue, &changed, cursor),
     ))
-}
-
-/// Lets a request with a key change only the items that its first attempt has found. The log remembers
-/// the key with a change of an item that cannot exist, whose number stands for the list.
-async fn bind_key_to_items(
-    context: &Context,
-    key: RequestId,
-    items: &[ItemId],
-    change: impl Fn(ItemId) -> ClientRequest,
-) -> Result<(), Problem> {
-    let numbers = Vec::from_iter(items.iter().flat_map(|item| item.get().to_be_bytes()));
-    let list = ItemId::new(hash64(&numbers) | 1 << 63);
-    match context
-        .submit_change(RetryIdentity::Key(key), change(list))
-        .await?
-    {
-        (Answer::Refused(Refusal::NoSuchItem), _) => Ok(()),
-        (Answer::Refused(Refusal::RequestIdReused), _) if items.is_empty() => Ok(()),
-        (Answer::Refused(Refusal::RequestIdReused), _) => {
-            let detail = "an earlier request with this key has found other items, so nothing was changed: \
-                          to change the items that match at present, use a new key";
-            Err(Problem::new(codes::REQUEST_ID_REUSED, detail))
-        }
-        (answer, slot) => Err(answer_to_problem(answer, slot)),
-    }
 }
 
 /// The queue in the address, as the key of its channel without pairs.

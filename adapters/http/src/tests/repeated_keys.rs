@@ -172,3 +172,22 @@ fn a_copy_with_the_same_key_changes_nothing() {
         }
     });
 }
+
+#[test]
+fn the_copy_of_a_request_for_many_items_fails_only_if_items_may_be_left_over() {
+    test(async {
+        let world = World::real().await;
+        for (limit, status) in [(1, 409), (10, 200)] {
+            let push = async || world.post(&format!("/v1/queues/q{limit}/items")).await;
+            let drop = Call::new(
+                &format!("POST queues/q{limit}:drop?state=waiting&limit={limit}"),
+                &BTreeMap::new(),
+            );
+            push().await;
+            push().await;
+            assert_eq!(drop.send(&world, &limit.to_string()).await.status, 200);
+            push().await;
+            assert_eq!(drop.send(&world, &limit.to_string()).await.status, status);
+        }
+    });
+}
