@@ -22,3 +22,5 @@ mod http;
 mod invariants;
 #[path = "madsim/recorder.rs"]
 mod recorder;
+#[path = "madsim/trust.rs"]
+mod trust;

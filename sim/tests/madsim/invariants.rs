@@ -35,14 +35,21 @@ struct Outcome {
     faults: FaultCounts,
 }
 
-/// Runs a seed on its own thread, where all random numbers come from the seed.
 fn run(seed: u64, disk: DiskKind) -> Outcome {
+    run_with_seed(seed, move || scenario(disk))
+}
+
+/// Runs a scenario on its own thread, where all random numbers come from the seed.
+pub(crate) fn run_with_seed<F: Future<Output: Send + 'static>>(
+    seed: u64,
+    scenario: impl FnOnce() -> F + Send + 'static,
+) -> F::Output {
     let ran = std::thread::spawn(move || {
         let config = NETWORK.parse().expect("it is TOML");
         let mut runtime = Runtime::with_seed_and_config(seed, config);
         runtime.set_time_limit(FAULT_DURATION * 10);
         runtime.add_simulator::<Disks>();
-        runtime.block_on(scenario(disk))
+        runtime.block_on(scenario())
     });
     let ran = ran.join();
     ran.unwrap_or_else(|_| panic!("again with: TENURE_SEED={seed} cargo madsim"))
@@ -91,7 +98,7 @@ async fn scenario(disk: DiskKind) -> Outcome {
     }
 }
 
-fn client_machine(number: u8) -> NodeHandle {
+pub(crate) fn client_machine(number: u8) -> NodeHandle {
     let handle = Handle::current();
     let builder = handle.create_node().name(format!("clients {number}"));
     let ip = std::net::Ipv4Addr::new(10, 0, 1, number);
@@ -139,7 +146,7 @@ async fn check_final_state(shared: Shared) {
 }
 
 /// The seeds to run: the one in `TENURE_SEED`, or the first few.
-fn seeds() -> Vec<u64> {
+pub(crate) fn seeds() -> Vec<u64> {
     let number = |name| {
         let value = std::env::var(name).ok()?;
         Some(value.parse::<u64>().expect("it is a number"))
