@@ -124,6 +124,12 @@ impl Holder {
     }
 }
 
+impl Drop for Holder {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}
+
 /// Each way of holding returns `None` when a request has failed, which ends it too.
 struct Client {
     record: Arc<Record>,
