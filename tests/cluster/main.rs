@@ -27,6 +27,7 @@ mod http_faults;
 mod http_oracle;
 mod key_rotation;
 mod kill;
+mod lagging_server;
 mod late_requests;
 mod limits;
 mod manual;
