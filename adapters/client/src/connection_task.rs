@@ -1,6 +1,6 @@
 //! The task that owns the connection: sockets and timers around the core's client.
 
-use crate::api_key_file::{ApiKeyFile, authority_id_in_api_key, wait_until_replaced};
+use crate::api_key_file::{ApiKeyFile, KeyFuture, authority_id_in_api_key, wait_until_replaced};
 use crate::error::Error;
 use crate::latency_probe::LatencyMonitor;
 use crate::no_server_detection::UnreachableDetector;
@@ -115,11 +115,18 @@ struct CallWaiter {
 /// The state of the connection.
 enum ConnectionState {
     None,
+    /// The file of the API key is read before this server is dialed.
+    ReadingKey {
+        link: LinkId,
+        server: usize,
+        key: KeyFuture,
+    },
     Connecting(LinkId, ConnectFuture),
     Up(LinkId, Box<Stream>),
 }
 
 enum WakeReason {
+    KeyRead(Option<String>),
     Connected(io::Result<Stream>),
     Exchanged(io::Result<Exchange>),
     Timer,
@@ -147,6 +154,7 @@ impl DriverIo {
         let bytes = async move {
             match wire {
                 ConnectionState::None => pending().await,
+                ConnectionState::ReadingKey { key, .. } => WakeReason::KeyRead(key.await),
                 ConnectionState::Connecting(_, connecting) => {
                     WakeReason::Connected(connecting.await)
                 }
@@ -237,6 +245,9 @@ pub(crate) fn start(
     let (ending, ended) = watch::channel(());
     let (teller, config) = watch::channel(None);
     let (teller_of_session, session) = watch::channel(None);
+    let api_key_file = options
+        .api_key_file
+        .map(|path| ApiKeyFile::new(path, &settings.api_key.0, options.key_poll_interval));
     let client = Client::new(settings, Seed::new(seed), now);
     let driver = Driver {
         client: match resumed {
@@ -253,9 +264,7 @@ pub(crate) fn start(
             now,
         ),
         endpoints: Endpoints::new(options.endpoints),
-        api_key_file: options
-            .api_key_file
-            .map(|path| ApiKeyFile::new(path, options.key_poll_interval)),
+        api_key_file,
         dialer: options.dialer,
         latency: LatencyMonitor::new(options.measure_every),
         owner_search: OwnerSearch::default(),
@@ -323,6 +332,7 @@ impl Driver {
 
     fn on_wake(&mut self, woken: WakeReason) {
         match woken {
+            WakeReason::KeyRead(api_key) => self.on_key_read(api_key),
             WakeReason::Connected(result) => self.on_connect_result(result),
             WakeReason::Exchanged(result) => self.on_io_result(&result),
             WakeReason::Timer => {
@@ -440,11 +450,31 @@ impl Driver {
 
     /// Connects anew, because the client has another API key.
     fn reconnect(&mut self) {
-        if let ConnectionState::Connecting(link, _) | ConnectionState::Up(link, _) =
-            self.io.connection
+        if let ConnectionState::ReadingKey { link, .. }
+        | ConnectionState::Connecting(link, _)
+        | ConnectionState::Up(link, _) = self.io.connection
         {
             self.on_link_down(link);
         }
+    }
+
+    fn on_key_read(&mut self, api_key: Option<String>) {
+        let ConnectionState::ReadingKey { link, server, .. } = self.io.connection else {
+            return;
+        };
+        if let (Some(api_key), Some(file)) = (api_key, &mut self.api_key_file) {
+            file.on_key_used(&api_key);
+            if let Some(cluster) = authority_id_in_api_key(&api_key) {
+                self.dialer = self.dialer.to_cluster(cluster);
+            }
+            self.client.use_api_key(ApiKey(api_key));
+        }
+        self.dial(link, server);
+    }
+
+    fn dial(&mut self, link: LinkId, server: usize) {
+        let connecting = self.endpoints.dial(&self.dialer, server);
+        self.io.connection = ConnectionState::Connecting(link, connecting);
     }
 
     fn on_connect_result(&mut self, result: io::Result<Stream>) {
@@ -478,9 +508,7 @@ impl Driver {
         match result {
             Ok(Exchange::Read(_)) => {
                 if let Some(server) = self.endpoints.redirect_if_http_port(&self.io.input) {
-                    let connecting = self.endpoints.dial(&self.dialer, server);
-                    self.io.connection = ConnectionState::Connecting(link, connecting);
-                    return;
+                    return self.dial(link, server);
                 }
                 self.unreachable.on_server_answered();
                 let bytes = self.io.input.split().freeze();
@@ -542,17 +570,11 @@ impl Driver {
         match output {
             Output::Connect { link, server } => {
                 match self.api_key_file.as_mut().map(ApiKeyFile::read) {
-                    Some(Ok(api_key)) => {
-                        if let Some(cluster) = authority_id_in_api_key(&api_key) {
-                            self.dialer = self.dialer.to_cluster(cluster);
-                        }
-                        self.client.use_api_key(ApiKey(api_key));
+                    Some(key) => {
+                        self.io.connection = ConnectionState::ReadingKey { link, server, key }
                     }
-                    Some(Err(error)) => tracing::warn!("the API key can't be read: {error}"),
-                    None => {}
+                    None => self.dial(link, server),
                 }
-                let connecting = self.endpoints.dial(&self.dialer, server);
-                self.io.connection = ConnectionState::Connecting(link, connecting);
             }
             Output::Disconnect { .. } => self.io.connection = ConnectionState::None,
             Output::Send { bytes, .. } => self.io.output.extend_from_slice(&bytes),

@@ -7,9 +7,9 @@
 //!    its signals to the supervisor, and exits with the command's status. It may have inherited
 //!    other children, such as the filter in `> >(gzip)`, so it never ends a process.
 //! 2. The [keeper](lock_holder_process) holds the lock. It runs in its own session, so it renews the
-//!    lock even while the shell has stopped the job, and it ends the command before another client
-//!    can get the lock.
-//! 3. The [`supervisor`] runs the command, forwards signals to it, and ends what it leaves running.
+//!    lock even while the shell has stopped the job.
+//! 3. The [`supervisor`] runs the command, forwards signals to it, and ends what it leaves running. It
+//!    ends the command before another client can get the lock, whatever the keeper does.
 //! 4. The [command](command_process) itself.
 //!
 //! The keeper and the supervisor are subreapers, and each starts a single child. So the command's
@@ -29,6 +29,7 @@ mod command_process;
 mod ipc_channel;
 mod ipc_messages;
 mod job_control;
+mod lease_deadline;
 mod lock_holder_process;
 mod min_hold_time;
 mod process_tree;

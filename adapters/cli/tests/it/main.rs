@@ -5,6 +5,7 @@ mod balancer;
 mod bench;
 mod claims;
 mod commands;
+mod deadline;
 mod error_messages;
 mod escaping;
 mod exit_codes;

@@ -2,7 +2,7 @@
 
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer,
-    SendAncillaryMessage, SendFlags, recvmsg, sendmsg,
+    SendAncillaryMessage, SendFlags, recvmsg, send, sendmsg,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -18,6 +18,8 @@ use tenure_rt::sync::mpsc;
 pub(super) struct Channel<Out, In> {
     socket: UnixStream,
     received: mpsc::UnboundedReceiver<In>,
+    /// The part of a message for which the socket had no room.
+    unsent: Vec<u8>,
     sent: PhantomData<Out>,
 }
 
@@ -33,14 +35,39 @@ impl<Out: Serialize, In: DeserializeOwned + Send + 'static> Channel<Out, In> {
         Ok(Self {
             socket,
             received,
+            unsent: Vec::new(),
             sent: PhantomData,
         })
     }
 
     /// Sends a message. If the other process has ended, [`Self::recv`] reports that.
     pub(super) fn send(&mut self, message: &Out) {
-        let line = serde_json::to_string(message).expect("messages have only text as keys");
-        drop(self.socket.write_all((line + "\n").as_bytes()));
+        self.enqueue(message);
+        drop(self.socket.write_all(&std::mem::take(&mut self.unsent)));
+    }
+
+    /// Like [`Self::send`], but never waits: a process that must end the command in time cannot depend
+    /// on another one. The message is dropped if the other process has long stopped reading.
+    pub(super) fn send_or_drop(&mut self, message: &Out) {
+        self.write_without_waiting();
+        if self.unsent.is_empty() {
+            self.enqueue(message);
+            self.write_without_waiting();
+        }
+    }
+
+    fn enqueue(&mut self, message: &Out) {
+        serde_json::to_writer(&mut self.unsent, message).expect("messages have only text as keys");
+        self.unsent.push(b'\n');
+    }
+
+    fn write_without_waiting(&mut self) {
+        let flags = SendFlags::DONTWAIT | SendFlags::NOSIGNAL;
+        while !self.unsent.is_empty()
+            && let Ok(written) = send(&self.socket, &self.unsent, flags)
+        {
+            self.unsent.drain(..written);
+        }
     }
 
     /// The next message. `None` after the other process has ended or closed its end.
@@ -76,4 +103,30 @@ pub(super) fn receive_descriptor(socket: impl AsFd) -> io::Result<Option<OwnedFd
         RecvAncillaryMessage::ScmRights(mut descriptors) => descriptors.next(),
         _ => None,
     }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Channel, UnixStream};
+
+    #[test]
+    fn a_process_that_does_not_read_blocks_no_sender_and_later_gets_whole_messages() {
+        let (ours, theirs) = UnixStream::pair().expect("there are sockets");
+        let mut sender = Channel::<String, ()>::new(ours).expect("there is a thread");
+        let long = "x".repeat(100_000);
+        for _ in 0..100 {
+            sender.send_or_drop(&long);
+        }
+        let mut receiver = Channel::<(), String>::new(theirs).expect("there is a thread");
+        sender.send(&"last".to_owned());
+        let last = tenure_rt::block_on(async {
+            loop {
+                let message = receiver.recv().await;
+                if message.as_ref() != Some(&long) {
+                    return message;
+                }
+            }
+        });
+        assert_eq!(last.expect("the runtime starts").as_deref(), Some("last"));
+    }
 }

@@ -1,5 +1,6 @@
 //! What the wrapper, the keeper and the supervisor send each other.
 
+use super::lease_deadline::SharedDeadline;
 use super::process_tree::Process;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -30,9 +31,9 @@ pub(super) enum ToWrapper {
 #[derive(Debug, Deserialize, Serialize)]
 pub(super) enum FromKeeper {
     /// The lock is granted.
-    Start(CommandStart),
-    /// The lock ends soon: all processes of the command get SIGTERM.
-    Terminate,
+    Start(CommandStart, SharedDeadline),
+    /// The lock was renewed or revoked.
+    Deadline(SharedDeadline),
 }
 
 /// From the supervisor to the keeper.
@@ -42,7 +43,7 @@ pub(super) enum ToKeeper {
     /// pipe could stop it.
     Notice(String),
     /// The last message: the lock is not needed any more.
-    Finished(CommandResult),
+    Finished(Result<CommandResult, DeadlinePassed>),
 }
 
 /// What the supervisor needs to know of the wrapper and its arguments.
@@ -92,3 +93,7 @@ pub(super) enum CommandResult {
     /// See [`RunOutcome::Postponed`].
     Postponed,
 }
+
+/// The supervisor has ended the command, or has not started it, because the lock was about to expire.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) struct DeadlinePassed;

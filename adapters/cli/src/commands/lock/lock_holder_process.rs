@@ -1,10 +1,12 @@
 //! The process that holds the lock while the command runs.
 //!
-//! It ends the command before another client can get the lock (rule 39). It runs in its own
+//! It tells the supervisor when to end the command, so that this is gone before another client can
+//! get the lock (rule 39), and kills the command itself if the supervisor hangs. It runs in its own
 //! session, so the terminal cannot suspend it. It releases the lock when the supervisor reports that
 //! no process of the command is left.
 
-use super::ipc_messages::{CommandResult, CommandStart};
+use super::ipc_messages::{CommandResult, CommandStart, DeadlinePassed};
+use super::lease_deadline::LeaseDeadline;
 use super::process_tree::descendant_of_other_user;
 use super::spawn_and_reap::set_process_name;
 use super::supervisor::sleep_until;
@@ -98,7 +100,7 @@ async fn hold_lock(
         result = supervisor.wait_until_finished() => {
             close_client(client).await; // leaves the queue
             return match result {
-                CommandResult::Postponed => Ok(()),
+                Ok(CommandResult::Postponed) => Ok(()),
                 _ => Err(Exit::new(Code::NotAcquired, "stopped while waiting for the lock")),
             };
         }
@@ -218,8 +220,9 @@ fn connect(lock: &LockArgs, holder: &str) -> Result<Client, Exit> {
 pub(super) struct GuardedCommand<'a> {
     guard: &'a mut Guard,
     supervisor: &'a mut SupervisorHandle,
-    /// How long before the deadline the command is asked to end.
+    /// How long before the end of the lease the command is asked to end.
     margin: Duration,
+    deadline: LeaseDeadline,
     /// Whether the lock ends at a fixed time (`--expires`).
     expires: bool,
     has_warned_of_other_user: bool,
@@ -238,11 +241,13 @@ impl<'a> GuardedCommand<'a> {
             ("LOCK_FENCE".to_owned(), guard.fence().to_string()),
             ("LOCK_TOKEN".to_owned(), guard.proof().text().to_string()),
         ]);
-        supervisor.start_command(start);
+        let deadline = LeaseDeadline::new(guard.until(), margin);
+        supervisor.start_command(start, deadline);
         Self {
             guard,
             supervisor,
             margin,
+            deadline,
             expires: false,
             has_warned_of_other_user: false,
         }
@@ -256,21 +261,21 @@ impl<'a> GuardedCommand<'a> {
     /// Waits until all processes of the command have ended. Ends them and fails if the lock is lost,
     /// or may be lost soon.
     pub(super) async fn wait(&mut self) -> Result<CommandResult, Exit> {
-        let mut until = self.guard.until();
-        let (mut has_announced_revocation, mut check_user_at) =
-            (false, clock::now().plus(FIRST_USER_CHECK));
+        let mut has_announced_revocation = false;
+        let mut check_user_at = clock::now().plus(FIRST_USER_CHECK);
         loop {
-            let terminate_at =
-                until.map_or(HostTime::MAX, |until| subtract_margin(until, self.margin));
             select! { biased;
-                result = self.supervisor.wait_until_finished() => return Ok(result),
+                finished = self.supervisor.wait_until_finished() => match finished {
+                    Ok(result) => return Ok(result),
+                    Err(DeadlinePassed) => break,
+                },
                 news = self.guard.changed() => match news {
-                    GrantEvent::Until(known) => {
-                        until = known;
+                    GrantEvent::Until(until) => {
+                        self.set_lease_end(until);
                         self.warn_if_unkillable();
                     }
-                    GrantEvent::Revoked { until: known, last } => {
-                        until = Some(known);
+                    GrantEvent::Revoked { until, last } => {
+                        self.set_lease_end(Some(until));
                         if !std::mem::replace(&mut has_announced_revocation, true) {
                             let left = last.since(lease_clock::now()).as_secs();
                             eprintln!("tenure: an operator revoked the lock: it ends in {left} s");
@@ -279,26 +284,24 @@ impl<'a> GuardedCommand<'a> {
                     GrantEvent::Jeopardy => eprintln!("tenure: no server answers; the lock may be lost"),
                     GrantEvent::Lost(loss) => return Err(self.kill_after_lock_loss(format!("the lock was lost: {loss}")).await),
                 },
-                () = lease_clock::sleep_until(terminate_at) => {
-                    let late = lease_clock::now().since(terminate_at);
-                    self.supervisor.terminate_command();
-                    let until = until.unwrap_or(HostTime::MAX);
-                    select! { biased;
-                        _ = self.supervisor.wait_until_finished() => {}
-                        () = lease_clock::sleep_until(subtract_margin(until, self.margin / 2)) => {}
-                    }
-                    return Err(self.kill_after_lock_loss(self.termination_reason(late)).await);
-                }
+                () = lease_clock::sleep_until(self.deadline.kill_at()) => break,
                 () = sleep_until(check_user_at) => {
                     check_user_at = HostTime::MAX;
                     self.warn_if_unkillable();
                 }
             }
         }
+        Err(self.kill_after_lock_loss(self.termination_reason()).await)
     }
 
-    /// The reason why the command was asked to end. `late` is how much too late the timer fired.
-    fn termination_reason(&self, late: Duration) -> String {
+    fn set_lease_end(&mut self, lease_end: Option<HostTime>) {
+        self.deadline = LeaseDeadline::new(lease_end, self.margin);
+        self.supervisor.set_deadline(self.deadline);
+    }
+
+    /// The reason why the deadline has passed.
+    fn termination_reason(&self) -> String {
+        let late = lease_clock::now().since(self.deadline.kill_at());
         let reason = if self.is_revoked() {
             "an operator revoked the lock"
         } else if self.expires {
@@ -356,8 +359,3 @@ async fn release_or_let_expire(guard: Guard, client: Client, rest: Duration) -> 
 }
 
 const SUDO_ADVICE: &str = "Use `sudo tenure lock … -- CMD`, without sudo in CMD";
-
-fn subtract_margin(when: HostTime, margin: Duration) -> HostTime {
-    let nanos = u64::try_from(margin.as_nanos()).unwrap_or(u64::MAX);
-    HostTime::from_nanos(when.as_nanos().saturating_sub(nanos))
-}

@@ -1,5 +1,6 @@
 //! The parent of the command. It starts the command when the keeper has the lock, forwards the
-//! wrapper's signals, and reports to both when no process of the command is left.
+//! wrapper's signals, ends the command at the [deadline](super::lease_deadline) of the lock, and
+//! reports to both when no process of the command is left.
 //!
 //! It stays in the wrapper's process group and session. So it receives the signals that are sent to
 //! the group, and the kernel's rules for job control apply to the command as under a shell.
@@ -10,9 +11,11 @@
 use super::command_process::CommandProcess;
 use super::ipc_channel::{Channel, receive_descriptor};
 use super::ipc_messages::{
-    CommandResult, CommandStart, FromKeeper, FromWrapper, RunOutcome, ToKeeper, ToWrapper,
+    CommandResult, CommandStart, DeadlinePassed, FromKeeper, FromWrapper, RunOutcome, ToKeeper,
+    ToWrapper,
 };
 use super::job_control::ShellJob;
+use super::lease_deadline::{ExpiryStep, ExpiryTimer};
 use super::process_tree::{Process, descendants, kill_descendants};
 use super::signal_forwarding::{self, DELIVERY_WINDOW, SignalMatcher, WrapperSignal};
 use super::spawn_and_reap::{ChildEvent, ChildReaper, become_subreaper, set_process_name};
@@ -68,6 +71,7 @@ struct Supervisor {
     is_abandoned: bool,
     /// When the command's processes are killed.
     kill_at: HostTime,
+    expiry: ExpiryTimer,
 }
 
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
@@ -125,6 +129,7 @@ impl Supervisor {
             terminated: TerminationScope::None,
             is_abandoned: false,
             kill_at: HostTime::MAX,
+            expiry: ExpiryTimer::default(),
         }))
     }
 
@@ -140,6 +145,15 @@ impl Supervisor {
             Err(RunOutcome::Postponed) => (RunOutcome::Postponed, CommandResult::Postponed),
             Err(outcome) => (outcome, CommandResult::Cancelled),
         };
+        let is_late = match outcome {
+            RunOutcome::NotStarted => self.expiry.is_due(),
+            _ => self.expiry.has_fired(),
+        };
+        let result = if is_late {
+            Err(DeadlinePassed)
+        } else {
+            Ok(result)
+        };
         self.keeper.send(&ToKeeper::Finished(result));
         self.wrapper.send(&ToWrapper::Finished(outcome));
         self.job.resume();
@@ -152,6 +166,9 @@ impl Supervisor {
             match self.next_event(HostTime::MAX).await {
                 SupervisorEvent::Granted(_) if self.job.is_suspended() => {
                     break RunOutcome::Postponed;
+                }
+                SupervisorEvent::Granted(_) if self.expiry.is_due() => {
+                    break RunOutcome::NotStarted;
                 }
                 SupervisorEvent::Granted(start) => return Ok(start),
                 // The kernel decides: it discards SIGTSTP in a group that no shell could continue.
@@ -204,7 +221,7 @@ impl Supervisor {
             _ if self.is_abandoned => CommandResult::Failed(None),
             _ => CommandResult::Failed(Some(code)),
         };
-        if !was_killed && !self.leave_running {
+        if !was_killed && (!self.leave_running || self.expiry.has_fired()) {
             self.end_leftover_processes().await;
         }
         match status.terminating_signal() == Some(Signal::INT.as_raw()) {
@@ -349,7 +366,7 @@ impl Supervisor {
     }
 
     fn send_notice(&mut self, text: String) {
-        self.keeper.send(&ToKeeper::Notice(text));
+        self.keeper.send_or_drop(&ToKeeper::Notice(text));
     }
 
     /// Waits for the next event, and does what is the same in every phase.
@@ -365,6 +382,7 @@ impl Supervisor {
                     self.kill_at = HostTime::MAX;
                     return SupervisorEvent::Killed(kill_descendants(None).await);
                 }
+                step = self.expiry.next_step() => self.on_expiry_step(step),
                 signal = self.signals.recv() => {
                     self.on_signal_received(signal);
                     return SupervisorEvent::SignalArrived(signal);
@@ -379,11 +397,11 @@ impl Supervisor {
                     Some(FromWrapper::Setup(_)) | None => self.on_wrapper_or_keeper_gone(),
                 },
                 message = self.keeper.recv(), if !self.is_abandoned => match message {
-                    Some(FromKeeper::Start(start)) => return SupervisorEvent::Granted(start),
-                    Some(FromKeeper::Terminate) => {
-                        self.is_stopping = true;
-                        self.terminate_descendants();
+                    Some(FromKeeper::Start(start, deadline)) => {
+                        self.expiry.set(deadline);
+                        return SupervisorEvent::Granted(start);
                     }
+                    Some(FromKeeper::Deadline(deadline)) => self.expiry.set(deadline),
                     None => self.on_wrapper_or_keeper_gone(),
                 },
                 () = sleep_until(self.matcher.deadline()) => if let Some(signal) = self.matcher.pop_wrapper_signal() {
@@ -394,9 +412,19 @@ impl Supervisor {
         }
     }
 
+    fn on_expiry_step(&mut self, step: ExpiryStep) {
+        match step {
+            ExpiryStep::Terminate => {
+                self.is_stopping = true;
+                self.terminate_descendants();
+            }
+            ExpiryStep::Kill => self.kill_at = clock::now(),
+        }
+    }
+
     fn on_signal_received(&mut self, signal: i32) {
         let flush = self.matcher.on_supervisor_signal(signal);
-        self.wrapper.send(&ToWrapper::Flush(flush));
+        self.wrapper.send_or_drop(&ToWrapper::Flush(flush));
         self.start_stop_timeout(signal);
         if signal == Signal::TERM.as_raw() {
             self.terminated = self.terminated.max(TerminationScope::ProcessGroup);
@@ -429,7 +457,8 @@ impl Supervisor {
     }
 
     fn on_wrapper_or_keeper_gone(&mut self) {
-        (self.is_abandoned, self.kill_at) = (true, clock::now());
+        self.is_abandoned = true;
+        self.kill_at = clock::now();
     }
 }
 

@@ -1,7 +1,8 @@
 //! The keeper's side of the supervisor.
 
 use super::ipc_channel::Channel;
-use super::ipc_messages::{CommandResult, CommandStart, FromKeeper, ToKeeper};
+use super::ipc_messages::{CommandResult, CommandStart, DeadlinePassed, FromKeeper, ToKeeper};
+use super::lease_deadline::LeaseDeadline;
 use super::process_tree::{Process, kill_descendants};
 use super::signal_forwarding;
 use super::spawn_and_reap::{ChildEvent, ChildReaper, become_subreaper, reexec_command};
@@ -41,7 +42,8 @@ impl SupervisorHandle {
             .stdout(OwnedFd::from(other_end))
             .spawn()?;
         dup2_stdin(File::open("/dev/null")?)?;
-        let (pid, (has_exited, exited)) = (Pid::from_child(&child), oneshot::channel());
+        let pid = Pid::from_child(&child);
+        let (has_exited, exited) = oneshot::channel();
         drop(spawn(reap_children(children, pid, has_exited)));
         Ok(Self {
             pid,
@@ -51,13 +53,15 @@ impl SupervisorHandle {
     }
 
     /// Lets the command start.
-    pub(super) fn start_command(&mut self, start: CommandStart) {
-        self.channel.send(&FromKeeper::Start(start));
+    pub(super) fn start_command(&mut self, start: CommandStart, deadline: LeaseDeadline) {
+        self.channel
+            .send(&FromKeeper::Start(start, deadline.into()));
     }
 
-    /// Has SIGTERM sent to all processes of the command.
-    pub(super) fn terminate_command(&mut self) {
-        self.channel.send(&FromKeeper::Terminate);
+    /// Tells the supervisor when it must end the command.
+    pub(super) fn set_deadline(&mut self, deadline: LeaseDeadline) {
+        self.channel
+            .send_or_drop(&FromKeeper::Deadline(deadline.into()));
     }
 
     /// Kills all processes of the command, even if the supervisor hangs. Returns those that are
@@ -68,7 +72,7 @@ impl SupervisorHandle {
     }
 
     /// Waits until the lock is not needed any more.
-    pub(super) async fn wait_until_finished(&mut self) -> CommandResult {
+    pub(super) async fn wait_until_finished(&mut self) -> Result<CommandResult, DeadlinePassed> {
         while let Some(message) = self.channel.recv().await {
             match message {
                 ToKeeper::Notice(text) => eprintln!("tenure: {text}"),
@@ -76,7 +80,7 @@ impl SupervisorHandle {
             }
         }
         self.kill_command().await; // the supervisor was killed
-        CommandResult::Failed(None)
+        Ok(CommandResult::Failed(None))
     }
 
     /// Ends the supervisor and reaps it. Process 1 of a container may reap no orphans. Fails if the
