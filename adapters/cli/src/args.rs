@@ -2,7 +2,7 @@
 
 use crate::output::print::OutputFormat;
 use clap::{Args, Subcommand};
-use parsers::{parse_session_grace, parse_wait_timeout, parse_zone};
+use parsers::{parse_endless_wait, parse_session_grace, parse_wait_timeout, parse_zone};
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -21,6 +21,7 @@ pub(crate) use parsers::{
     parse_lock_with_mode, parse_number, parse_session_id, parse_token, parse_ttl, path_parser,
 };
 pub(crate) use serve::ServeArgs;
+pub(crate) use stop_signals::StopSignal;
 pub(crate) use work::WorkArgs;
 
 mod error_hints;
@@ -28,7 +29,9 @@ pub(crate) mod holder_name;
 mod list_parsers;
 mod lock_request;
 mod parsers;
+pub(crate) mod piped_secrets;
 mod serve;
+mod stop_signals;
 pub(crate) mod time;
 mod webhook;
 mod work;
@@ -94,7 +97,7 @@ pub(crate) struct LockArgs {
     #[command(flatten)]
     pub(crate) claim: ClaimArgs,
     /// Maximum time to wait for the lock. Default: until it is free.
-    #[arg(long, short, value_name = "TIME", value_parser = parse_wait_timeout, conflicts_with = "try_once")]
+    #[arg(long, short, value_name = "TIME", value_parser = parse_endless_wait, conflicts_with = "try_once")]
     pub(crate) wait: Option<Duration>,
     /// Fail at once if the lock is not free.
     #[arg(long = "try")]
@@ -122,9 +125,20 @@ fn parse_min_hold_time(text: &str) -> Result<Duration, String> {
 /// The command that `lock` or `work` runs, and how.
 #[derive(Debug, Args)]
 pub(crate) struct RunArgs {
-    /// Kill the command if it still runs this long after SIGTERM, SIGINT, SIGHUP or SIGQUIT. Default: never.
+    /// Kill the command if it still runs this long after a stop signal. Default: never.
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub(crate) stop_timeout: Option<Duration>,
+    /// Which of TERM, INT, HUP and QUIT are stop signals. The others are only passed on to the command, as for a reload.
+    #[arg(
+        long,
+        value_name = "SIGNAL,…",
+        value_enum,
+        value_delimiter = ',',
+        ignore_case = true,
+        default_value = "TERM,INT,HUP,QUIT",
+        hide_possible_values = true
+    )]
+    pub(crate) stop_signals: Vec<StopSignal>,
     /// Print only errors.
     #[arg(long, short)]
     pub(crate) quiet: bool,

@@ -1,11 +1,13 @@
 //! Parsers for single arguments.
 
 use super::Ttl;
+use super::piped_secrets::read_secret;
 use crate::output::duration::to_millis;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use ed25519_dalek::SigningKey;
 use ed25519_dalek::pkcs8::DecodePrivateKey as _;
 use std::convert::Infallible;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_client::{Key, Mode, Part, SessionId};
@@ -57,6 +59,14 @@ pub(crate) fn parse_wait_timeout(text: &str) -> Result<Duration, String> {
     match parse_duration(text)? {
         wait if to_millis(wait) <= WAIT_MS_MAX => Ok(wait),
         _ => Err(format!("the maximum is {}h", WAIT_MS_MAX / HOUR_MS)),
+    }
+}
+
+/// Like [`parse_wait_timeout`], for a command that repeats its request: `forever` has no end.
+pub(crate) fn parse_endless_wait(text: &str) -> Result<Duration, String> {
+    match is_max_wait_keyword(text) {
+        true => Ok(Duration::MAX),
+        false => parse_wait_timeout(text),
     }
 }
 
@@ -173,8 +183,14 @@ pub(crate) fn parse_session_id(text: &str) -> Result<SessionId, String> {
 
 /// Parses a private key from a PEM file.
 pub(crate) fn read_private_key(file: &str) -> Result<PrivateKey, String> {
-    let bytes = std::fs::read(file).map_err(|error| error.to_string())?;
-    let pem = value_parsers::decode_text(&bytes).map_err(|error| error.to_string())?;
+    let pem = read_secret(file, |path| {
+        let bytes = std::fs::read(path)?;
+        let text = value_parsers::decode_text(&bytes);
+        Ok(text
+            .map_err(|error| io::Error::other(error.to_string()))?
+            .to_owned())
+    });
+    let pem = pem.map_err(|error| error.to_string())?;
     let lines = pem.lines().map(str::trim).filter(|line| !line.is_empty());
     let key = SigningKey::from_pkcs8_pem(&lines.collect::<Vec<_>>().join("\n"));
     let key = key.map_err(|error| format!("not an Ed25519 key in PEM: {error}"))?;

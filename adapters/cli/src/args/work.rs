@@ -1,12 +1,12 @@
 //! The arguments of `work`.
 
 use super::list_parsers::{parse_short_name, selector_parser, tags_parser};
-use super::parsers::{parse_ttl, parse_wait_timeout};
+use super::parsers::{parse_endless_wait, parse_ttl};
 use super::{RunArgs, Ttl};
 use clap::Args;
 use std::time::Duration;
 use tenure_client::{ChannelOrder, Selector, Tags};
-use tenure_core::base::value_parsers::{is_max_wait_keyword, normalize_keyword};
+use tenure_core::base::value_parsers::normalize_keyword;
 
 /// The arguments of `work`.
 #[derive(Debug, Args)]
@@ -26,7 +26,7 @@ pub(crate) struct WorkArgs {
     #[arg(long)]
     pub(crate) once: bool,
     /// Exit if no item is ready for this time. Default: wait without end.
-    #[arg(long, short, value_name = "TIME", value_parser = parse_idle_timeout)]
+    #[arg(long, short, value_name = "TIME", value_parser = parse_endless_wait)]
     pub(crate) wait: Option<Duration>,
     /// Only channels with matching pairs, such as 'kind=web,name!=cart'.
     #[arg(long, value_name = "CONDITION", value_parser = selector_parser(), overrides_with = "selector")]
@@ -51,13 +51,6 @@ fn parse_channel_order(text: &str) -> Result<ChannelOrder, String> {
     let name = normalize_keyword(text);
     let names = ChannelOrder::ALL.map(ChannelOrder::name).join(", ");
     ChannelOrder::named(&name).ok_or_else(|| format!("expected one of {names}"))
-}
-
-fn parse_idle_timeout(text: &str) -> Result<Duration, String> {
-    match is_max_wait_keyword(text) {
-        true => Ok(Duration::MAX),
-        false => parse_wait_timeout(text),
-    }
 }
 
 fn parse_item_ttl(text: &str) -> Result<Duration, String> {

@@ -22,9 +22,11 @@
 use crate::args::{LockArgs, WorkArgs};
 use crate::output::exit::Exit;
 use clap::{Args as _, FromArgMatches as _};
+use ipc_messages::RunMode;
 use std::ffi::OsString;
 use wrapper_process::Wrapper;
 
+mod closed_output;
 mod command_process;
 mod ipc_channel;
 mod ipc_messages;
@@ -55,7 +57,8 @@ pub(crate) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
     if lock.run.attached {
         return lock_holder_process::run(lock).await;
     }
-    let mut wrapper = Wrapper::new(&lock.run, lock.leave_running)?;
+    let leave_running = lock.leave_running;
+    let mut wrapper = Wrapper::new(&lock.run, RunMode::Lock { leave_running })?;
     wrapper.run().await?.exit_code()
 }
 
@@ -67,7 +70,8 @@ pub(crate) async fn run_worker(work: &WorkArgs) -> Result<u8, Exit> {
     }
 }
 
-/// Runs one of the helper processes, if this process was started as one. Returns the exit status.
+/// Runs one of the helper processes, if this process was started as one. Returns the exit status. A
+/// keeper only gets its secrets here, and then parses its arguments like the wrapper.
 pub(crate) fn run_if_helper_process(
     mut args: impl Iterator<Item = OsString>,
 ) -> Option<Result<u8, Exit>> {
@@ -80,7 +84,11 @@ pub(crate) fn run_if_helper_process(
                 &Vec::from_iter(args),
             ))
         }
-        wrapper_process::INTERRUPT_ARG => Some(Ok(wrapper_process::raise_sigint())),
+        wrapper_process::RAISE_ARG => Some(Ok(wrapper_process::raise_signal(&args.next()?))),
+        "lock" | "work" if args.next()? == wrapper_process::KEEPER_ARG => {
+            let received = lock_holder_process::receive_piped_secrets();
+            received.err().map(|error| Err(error.into()))
+        }
         _ => None,
     }
 }

@@ -1,7 +1,7 @@
 //! How this process connects to the cluster, and as which user. All its connections use the same
 //! way.
 
-use crate::args::DEFAULT_ENDPOINTS;
+use crate::args::{DEFAULT_ENDPOINTS, piped_secrets};
 use crate::connect::saved_login::{NO_API_KEY, SavedLogin, authority_id_in_api_key};
 use crate::output::exit::{Code, Exit};
 use std::path::{Path, PathBuf};
@@ -87,11 +87,12 @@ fn user_credentials(explicit: &[String]) -> Result<Credentials, Exit> {
         .as_deref()
         .map(trim_pasted_value)
         .filter(|key| !key.is_empty());
-    let file = env_key.and_then(|key| key.strip_prefix('@')).map(Path::new);
+    let file = env_key.and_then(|key| key.strip_prefix('@'));
     let saved = SavedLogin::load().map_err(Exit::config)?;
     let login = match env_key {
         Some(key) => {
-            let api_key = file.map_or_else(|| Ok(key.to_owned()), api_key_in);
+            let read = |file| piped_secrets::read_secret(file, api_key_in);
+            let api_key = file.map_or_else(|| Ok(key.to_owned()), read);
             let api_key = api_key.map_err(Exit::with_subject(Code::Config, API_KEY))?;
             let same = saved.filter(|login| {
                 authority_id_in_api_key(&login.api_key) == authority_id_in_api_key(&api_key)
@@ -119,7 +120,9 @@ fn user_credentials(explicit: &[String]) -> Result<Credentials, Exit> {
         cluster: None,
         authorities: vec![authority.to_owned()],
         api_key: Some(login.api_key),
-        api_key_file: file.map(PathBuf::from),
+        api_key_file: file
+            .filter(|file| !piped_secrets::is_piped(file))
+            .map(PathBuf::from),
         endpoints: login.endpoints,
     })
 }

@@ -40,6 +40,8 @@ pub(crate) enum Code {
     NotExecutable = 126,
     /// The command was not found.
     NotFound = 127,
+    /// The output has no reader. Shells report this status for a process that SIGPIPE ended.
+    BrokenPipe = 141,
 }
 
 impl Exit {

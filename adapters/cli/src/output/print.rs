@@ -7,9 +7,6 @@ use std::fmt::Display;
 use std::io::{ErrorKind, Write as _};
 use tenure_client::Seen;
 
-/// The exit status with which shells report a process that SIGPIPE ended.
-const BROKEN_PIPE: i32 = 141;
-
 /// How to print.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(crate) enum OutputFormat {
@@ -27,7 +24,9 @@ pub(crate) fn print_line(text: impl Display) -> Result<(), Exit> {
 pub(super) fn print_raw(text: &str) -> Result<(), Exit> {
     // Standard output gets the text in one piece, which saves system calls.
     match std::io::stdout().write_all(text.as_bytes()) {
-        Err(error) if error.kind() == ErrorKind::BrokenPipe => std::process::exit(BROKEN_PIPE),
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => {
+            std::process::exit(Code::BrokenPipe as i32)
+        }
         printed => printed.map_err(Exit::with_subject(Code::System, "standard output")),
     }
 }

@@ -6,7 +6,7 @@ use crate::limits::words;
 use crate::runner::{RunningProcess, signal, signal_group};
 use std::fs;
 use std::io::Write as _;
-use std::os::unix::process::CommandExt as _;
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::process::{Command, Stdio};
 
 const TENURE: &str = env!("CARGO_BIN_EXE_tenure");
@@ -81,7 +81,7 @@ impl Ending {
 }
 
 /// A shell in a process group of its own, with `$TENURE`.
-fn shell(service: &Service, script: &str) -> Command {
+pub(crate) fn shell(service: &Service, script: &str) -> Command {
     let mut shell = Command::new("bash");
     shell.args(["-c", script]).process_group(0);
     shell.env("TENURE", TENURE);
@@ -174,8 +174,8 @@ fn a_program_under_a_shell_gets_one_sigterm_and_the_stop_timeout() {
     let mut wrapper = start("1500ms");
     signal_group("-TERM", wrapper.child.id());
     assert_eq!(
-        wrapper.child.wait().expect("it is a child").code(),
-        Some(143)
+        wrapper.child.wait().expect("it is a child").signal(),
+        Some(15)
     );
     for send in [signal_group, signal] {
         let mut wrapper = start("10m");
@@ -188,8 +188,8 @@ fn a_program_under_a_shell_gets_one_sigterm_and_the_stop_timeout() {
         lines.extend(wrapper.lines_until("clean"));
         assert_eq!(lines.iter().filter(|line| *line == "term").count(), 1);
         assert_eq!(
-            wrapper.child.wait().expect("it is a child").code(),
-            Some(143)
+            wrapper.child.wait().expect("it is a child").signal(),
+            Some(15)
         );
         fs::remove_file(&go).expect("it is there");
     }

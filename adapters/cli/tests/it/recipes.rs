@@ -14,7 +14,7 @@ use tenure_tests::members::{PATIENCE, wait_until};
 
 #[test]
 fn the_page_has_only_the_recipes_that_are_tested() {
-    assert_eq!(PAGE.matches("\n## ").count(), 10);
+    assert_eq!(PAGE.matches("\n## ").count(), 11);
 }
 
 #[test]
@@ -105,6 +105,24 @@ fn one_candidate_leads_and_the_next_follows_it() {
     second.signal(Signal::KILL);
     site.wait_until_started(3);
     assert_eq!(site.started(), ["a", "b", "a"]);
+}
+
+#[test]
+fn a_standby_service_survives_a_reload_and_follows_the_active_one() {
+    let [unit] = blocks("A systemd service");
+    let start = unit
+        .lines()
+        .find_map(|line| line.strip_prefix("ExecStart=/usr/bin/"));
+    let start = format!("exec {}", start.expect("it starts a program"));
+    let site = RecipeRunner::new("scheduler.sh", WAITS);
+    let active = site.start("a", &start);
+    site.wait_until_started(1);
+    let standby = site.start("b", &start);
+    site.wait_for_waiters("leader/scheduler", 1);
+    standby.reload();
+    active.signal(Signal::TERM);
+    site.wait_until_started(2);
+    assert_eq!(site.started(), ["a", "b"]);
 }
 
 #[test]

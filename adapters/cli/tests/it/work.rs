@@ -9,6 +9,7 @@ use std::os::unix::process::CommandExt as _;
 use std::process::Stdio;
 
 mod failures;
+mod isolation;
 mod views;
 
 /// A script that prints its process number, and runs until it is ended.

@@ -6,7 +6,7 @@ use crate::process_tree::{find_descendant, force_unlock};
 use crate::runner::{RunningProcess, assert_fails, kill, signal, signal_group};
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _};
-use std::os::unix::process::CommandExt as _;
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::process::{Child, Command, Stdio};
 
 /// A shell loop that waits for signals.
@@ -164,7 +164,7 @@ fn a_suspended_keeper_is_continued_and_renews_the_lock() {
     let held = service.run(&["acquire", "job", "--wait", "4s"]);
     assert_fails(&held, 124, &["the wait ended"]);
     signal("-TERM", locked.id());
-    assert_eq!(locked.wait().expect("it is a child").code(), Some(143));
+    assert_eq!(locked.wait().expect("it is a child").signal(), Some(15));
 }
 
 #[test]

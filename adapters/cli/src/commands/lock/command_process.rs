@@ -3,20 +3,23 @@
 //! The command runs in the process group that the shell made for the wrapper. It could get a group
 //! of its own in the foreground, as under a shell. But then other programs of the same pipe would
 //! lose the terminal, a script would not notice Ctrl-C, and `fg` would continue the wrong group.
+//!
+//! The command of a worker gets its own group, so that `kill 0` in one job does not stop the worker.
+//! In the foreground of a terminal it does not, since only that group may prompt the user.
 
-use super::ipc_channel::{receive_descriptor, send_descriptor};
+use super::ipc_channel::{receive_descriptor, send_descriptor, send_memory_file};
 use super::ipc_messages::CommandStart;
 use super::spawn_and_reap::{reexec_command, set_process_name};
 use crate::output::exit::{Code, Exit};
-use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::process::{
-    Pid, Signal, getpid, getppid, kill_process, set_parent_process_death_signal,
+    Pid, Signal, getpid, getppid, kill_process, set_parent_process_death_signal, setpgid,
 };
 use rustix::stdio::dup2_stdin;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
-use std::io::{self, ErrorKind, Read as _, Seek as _, Write as _};
+use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::net::Shutdown;
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::net::UnixStream;
@@ -25,6 +28,13 @@ use std::process::Command;
 
 /// The argument with which this binary starts itself to become the command.
 pub(super) const EXEC_ARG: &str = "__exec";
+
+/// What the process gets from the supervisor before it becomes the command.
+#[derive(Deserialize, Serialize)]
+struct ExecSetup {
+    environment: BTreeMap<String, String>,
+    has_own_group: bool,
+}
 
 /// The supervisor's handle of the process. It is spawned while the lock is requested, so that the
 /// command can start as soon as the lock is granted.
@@ -57,14 +67,21 @@ impl CommandProcess {
     }
 
     /// Lets the process become the command.
-    pub(super) fn send_start(&mut self, start: &CommandStart) -> io::Result<()> {
+    pub(super) fn send_start(
+        &mut self,
+        start: &CommandStart,
+        has_own_group: bool,
+    ) -> io::Result<()> {
         kill_process(self.pid, Signal::CONT)?; // it may have been suspended while it waited
         match &start.input {
-            Some(input) => send_descriptor(&self.socket, create_memory_file(input)?)?,
+            Some(input) => send_memory_file(&self.socket, input)?,
             None => send_descriptor(&self.socket, &self.stdin)?,
         }
-        let environment = serde_json::to_vec(&start.environment)?;
-        self.socket.write_all(&environment)?;
+        let setup = ExecSetup {
+            environment: start.environment.clone(),
+            has_own_group,
+        };
+        self.socket.write_all(&serde_json::to_vec(&setup)?)?;
         self.socket.shutdown(Shutdown::Write)
     }
 
@@ -75,24 +92,18 @@ impl CommandProcess {
     }
 }
 
-/// A file in memory with this content. A pipe could block its writer if the command does not read.
-fn create_memory_file(content: &[u8]) -> io::Result<File> {
-    let mut file = File::from(memfd_create("item", MemfdFlags::CLOEXEC)?);
-    file.write_all(content)?;
-    file.rewind()?;
-    Ok(file)
-}
-
 /// Waits for [`CommandProcess::send_start`]. Returns the variables for the command's environment, after
-/// this process got the real standard input. `None` if the supervisor ended before.
+/// this process got the real standard input and its process group. `None` if the supervisor ended before.
 fn wait_for_start() -> io::Result<Option<BTreeMap<String, String>>> {
     let Some(stdin) = receive_descriptor(io::stdin())? else {
         return Ok(None);
     };
-    let mut environment = String::new();
-    io::stdin().read_to_string(&mut environment)?;
+    let setup: ExecSetup = serde_json::from_reader(io::stdin().lock())?;
     dup2_stdin(stdin)?;
-    Ok(Some(serde_json::from_str(&environment)?))
+    if setup.has_own_group {
+        setpgid(None, None)?;
+    }
+    Ok(Some(setup.environment))
 }
 
 /// Waits until the command may start, and turns this process into it. Ends silently if the

@@ -1,12 +1,14 @@
 //! Messages and file descriptors between two processes, over a Unix socket.
 
+use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer,
     SendAncillaryMessage, SendFlags, recvmsg, send, sendmsg,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::io::{self, BufRead as _, BufReader, IoSlice, IoSliceMut, Write as _};
+use std::fs::File;
+use std::io::{self, BufRead as _, BufReader, IoSlice, IoSliceMut, Seek as _, Write as _};
 use std::marker::PhantomData;
 use std::mem::MaybeUninit;
 use std::net::Shutdown;
@@ -90,6 +92,14 @@ pub(super) fn send_descriptor(socket: impl AsFd, descriptor: impl AsFd) -> io::R
     let data = [IoSlice::new(&[0])];
     sendmsg(socket, &data, &mut control, SendFlags::NOSIGNAL)?;
     Ok(())
+}
+
+/// Passes a file in memory with this content. A pipe could block its writer if nobody reads it.
+pub(super) fn send_memory_file(socket: impl AsFd, content: &[u8]) -> io::Result<()> {
+    let mut file = File::from(memfd_create("tenure", MemfdFlags::CLOEXEC)?);
+    file.write_all(content)?;
+    file.rewind()?;
+    send_descriptor(socket, file)
 }
 
 /// Waits for [`send_descriptor`]. Returns `None` if the other end was closed before.

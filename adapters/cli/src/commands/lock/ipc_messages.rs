@@ -2,6 +2,7 @@
 
 use super::lease_deadline::SharedDeadline;
 use super::process_tree::Process;
+use crate::args::StopSignal;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -34,6 +35,8 @@ pub(super) enum FromKeeper {
     Start(CommandStart, SharedDeadline),
     /// The lock was renewed or revoked.
     Deadline(SharedDeadline),
+    /// The keeper received this signal.
+    Signal(i32),
 }
 
 /// From the supervisor to the keeper.
@@ -51,7 +54,15 @@ pub(super) enum ToKeeper {
 pub(super) struct SupervisorSetup {
     pub(super) wrapper: Process,
     pub(super) stop_timeout: Option<Duration>,
-    pub(super) leave_running: bool,
+    pub(super) stop_signals: Vec<StopSignal>,
+    pub(super) mode: RunMode,
+}
+
+/// The command of `tenure` that the wrapper runs.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) enum RunMode {
+    Lock { leave_running: bool },
+    Work,
 }
 
 /// What the command starts with.
@@ -75,9 +86,11 @@ pub(super) enum RunOutcome {
     NotStarted,
     /// The system could not run the command. Contains the exit status for that.
     ExecFailed(u8),
-    /// The command died of SIGINT.
-    Interrupted,
-    /// The command ended in another way. Contains the exit status as a shell reports it.
+    /// The command of a worker was not started, because its output has no reader.
+    OutputClosed,
+    /// The command died of this signal.
+    Signaled(i32),
+    /// The command exited with this status.
     Exited(u8),
 }
 
@@ -88,7 +101,7 @@ pub(super) enum CommandResult {
     Succeeded,
     /// It ended in any other way. Contains the exit status as a shell reports it, if that is known.
     Failed(Option<u8>),
-    /// It did not start, or failed after a stop signal.
+    /// It did not start, or failed after a stop signal or without a reader of its output.
     Cancelled,
     /// See [`RunOutcome::Postponed`].
     Postponed,

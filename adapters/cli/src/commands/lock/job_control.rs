@@ -28,6 +28,14 @@ impl ShellJob {
         process.process_group_id() == self.wrapper.process_group_id()
     }
 
+    /// Whether the job is in the foreground of a terminal.
+    pub(super) fn is_in_foreground(&self) -> bool {
+        let foreground = File::open("/dev/tty")
+            .ok()
+            .and_then(|terminal| tcgetpgrp(terminal).ok());
+        foreground.is_some_and(|group| self.wrapper.is_in_group(group))
+    }
+
     pub(super) fn signal_wrapper(&self, signal: Signal) {
         self.wrapper.signal(signal);
     }
@@ -61,12 +69,11 @@ impl ShellJob {
 
     /// Returns the terminal to a command with a process group of its own. `fg` gives it to the job's.
     pub(super) fn restore_terminal(&mut self, command: &Process) {
-        let number = |group: Pid| Some(group.as_raw_nonzero().get());
         if let Some(before) = self.foreground.take()
             && !self.contains(command)
-            && command.process_group_id() == number(before)
+            && command.is_in_group(before)
+            && self.is_in_foreground()
             && let Ok(terminal) = File::open("/dev/tty")
-            && tcgetpgrp(&terminal).is_ok_and(|now| self.wrapper.process_group_id() == number(now))
             && let Err(error) = tcsetpgrp(&terminal, before)
         {
             tracing::debug!(%error, "the command can't get the terminal back");

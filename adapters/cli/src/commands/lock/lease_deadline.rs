@@ -54,6 +54,11 @@ impl LeaseDeadline {
         }
     }
 
+    /// Whether even the end of the lease has passed. A process that runs notices the deadline earlier.
+    pub(super) fn has_lease_ended(&self) -> bool {
+        self.lease_end <= lease_clock::now()
+    }
+
     pub(super) fn kill_at(&self) -> HostTime {
         self.before_end(self.margin / 2)
     }

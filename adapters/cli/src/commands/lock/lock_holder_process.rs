@@ -5,6 +5,7 @@
 //! session, so the terminal cannot suspend it. It releases the lock when the supervisor reports that
 //! no process of the command is left.
 
+use super::ipc_channel::receive_descriptor;
 use super::ipc_messages::{CommandResult, CommandStart, DeadlinePassed};
 use super::lease_deadline::LeaseDeadline;
 use super::process_tree::descendant_of_other_user;
@@ -12,7 +13,7 @@ use super::spawn_and_reap::set_process_name;
 use super::supervisor::sleep_until;
 use super::supervisor_handle::SupervisorHandle;
 use super::{min_hold_time, signal_forwarding};
-use crate::args::{ClaimArgs, LockArgs, RunArgs, Ttl, holder_name};
+use crate::args::{ClaimArgs, LockArgs, RunArgs, Ttl, holder_name, piped_secrets};
 use crate::commands::claim::acquire::{build_lock_request, report_acquire_result};
 use crate::connect::lock_loss_reason;
 use crate::connect::native_client::{NOTICE_DELAY, client_options};
@@ -23,8 +24,9 @@ use crate::output::server_log;
 use crate::output::text::join_with;
 use rustix::process::{Pid, getppid, setsid};
 use std::convert::Infallible;
+use std::fs::File;
 use std::future::pending;
-use std::io;
+use std::io::{self, BufReader};
 use std::time::Duration;
 use tenure_client::{
     Client, Error, Explained, GrantEvent, Guard, LockRequest, SessionOptions, codes,
@@ -37,12 +39,19 @@ use tenure_server::console::stderr_writer;
 /// How long before the lock's deadline the command is asked to end. It is killed at half of this
 /// time. For a short ttl the time is a part of the ttl.
 const TERMINATE_MARGIN_MAX: Duration = Duration::from_secs(4);
-/// If a timer fires this much too late, the process or its machine was suspended.
-const SUSPENSION_THRESHOLD: Duration = Duration::from_secs(2);
 /// How long this process waits at its end for servers that do not answer.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The longest wait of one request.
+const WAIT_MAX: Duration = Duration::from_millis(WAIT_MS_MAX);
 /// When to check for the first time whether the command runs as another user.
 const FIRST_USER_CHECK: Duration = Duration::from_millis(500);
+
+/// Takes the secrets that the wrapper has read from pipes. They come first on standard input.
+pub(super) fn receive_piped_secrets() -> io::Result<()> {
+    let file = receive_descriptor(io::stdin())?.ok_or(io::ErrorKind::UnexpectedEof)?;
+    piped_secrets::import(serde_json::from_reader(BufReader::new(File::from(file)))?);
+    Ok(())
+}
 
 /// Runs as the keeper of `tenure lock`. Returns the exit status.
 pub(super) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
@@ -58,11 +67,11 @@ pub(super) async fn run_with_supervisor(
     run: &RunArgs,
     hold: impl AsyncFnOnce(Pid, &mut SupervisorHandle) -> Result<(), Exit>,
 ) -> Result<u8, Exit> {
-    drop(signal_forwarding::listen_for_forwarded()?);
+    let signals = signal_forwarding::listen_for_forwarded()?;
     set_process_name("lock-keeper");
     let orphaned = || Exit::system("the process that started this one has ended");
     let wrapper = getppid().ok_or_else(orphaned)?;
-    let mut supervisor = SupervisorHandle::spawn(&run.command)?;
+    let mut supervisor = SupervisorHandle::spawn(&run.command, signals)?;
     setsid().map_err(io::Error::from)?;
     server_log::start_notice_thread(run.quiet)?;
     let held = hold(wrapper, &mut supervisor).await;
@@ -83,20 +92,20 @@ async fn hold_lock(
     let wait = match (lock.try_once, lock.wait) {
         (true, _) => Duration::ZERO,
         (false, Some(wait)) => remaining_wait(wait, &lock.run),
-        (false, None) => Duration::from_millis(WAIT_MS_MAX),
+        (false, None) => Duration::MAX,
     };
     let mut request = build_lock_request(&client, &lock.claim, holder);
     if let Some(time) = lock.at_least {
         request = request.ttl(min_hold_time::effective_ttl(time, lock.claim.ttl)?);
     }
-    let dry_run = request.clone().wait(wait);
+    let dry_run = request.clone().wait(wait.min(WAIT_MAX));
     let request = match lock.grace {
         Some(_) => request.in_session(),
         None => request,
     };
     let outcome = select! { biased;
         never = print_holder_while_waiting(dry_run, &lock.claim) => match never {},
-        outcome = request.wait(wait).acquire() => outcome,
+        outcome = claim_within(wait, async |wait| request.clone().wait(wait).acquire().await) => outcome,
         result = supervisor.wait_until_finished() => {
             close_client(client).await; // leaves the queue
             return match result {
@@ -127,6 +136,19 @@ async fn hold_lock(
         false => keep_until.since(clock::now()),
     };
     result.and(release_or_let_expire(guard, client, rest).await)
+}
+
+/// Calls `claim` with as many waits in a row as it takes to fill `wait`.
+async fn claim_within<T>(
+    mut wait: Duration,
+    claim: impl AsyncFn(Duration) -> Result<T, Error>,
+) -> Result<T, Error> {
+    loop {
+        match claim(wait.min(WAIT_MAX)).await {
+            Err(error) if wait > WAIT_MAX && error.is(codes::WAIT_TIMEOUT) => wait -= WAIT_MAX,
+            outcome => return outcome,
+        }
+    }
 }
 
 /// Whether a quiet cron job is skipped. It has no message then, since cron would mail it.
@@ -301,12 +323,11 @@ impl<'a> GuardedCommand<'a> {
 
     /// The reason why the deadline has passed.
     fn termination_reason(&self) -> String {
-        let late = lease_clock::now().since(self.deadline.kill_at());
         let reason = if self.is_revoked() {
             "an operator revoked the lock"
         } else if self.expires {
             "the time of --expires has passed"
-        } else if late > SUSPENSION_THRESHOLD {
+        } else if self.deadline.has_lease_ended() {
             "this process or its machine was suspended"
         } else {
             "no server answered in time, or the API key or its permission was removed"
@@ -359,3 +380,42 @@ async fn release_or_let_expire(guard: Guard, client: Client, rest: Duration) -> 
 }
 
 const SUDO_ADVICE: &str = "Use `sudo tenure lock … -- CMD`, without sudo in CMD";
+
+#[cfg(test)]
+mod tests {
+    use super::{Duration, Error, WAIT_MAX, claim_within, codes};
+    use std::cell::Cell;
+    use tenure_client::{Failed, Rejection};
+
+    fn timeout() -> Error {
+        Error::Failed(Failed::Rejected(Rejection {
+            code: codes::WAIT_TIMEOUT.number,
+            retryable: true,
+            outcome: codes::Outcome::NotApplied,
+            hard: false,
+            text: String::new(),
+            by: Vec::new(),
+            slot: None,
+        }))
+    }
+
+    /// Whether a claim gets a lock that is free only after two of the longest waits.
+    fn is_granted_on_the_third_day(wait: Duration) -> bool {
+        let requests = Cell::new(0);
+        let claim = async |wait| {
+            assert_eq!(wait, WAIT_MAX);
+            match requests.replace(requests.get() + 1) {
+                2 => Ok(()),
+                _ => Err(timeout()),
+            }
+        };
+        let outcome = tenure_rt::block_on(claim_within(wait, claim));
+        outcome.expect("the runtime starts").is_ok()
+    }
+
+    #[test]
+    fn a_wait_without_end_outlasts_the_longest_request() {
+        assert!(is_granted_on_the_third_day(Duration::MAX));
+        assert!(!is_granted_on_the_third_day(WAIT_MAX));
+    }
+}

@@ -79,6 +79,10 @@ impl Process {
         }
     }
 
+    pub(super) fn is_in_group(&self, group: Pid) -> bool {
+        self.process_group_id() == Some(group.as_raw_nonzero().get())
+    }
+
     /// Whether a signal has suspended it, or will as soon as it gets a processor.
     pub(super) fn is_suspended(&self) -> bool {
         is_in_signal_set(read_signal_set(self.entry, "ShdPnd"), Signal::STOP)

@@ -1,10 +1,10 @@
 //! `tenure work QUEUE -- CMD`: runs a command for one item after another. Each run is that of
 //! `tenure lock`, with the item's channel as the lock.
 
-use super::ipc_messages::{CommandResult, CommandStart};
+use super::ipc_messages::{CommandResult, CommandStart, RunMode};
 use super::lock_holder_process::{self, GuardedCommand, close_client};
 use super::supervisor_handle::SupervisorHandle;
-use super::wrapper_process::{Wrapper, exit_by_sigint};
+use super::wrapper_process::{Wrapper, exit_by_signal};
 use crate::args::{ServiceArgs, WorkArgs, holder_name};
 use crate::commands::queue_items::format_channel;
 use crate::connect::native_client::connect_client;
@@ -26,21 +26,51 @@ mod reason_file;
 /// The pause before a worker asks again for an item, or whether a server has its report.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
+/// After how many failed commands in a row a worker begins to pause.
+const FAILURES_BEFORE_PAUSE: u32 = 5;
+const FAILURE_PAUSE_MAX: Duration = Duration::from_secs(10);
+
 /// Runs as the wrapper. Returns the exit status.
 pub(super) async fn run_wrapper(work: &WorkArgs) -> Result<u8, Exit> {
-    let mut wrapper = Wrapper::new(&work.run, false)?;
+    let mut wrapper = Wrapper::new(&work.run, RunMode::Work)?;
     if work.once {
         return wrapper.run().await?.exit_code();
     }
-    loop {
+    let mut failures = 0_u32;
+    let signal = loop {
         let result = wrapper.run().await?;
-        match result.stop_signal() {
-            Some(signal) if signal == Signal::INT.as_raw() => return Ok(exit_by_sigint()),
-            Some(_) => return Ok(0),
-            None if result.can_repeat() => {}
-            None => return result.exit_code(),
+        if let Some(signal) = result.stop_signal() {
+            break signal;
         }
+        if !result.can_repeat() {
+            return result.exit_code();
+        }
+        failures = match result.has_command_failed() {
+            true => failures.saturating_add(1),
+            false => 0,
+        };
+        if let Some(pause) = pause_after_failures(failures) {
+            let seconds = pause.as_secs();
+            eprintln!(
+                "tenure: {failures} commands failed in a row; the worker pauses for {seconds} s"
+            );
+            if let Some(signal) = wrapper.pause(pause).await {
+                break signal;
+            }
+        }
+    };
+    match signal == Signal::INT.as_raw() {
+        true => Ok(exit_by_signal(signal)),
+        false => Ok(0),
     }
+}
+
+/// How long a worker pauses after this many failures in a row. The fault may be its own, such as a
+/// full disk, and it would use up the attempts of all items before the other workers get them.
+fn pause_after_failures(failures: u32) -> Option<Duration> {
+    let doublings = failures.checked_sub(FAILURES_BEFORE_PAUSE)?;
+    let pause = Duration::from_secs(2_u64.saturating_pow(doublings));
+    Some(pause.min(FAILURE_PAUSE_MAX))
 }
 
 /// Runs as the keeper of one item. Returns the exit status.
@@ -70,18 +100,16 @@ async fn hold_item(
     };
     // A worker must also run where it can write no file, as in a read-only container.
     let reasons = ReasonFile::create(taken.fence()).ok();
-    let (start, margin) = (
-        build_command_start(taken.item(), reasons.as_ref()),
-        lock_holder_process::sigterm_margin_for_ttl(work.ttl),
-    );
+    let start = build_command_start(taken.item(), reasons.as_ref());
+    let margin = lock_holder_process::sigterm_margin_for_ttl(work.ttl);
     let mut command = GuardedCommand::start(&mut taken, supervisor, start, margin);
     match command.wait().await {
         Ok(result) => {
             let reason = reasons.and_then(|file| file.last_line());
-            report_item_result(client, taken, (result, reason), work).await
+            report_item_result(client, taken, result, reason, work).await
         }
         Err(exit) if command.is_revoked() => {
-            report_item_result(client, taken, (CommandResult::Cancelled, None), work).await?;
+            report_item_result(client, taken, CommandResult::Cancelled, None, work).await?;
             Err(exit)
         }
         Err(exit) => Err(exit),
@@ -163,10 +191,12 @@ fn build_command_start(item: &ItemView, reasons: Option<&ReasonFile>) -> Command
 async fn report_item_result(
     client: Client,
     taken: ItemGuard,
-    (result, reason): (CommandResult, Option<String>),
+    result: CommandResult,
+    reason: Option<String>,
     work: &WorkArgs,
 ) -> Result<(), Exit> {
-    let (item, fence) = (taken.item().clone(), taken.fence());
+    let item = taken.item().clone();
+    let fence = taken.fence();
     let reported = match result {
         CommandResult::Succeeded => taken.done().await,
         CommandResult::Failed(status) => {

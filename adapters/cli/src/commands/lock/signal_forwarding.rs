@@ -4,11 +4,14 @@
 //! reach it as they would without a wrapper. A signal that was sent to the wrapper alone must be
 //! forwarded, but not one that was sent to the group. The system does not tell the two cases apart.
 //! So the supervisor is in the group too: a signal that both received was sent to the group.
+//!
+//! The command of a worker has its own group, to which such a signal is forwarded. But a service
+//! manager signals that group too. Only then does the keeper, in its own session, get the signal.
 
 use super::process_tree::ignored_signals;
 use rustix::process::{Pid, Signal, kill_process};
 use rustix_libc_wrappers::process::SignalExt as _;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
@@ -18,8 +21,9 @@ use tenure_rt::signal::Signals;
 /// this time.
 pub(super) const DELIVERY_WINDOW: Duration = Duration::from_millis(10);
 
-/// The signals that ask the command to end.
-const STOP_SIGNALS: [Signal; 4] = [Signal::HUP, Signal::INT, Signal::QUIT, Signal::TERM];
+/// How long a signal of the keeper waits for the same signal of the wrapper, which may be slow to
+/// report it.
+const KEEPER_MATCH_WINDOW: Duration = Duration::from_secs(1);
 
 /// The signals that a process cannot catch, or that concern only the process that gets them.
 const NOT_FORWARDED: [Signal; 11] = [
@@ -48,11 +52,6 @@ pub(super) fn listen_for_forwarded() -> io::Result<Signals> {
     Signals::listen(signals.into_iter().map(Signal::as_raw))
 }
 
-/// Whether this signal asks the command to end.
-pub(super) fn is_stop_signal(signal: i32) -> bool {
-    STOP_SIGNALS.map(Signal::as_raw).contains(&signal)
-}
-
 /// Whether this forwarded signal ends a process that does not handle it.
 pub(super) fn is_fatal_by_default(signal: i32) -> bool {
     let others = [Signal::TSTP, Signal::CONT, Signal::URG, Signal::WINCH];
@@ -71,6 +70,8 @@ pub(super) struct WrapperSignal {
     pub(super) signal: i32,
     /// Whether it was sent to the whole process group.
     pub(super) reached_group: bool,
+    /// Whether it was sent to the keeper too, and so to all processes of a service.
+    pub(super) reached_keeper: bool,
 }
 
 /// Matches the signals that the wrapper reports with those that the supervisor receives.
@@ -80,6 +81,8 @@ pub(super) struct SignalMatcher {
     reported: VecDeque<(i32, HostTime)>,
     /// The supervisor's signals that are not matched.
     received: BTreeSet<i32>,
+    /// The keeper's signals that are not matched, each with the time until which it may be.
+    of_keeper: BTreeMap<i32, HostTime>,
     last_flush: u64,
 }
 
@@ -90,6 +93,10 @@ impl SignalMatcher {
         self.received.insert(signal);
         self.last_flush += 1;
         self.last_flush
+    }
+
+    pub(super) fn on_keeper_signal(&mut self, signal: i32, now: HostTime) {
+        self.of_keeper.insert(signal, now.plus(KEEPER_MATCH_WINDOW));
     }
 
     /// Records a signal of the wrapper. `timeout` signals first its child and then the whole group,
@@ -123,10 +130,14 @@ impl SignalMatcher {
 
     /// Takes the oldest signal of the wrapper.
     pub(super) fn pop_wrapper_signal(&mut self) -> Option<WrapperSignal> {
-        let (signal, _) = self.reported.pop_front()?;
+        let (signal, at) = self.reported.pop_front()?;
         Some(WrapperSignal {
             signal,
             reached_group: self.received.remove(&signal),
+            reached_keeper: self
+                .of_keeper
+                .remove(&signal)
+                .is_some_and(|until| at < until),
         })
     }
 }

@@ -8,20 +8,22 @@
 //! Its standard input is a socket to the wrapper, and its standard output one to the keeper. When
 //! either is closed, it kills the command and all descendants.
 
+use super::closed_output::is_output_closed;
 use super::command_process::CommandProcess;
 use super::ipc_channel::{Channel, receive_descriptor};
 use super::ipc_messages::{
-    CommandResult, CommandStart, DeadlinePassed, FromKeeper, FromWrapper, RunOutcome, ToKeeper,
-    ToWrapper,
+    CommandResult, CommandStart, DeadlinePassed, FromKeeper, FromWrapper, RunMode, RunOutcome,
+    ToKeeper, ToWrapper,
 };
 use super::job_control::ShellJob;
 use super::lease_deadline::{ExpiryStep, ExpiryTimer};
 use super::process_tree::{Process, descendants, kill_descendants};
 use super::signal_forwarding::{self, DELIVERY_WINDOW, SignalMatcher, WrapperSignal};
 use super::spawn_and_reap::{ChildEvent, ChildReaper, become_subreaper, set_process_name};
+use crate::args::StopSignal;
 use crate::output::exit::Exit;
 use crate::output::text::join_with;
-use rustix::process::{Signal, WaitStatus};
+use rustix::process::{Signal, WaitStatus, kill_process_group};
 use rustix::stdio::dup2_stdout;
 use rustix_libc_wrappers::process::SignalExt as _;
 use std::ffi::OsString;
@@ -39,6 +41,9 @@ pub(super) const SUPERVISE_ARG: &str = "__supervise";
 /// How long processes that the command left running may take to end by themselves, and again after
 /// SIGTERM.
 const LEFTOVER_GRACE: Duration = Duration::from_secs(1);
+
+/// How often an idle worker checks that its output has a reader.
+const OUTPUT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs as the supervisor of `command`.
 pub(super) fn run(command: &[OsString]) -> Result<(), Exit> {
@@ -62,7 +67,12 @@ struct Supervisor {
     matcher: SignalMatcher,
     job: ShellJob,
     stop_timeout: Option<Duration>,
-    leave_running: bool,
+    stop_signals: Vec<StopSignal>,
+    mode: RunMode,
+    /// Whether the command was started in its own process group.
+    has_own_group: bool,
+    /// Whether that group has had SIGTERM.
+    is_own_group_terminated: bool,
     /// Whether a stop signal has arrived, or the lock ends soon.
     is_stopping: bool,
     /// Which of the command's processes have had SIGTERM.
@@ -100,7 +110,8 @@ impl Supervisor {
     async fn new(command: &[OsString]) -> io::Result<Option<Self>> {
         let wrapper = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
         let keeper = UnixStream::from(io::stdout().as_fd().try_clone_to_owned()?);
-        let (stdin, stdout) = (receive_descriptor(&wrapper)?, receive_descriptor(&wrapper)?);
+        let stdin = receive_descriptor(&wrapper)?;
+        let stdout = receive_descriptor(&wrapper)?;
         let (Some(stdin), Some(stdout)) = (stdin, stdout) else {
             return Ok(None);
         };
@@ -124,7 +135,10 @@ impl Supervisor {
             matcher: SignalMatcher::default(),
             job: ShellJob::new(setup.wrapper),
             stop_timeout: setup.stop_timeout,
-            leave_running: setup.leave_running,
+            stop_signals: setup.stop_signals,
+            mode: setup.mode,
+            has_own_group: false,
+            is_own_group_terminated: false,
             is_stopping: false,
             terminated: TerminationScope::None,
             is_abandoned: false,
@@ -163,7 +177,16 @@ impl Supervisor {
     /// leaves the queue at SIGTSTP. SIGSTOP can't be caught, and is noticed at the grant.
     async fn wait_for_lock(&mut self) -> Result<CommandStart, RunOutcome> {
         let outcome = loop {
-            match self.next_event(HostTime::MAX).await {
+            let check_output_at = match self.mode {
+                RunMode::Work => clock::now().plus(OUTPUT_CHECK_INTERVAL),
+                RunMode::Lock { .. } => HostTime::MAX,
+            };
+            match self.next_event(check_output_at).await {
+                SupervisorEvent::Granted(_) | SupervisorEvent::Timeout
+                    if self.is_worker_without_reader() =>
+                {
+                    break RunOutcome::OutputClosed;
+                }
                 SupervisorEvent::Granted(_) if self.job.is_suspended() => {
                     break RunOutcome::Postponed;
                 }
@@ -180,9 +203,7 @@ impl Supervisor {
                 {
                     break RunOutcome::Postponed;
                 }
-                SupervisorEvent::SignalArrived(signal)
-                    if signal_forwarding::is_fatal_by_default(signal) =>
-                {
+                SupervisorEvent::SignalArrived(signal) if self.ends_wait(signal) => {
                     break RunOutcome::NotStarted;
                 }
                 SupervisorEvent::Command(ChildEvent::Ended(_)) | SupervisorEvent::Killed(_) => {
@@ -196,9 +217,21 @@ impl Supervisor {
         Err(outcome)
     }
 
+    fn ends_wait(&self, signal: i32) -> bool {
+        match StopSignal::from_number(signal) {
+            Some(signal) => self.stop_signals.contains(&signal),
+            None => signal_forwarding::is_fatal_by_default(signal),
+        }
+    }
+
+    fn is_worker_without_reader(&self) -> bool {
+        self.mode == RunMode::Work && is_output_closed()
+    }
+
     /// Runs the command until all its processes have ended.
     async fn run_command(&mut self, start: &CommandStart) -> (RunOutcome, CommandResult) {
-        let started = self.command.send_start(start);
+        self.has_own_group = self.mode == RunMode::Work && !self.job.is_in_foreground();
+        let started = self.command.send_start(start, self.has_own_group);
         if let Err(error) = &started {
             self.send_notice(format!("the command can't be started: {error}"));
             signal_forwarding::send(self.command.pid(), Signal::KILL);
@@ -210,23 +243,24 @@ impl Supervisor {
         }
         // A signal to the whole group may end the command before it arrives here.
         if code != 0
-            && start.input.is_some()
+            && self.mode == RunMode::Work
             && let Some(signal) = clock::timeout(DELIVERY_WINDOW, self.signals.recv()).await
         {
             self.on_signal_received(signal);
         }
         let result = match code {
             0 => CommandResult::Succeeded,
-            _ if self.is_stopping => CommandResult::Cancelled,
+            _ if self.is_stopping || self.is_worker_without_reader() => CommandResult::Cancelled,
             _ if self.is_abandoned => CommandResult::Failed(None),
             _ => CommandResult::Failed(Some(code)),
         };
-        if !was_killed && (!self.leave_running || self.expiry.has_fired()) {
+        let leave_running = matches!(self.mode, RunMode::Lock { leave_running } if leave_running);
+        if !was_killed && (!leave_running || self.expiry.has_fired()) {
             self.end_leftover_processes().await;
         }
-        match status.terminating_signal() == Some(Signal::INT.as_raw()) {
-            true => (RunOutcome::Interrupted, result),
-            false => (RunOutcome::Exited(code), result),
+        match status.terminating_signal() {
+            Some(signal) => (RunOutcome::Signaled(signal), result),
+            None => (RunOutcome::Exited(code), result),
         }
     }
 
@@ -271,18 +305,32 @@ impl Supervisor {
             return;
         };
         let process = self.process.as_ref();
-        let is_needed = match signal {
+        match signal {
             // The job was suspended again since.
-            Signal::CONT if self.job.is_suspended() => false,
+            Signal::CONT if self.job.is_suspended() => {}
             // The keeper continues this process, so a SIGCONT here says nothing about the group.
             Signal::CONT => {
                 self.job.on_continued();
                 process.inspect(|process| self.job.restore_terminal(process));
-                true
+                match self.has_own_group {
+                    true => self.signal_own_group(signal),
+                    false => self.signal_command(signal),
+                }
             }
-            _ => !matched.reached_group || process.is_some_and(|it| !self.job.contains(it)),
-        };
-        if is_needed {
+            _ if matched.reached_group && self.has_own_group => {
+                self.is_own_group_terminated |= signal == Signal::TERM;
+                if !matched.reached_keeper {
+                    self.signal_own_group(signal);
+                }
+            }
+            _ if matched.reached_group && process.is_none_or(|it| self.job.contains(it)) => {}
+            _ => self.signal_command(signal),
+        }
+    }
+
+    fn signal_own_group(&mut self, signal: Signal) {
+        // The command may not have made its group yet.
+        if kill_process_group(self.command.pid(), signal).is_err() {
             self.signal_command(signal);
         }
     }
@@ -346,6 +394,9 @@ impl Supervisor {
         for process in &processes {
             let has_had_it = match self.terminated {
                 TerminationScope::None => false,
+                TerminationScope::ProcessGroup if self.has_own_group => {
+                    self.is_own_group_terminated && process.is_in_group(self.command.pid())
+                }
                 TerminationScope::ProcessGroup => self.job.contains(process),
                 TerminationScope::All => true,
             };
@@ -402,6 +453,7 @@ impl Supervisor {
                         return SupervisorEvent::Granted(start);
                     }
                     Some(FromKeeper::Deadline(deadline)) => self.expiry.set(deadline),
+                    Some(FromKeeper::Signal(signal)) => self.matcher.on_keeper_signal(signal, clock::now()),
                     None => self.on_wrapper_or_keeper_gone(),
                 },
                 () = sleep_until(self.matcher.deadline()) => if let Some(signal) = self.matcher.pop_wrapper_signal() {
@@ -448,7 +500,7 @@ impl Supervisor {
 
     /// Starts `--stop-timeout`, if this is a stop signal.
     fn start_stop_timeout(&mut self, signal: i32) {
-        if signal_forwarding::is_stop_signal(signal) {
+        if StopSignal::is_among(signal, &self.stop_signals) {
             self.is_stopping = true;
             if let Some(timeout) = self.stop_timeout {
                 self.kill_at = self.kill_at.min(clock::now().plus(timeout));
@@ -472,7 +524,11 @@ pub(super) async fn sleep_until(when: HostTime) {
 
 /// The exit status as a shell reports it: for a signal, 128 plus its number.
 fn shell_exit_status(status: WaitStatus) -> u8 {
-    let signal = || status.terminating_signal().map(|signal| signal + 128);
-    let code = status.exit_status().or_else(signal);
-    code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1)
+    let code = status.exit_status().and_then(|code| code.try_into().ok());
+    let signaled = || status.terminating_signal().map(signal_exit_status);
+    code.or_else(signaled).unwrap_or(1)
+}
+
+pub(super) fn signal_exit_status(signal: i32) -> u8 {
+    u8::try_from(signal + 128).unwrap_or(1)
 }

@@ -15,8 +15,9 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::time::Duration;
+use tenure_rt::signal::Signals;
 use tenure_rt::sync::oneshot;
-use tenure_rt::{clock, spawn};
+use tenure_rt::{clock, select, spawn};
 
 /// How long the keeper waits at its end to reap the supervisor, which stays as long as a command
 /// that can't be killed.
@@ -27,12 +28,14 @@ pub(super) struct SupervisorHandle {
     pid: Pid,
     channel: Channel<FromKeeper, ToKeeper>,
     exited: oneshot::Receiver<WaitStatus>,
+    /// The signals of this process, which it only reports.
+    signals: Signals,
 }
 
 impl SupervisorHandle {
     /// Starts the supervisor, and hands it the standard input of this process: the socket to the
     /// wrapper.
-    pub(super) fn spawn(command: &[OsString]) -> io::Result<Self> {
+    pub(super) fn spawn(command: &[OsString], signals: Signals) -> io::Result<Self> {
         become_subreaper()?;
         let children = ChildReaper::watch()?;
         let (socket, other_end) = UnixStream::pair()?;
@@ -49,6 +52,7 @@ impl SupervisorHandle {
             pid,
             channel: Channel::new(socket)?,
             exited,
+            signals,
         })
     }
 
@@ -73,10 +77,14 @@ impl SupervisorHandle {
 
     /// Waits until the lock is not needed any more.
     pub(super) async fn wait_until_finished(&mut self) -> Result<CommandResult, DeadlinePassed> {
-        while let Some(message) = self.channel.recv().await {
-            match message {
-                ToKeeper::Notice(text) => eprintln!("tenure: {text}"),
-                ToKeeper::Finished(result) => return result,
+        loop {
+            select! { biased;
+                message = self.channel.recv() => match message {
+                    Some(ToKeeper::Notice(text)) => eprintln!("tenure: {text}"),
+                    Some(ToKeeper::Finished(result)) => return result,
+                    None => break,
+                },
+                signal = self.signals.recv() => self.channel.send_or_drop(&FromKeeper::Signal(signal)),
             }
         }
         self.kill_command().await; // the supervisor was killed

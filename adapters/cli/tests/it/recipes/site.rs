@@ -45,6 +45,11 @@ impl Shell {
         kill_process_group(group.expect("it has a number"), signal).expect("it runs");
     }
 
+    /// Sends SIGHUP to the first process alone, as `systemctl reload` does.
+    pub(super) fn reload(&self) {
+        self.0.signal(Signal::HUP);
+    }
+
     /// Waits for the end, checks the exit code, and returns the output.
     pub(super) fn expect_exit(mut self, code: i32) -> String {
         let status = self.0.wait_for_exit(PATIENCE);

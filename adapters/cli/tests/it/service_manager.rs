@@ -1,0 +1,86 @@
+//! `tenure lock` and `tenure work` as the main process of a service.
+
+use crate::commands::{Service, read, wait_until};
+use crate::limits::words;
+use crate::process_tree::find_descendant;
+use crate::runner::{RunningProcess, kill, signal, signal_group};
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
+
+const LOOP: &str = "echo began; while :; do sleep 0.01; done 2>&-";
+
+fn start(service: &Service, line: &str, script: &str) -> RunningProcess {
+    let mut command = service.command(&words(line));
+    RunningProcess::run(command.args(["--", "sh", "-c", script]).process_group(0))
+}
+
+fn wait_for_standby(service: &Service) {
+    wait_until("it waits", || service.json_values("queue").len() == 1);
+}
+
+/// systemd counts death by SIGTERM as a clean stop, and every exit status but 0 as a failure.
+#[test]
+fn sigterm_ends_the_wrapper_as_it_would_end_the_command() {
+    let service = Service::start();
+    for send in [signal, signal_group] {
+        let mut active = start(&service, "lock leader", LOOP);
+        active.line_with("began");
+        for line in ["lock leader", "work jobs --once"] {
+            let mut standby = start(&service, line, LOOP);
+            wait_for_standby(&service);
+            send("-TERM", standby.child.id());
+            let status = standby.child.wait().expect("it is a child");
+            assert_eq!(status.signal(), Some(15), "{line}");
+        }
+        send("-TERM", active.child.id());
+        let status = active.child.wait().expect("it is a child");
+        assert_eq!(status.signal(), Some(15));
+    }
+    // Nobody asked this one to stop, so it has failed.
+    let killed = service.run(&["lock", "leader", "--", "sh", "-c", "kill $$"]);
+    assert_eq!(killed.status.code(), Some(143));
+}
+
+#[test]
+fn a_signal_that_is_no_stop_signal_only_reaches_the_command() {
+    let service = Service::start();
+    let line = "lock leader --stop-signals TERM,int --stop-timeout 0s";
+    let script = format!("trap 'echo reloaded' USR2 HUP; {LOOP}");
+    let mut active = start(&service, line, &script);
+    active.line_with("began");
+    let mut standby = start(&service, line, &script);
+    wait_for_standby(&service);
+    signal("-HUP", standby.child.id());
+    for name in ["-HUP", "-USR2"] {
+        signal(name, active.child.id());
+        active.line_with("reloaded");
+    }
+    signal("-TERM", active.child.id());
+    standby.line_with("began");
+}
+
+#[test]
+fn the_command_of_a_worker_gets_each_signal_once() {
+    let service = Service::start();
+    service.run_line("push jobs");
+    let script = format!("trap 'echo one' USR1; trap 'echo two' USR2; echo pid $$; {LOOP}");
+    let mut worker = start(&service, "work jobs", &script);
+    let command = worker.line_with("pid").replace("pid ", "");
+    worker.line_with("began");
+    let wrapper = worker.child.id();
+    for send in [signal, signal_group] {
+        send("-USR1", wrapper);
+        assert_eq!(worker.lines_until("one"), ["one"]);
+    }
+    // A service manager signals each process. The wrapper is the last one here, so that the others
+    // have their signal however busy the machine is.
+    let helpers = ["tenure-keeper", "tenure-supervisor"];
+    let [keeper, supervisor] = helpers.map(|name| find_descendant(wrapper, name).expect("it runs"));
+    kill("-USR1", &[&keeper.to_string(), &command]);
+    assert_eq!(worker.lines_until("one"), ["one"]);
+    wait_until("the keeper has handled the signal", || {
+        read(&format!("/proc/{keeper}/status")).contains("\nShdPnd:\t0000000000000000")
+    });
+    kill("-USR1", &[&supervisor.to_string(), &wrapper.to_string()]);
+    signal("-USR2", wrapper);
+    assert_eq!(worker.lines_until("two"), ["two"]);
+}
