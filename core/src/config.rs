@@ -42,8 +42,7 @@ pub use rights::{
     Principal, Right, Rights, Rule, Unauthenticated, User, UserQuota, Verb, check_user_name,
 };
 pub(crate) use rights::{UserQuotaRules, delegating_service_of, grant_command_hint};
-pub(crate) use shared::check_zone_name;
-pub use shared::{Access, ConfigRelation, Policy, Quota, SharedConfig, Zone};
+pub use shared::{Access, ConfigRelation, Policy, Quota, SharedConfig, Zone, check_zone_name};
 
 // The order of the fields is their order in the encoded configuration: see `config/codec.rs`.
 /// One server of the cluster.

@@ -9,9 +9,9 @@ use std::time::Duration;
 use tenure_client::{Key, Order, Selector, Tags};
 use tenure_core::base::limits::TTL_MS_MAX;
 
+pub(crate) use error_hints::add_hint;
 #[cfg(test)]
 pub(crate) use error_hints::all_hint_texts;
-pub(crate) use error_hints::{add_hint, warn_of_verb_as_name};
 pub(crate) use list_parsers::{
     group_parser, pairs_parser, parse_short_name, selector_parser, sort_order_parser, tags_parser,
 };
@@ -364,10 +364,10 @@ pub(crate) struct MemberArgs {
 /// The arguments of `zone`.
 #[derive(Debug, Args)]
 pub(crate) struct ZoneArgs {
-    /// Name of the zone; or `ls` alone, to list the zones.
+    /// Name of the zone, which `add` may precede; or `ls` alone, to list the zones.
     #[arg(value_name = "ZONE")]
     pub(crate) name: String,
-    /// Settings to change: locks, tickets, sessions, state or rate.
+    /// Settings to change: locks, tickets, sessions, state, rate or group.
     #[arg(value_name = "NAME=VALUE")]
     pub(crate) settings: Vec<String>,
     /// Fail if the configuration has changed since this change number, from `tenure config show`.

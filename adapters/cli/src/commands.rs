@@ -136,7 +136,8 @@ If the lock has a ttl, `tenure revoke` is safer.")]
     /// List, create and change zones: separate namespaces for locks.
     #[command(after_help = "\
 Examples:
-  tenure zone ls                                # list the zones
+  tenure zone ls                                # list the zones, with their quotas
+  tenure zone add shop                          # create a zone without quotas
   tenure zone prod locks=100000 sessions=none   # create a zone, or change its quotas: locks, tickets, sessions
   tenure zone prod state=draining               # refuse new locks, until state=open
   tenure zone prod rate=500                     # allow 500 new locks and sessions a second at each server")]

@@ -15,6 +15,7 @@ mod output;
 mod signals;
 
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _};
+use commands::command_line_parser::ambiguous_arguments;
 use commands::{Cli, CliCommand, run};
 use output::exit::{Code, Exit};
 use std::ffi::OsString;
@@ -26,10 +27,15 @@ fn main() -> ExitCode {
         return ended.map_or_else(|exit| log_exit_and_return_code(&exit), ExitCode::from);
     }
     let typed = commands::command_line_parser::leading_options::normalized_args();
-    if let Some(words) = commands::lock::parse_lock_args_only(typed.iter().cloned()) {
+    if let Some(matches) = commands::lock::parse_lock_args_only(typed.iter().cloned())
+        && let Ok(words) = args::LockArgs::from_arg_matches(&matches)
+    {
         let service = words.run.service.clone();
         let done = service.init_credentials().and_then(|()| {
             output::suggested_commands::remember_flags(&typed, Cli::command);
+            if !words.run.attached {
+                ambiguous_arguments::check("lock", &matches)?;
+            }
             run(CliCommand::Lock(words))
         });
         return diagnose_to_exit_code(done, Some(service.endpoints()));
@@ -46,7 +52,6 @@ fn main() -> ExitCode {
             return ExitCode::from(Code::Usage as u8);
         }
     };
-    args::warn_of_verb_as_name(&typed);
     let cli = Cli::from_arg_matches(&words).unwrap_or_else(|error| error.exit());
     let root = innermost_matches(&words)
         .try_get_one::<PathBuf>("root")
@@ -66,6 +71,9 @@ fn main() -> ExitCode {
     let done = begun.and_then(|()| {
         // Only now: a command that repairs a wrong `--root` must not have that flag.
         output::suggested_commands::remember_flags(&typed, Cli::command);
+        if let Some((command, matches)) = words.subcommand() {
+            ambiguous_arguments::check(command, matches)?;
+        }
         if matches!(cli.command, CliCommand::Serve(_)) {
             signals::nonfatal_server_signals::install_handlers()?;
         } else if !cli.command.handles_stop_signals() {

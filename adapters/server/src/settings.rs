@@ -31,6 +31,7 @@ use tenure_core::config::{Config, Member};
 
 mod certificate_host_names;
 mod cluster_source;
+mod listen_setting;
 mod token_key_location;
 mod toml_hint;
 mod webhook;
@@ -103,6 +104,7 @@ struct SettingsFile {
     names: Option<Vec<String>>,
     token_key: Option<PathBuf>,
     members: Option<BTreeMap<String, ListedMember>>,
+    #[serde(default, deserialize_with = "listen_setting::deserialize")]
     listen: Option<ListedMember>,
     join: Option<JoinFile>,
     notify: Option<webhook::WebhookFile>,
@@ -256,17 +258,7 @@ impl Settings {
             }
             None => (None, listen.clone()),
         };
-        let (Some(client), Some(peer)) = (http.above(1), http.above(2)) else {
-            return Err(format!(
-                "{listen}: the port is too high, since the next two are also used"
-            ));
-        };
-        let member = Member {
-            peer: peer.into(),
-            client: client.into(),
-            http: http.into(),
-            ..Member::default()
-        };
+        let member = ListedMember::at(http)?.to_member(NodeId::new(0), "--listen")?;
         check_advertised_addresses(&member, bind)?;
         let settings = Self::new(origin, member, data, token_key);
         Ok(Self { bind, ..settings })

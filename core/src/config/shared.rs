@@ -371,7 +371,12 @@ pub(super) fn check_location(location: &str) -> Result<(), &'static str> {
     Ok(())
 }
 
-pub(crate) fn check_zone_name(name: &str) -> Result<(), &'static str> {
+/// Checks that a zone can have this name.
+///
+/// # Errors
+///
+/// The text says why it cannot.
+pub fn check_zone_name(name: &str) -> Result<(), &'static str> {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
     if name.is_empty() || name.len() > ZONE_NAME_BYTES_MAX {
         return Err("a zone's name must have 1 to 64 bytes");

@@ -83,12 +83,37 @@ const TIPS: [(&str, &str, &str); 20] = [
     ("user", "passwd", "`tenure user key` creates a new API key"),
 ];
 
+/// Options that users know from `flock`, `consul lock` and `etcdctl lock`, and what a claim takes instead.
+const CLAIM_OPTION_TIPS: [(&str, &str); 7] = [
+    ("--timeout", "`--wait TIME` limits the wait for the lock"),
+    (
+        "-n --nb --nonblock --nonblocking --no-wait --nowait",
+        "`--wait 0s` fails at once if the lock is held, and `--permits 1/N` allows N holders",
+    ),
+    ("-s", "`--shared` takes a shared lock"),
+    ("-x -e --exclusive", "a lock is exclusive by default"),
+    (
+        "-c --command --shell",
+        "a shell runs a whole line: `tenure lock NAME -- sh -c '…'`",
+    ),
+    (
+        "-E --conflict-exit-code --child-exit-code",
+        "the exit status is 73 if the lock is held, 124 if the wait ended, and otherwise that of the command",
+    ),
+    (
+        "--tree --recursive --prefix -r",
+        "names have no hierarchy: to lock a folder, let all clients add `--and cw:FOLDER` for each folder above their lock",
+    ),
+];
+
 const UNLOCK: &str = "`tenure release` releases your own lock; `tenure revoke` and `tenure force-unlock` take one from its holder";
 const RESTORE: &str = "a new server starts from a backup: see `--restore` in `tenure serve --help`";
 
 #[cfg(test)]
 pub(crate) fn all_hint_texts() -> impl Iterator<Item = String> {
-    TIPS.into_iter().map(|(.., tip)| tip.to_owned())
+    let of_options = CLAIM_OPTION_TIPS.map(|(_, tip)| tip);
+    let all = TIPS.map(|(.., tip)| tip).into_iter().chain(of_options);
+    all.map(str::to_owned)
 }
 
 /// Adds a hint to the error for the arguments `typed`, if there is one.
@@ -96,24 +121,14 @@ pub(crate) fn add_hint(mut error: Error, typed: &[OsString]) -> Error {
     hide_secrets(&mut error);
     if let Some(hint) = find_hint_for_error(&error, typed) {
         error.remove(ContextKind::SuggestedSubcommand);
+        // The usage would show the suggested option too.
+        if error.remove(ContextKind::SuggestedArg).is_some() {
+            error.remove(ContextKind::Usage);
+        }
         let hint = ContextValue::StyledStrs(vec![hint.into()]);
         error.insert(ContextKind::Suggested, hint);
     }
     error
-}
-
-/// Warns of `tenure sessions ls` and the like. These commands list by themselves, and take the verb
-/// for a name.
-pub(crate) fn warn_of_verb_as_name(typed: &[OsString]) {
-    if let [command, verb, ..] = typed
-        && ["sessions", "queue", "items"]
-            .iter()
-            .any(|it| command == it)
-        && (verb == "ls" || verb == "list")
-    {
-        let (command, verb) = (command.display(), verb.display());
-        eprintln!("tenure: `{verb}` is read as a name here; `tenure {command}` lists all");
-    }
 }
 
 /// Hides secrets in the error. It repeats the refused argument and may end up in a log, so it must
@@ -160,6 +175,13 @@ fn find_hint_for_error(error: &Error, typed: &[OsString]) -> Option<&'static str
         }
         (ErrorKind::UnknownArgument, _) => {
             let unknown = error.get(ContextKind::InvalidArg)?.to_string();
+            let mut tips = CLAIM_OPTION_TIPS.into_iter();
+            if matches!(first, "lock" | "acquire" | "explain")
+                && let Some((_, tip)) =
+                    tips.find(|(names, _)| names.split(' ').any(|it| it == unknown))
+            {
+                return Some(tip);
+            }
             let is_pair = unknown.contains('=') && !unknown.starts_with('-');
             is_pair.then_some("separate pairs by commas, without spaces: repo=web,user=ann")
         }

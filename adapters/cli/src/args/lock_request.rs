@@ -93,7 +93,7 @@ impl ModeArgs {
 /// A grant and its proof.
 #[derive(Debug, Args)]
 pub(crate) struct GrantProofArgs {
-    /// Name of the lock. If several were taken together, use the first that `tenure acquire` printed.
+    /// Name of the lock. If several were taken together, any of them.
     #[arg(value_name = "NAME", value_parser = parse_lock_name)]
     pub(crate) name: Key,
     /// Token that `tenure acquire` printed.

@@ -2,6 +2,8 @@
 
 pub(crate) mod acquire;
 pub(crate) mod cancel;
+pub(crate) mod enclosing_locks;
 pub(crate) mod explain;
+mod grant_proof;
 pub(crate) mod release;
 pub(crate) mod renew;

@@ -3,7 +3,10 @@
 use crate::commands::Cli;
 use clap::{Command, CommandFactory as _};
 
+pub(crate) mod ambiguity;
+pub(crate) mod ambiguous_arguments;
 pub(crate) mod leading_options;
+pub(crate) mod typed_line;
 
 /// The sections of `tenure --help`, and their commands.
 const GROUPS: [(&str, &str); 8] = [

@@ -20,8 +20,9 @@
 //! begin. If one of the first three is killed, the command ends with all its descendants.
 
 use crate::args::{LockArgs, WorkArgs};
+use crate::commands::claim::enclosing_locks;
 use crate::output::exit::Exit;
-use clap::{Args as _, FromArgMatches as _};
+use clap::{ArgMatches, Args as _};
 use ipc_messages::RunMode;
 use std::ffi::OsString;
 use wrapper_process::Wrapper;
@@ -45,17 +46,19 @@ mod wrapper_process;
 /// Parses `lock …` alone. To build the parser for all other commands takes a millisecond, each time
 /// that a script runs a command. Returns `None` for other commands, for `--help` and for invalid
 /// arguments: the common parser handles those.
-pub(crate) fn parse_lock_args_only(mut args: impl Iterator<Item = OsString>) -> Option<LockArgs> {
+pub(crate) fn parse_lock_args_only(mut args: impl Iterator<Item = OsString>) -> Option<ArgMatches> {
     args.next().filter(|verb| verb == "lock")?;
     let command = LockArgs::augment_args(clap::Command::new("lock").no_binary_name(true));
-    let matches = command.try_get_matches_from(args).ok()?;
-    LockArgs::from_arg_matches(&matches).ok()
+    command.try_get_matches_from(args).ok()
 }
 
 /// Runs the command under the lock. Returns the exit status.
 pub(crate) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
     if lock.run.attached {
         return lock_holder_process::run(lock).await;
+    }
+    if !lock.try_once && lock.wait.is_none_or(|wait| !wait.is_zero()) {
+        enclosing_locks::check_wait("lock", &lock.claim, &lock.run.service).await?;
     }
     let leave_running = lock.leave_running;
     let mut wrapper = Wrapper::new(&lock.run, RunMode::Lock { leave_running })?;

@@ -1,11 +1,11 @@
 //! Makes the native client of a command from its options.
 
-use crate::args::{GrantProofArgs, ServiceArgs, resolve_root_path};
+use crate::args::{ServiceArgs, resolve_root_path};
 use crate::connect::credentials;
 use crate::output::exit::Exit;
 use std::io::IsTerminal as _;
 use std::time::Duration;
-use tenure_client::{Client, Options, Proof, TraceId};
+use tenure_client::{Client, Options, TraceId};
 use tenure_core::base::token::PrivateKey;
 use tenure_rt::clock;
 
@@ -64,18 +64,4 @@ pub(crate) async fn await_with_slow_notice<T>(answer: impl Future<Output = T>) -
         eprintln!("tenure: no server has answered yet, trying again …");
     }
     answer.await
-}
-
-/// A client, and the proof of a grant for it.
-pub(crate) fn connect_with_proof(
-    grant: &GrantProofArgs,
-    service: &ServiceArgs,
-) -> Result<(Client, Proof), Exit> {
-    if grant.token.key.is_some() && grant.key.is_none() {
-        let message = "the token is bound to a key: add --key FILE";
-        return Err(Exit::usage(message));
-    }
-    let client = Client::connect(client_options(service, grant.key.as_ref()))?;
-    let proof = Proof::by_text(grant.name.clone(), grant.token);
-    Ok((client, proof))
 }

@@ -45,6 +45,7 @@ fn refusal_error(error: &Error) -> Exit {
     };
     let message = match error {
         _ if error.is(codes::BAD_PROOF) => format!("{error}: {NOT_OF_THIS_LOCK}"),
+        _ if error.is(codes::CANCELLED) => CANCELLED.to_owned(),
         _ if error.is(codes::UNKNOWN_ZONE) => {
             format!("{error}: {}", suggested_commands::unknown_zone_advice())
         }
@@ -73,7 +74,10 @@ pub(crate) fn tolerate_outage(error: &Error) -> Result<(), Exit> {
     Ok(())
 }
 
-const NOT_OF_THIS_LOCK: &str = "the token belongs to another lock or to another --key";
+/// The server's text also describes how HTTP clients lose a ticket.
+const CANCELLED: &str = "the wait was cancelled by a user, or because this client was cut off; run the command again to queue anew (cancelled)";
+
+const NOT_OF_THIS_LOCK: &str = "the token belongs to another lock or to another --key. If several locks were taken together and have ended, name the first that `tenure acquire` printed";
 
 /// Refusals of a claim that mean "not available now", as a closed zone and a full quota do for any
 /// request: it can succeed once other clients or an operator have acted. Scripts take them for a

@@ -6,15 +6,15 @@ use crate::output::lock_fields::{blocker_to_json, format_holders, format_lock_na
 use crate::output::lock_view;
 use crate::output::print::{OutputFormat, print_line, print_lines};
 use crate::output::text::{format_ordinal, join_with};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use tenure_client::{Explained, codes};
 use tenure_core::base::limits::BLOCKERS_SHOWN_MAX;
 
 /// Prints the dry run of a request. If it would be refused, the command fails as if it had been.
-/// `limits` is a further field of the JSON.
+/// `details` are further fields of the JSON.
 pub(crate) fn print_dry_run_result(
     explained: &Explained,
-    limits: Option<Value>,
+    details: Map<String, Value>,
     output: OutputFormat,
 ) -> Result<(), Exit> {
     let (would, position, no, by) = match explained {
@@ -31,8 +31,8 @@ pub(crate) fn print_dry_run_result(
             "detail": no.map(|no| &no.text),
             "holders": by.iter().map(blocker_to_json).collect::<Vec<_>>(),
         });
-        if let Some(limits) = limits {
-            json["limits"] = limits;
+        for (name, value) in details {
+            json[name] = value;
         }
         print_line(json)?;
     }
@@ -54,7 +54,10 @@ pub(crate) fn print_dry_run_result(
         Explained::Do { ends } if ends.is_empty() => {
             "The request would succeed, and no holder would lose a lock.".to_owned()
         }
-        Explained::Do { .. } => "The request would succeed, and end this grant:".to_owned(),
+        Explained::Do { ends } if ends.len() == 1 => {
+            "The request would succeed, and end this grant:".to_owned()
+        }
+        Explained::Do { .. } => "The request would succeed, and end these grants:".to_owned(),
         Explained::Wait { position, .. } => {
             let ordinal = format_ordinal(*position);
             format!("The claim would wait, as the {ordinal} in the queue.")

@@ -9,6 +9,7 @@ use clap::{Arg, Command};
 use std::ffi::OsString;
 use std::sync::OnceLock;
 use tenure_client::codes;
+use tenure_core::config::check_zone_name;
 use tenure_server::console::shell_quote;
 
 const PROGRAM: &str = "tenure ";
@@ -67,8 +68,11 @@ pub(crate) fn unknown_zone_advice() -> String {
         .find(|(name, _)| *name == "--zone");
     let zone = flag.map(|(_, zone)| zone.clone());
     let zone = zone.or_else(|| std::env::var("TENURE_ZONE").ok());
-    let zone =
-        crate::output::escape::terminal_safe_text(&*shell_quote::quote(zone.unwrap_or_default()));
+    let zone = zone.unwrap_or_default();
+    if check_zone_name(&zone).is_err() {
+        return "name one of the zones that `tenure zone ls` lists".to_owned();
+    }
+    let zone = shell_quote::quote(zone);
     format!(
         "`tenure zone ls` lists the zones, and `tenure zone {zone} locks=none` creates this one"
     )
@@ -149,7 +153,9 @@ fn missing_flags(outline: &str, Invocation { flags, parser }: &Invocation) -> St
     let is_missing = |(flag, _): &&Flag| {
         let mut known = command.get_arguments();
         known.any(|it| it.get_long() == flag.strip_prefix("--"))
-            && !arguments.contains(flag)
+            && !arguments
+                .iter()
+                .any(|it| it.split('=').next() == Some(flag))
             && !(is_cluster_wide && *flag == "--zone")
     };
     let written = |(flag, value): &Flag| format!(" {flag} {}", shell_quote::quote(value));

@@ -202,3 +202,35 @@ fn an_operator_cancels_a_waiter() {
     assert_fails(&ended, 73, &["cancelled"]);
     assert_fails(&service.run(&["cancel", &ticket]), 1, &["no such ticket"]);
 }
+
+#[test]
+fn a_token_works_with_any_lock_of_its_claim() {
+    let service = Service::start();
+    let claim = "acquire data/b/y --and cw:data/b --and cw:data";
+    let token = service.run_line(claim);
+    service.assert_fails(claim, 73, "held: data/b/y");
+    service.assert_fails("acquire free data/b", 73, "; held: data/b\n");
+    for command in [
+        "verify",
+        "renew",
+        "renew --explain",
+        "release --explain",
+        "release",
+    ] {
+        service.run_line(&format!("{command} data/b/y --token {}", token.trim()));
+    }
+    assert_eq!(service.run_line("show data"), "data   free\n");
+}
+
+#[test]
+fn a_cancelled_waiter_is_told_so() {
+    let service = Service::start();
+    service.run_line("acquire job --ttl 1h");
+    let mut waiter = service.command(&["acquire", "job", "--wait", "1m"]);
+    let waiter = waiter.stderr(Stdio::piped()).spawn().expect("it runs");
+    wait_until("it waits", || service.json_values("queue").len() == 1);
+    let ticket = service.json_values("queue")[0]["ticket"].take();
+    service.run_ok(&["cancel", ticket.as_str().expect("it is text")]);
+    let output = waiter.wait_with_output().expect("it is a child");
+    assert_fails(&output, 73, &["cancelled by a user", "(cancelled)"]);
+}

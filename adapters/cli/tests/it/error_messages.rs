@@ -31,6 +31,12 @@ fn a_wrong_command_is_answered_with_the_right_one() {
         (&["version"], "`tenure --version`"),
         (&["lock", "deploy", "./deploy.sh"], "put `--` before"),
         (&["push", "q", "a=1", "b=2"], "separate pairs by commas"),
+        (
+            &["lock", "a", "--timeout", "5s", "--", "true"],
+            "`--wait TIME`",
+        ),
+        (&["lock", "-n", "a", "--", "true"], "`--wait 0s`"),
+        (&["acquire", "a", "--tree"], "--and cw:FOLDER"),
         (&["serve"], "add --dev"),
         (&["serve", "--servers", "3"], "Usage: tenure serve --dev"),
         (&["acquire", "a", "--wait", "100h"], "the maximum is 24h"),
@@ -41,6 +47,10 @@ fn a_wrong_command_is_answered_with_the_right_one() {
         let stderr = String::from_utf8_lossy(&refused.stderr);
         assert_eq!(refused.status.code(), Some(2), "{stderr}");
         assert!(stderr.contains(hint), "no {hint:?} in {stderr}");
+        assert!(
+            !stderr.contains("--stop-timeout") && !stderr.contains("--try"),
+            "{stderr}"
+        );
     }
 }
 
@@ -63,6 +73,8 @@ fn an_argument_that_only_the_server_refuses_is_a_usage_error_too() {
     let service = Service::start();
     let zone = service.run(&["lock", "a", "--zone", "missing", "--", "true"]);
     assert_fails(&zone, 2, &["there is no such zone"]);
+    let invalid = service.run(&["items", "--zone", "*"]);
+    assert_fails(&invalid, 2, &["name one of the zones"]);
 }
 
 /// Pairs are accepted with and without braces, as in a search.

@@ -1,5 +1,6 @@
 //! Tests of the program as a process on this machine.
 
+mod ambiguous_lines;
 mod at_least;
 mod balancer;
 mod bench;

@@ -1,7 +1,9 @@
 //! Commands by which operators take locks and sessions from clients.
 
 use crate::commands::{Service, read, start_locked, token_of, wait_until};
-use crate::runner::assert_fails;
+use crate::limits::words;
+use crate::runner::{RunningProcess, assert_fails};
+use crate::terminal::Terminal;
 use std::time::Duration;
 use tenure_client::{Client, Loss, Options, SessionOptions};
 
@@ -147,4 +149,41 @@ fn an_operator_selects_sessions_by_their_pairs() {
         assert_eq!(names.collect::<String>(), "ba", "{listed}");
     });
     ran.expect("the runtime starts");
+}
+
+#[test]
+fn the_dry_run_of_a_kill_counts_all_locks_of_the_session() {
+    let service = Service::start();
+    service.run_line("acquire other");
+    let names = Vec::from_iter((0..15).map(|number| format!("job/{number}")));
+    let nested = format!("lock {} --grace 30s -- sh -c", names.join(" "));
+    let mut command = service.command(&words(&nested));
+    let mut holder = RunningProcess::run(command.arg("echo began; exec sleep 600"));
+    holder.line_with("began");
+    let session = service.json_values("sessions")[0]["session"].take();
+    let kill = format!(
+        "kill {} --force --reason test --explain",
+        session.as_str().expect("it is text")
+    );
+    let printed = service.run_line(&kill);
+    assert!(
+        printed.ends_with("The session holds 15 locks.\n"),
+        "{printed}"
+    );
+    assert_eq!(service.json_values(&kill)[0]["locks"], 15);
+}
+
+#[test]
+fn a_zone_is_added_by_a_verb_and_listed_with_what_it_uses() {
+    let service = Service::start();
+    service.run_line("zone add shop locks=7");
+    service.run_line("zone create shop");
+    service.run_line("acquire a --zone shop");
+    let table = service.run_line("zone ls");
+    let row = table
+        .lines()
+        .find(|row| row.starts_with("shop"))
+        .expect("it is listed");
+    assert_eq!(row.split_whitespace().nth(1), Some("7"));
+    Terminal::run(&mut service.command(&["zone", "ls"])).wait_for("1 of 7");
 }

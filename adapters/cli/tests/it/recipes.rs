@@ -131,6 +131,9 @@ fn no_worker_starts_before_the_last_one_has_come() {
     let site = RecipeRunner::new("load.sh", WAITS);
     let starter = site.start("starter", starter);
     site.wait_until_held("load-test/go");
+    site.run("tenure acquire load-test/go2 --ttl 1h");
+    let _other = site.start("other", &substitute(worker, "/go", "/go2"));
+    site.wait_for_waiters("load-test/go2", 1);
     let _early = ["a", "b", "c"].map(|who| site.start(who, worker));
     site.wait_for_waiters("load-test/go", 3);
     assert!(site.started().is_empty());

@@ -276,3 +276,21 @@ fn a_joining_server_is_told_which_settings_are_missing_or_too_many() {
     assert!(error("data = \"d\"\n").contains("`[listen]` is missing"));
     assert!(error(&THREE.replace("id = 2\n", "")).contains("`id` is missing"));
 }
+
+#[test]
+fn listen_takes_one_address_as_the_flag_does() {
+    let file = |listen| format!("data = \"d\"\nlisten = {listen}\n");
+    let settings = Settings::parse(&file("\"10.0.0.1:7600\""), Path::new("t.toml"));
+    let member = settings.expect("it is valid").member;
+    assert_eq!(
+        [member.http, member.client, member.peer],
+        ["10.0.0.1:7600", "10.0.0.1:7601", "10.0.0.1:7602"]
+    );
+    for (listen, advice) in [
+        ("7600", "HOST:PORT"),
+        ("\"a\"", "HOST:PORT"),
+        ("\"a:65535\"", "too high"),
+    ] {
+        assert!(error(&file(listen)).contains(advice), "{listen}");
+    }
+}

@@ -2,16 +2,18 @@
 
 use crate::args::{DryRunArgs, ServiceOutputArgs, parse_session_id};
 use crate::commands::admin::cause_args::CauseArgs;
-use crate::commands::claim::explain::print_dry_run;
 use crate::connect::native_client::connect_client;
+use crate::output::dry_run::print_dry_run_result;
 use crate::output::duration::{format_duration_rounded_up, to_millis};
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::print::{OutputFormat, print_line};
 use crate::output::text::utf8_lossy;
 use clap::Args;
-use serde_json::json;
-use tenure_client::{ClientRequest, Killed, SessionId};
+use serde_json::{Map, json};
+use tenure_client::{Client, ClientRequest, Error, Explained, Killed, Listing, SessionId, codes};
+use tenure_core::base::limits::{HOLDERS_SHOWN_MAX, PAGE_MAX};
+use tenure_core::query::selector_including_reserved;
 
 /// The arguments of `kill`.
 #[derive(Debug, Args)]
@@ -37,9 +39,74 @@ pub(crate) async fn kill_session(kill: &KillArgs) -> Result<(), Exit> {
         cause: kill.cause.to_cause(),
     };
     if kill.trial.explain {
-        return print_dry_run(&client, ClientRequest::Kill(request), kill.view.output).await;
+        return explain_kill(&client, request, kill.view.output).await;
     }
     print_killed_session(&client.kill_session(request).await?, kill.view.output)
+}
+
+/// Prints the dry run. That names only a few grants, so this adds the number of locks.
+async fn explain_kill(
+    client: &Client,
+    request: tenure_client::Kill,
+    output: OutputFormat,
+) -> Result<(), Exit> {
+    let session = request.session;
+    let explained = client.explain(ClientRequest::Kill(request)).await?.value;
+    let count = match &explained {
+        Explained::Do { ends } if ends.is_empty() => Some(LockCount::default()),
+        Explained::Do { .. } => match count_locks(client, session).await {
+            Ok(count) => Some(count),
+            Err(error) if error.is(codes::FORBIDDEN) || error.is(codes::BAD_VALUE) => None,
+            Err(error) => return Err(error.into()),
+        },
+        _ => None,
+    };
+    let Some(LockCount { locks, is_partial }) = count else {
+        return print_dry_run_result(&explained, Map::new(), output);
+    };
+    let name = if is_partial { "locks_min" } else { "locks" };
+    print_dry_run_result(
+        &explained,
+        Map::from_iter([(name.to_owned(), locks.into())]),
+        output,
+    )?;
+    let noun = if locks == 1 { "lock" } else { "locks" };
+    let bound = if is_partial { "at least " } else { "" };
+    match output {
+        OutputFormat::Table if locks > 0 => {
+            print_line(format!("The session holds {bound}{locks} {noun}."))
+        }
+        _ => Ok(()),
+    }
+}
+
+#[derive(Default)]
+struct LockCount {
+    locks: u64,
+    /// Whether a lock has so many holders that the session may be among those that are not listed.
+    is_partial: bool,
+}
+
+/// Counts the locks of a session in the list of the zone. Only its own client can read a session.
+async fn count_locks(client: &Client, session: SessionId) -> Result<LockCount, Error> {
+    let mut count = LockCount::default();
+    let mut listing = Listing {
+        selector: selector_including_reserved(None),
+        limit: PAGE_MAX,
+        ..Listing::default()
+    };
+    loop {
+        let page = client.list(listing.clone()).await?.value;
+        for lock in &page.locks {
+            let is_held = lock.holders.iter().any(|it| it.session == Some(session));
+            count.locks += u64::from(is_held);
+            count.is_partial |= !is_held && lock.holders.len() >= HOLDERS_SHOWN_MAX;
+        }
+        match page.locks.last() {
+            Some(last) if page.more => listing.go_on_behind(last.key.clone(), last.waiting),
+            Some(_) | None => return Ok(count),
+        }
+    }
 }
 
 /// Prints a session that was ended.

@@ -10,9 +10,12 @@ use crate::output::print::{self, OutputFormat};
 use crate::output::response_reader::{array_or_empty, safe_json_text};
 use crate::output::table::TablePrinter;
 use serde_json::Value;
+use std::io::IsTerminal as _;
+use tenure_core::config::HOME_NAME;
 
 pub(crate) async fn run_zone_command(zone: &ZoneArgs) -> Result<(), Exit> {
-    let (name, view) = (zone.name.as_str(), &zone.view);
+    let name = zone.name.as_str();
+    let view = &zone.view;
     match (name, &*zone.settings) {
         ("ls" | "list", []) => {
             let config = http::fetch_shared_config(&view.service, "/v1/config").await?;
@@ -24,24 +27,24 @@ pub(crate) async fn run_zone_command(zone: &ZoneArgs) -> Result<(), Exit> {
         ("rm" | "remove" | "delete", [other]) if !other.contains('=') => Err(Exit::usage(
             "a zone cannot be removed. To refuse new locks in it: tenure zone ZONE state=draining",
         )),
+        ("add" | "create", [name, settings @ ..]) if !name.contains('=') => {
+            change_zone(name, settings, zone).await
+        }
         (_, []) => Err(Exit::usage(
             "a setting is missing, such as locks=none. `tenure zone ls` lists the zones",
         )),
-        (_, settings) => {
-            let path = format!("/v1/zones/{}", percent_encode(name));
-            let changed = send_config_change(
-                "PUT",
-                &path,
-                split_settings(settings)?,
-                zone.expect,
-                &view.service,
-            )
-            .await?;
-            match view.output {
-                OutputFormat::Json => print::print_line(changed),
-                OutputFormat::Table => print_config_change(&changed),
-            }
-        }
+        (_, settings) => change_zone(name, settings, zone).await,
+    }
+}
+
+/// Creates a zone, or changes its settings.
+async fn change_zone(name: &str, settings: &[String], zone: &ZoneArgs) -> Result<(), Exit> {
+    let path = format!("/v1/zones/{}", percent_encode(name));
+    let form = split_settings(settings)?;
+    let changed = send_config_change("PUT", &path, form, zone.expect, &zone.view.service).await?;
+    match zone.view.output {
+        OutputFormat::Json => print::print_line(changed),
+        OutputFormat::Table => print_config_change(&changed),
     }
 }
 
@@ -67,14 +70,24 @@ fn zone_row(zone: &Value) -> [String; 7] {
         bound.map_or_else(|| "none".to_owned(), |bound| bound.to_string())
     };
     let state = zone["state"].as_str().unwrap_or("open").to_owned();
-    let [locks, tickets, sessions, rate] = ["locks", "tickets", "sessions", "rate"].map(bound);
+    // Only the group that serves a zone knows what it uses. Scripts read the quota alone.
+    let shows_use = std::io::stdout().is_terminal()
+        && zone["group"]
+            .as_str()
+            .is_none_or(|group| group == HOME_NAME);
+    let quota = |name: &str| match zone["used"][name].as_u64().filter(|_| shows_use) {
+        Some(used) if zone[name].is_null() => format!("{used}, no quota"),
+        Some(used) => format!("{used} of {}", bound(name)),
+        None => bound(name),
+    };
+    let [locks, tickets, sessions] = ["locks", "tickets", "sessions"].map(quota);
     [
         safe_json_text(&zone["name"]),
         locks,
         tickets,
         sessions,
         state,
-        rate,
+        bound("rate"),
         safe_json_text(&zone["group"]),
     ]
 }

@@ -1,6 +1,7 @@
 //! `acquire`: takes a lock. `lock` and `explain` build their requests in the same way.
 
 use crate::args::{AcquireArgs, ClaimArgs, Ttl, holder_name};
+use crate::commands::claim::enclosing_locks;
 use crate::commands::limit::warn_if_no_limit_applies;
 use crate::connect::native_client::{NOTICE_DELAY, client_options};
 use crate::output::client_errors::not_acquired_error;
@@ -8,10 +9,14 @@ use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::grant::print_grant;
 use crate::output::lock_fields::format_lock_name;
-use tenure_client::{Client, Error, Guard, LockRequest, Mode};
+use crate::output::text::join_with;
+use tenure_client::{Client, Error, Guard, LockRequest, Mode, Verify};
 use tenure_rt::clock;
 
 pub(crate) async fn acquire(acquire: &AcquireArgs) -> Result<(), Exit> {
+    if !acquire.wait.is_zero() {
+        enclosing_locks::check_wait("acquire", &acquire.claim, &acquire.view.service).await?;
+    }
     let client = Client::connect(client_options(
         &acquire.view.service,
         acquire.claim.key.as_ref(),
@@ -86,6 +91,10 @@ pub(crate) async fn report_acquire_result(
         }
         Err(error) => {
             let mut exit = not_acquired_error(&error);
+            let held = clock::timeout(NOTICE_DELAY, find_held_locks(client, claim, &error)).await;
+            if let Some(names) = held.flatten() {
+                exit.message += &format!("; held: {names}");
+            }
             let ahead =
                 clock::timeout(NOTICE_DELAY, find_waiting_writer(client, claim, &error)).await;
             if let Some(writer) = ahead.flatten() {
@@ -95,6 +104,30 @@ pub(crate) async fn report_acquire_result(
             Err(exit)
         }
     }
+}
+
+/// Which of several locks belong to the holders that a refusal names.
+async fn find_held_locks(client: &Client, claim: &ClaimArgs, error: &Error) -> Option<String> {
+    let keys = Vec::from_iter(
+        claim
+            .names
+            .iter()
+            .chain(claim.and.iter().map(|part| &part.key)),
+    );
+    let holders = &error.rejection().filter(|_| keys.len() > 1)?.by;
+    let mut held = Vec::new();
+    for key in keys {
+        for holder in holders {
+            let verdict = client
+                .verify(Verify::fence(key.clone(), holder.fence))
+                .await;
+            if verdict.ok()?.value.held.is_some() {
+                held.push(format_lock_name(key));
+                break;
+            }
+        }
+    }
+    (!held.is_empty()).then(|| join_with(held, ", "))
 }
 
 /// The waiting client that kept a reader from a lock which only readers hold.

@@ -8,6 +8,7 @@ use crate::connect::native_client::connect_client;
 use crate::output::dry_run::print_dry_run_result;
 use crate::output::exit::{Code, Exit};
 use crate::output::print::OutputFormat;
+use serde_json::Map;
 use std::time::Duration;
 use tenure_client::{Client, ClientRequest, Explained};
 use tenure_core::base::limits::WAIT_MS_MAX;
@@ -32,8 +33,8 @@ pub(crate) async fn explain_acquire(words: &ExplainArgs) -> Result<(), Exit> {
     if let (Some(limits), OutputFormat::Table) = (&limits, args.view.output) {
         limits.print()?;
     }
-    let limits = limits.as_ref().map(ApplicableLimits::to_json);
-    print_dry_run_result(&explained, limits, args.view.output).map_err(|mut exit| {
+    let details = Map::from_iter(limits.map(|limits| ("limits".to_owned(), limits.to_json())));
+    print_dry_run_result(&explained, details, args.view.output).map_err(|mut exit| {
         if lacks_wait && exit.code == Code::Refused {
             exit.message += "; with --wait, or in `tenure lock`, it would wait";
         }
@@ -47,5 +48,5 @@ pub(crate) async fn print_dry_run(
     request: ClientRequest,
     output: OutputFormat,
 ) -> Result<(), Exit> {
-    print_dry_run_result(&client.explain(request).await?.value, None, output)
+    print_dry_run_result(&client.explain(request).await?.value, Map::new(), output)
 }

@@ -2,33 +2,38 @@
 
 use crate::args::ReleaseArgs;
 use crate::commands::claim::explain::print_dry_run;
+use crate::commands::claim::grant_proof::send_with_proof;
 use crate::connect::lock_loss_reason;
-use crate::connect::native_client::connect_with_proof;
 use crate::output::client_errors::{error_with_holders, token_request_error};
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{self, OutputFormat};
-use tenure_client::{ClientRequest, TicketId};
+use tenure_client::{Client, ClientRequest, Proof, TicketId};
 
 pub(crate) async fn release(release: &ReleaseArgs) -> Result<(), Exit> {
-    let (client, proof) = connect_with_proof(&release.grant, &release.service)?;
+    let send = async |client: &Client, proof| send_release(release, client, proof).await;
+    send_with_proof(&release.grant, &release.service, send).await
+}
+
+async fn send_release(release: &ReleaseArgs, client: &Client, proof: Proof) -> Result<(), Exit> {
     let to = release.to.map(TicketId::new);
     if release.trial.explain {
         let request = match to {
             Some(to) => ClientRequest::Transfer { proof, to },
             None => ClientRequest::release(proof),
         };
-        return print_dry_run(&client, request, OutputFormat::Table).await;
+        return print_dry_run(client, request, OutputFormat::Table).await;
     }
     if let Some(to) = to {
         let handed = client.transfer(proof, to).await;
         handed.map_err(|error| token_request_error(&error, error_with_holders))?;
         return print::print_line("Transferred.");
     }
-    let (key, fence) = (proof.key.clone(), proof.fence);
+    let key = proof.key.clone();
+    let fence = proof.fence;
     if !client.release(proof).await? {
         return print::print_line("Released.");
     }
-    match lock_loss_reason::find_loss_reason(&client, key, fence).await {
+    match lock_loss_reason::find_loss_reason(client, key, fence).await {
         None => print::print_line("The lock had already ended."),
         Some(how) => {
             let message = format!("the lock was lost before it was released: {how}");

@@ -5,7 +5,7 @@ use crate::args::{
     parse_lock_with_mode, parse_ttl,
 };
 use crate::commands::claim::explain::print_dry_run;
-use crate::connect::native_client::connect_with_proof;
+use crate::commands::claim::grant_proof::send_with_proof;
 use crate::output::client_errors::{error_with_holders, not_acquired_error, token_request_error};
 use crate::output::duration::to_millis;
 use crate::output::exit::Exit;
@@ -46,12 +46,16 @@ pub(crate) struct RenewArgs {
 }
 
 pub(crate) async fn renew(renew: &RenewArgs) -> Result<(), Exit> {
-    let (client, proof) = connect_with_proof(&renew.grant, &renew.view.service)?;
+    let send = async |client: &Client, proof| send_renewal(renew, client, proof).await;
+    send_with_proof(&renew.grant, &renew.view.service, send).await
+}
+
+async fn send_renewal(renew: &RenewArgs, client: &Client, proof: Proof) -> Result<(), Exit> {
     if let Some(mode) = renew.share.mode() {
         let key = renew.grant.name.clone();
         let parts = [&[Part { key, mode }], &*renew.and].concat();
         let parts = LockSet::new(parts).map_err(Exit::usage)?;
-        return convert_lock_mode(renew, &client, proof, parts).await;
+        return convert_lock_mode(renew, client, proof, parts).await;
     }
     let ttl = match renew.ttl {
         None => None,
@@ -65,7 +69,7 @@ pub(crate) async fn renew(renew: &RenewArgs) -> Result<(), Exit> {
     if renew.trial.explain {
         let ttl_ms = ttl.map(to_millis);
         return print_dry_run(
-            &client,
+            client,
             ClientRequest::Renew { proof, ttl_ms },
             renew.view.output,
         )

@@ -15,6 +15,7 @@ use super::supervisor_handle::SupervisorHandle;
 use super::{min_hold_time, signal_forwarding};
 use crate::args::{ClaimArgs, LockArgs, RunArgs, Ttl, holder_name, piped_secrets};
 use crate::commands::claim::acquire::{build_lock_request, report_acquire_result};
+use crate::commands::claim::enclosing_locks::{self, ENCLOSING_LOCKS};
 use crate::connect::lock_loss_reason;
 use crate::connect::native_client::{NOTICE_DELAY, client_options};
 use crate::output::escape::terminal_safe_text;
@@ -123,7 +124,13 @@ async fn hold_lock(
     }
     let mut guard = report_acquire_result(&client, outcome, &lock.claim).await?;
     let start = CommandStart::default();
-    let mut command = GuardedCommand::start(&mut guard, supervisor, start, sigterm_margin(lock));
+    let mut command = GuardedCommand::start(
+        &mut guard,
+        supervisor,
+        start,
+        sigterm_margin(lock),
+        &lock.run,
+    );
     command.expires = lock.claim.expires.is_some();
     let result = command.wait().await;
     // If an operator revoked the lock, it is released as soon as the command has ended.
@@ -257,8 +264,11 @@ impl<'a> GuardedCommand<'a> {
         supervisor: &'a mut SupervisorHandle,
         mut start: CommandStart,
         margin: Duration,
+        run: &RunArgs,
     ) -> Self {
+        let enclosing = enclosing_locks::with_grant(&run.service.zone, guard.fence());
         start.environment.extend([
+            (ENCLOSING_LOCKS.to_owned(), enclosing),
             ("LOCK_NAME".to_owned(), guard.grant().key().to_string()),
             ("LOCK_FENCE".to_owned(), guard.fence().to_string()),
             ("LOCK_TOKEN".to_owned(), guard.proof().text().to_string()),

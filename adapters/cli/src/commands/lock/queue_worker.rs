@@ -102,7 +102,7 @@ async fn hold_item(
     let reasons = ReasonFile::create(taken.fence()).ok();
     let start = build_command_start(taken.item(), reasons.as_ref());
     let margin = lock_holder_process::sigterm_margin_for_ttl(work.ttl);
-    let mut command = GuardedCommand::start(&mut taken, supervisor, start, margin);
+    let mut command = GuardedCommand::start(&mut taken, supervisor, start, margin, &work.run);
     match command.wait().await {
         Ok(result) => {
             let reason = reasons.and_then(|file| file.last_line());

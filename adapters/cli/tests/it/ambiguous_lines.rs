@@ -1,0 +1,238 @@
+//! A line with two readings is refused at a terminal, and gets a warning in a script. Each spelling
+//! that the message advises has one reading.
+
+use crate::commands::Service;
+use crate::terminal::Terminal;
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::process::Command;
+
+/// A line, and a part of the output of each reading, in the order of the message.
+const CASES: [(&str, [&str; 2]); 17] = [
+    (
+        "tenure lock -q db remote x -- echo it",
+        ["it", "remote got x -- echo it"],
+    ),
+    (
+        "tenure --zone=default lock -qt 5s db ./remote remote -- echo it",
+        ["it", "remote got remote -- echo it"],
+    ),
+    (
+        "tenure lock --limits a=b remote x -- echo it",
+        ["it", "remote got x -- echo it"],
+    ),
+    ("tenure explain a,b", ["get a,b at", "get a and b at"]),
+    (
+        "tenure explain deploy/prod --or=a,b",
+        ["get a,b at", "get a at"],
+    ),
+    (
+        "tenure explain a --and cw:b,cr:c,d",
+        ["a and b,cr:c,d at", "a and b and c and d at"],
+    ),
+    ("tenure show a,b", ["a,b   free", "a   free"]),
+    (
+        "tenure lock shared:books -- tenure ls",
+        ["shared:books  exclusive", "books        shared"],
+    ),
+    ("tenure explain a 2/5:pool", ["2/5:pool", "pool"]),
+    (
+        "tenure explain deploy/prod --or shared:b",
+        ["get shared:b at", "get b at"],
+    ),
+    ("tenure history 'deploy/*'", ["LOCK", "deploy/prod"]),
+    ("tenure history deploy/", ["LOCK", "deploy/prod"]),
+    ("tenure show 'deploy/*'", ["deploy/*   free", "deploy/prod"]),
+    (
+        "tenure write 'gpu/*' --taints freeze=yes",
+        ["Written", "gpu/1"],
+    ),
+    (r#"tenure push mails '{"to":"ann"}'"#, ["Pushed", "Pushed"]),
+    ("tenure items ls", ["ID", "mails"]),
+    ("tenure sessions list -o table", ["SESSION", "SESSION"]),
+];
+
+/// A shell with `tenure` and the program `remote` in its path. It prints `$?` at its end.
+fn shell(service: &Service, line: &str) -> Command {
+    let folder = service.file("");
+    let program = Path::new(env!("CARGO_BIN_EXE_tenure")).parent();
+    let programs = program.expect("it is in a folder").display();
+    let mut shell = Command::new("sh");
+    shell.args(["-c", &format!("{line}; echo status $?.")]);
+    shell.env("PATH", format!("{folder}:{programs}:/usr/bin:/bin"));
+    shell
+        .env("TENURE_ENDPOINTS", &service.endpoint)
+        .current_dir(folder);
+    shell
+}
+
+fn at_terminal(service: &Service, line: &str, status: u8) -> String {
+    let mut terminal = Terminal::run(&mut shell(service, line));
+    let screen = terminal.wait_for("status ") + &terminal.wait_for(".");
+    assert!(
+        screen.ends_with(&format!("status {status}.")),
+        "{line}: {screen}"
+    );
+    screen
+}
+
+/// The standard error of a line that succeeds in a script.
+fn in_script(service: &Service, line: &str) -> String {
+    let output = shell(service, line).output().expect("it runs");
+    assert!(
+        output.stdout.ends_with(b"status 0.\n"),
+        "{line}: {output:?}"
+    );
+    String::from_utf8(output.stderr).expect("it is text")
+}
+
+fn advised_commands(message: &str) -> [&str; 2] {
+    let readings = message
+        .lines()
+        .filter_map(|line| line.strip_prefix("  to ")?.split_once(": "));
+    let commands = Vec::from_iter(readings.map(|(_, command)| command.trim_end()));
+    commands.try_into().expect(message)
+}
+
+#[test]
+fn each_ambiguous_line_is_reported_with_a_working_spelling_of_both_readings() {
+    let service = Service::start();
+    let remote = service.file("remote");
+    fs::write(&remote, "#!/bin/sh\necho remote got \"$@\"\n").expect("there is room");
+    fs::set_permissions(remote, fs::Permissions::from_mode(0o755)).expect("it is ours");
+    service.run_line("acquire deploy/prod --ttl 1h");
+    service.run_line("write gpu/1 --labels a=b");
+    for (line, results) in CASES {
+        let refusal = at_terminal(&service, line, 2);
+        for (command, result) in advised_commands(&refusal).into_iter().zip(results) {
+            let screen = at_terminal(&service, command, 0);
+            let squeeze = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
+            assert!(
+                squeeze(&screen).contains(&squeeze(result)),
+                "{command}: {screen}"
+            );
+        }
+        let warning = in_script(&service, line);
+        assert!(
+            warning.starts_with("tenure: warning: "),
+            "{line}: {warning}"
+        );
+        advised_commands(&warning);
+    }
+    let items = service.json_values("items mails");
+    assert_eq!(
+        items
+            .iter()
+            .filter(|it| it["data"] == r#"{"to":"ann"}"#)
+            .count(),
+        1
+    );
+}
+
+/// No server listens, so only a refusal ends a command with 2.
+#[test]
+fn every_command_that_takes_the_name_of_a_lock_refuses_a_list_at_a_terminal() {
+    let mut service = Service::start();
+    service.kill_server();
+    let token = format!("--token 1.{}", "0".repeat(64));
+    let forced = "--fence 1 --reason test";
+    let arguments = |command: &str| match command {
+        "lock" => "-- true",
+        "release" | "renew" => &*token,
+        "revoke" | "force-unlock" => forced,
+        "resize" => "5",
+        "write" => "--value x",
+        "verify" | "gate" => "--fence 1",
+        _ => "",
+    };
+    let help = service.run_line("--help");
+    let rows = help
+        .lines()
+        .filter_map(|row| row.strip_prefix("  ")?.split(' ').next());
+    let takes_name = |command: &&str| {
+        service
+            .run_line(&format!("help {command}"))
+            .contains("Name of the lock")
+    };
+    let commands = Vec::from_iter(rows.filter(takes_name));
+    assert!(commands.len() >= 14, "{commands:?}");
+    for command in commands {
+        let screen = at_terminal(
+            &service,
+            &format!("tenure {command} a,b {}", arguments(command)),
+            2,
+        );
+        assert!(screen.contains("not as a list"), "{command}: {screen}");
+    }
+}
+
+#[test]
+fn a_warning_in_a_script_shows_neither_a_token_nor_the_command() {
+    let service = Service::start();
+    let token = service.run_line("acquire a,b");
+    for token in [format!("--token {token}"), format!("--token={token}")] {
+        let warning = in_script(&service, &format!("tenure release a,b {}", token.trim()));
+        assert!(
+            advised_commands(&warning)
+                .iter()
+                .all(|it| it.ends_with("TOKEN"))
+        );
+    }
+    let warning = in_script(&service, "tenure lock a,b -- true password");
+    assert!(
+        advised_commands(&warning)
+            .iter()
+            .all(|it| it.ends_with("-- CMD"))
+    );
+}
+
+#[test]
+fn a_doubtful_name_gets_a_warning_outside_of_claims_too() {
+    let service = Service::start();
+    assert!(in_script(&service, "tenure show env=prod,shard=5").contains("looks like pairs"));
+    assert_eq!(in_script(&service, "tenure show '{env=prod,shard=5}'"), "");
+}
+
+#[test]
+fn a_claim_does_not_wait_in_silence_for_the_command_under_which_it_runs() {
+    let service = Service::start();
+    for (outer, inner) in [
+        ("tenure lock x --", "tenure lock x -q --wait 50ms -- true"),
+        (
+            "tenure lock a x -- tenure lock y --",
+            "tenure lock x --shared --wait 50ms -- true",
+        ),
+        (
+            "tenure lock x --permits 1/1 --",
+            "tenure acquire x --permits 1/1 --wait 50ms",
+        ),
+    ] {
+        let line = format!("{outer} {inner}");
+        let refusal = at_terminal(&service, &line, 2);
+        let [waits, goes_on] = advised_commands(&refusal);
+        at_terminal(&service, &format!("{outer} {waits}"), 124);
+        at_terminal(&service, &format!("{outer} {goes_on}"), 0);
+        let warning = in_script(&service, &format!("{line}; test $? = 124"));
+        advised_commands(&warning);
+    }
+    at_terminal(
+        &service,
+        "tenure lock x --shared -- tenure lock x --shared -- true",
+        0,
+    );
+    at_terminal(&service, "tenure lock x -- tenure lock x --try -- true", 73);
+}
+
+/// Each zone counts its own fences.
+#[test]
+fn a_holder_in_another_zone_is_not_taken_for_the_enclosing_one() {
+    let service = Service::start();
+    service.run_line("zone add other");
+    service.run_line("acquire x --zone other --ttl 1h");
+    at_terminal(
+        &service,
+        "tenure lock x -- tenure lock x --zone other --wait 50ms -- true",
+        124,
+    );
+}
