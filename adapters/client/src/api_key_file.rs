@@ -11,7 +11,7 @@ use std::time::Duration;
 use tenure_core::base::time::HostTime;
 use tenure_rt::clock;
 use tenure_rt::sync::watch;
-use tenure_rt::tls::AuthorityId;
+use tenure_rt::tls::authority_in_api_key;
 
 /// How long a new connection waits for the file, if the client has a key already.
 const FRESH_KEY_TIMEOUT: Duration = Duration::from_millis(200);
@@ -92,12 +92,6 @@ async fn await_read(read: &mut ReadResult) -> Result<String, String> {
     result.unwrap_or_else(|| Err("no thread can be started".to_owned()))
 }
 
-/// The cluster that an API key names, by the ID of its certificate authority.
-pub(crate) fn authority_id_in_api_key(api_key: &str) -> Option<AuthorityId> {
-    let (_, authority) = api_key.rsplit_once('_')?;
-    authority.parse().ok()
-}
-
 /// Waits until the file has another key than the last connection used. Dropping the future loses
 /// nothing.
 pub(crate) async fn wait_until_replaced(file: &mut Option<ApiKeyFile>) {
@@ -111,7 +105,7 @@ pub(crate) async fn wait_until_replaced(file: &mut Option<ApiKeyFile>) {
         file.poll = None;
         file.next_poll = clock::now().plus(file.poll_interval);
         // A file that is being written may have a part of the key.
-        let found = found.filter(|key| authority_id_in_api_key(key).is_some());
+        let found = found.filter(|key| authority_in_api_key(key).is_some());
         if found.is_some() && found != file.current_key {
             file.current_key = found;
             return;

@@ -1,6 +1,6 @@
 //! The task that owns the connection: sockets and timers around the core's client.
 
-use crate::api_key_file::{ApiKeyFile, KeyFuture, authority_id_in_api_key, wait_until_replaced};
+use crate::api_key_file::{ApiKeyFile, KeyFuture, wait_until_replaced};
 use crate::error::Error;
 use crate::latency_probe::LatencyMonitor;
 use crate::no_server_detection::UnreachableDetector;
@@ -28,6 +28,7 @@ use tenure_core::protocol::answer::{Answer, Grant};
 use tenure_core::wire::client::ServerMessage;
 use tenure_rt::net::{Dialer, Exchange, Stream};
 use tenure_rt::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
+use tenure_rt::tls::authority_in_api_key;
 use tenure_rt::{clock, lease_clock, select, spawn};
 
 /// How many calls may wait for the task. Further calls wait in their callers.
@@ -248,6 +249,7 @@ pub(crate) fn start(
     let api_key_file = options
         .api_key_file
         .map(|path| ApiKeyFile::new(path, &settings.api_key.0, options.key_poll_interval));
+    let dialer = options.dialer.protecting(&settings.api_key.0);
     let client = Client::new(settings, Seed::new(seed), now);
     let driver = Driver {
         client: match resumed {
@@ -265,7 +267,7 @@ pub(crate) fn start(
         ),
         endpoints: Endpoints::new(options.endpoints),
         api_key_file,
-        dialer: options.dialer,
+        dialer,
         latency: LatencyMonitor::new(options.measure_every),
         owner_search: OwnerSearch::default(),
         inbox,
@@ -464,9 +466,10 @@ impl Driver {
         };
         if let (Some(api_key), Some(file)) = (api_key, &mut self.api_key_file) {
             file.on_key_used(&api_key);
-            if let Some(cluster) = authority_id_in_api_key(&api_key) {
+            if let Some(cluster) = authority_in_api_key(&api_key) {
                 self.dialer = self.dialer.to_cluster(cluster);
             }
+            self.dialer = std::mem::take(&mut self.dialer).protecting(&api_key);
             self.client.use_api_key(ApiKey(api_key));
         }
         self.dial(link, server);

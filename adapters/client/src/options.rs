@@ -151,7 +151,8 @@ impl Options {
     }
 
     /// The API key of a user, whose rights the client gets. Without one it has the rights of any
-    /// client: all at a loopback port, and none elsewhere.
+    /// client: all at a loopback port, and none elsewhere. If a server with TLS has issued the key, the
+    /// client uses TLS, whatever [`Self::dialer`] says.
     #[must_use]
     pub fn api_key(mut self, api_key: impl Into<String>) -> Self {
         self.settings.api_key = ApiKey(api_key.into());

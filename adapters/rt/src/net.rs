@@ -2,7 +2,7 @@
 
 use crate::tls::{
     AuthenticatedUser, AuthorityId, Connector, PeerIdentity, TlsAcceptor, TlsStream,
-    is_peer_without_tls,
+    authority_in_api_key, is_key_for_tls, is_peer_without_tls,
 };
 use crate::{clock, lock};
 use bytes::{Buf, BytesMut};
@@ -292,6 +292,33 @@ impl Dialer {
     pub fn trusting(authority: &str) -> Option<Self> {
         let connector = Connector::new(authority.parse().ok()?, None);
         Some(Self::with(connector, OnLoopback::Either))
+    }
+
+    /// A dialer for the user of this API key. `None` if the text is not one.
+    pub fn for_api_key(api_key: &str) -> Option<Self> {
+        let connector = Connector::new(authority_in_api_key(api_key)?, None);
+        Some(Self::with(connector, OnLoopback::Either).protecting(api_key))
+    }
+
+    /// Connects in the same way, but only with TLS if the API key says that its cluster uses TLS.
+    #[must_use]
+    pub fn protecting(self, api_key: &str) -> Self {
+        match authority_in_api_key(api_key).filter(|_| is_key_for_tls(api_key)) {
+            Some(authority) => {
+                let connector = self.tls.unwrap_or_else(|| Connector::new(authority, None));
+                Self::with(connector, OnLoopback::Tls)
+            }
+            None => self,
+        }
+    }
+
+    /// Uses its TLS on loopback too. There any account may take the port while the server is down.
+    #[must_use]
+    pub fn without_fallback(self) -> Self {
+        Self {
+            on_loopback: OnLoopback::Tls,
+            ..self
+        }
     }
 
     /// Connects in the same way, but to servers of the cluster with this authority.

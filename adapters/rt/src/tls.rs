@@ -4,6 +4,7 @@
 //! ([`Authorities`]). A client needs only the ID of the authority, 32 digits ([`AuthorityId`]), to
 //! recognize a server at any address.
 
+mod api_key;
 mod client_authorities;
 mod cluster_authority;
 mod cluster_cert_verifier;
@@ -18,6 +19,8 @@ mod pinned_clients;
 mod stream;
 mod x509;
 
+pub(crate) use api_key::is_key_for_tls;
+pub use api_key::{TLS_KEY_MARK, authority_in_api_key};
 pub use cluster_authority::{Authorities, AuthorityId, IssueError};
 pub use external_host_connector::ExternalTlsError;
 pub use forwarded_client::ForwardedClient;
@@ -285,11 +288,16 @@ pub fn is_other_cluster_error(error: &io::Error) -> bool {
     has_error_text(error, FOREIGN)
 }
 
+/// Whether a handshake failed because the other side answered with another protocol.
+pub fn is_no_tls_error(error: &io::Error) -> bool {
+    has_error_text(error, NO_TLS)
+}
+
 /// Whether a handshake failed because the other side does not use TLS. It sent something else, or
 /// closed the connection at once.
 pub(crate) fn is_peer_without_tls(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionReset, UnexpectedEof};
-    matches!(error.kind(), UnexpectedEof | ConnectionReset) || has_error_text(error, NO_TLS)
+    matches!(error.kind(), UnexpectedEof | ConnectionReset) || is_no_tls_error(error)
 }
 
 fn has_error_text(error: &io::Error, text: &str) -> bool {

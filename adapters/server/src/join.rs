@@ -20,7 +20,7 @@ use tenure_core::node::Secrets;
 use tenure_http::client::{HttpRequest, send_to_address};
 use tenure_rt::clock;
 use tenure_rt::net::{Dialer, resolve_all};
-use tenure_rt::tls::{IssueError, OperatorCerts, is_other_cluster_error};
+use tenure_rt::tls::{IssueError, OperatorCerts, is_no_tls_error, is_other_cluster_error};
 
 /// How long to look for a member that answers.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
@@ -101,8 +101,9 @@ pub(crate) async fn join(
     let dialer = match ours {
         Some(secrets) => dialer_with_key(secrets, member, requires_keys)?,
         None if proof.0 == "secret" => {
-            let authority = proof.1.get(32..).unwrap_or_default();
-            Dialer::trusting(authority).unwrap_or(Dialer::PLAIN)
+            // Only a cluster with TLS sends its token key, so the secret never goes out without TLS.
+            let dialer = Dialer::trusting(proof.1.get(32..).unwrap_or_default());
+            dialer.ok_or(JoinError::NoKey)?.without_fallback()
         }
         None => return Err(JoinError::NoKey),
     };
@@ -213,6 +214,9 @@ async fn try_all_addresses(
                 Some(Ok((status, problem))) => classify_refusal(address, status, &problem)?,
                 Some(Err(error)) if is_other_cluster_error(&error) && key_id.is_some() => {
                     return Err(JoinError::OtherKey(address));
+                }
+                Some(Err(error)) if is_no_tls_error(&error) && key_id.is_none() => {
+                    return Err(JoinError::NoKey);
                 }
                 Some(Err(error)) => format!("{address}: {error}"),
                 None => format!("{address}: no answer in time"),

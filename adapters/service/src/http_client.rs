@@ -92,7 +92,7 @@ impl Http {
             .strip_prefix("tnr_")
             .and_then(|rest| rest.split_once('_'));
         let halves = halves.filter(|(secret, _)| is_plain(secret));
-        let dialer = halves.and_then(|(_, authority)| Dialer::trusting(authority));
+        let dialer = halves.and_then(|_| Dialer::for_api_key(api_key));
         let message = "this is not an API key: use one that `tenure user add` printed";
         self.dialer = dialer.ok_or_else(|| Error::Invalid(message.to_owned()))?;
         self.api_key = Some(ApiKey(api_key.into()));

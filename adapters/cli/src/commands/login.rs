@@ -3,7 +3,7 @@
 use crate::args::{parse_endpoint, parse_http_address};
 use crate::connect::probe::is_native_port;
 use crate::connect::saved_login::{
-    LoginFile, NO_API_KEY, SavedLogin, authority_id_in_api_key, config_folder,
+    LoginFile, NO_API_KEY, SavedLogin, config_folder, dialer_for_api_key,
 };
 use crate::output::exit::{Code, Exit};
 use crate::output::print;
@@ -38,8 +38,7 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
         Exit::config(message)
     })?;
     let api_key = prompt_for_api_key()?;
-    let dialer = authority_id_in_api_key(&api_key).and_then(Dialer::trusting);
-    let dialer = dialer.ok_or_else(|| Exit::usage(NO_API_KEY))?;
+    let dialer = dialer_for_api_key(&api_key).ok_or_else(|| Exit::usage(NO_API_KEY))?;
     let (at, native) = split_http_and_native(&dialer, &login.at).await?;
     let request = |path| HttpRequest {
         api_key: Some(&api_key),
@@ -62,7 +61,10 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
         }
         Ok(answer)
     };
-    let (me, cluster) = (read("/v1/me").await?, read("/v1/cluster").await?);
+    let me = read("/v1/me").await?;
+    let cluster = read("/v1/cluster").await?;
+    let certificate = fetch_text(&dialer, &at, &request("/ca.crt")).await;
+    let (status, authority) = certificate.map_err(&silent)?;
     let known = LoginFile {
         login: SavedLogin {
             endpoints: endpoints_to_save(&dialer, &at, native, array_or_empty(&cluster["servers"]))
@@ -70,9 +72,8 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
             api_key: api_key.clone(),
         },
         urls: vec![at.clone()],
+        uses_tls: status == 200,
     };
-    let certificate = fetch_text(&dialer, &at, &request("/ca.crt")).await;
-    let (status, authority) = certificate.map_err(&silent)?;
     // The certificate of the cluster contains this name at every address, and each client that asks
     // for the name gets it.
     let url = match status {

@@ -2,7 +2,7 @@
 //! way.
 
 use crate::args::{DEFAULT_ENDPOINTS, piped_secrets};
-use crate::connect::saved_login::{NO_API_KEY, SavedLogin, authority_id_in_api_key};
+use crate::connect::saved_login::{NO_API_KEY, SavedLogin, dialer_for_api_key};
 use crate::output::exit::{Code, Exit};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -10,6 +10,7 @@ use tenure_client::{Options, api_key_in};
 use tenure_core::base::ids::ClusterId;
 use tenure_core::base::value_parsers::{Address, trim_pasted_value};
 use tenure_rt::net::Dialer;
+use tenure_rt::tls::authority_in_api_key;
 use tenure_server::{RootAccess, RootError};
 
 /// The variable with the API key, or with `@` and the name of a file that contains it.
@@ -94,9 +95,7 @@ fn user_credentials(explicit: &[String]) -> Result<Credentials, Exit> {
             let read = |file| piped_secrets::read_secret(file, api_key_in);
             let api_key = file.map_or_else(|| Ok(key.to_owned()), read);
             let api_key = api_key.map_err(Exit::with_subject(Code::Config, API_KEY))?;
-            let same = saved.filter(|login| {
-                authority_id_in_api_key(&login.api_key) == authority_id_in_api_key(&api_key)
-            });
+            let same = saved.filter(|login| login.is_for_cluster_of(&api_key));
             let endpoints = same.map_or_else(Vec::new, |login| login.endpoints);
             SavedLogin { api_key, endpoints }
         }
@@ -111,14 +110,14 @@ fn user_credentials(explicit: &[String]) -> Result<Credentials, Exit> {
             }
         }
     };
-    let authority = authority_id_in_api_key(&login.api_key).unwrap_or_default();
-    let dialer = Dialer::trusting(authority);
+    let authority = authority_in_api_key(&login.api_key);
+    let dialer = dialer_for_api_key(&login.api_key);
     let dialer = dialer.ok_or_else(|| Exit::config(format!("{API_KEY}: {NO_API_KEY}")))?;
     Ok(Credentials {
         dialer,
         is_root: false,
         cluster: None,
-        authorities: vec![authority.to_owned()],
+        authorities: authority.iter().map(ToString::to_string).collect(),
         api_key: Some(login.api_key),
         api_key_file: file
             .filter(|file| !piped_secrets::is_piped(file))

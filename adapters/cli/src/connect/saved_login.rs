@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use std::fs;
 use std::path::{Path, PathBuf};
+use tenure_rt::net::Dialer;
+use tenure_rt::tls::authority_in_api_key;
 
 /// The message for a text that does not have the form of an API key.
 pub(crate) const NO_API_KEY: &str = "not an API key: `tenure user add` prints one, tnr_…_…";
@@ -23,6 +25,25 @@ pub(crate) struct LoginFile {
     /// The HTTP address at which the user logged in.
     #[serde(default)]
     pub(crate) urls: Vec<String>,
+    /// Whether the cluster uses TLS. Earlier versions noted that only in the file for curl.
+    #[serde(default = "has_curl_file_with_tls")]
+    pub(crate) uses_tls: bool,
+}
+
+fn has_curl_file_with_tls() -> bool {
+    let curl = config_folder().and_then(|folder| fs::read_to_string(folder.join("curl")).ok());
+    curl.is_some_and(|curl| curl.contains("\ncacert = "))
+}
+
+/// The dialer for the user of an API key. It never goes without TLS if the key, or a login to the same
+/// cluster, says that the cluster uses TLS. `None` if the text is not an API key.
+pub(crate) fn dialer_for_api_key(api_key: &str) -> Option<Dialer> {
+    let dialer = Dialer::for_api_key(api_key)?;
+    let saved = LoginFile::read().ok().flatten();
+    match saved.is_some_and(|saved| saved.uses_tls && saved.login.is_for_cluster_of(api_key)) {
+        true => Some(dialer.without_fallback()),
+        false => Some(dialer),
+    }
 }
 
 /// The HTTP address of the saved login, if these are its endpoints.
@@ -33,6 +54,10 @@ pub(crate) fn saved_urls(endpoints: &[String]) -> Vec<String> {
 }
 
 impl SavedLogin {
+    pub(crate) fn is_for_cluster_of(&self, api_key: &str) -> bool {
+        authority_in_api_key(&self.api_key) == authority_in_api_key(api_key)
+    }
+
     /// Reads the saved login, if there is one.
     pub(crate) fn load() -> Result<Option<Self>, String> {
         Ok(LoginFile::read()?.map(|saved| saved.login))
@@ -60,10 +85,4 @@ pub(crate) fn config_folder() -> Option<PathBuf> {
     let config = config.filter(|path| path.is_absolute());
     let config = config.or_else(|| set("HOME").map(|home| Path::new(&home).join(".config")));
     config.map(|config| config.join("tenure"))
-}
-
-/// The identifier of the certificate authority of the cluster that issued this API key.
-pub(crate) fn authority_id_in_api_key(api_key: &str) -> Option<&str> {
-    let (_, authority) = api_key.strip_prefix("tnr_")?.split_once('_')?;
-    Some(authority)
 }

@@ -16,6 +16,7 @@ mod history;
 mod http;
 mod input;
 mod job_control;
+mod key_protection;
 mod limits;
 mod member_replace;
 mod metadata;

@@ -22,7 +22,7 @@ use tenure_core::node::input::ClientRequest;
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::protocol::key::{format_pattern, parse_pattern};
 use tenure_rt::clock::millis;
-use tenure_rt::tls::PinnedCertificate;
+use tenure_rt::tls::{PinnedCertificate, TLS_KEY_MARK};
 
 requests! {
     NewUser { user, right, zone, max_locks, rate, key_ttl, certificate, by }
@@ -314,7 +314,7 @@ async fn issue_credential(
         let (stored, pem) = generate_certificate(&keyring, &user, ttl_ms)?;
         (stored, None, Some(pem))
     } else {
-        let api_key = generate_api_key(&keyring.authority)?;
+        let api_key = generate_api_key(&keyring)?;
         (KeyHash::of(&api_key), Some(api_key), None)
     };
     let change = |shared: &SharedConfig| {
@@ -351,12 +351,16 @@ fn generate_certificate(
 }
 
 /// Draws an API key. It contains the ID of the cluster, by which a client recognizes the servers for
-/// which it is meant.
-fn generate_api_key(authority: &str) -> Result<String, Problem> {
+/// which it is meant. A mark tells the client if they use TLS, and leaves 96 random bits.
+fn generate_api_key(keyring: &Keyring) -> Result<String, Problem> {
     let mut secret = [0; 16];
     getrandom::fill(&mut secret).map_err(|error| {
         tracing::error!(%error, "the system has no random numbers for an API key");
         Problem::from_failure(&Failure::Busy)
     })?;
-    Ok(format!("{KEY_PREFIX}{}_{authority}", to_hex(&secret)))
+    let mut secret = to_hex(&secret);
+    if keyring.cluster.is_some() {
+        secret.replace_range(..TLS_KEY_MARK.len(), TLS_KEY_MARK);
+    }
+    Ok(format!("{KEY_PREFIX}{secret}_{}", keyring.authority))
 }
