@@ -7,9 +7,9 @@
 //!    its signals to the supervisor, and exits with the command's status. It may have inherited
 //!    other children, such as the filter in `> >(gzip)`, so it never ends a process.
 //! 2. The [keeper](lock_holder_process) holds the lock. It runs in its own session, so it renews the
-//!    lock even while the shell has stopped the job, and it ends the command before another client
-//!    can get the lock.
-//! 3. The [`supervisor`] runs the command, forwards signals to it, and ends what it leaves running.
+//!    lock even while the shell has stopped the job.
+//! 3. The [`supervisor`] runs the command, forwards signals to it, and ends what it leaves running. It
+//!    ends the command before another client can get the lock, whatever the keeper does.
 //! 4. The [command](command_process) itself.
 //!
 //! The keeper and the supervisor are subreapers, and each starts a single child. So the command's
@@ -20,15 +20,19 @@
 //! begin. If one of the first three is killed, the command ends with all its descendants.
 
 use crate::args::{LockArgs, WorkArgs};
+use crate::commands::claim::enclosing_locks;
 use crate::output::exit::Exit;
-use clap::{Args as _, FromArgMatches as _};
+use clap::{ArgMatches, Args as _};
+use ipc_messages::RunMode;
 use std::ffi::OsString;
 use wrapper_process::Wrapper;
 
+mod closed_output;
 mod command_process;
 mod ipc_channel;
 mod ipc_messages;
 mod job_control;
+mod lease_deadline;
 mod lock_holder_process;
 mod min_hold_time;
 mod process_tree;
@@ -42,11 +46,10 @@ mod wrapper_process;
 /// Parses `lock …` alone. To build the parser for all other commands takes a millisecond, each time
 /// that a script runs a command. Returns `None` for other commands, for `--help` and for invalid
 /// arguments: the common parser handles those.
-pub(crate) fn parse_lock_args_only(mut args: impl Iterator<Item = OsString>) -> Option<LockArgs> {
+pub(crate) fn parse_lock_args_only(mut args: impl Iterator<Item = OsString>) -> Option<ArgMatches> {
     args.next().filter(|verb| verb == "lock")?;
     let command = LockArgs::augment_args(clap::Command::new("lock").no_binary_name(true));
-    let matches = command.try_get_matches_from(args).ok()?;
-    LockArgs::from_arg_matches(&matches).ok()
+    command.try_get_matches_from(args).ok()
 }
 
 /// Runs the command under the lock. Returns the exit status.
@@ -54,7 +57,11 @@ pub(crate) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
     if lock.run.attached {
         return lock_holder_process::run(lock).await;
     }
-    let mut wrapper = Wrapper::new(&lock.run, lock.leave_running)?;
+    if !lock.try_once && lock.wait.is_none_or(|wait| !wait.is_zero()) {
+        enclosing_locks::check_wait("lock", &lock.claim, &lock.run.service).await?;
+    }
+    let leave_running = lock.leave_running;
+    let mut wrapper = Wrapper::new(&lock.run, RunMode::Lock { leave_running })?;
     wrapper.run().await?.exit_code()
 }
 
@@ -66,7 +73,8 @@ pub(crate) async fn run_worker(work: &WorkArgs) -> Result<u8, Exit> {
     }
 }
 
-/// Runs one of the helper processes, if this process was started as one. Returns the exit status.
+/// Runs one of the helper processes, if this process was started as one. Returns the exit status. A
+/// keeper only gets its secrets here, and then parses its arguments like the wrapper.
 pub(crate) fn run_if_helper_process(
     mut args: impl Iterator<Item = OsString>,
 ) -> Option<Result<u8, Exit>> {
@@ -79,7 +87,11 @@ pub(crate) fn run_if_helper_process(
                 &Vec::from_iter(args),
             ))
         }
-        wrapper_process::INTERRUPT_ARG => Some(Ok(wrapper_process::raise_sigint())),
+        wrapper_process::RAISE_ARG => Some(Ok(wrapper_process::raise_signal(&args.next()?))),
+        "lock" | "work" if args.next()? == wrapper_process::KEEPER_ARG => {
+            let received = lock_holder_process::receive_piped_secrets();
+            received.err().map(|error| Err(error.into()))
+        }
         _ => None,
     }
 }

@@ -1,10 +1,12 @@
 //! Tests of the program as a process on this machine.
 
+mod ambiguous_lines;
 mod at_least;
 mod balancer;
 mod bench;
 mod claims;
 mod commands;
+mod deadline;
 mod error_messages;
 mod escaping;
 mod exit_codes;
@@ -14,17 +16,20 @@ mod history;
 mod http;
 mod input;
 mod job_control;
+mod key_protection;
 mod limits;
 mod member_replace;
 mod metadata;
 mod name_lookup;
 mod operators;
+mod piped_secrets;
 mod process_tree;
 mod progress;
 mod recipes;
 mod runner;
 mod serve;
 mod server_signals;
+mod service_manager;
 mod suggested_commands;
 mod systemd;
 mod terminal;

@@ -14,7 +14,7 @@ use tenure_tests::members::{PATIENCE, wait_until};
 
 #[test]
 fn the_page_has_only_the_recipes_that_are_tested() {
-    assert_eq!(PAGE.matches("\n## ").count(), 10);
+    assert_eq!(PAGE.matches("\n## ").count(), 11);
 }
 
 #[test]
@@ -108,11 +108,32 @@ fn one_candidate_leads_and_the_next_follows_it() {
 }
 
 #[test]
+fn a_standby_service_survives_a_reload_and_follows_the_active_one() {
+    let [unit] = blocks("A systemd service");
+    let start = unit
+        .lines()
+        .find_map(|line| line.strip_prefix("ExecStart=/usr/bin/"));
+    let start = format!("exec {}", start.expect("it starts a program"));
+    let site = RecipeRunner::new("scheduler.sh", WAITS);
+    let active = site.start("a", &start);
+    site.wait_until_started(1);
+    let standby = site.start("b", &start);
+    site.wait_for_waiters("leader/scheduler", 1);
+    standby.reload();
+    active.signal(Signal::TERM);
+    site.wait_until_started(2);
+    assert_eq!(site.started(), ["a", "b"]);
+}
+
+#[test]
 fn no_worker_starts_before_the_last_one_has_come() {
     let [starter, worker] = blocks("A starting gun");
     let site = RecipeRunner::new("load.sh", WAITS);
     let starter = site.start("starter", starter);
     site.wait_until_held("load-test/go");
+    site.run("tenure acquire load-test/go2 --ttl 1h");
+    let _other = site.start("other", &substitute(worker, "/go", "/go2"));
+    site.wait_for_waiters("load-test/go2", 1);
     let _early = ["a", "b", "c"].map(|who| site.start(who, worker));
     site.wait_for_waiters("load-test/go", 3);
     assert!(site.started().is_empty());

@@ -1,6 +1,8 @@
 //! What the wrapper, the keeper and the supervisor send each other.
 
+use super::lease_deadline::SharedDeadline;
 use super::process_tree::Process;
+use crate::args::StopSignal;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -30,9 +32,11 @@ pub(super) enum ToWrapper {
 #[derive(Debug, Deserialize, Serialize)]
 pub(super) enum FromKeeper {
     /// The lock is granted.
-    Start(CommandStart),
-    /// The lock ends soon: all processes of the command get SIGTERM.
-    Terminate,
+    Start(CommandStart, SharedDeadline),
+    /// The lock was renewed or revoked.
+    Deadline(SharedDeadline),
+    /// The keeper received this signal.
+    Signal(i32),
 }
 
 /// From the supervisor to the keeper.
@@ -42,7 +46,7 @@ pub(super) enum ToKeeper {
     /// pipe could stop it.
     Notice(String),
     /// The last message: the lock is not needed any more.
-    Finished(CommandResult),
+    Finished(Result<CommandResult, DeadlinePassed>),
 }
 
 /// What the supervisor needs to know of the wrapper and its arguments.
@@ -50,7 +54,15 @@ pub(super) enum ToKeeper {
 pub(super) struct SupervisorSetup {
     pub(super) wrapper: Process,
     pub(super) stop_timeout: Option<Duration>,
-    pub(super) leave_running: bool,
+    pub(super) stop_signals: Vec<StopSignal>,
+    pub(super) mode: RunMode,
+}
+
+/// The command of `tenure` that the wrapper runs.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) enum RunMode {
+    Lock { leave_running: bool },
+    Work,
 }
 
 /// What the command starts with.
@@ -74,9 +86,11 @@ pub(super) enum RunOutcome {
     NotStarted,
     /// The system could not run the command. Contains the exit status for that.
     ExecFailed(u8),
-    /// The command died of SIGINT.
-    Interrupted,
-    /// The command ended in another way. Contains the exit status as a shell reports it.
+    /// The command of a worker was not started, because its output has no reader.
+    OutputClosed,
+    /// The command died of this signal.
+    Signaled(i32),
+    /// The command exited with this status.
     Exited(u8),
 }
 
@@ -87,8 +101,12 @@ pub(super) enum CommandResult {
     Succeeded,
     /// It ended in any other way. Contains the exit status as a shell reports it, if that is known.
     Failed(Option<u8>),
-    /// It did not start, or failed after a stop signal.
+    /// It did not start, or failed after a stop signal or without a reader of its output.
     Cancelled,
     /// See [`RunOutcome::Postponed`].
     Postponed,
 }
+
+/// The supervisor has ended the command, or has not started it, because the lock was about to expire.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) struct DeadlinePassed;

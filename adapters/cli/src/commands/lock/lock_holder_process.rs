@@ -1,17 +1,21 @@
 //! The process that holds the lock while the command runs.
 //!
-//! It ends the command before another client can get the lock (rule 39). It runs in its own
+//! It tells the supervisor when to end the command, so that this is gone before another client can
+//! get the lock (rule 39), and kills the command itself if the supervisor hangs. It runs in its own
 //! session, so the terminal cannot suspend it. It releases the lock when the supervisor reports that
 //! no process of the command is left.
 
-use super::ipc_messages::{CommandResult, CommandStart};
+use super::ipc_channel::receive_descriptor;
+use super::ipc_messages::{CommandResult, CommandStart, DeadlinePassed};
+use super::lease_deadline::LeaseDeadline;
 use super::process_tree::descendant_of_other_user;
 use super::spawn_and_reap::set_process_name;
 use super::supervisor::sleep_until;
 use super::supervisor_handle::SupervisorHandle;
 use super::{min_hold_time, signal_forwarding};
-use crate::args::{ClaimArgs, LockArgs, RunArgs, Ttl, holder_name};
+use crate::args::{ClaimArgs, LockArgs, RunArgs, Ttl, holder_name, piped_secrets};
 use crate::commands::claim::acquire::{build_lock_request, report_acquire_result};
+use crate::commands::claim::enclosing_locks::{self, ENCLOSING_LOCKS};
 use crate::connect::lock_loss_reason;
 use crate::connect::native_client::{NOTICE_DELAY, client_options};
 use crate::output::escape::terminal_safe_text;
@@ -21,8 +25,9 @@ use crate::output::server_log;
 use crate::output::text::join_with;
 use rustix::process::{Pid, getppid, setsid};
 use std::convert::Infallible;
+use std::fs::File;
 use std::future::pending;
-use std::io;
+use std::io::{self, BufReader};
 use std::time::Duration;
 use tenure_client::{
     Client, Error, Explained, GrantEvent, Guard, LockRequest, SessionOptions, codes,
@@ -35,12 +40,19 @@ use tenure_server::console::stderr_writer;
 /// How long before the lock's deadline the command is asked to end. It is killed at half of this
 /// time. For a short ttl the time is a part of the ttl.
 const TERMINATE_MARGIN_MAX: Duration = Duration::from_secs(4);
-/// If a timer fires this much too late, the process or its machine was suspended.
-const SUSPENSION_THRESHOLD: Duration = Duration::from_secs(2);
 /// How long this process waits at its end for servers that do not answer.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The longest wait of one request.
+const WAIT_MAX: Duration = Duration::from_millis(WAIT_MS_MAX);
 /// When to check for the first time whether the command runs as another user.
 const FIRST_USER_CHECK: Duration = Duration::from_millis(500);
+
+/// Takes the secrets that the wrapper has read from pipes. They come first on standard input.
+pub(super) fn receive_piped_secrets() -> io::Result<()> {
+    let file = receive_descriptor(io::stdin())?.ok_or(io::ErrorKind::UnexpectedEof)?;
+    piped_secrets::import(serde_json::from_reader(BufReader::new(File::from(file)))?);
+    Ok(())
+}
 
 /// Runs as the keeper of `tenure lock`. Returns the exit status.
 pub(super) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
@@ -56,11 +68,11 @@ pub(super) async fn run_with_supervisor(
     run: &RunArgs,
     hold: impl AsyncFnOnce(Pid, &mut SupervisorHandle) -> Result<(), Exit>,
 ) -> Result<u8, Exit> {
-    drop(signal_forwarding::listen_for_forwarded()?);
+    let signals = signal_forwarding::listen_for_forwarded()?;
     set_process_name("lock-keeper");
     let orphaned = || Exit::system("the process that started this one has ended");
     let wrapper = getppid().ok_or_else(orphaned)?;
-    let mut supervisor = SupervisorHandle::spawn(&run.command)?;
+    let mut supervisor = SupervisorHandle::spawn(&run.command, signals)?;
     setsid().map_err(io::Error::from)?;
     server_log::start_notice_thread(run.quiet)?;
     let held = hold(wrapper, &mut supervisor).await;
@@ -81,24 +93,24 @@ async fn hold_lock(
     let wait = match (lock.try_once, lock.wait) {
         (true, _) => Duration::ZERO,
         (false, Some(wait)) => remaining_wait(wait, &lock.run),
-        (false, None) => Duration::from_millis(WAIT_MS_MAX),
+        (false, None) => Duration::MAX,
     };
     let mut request = build_lock_request(&client, &lock.claim, holder);
     if let Some(time) = lock.at_least {
         request = request.ttl(min_hold_time::effective_ttl(time, lock.claim.ttl)?);
     }
-    let dry_run = request.clone().wait(wait);
+    let dry_run = request.clone().wait(wait.min(WAIT_MAX));
     let request = match lock.grace {
         Some(_) => request.in_session(),
         None => request,
     };
     let outcome = select! { biased;
         never = print_holder_while_waiting(dry_run, &lock.claim) => match never {},
-        outcome = request.wait(wait).acquire() => outcome,
+        outcome = claim_within(wait, async |wait| request.clone().wait(wait).acquire().await) => outcome,
         result = supervisor.wait_until_finished() => {
             close_client(client).await; // leaves the queue
             return match result {
-                CommandResult::Postponed => Ok(()),
+                Ok(CommandResult::Postponed) => Ok(()),
                 _ => Err(Exit::new(Code::NotAcquired, "stopped while waiting for the lock")),
             };
         }
@@ -112,7 +124,13 @@ async fn hold_lock(
     }
     let mut guard = report_acquire_result(&client, outcome, &lock.claim).await?;
     let start = CommandStart::default();
-    let mut command = GuardedCommand::start(&mut guard, supervisor, start, sigterm_margin(lock));
+    let mut command = GuardedCommand::start(
+        &mut guard,
+        supervisor,
+        start,
+        sigterm_margin(lock),
+        &lock.run,
+    );
     command.expires = lock.claim.expires.is_some();
     let result = command.wait().await;
     // If an operator revoked the lock, it is released as soon as the command has ended.
@@ -125,6 +143,19 @@ async fn hold_lock(
         false => keep_until.since(clock::now()),
     };
     result.and(release_or_let_expire(guard, client, rest).await)
+}
+
+/// Calls `claim` with as many waits in a row as it takes to fill `wait`.
+async fn claim_within<T>(
+    mut wait: Duration,
+    claim: impl AsyncFn(Duration) -> Result<T, Error>,
+) -> Result<T, Error> {
+    loop {
+        match claim(wait.min(WAIT_MAX)).await {
+            Err(error) if wait > WAIT_MAX && error.is(codes::WAIT_TIMEOUT) => wait -= WAIT_MAX,
+            outcome => return outcome,
+        }
+    }
 }
 
 /// Whether a quiet cron job is skipped. It has no message then, since cron would mail it.
@@ -218,8 +249,9 @@ fn connect(lock: &LockArgs, holder: &str) -> Result<Client, Exit> {
 pub(super) struct GuardedCommand<'a> {
     guard: &'a mut Guard,
     supervisor: &'a mut SupervisorHandle,
-    /// How long before the deadline the command is asked to end.
+    /// How long before the end of the lease the command is asked to end.
     margin: Duration,
+    deadline: LeaseDeadline,
     /// Whether the lock ends at a fixed time (`--expires`).
     expires: bool,
     has_warned_of_other_user: bool,
@@ -232,17 +264,22 @@ impl<'a> GuardedCommand<'a> {
         supervisor: &'a mut SupervisorHandle,
         mut start: CommandStart,
         margin: Duration,
+        run: &RunArgs,
     ) -> Self {
+        let enclosing = enclosing_locks::with_grant(&run.service.zone, guard.fence());
         start.environment.extend([
+            (ENCLOSING_LOCKS.to_owned(), enclosing),
             ("LOCK_NAME".to_owned(), guard.grant().key().to_string()),
             ("LOCK_FENCE".to_owned(), guard.fence().to_string()),
             ("LOCK_TOKEN".to_owned(), guard.proof().text().to_string()),
         ]);
-        supervisor.start_command(start);
+        let deadline = LeaseDeadline::new(guard.until(), margin);
+        supervisor.start_command(start, deadline);
         Self {
             guard,
             supervisor,
             margin,
+            deadline,
             expires: false,
             has_warned_of_other_user: false,
         }
@@ -256,21 +293,21 @@ impl<'a> GuardedCommand<'a> {
     /// Waits until all processes of the command have ended. Ends them and fails if the lock is lost,
     /// or may be lost soon.
     pub(super) async fn wait(&mut self) -> Result<CommandResult, Exit> {
-        let mut until = self.guard.until();
-        let (mut has_announced_revocation, mut check_user_at) =
-            (false, clock::now().plus(FIRST_USER_CHECK));
+        let mut has_announced_revocation = false;
+        let mut check_user_at = clock::now().plus(FIRST_USER_CHECK);
         loop {
-            let terminate_at =
-                until.map_or(HostTime::MAX, |until| subtract_margin(until, self.margin));
             select! { biased;
-                result = self.supervisor.wait_until_finished() => return Ok(result),
+                finished = self.supervisor.wait_until_finished() => match finished {
+                    Ok(result) => return Ok(result),
+                    Err(DeadlinePassed) => break,
+                },
                 news = self.guard.changed() => match news {
-                    GrantEvent::Until(known) => {
-                        until = known;
+                    GrantEvent::Until(until) => {
+                        self.set_lease_end(until);
                         self.warn_if_unkillable();
                     }
-                    GrantEvent::Revoked { until: known, last } => {
-                        until = Some(known);
+                    GrantEvent::Revoked { until, last } => {
+                        self.set_lease_end(Some(until));
                         if !std::mem::replace(&mut has_announced_revocation, true) {
                             let left = last.since(lease_clock::now()).as_secs();
                             eprintln!("tenure: an operator revoked the lock: it ends in {left} s");
@@ -279,31 +316,28 @@ impl<'a> GuardedCommand<'a> {
                     GrantEvent::Jeopardy => eprintln!("tenure: no server answers; the lock may be lost"),
                     GrantEvent::Lost(loss) => return Err(self.kill_after_lock_loss(format!("the lock was lost: {loss}")).await),
                 },
-                () = lease_clock::sleep_until(terminate_at) => {
-                    let late = lease_clock::now().since(terminate_at);
-                    self.supervisor.terminate_command();
-                    let until = until.unwrap_or(HostTime::MAX);
-                    select! { biased;
-                        _ = self.supervisor.wait_until_finished() => {}
-                        () = lease_clock::sleep_until(subtract_margin(until, self.margin / 2)) => {}
-                    }
-                    return Err(self.kill_after_lock_loss(self.termination_reason(late)).await);
-                }
+                () = lease_clock::sleep_until(self.deadline.kill_at()) => break,
                 () = sleep_until(check_user_at) => {
                     check_user_at = HostTime::MAX;
                     self.warn_if_unkillable();
                 }
             }
         }
+        Err(self.kill_after_lock_loss(self.termination_reason()).await)
     }
 
-    /// The reason why the command was asked to end. `late` is how much too late the timer fired.
-    fn termination_reason(&self, late: Duration) -> String {
+    fn set_lease_end(&mut self, lease_end: Option<HostTime>) {
+        self.deadline = LeaseDeadline::new(lease_end, self.margin);
+        self.supervisor.set_deadline(self.deadline);
+    }
+
+    /// The reason why the deadline has passed.
+    fn termination_reason(&self) -> String {
         let reason = if self.is_revoked() {
             "an operator revoked the lock"
         } else if self.expires {
             "the time of --expires has passed"
-        } else if late > SUSPENSION_THRESHOLD {
+        } else if self.deadline.has_lease_ended() {
             "this process or its machine was suspended"
         } else {
             "no server answered in time, or the API key or its permission was removed"
@@ -357,7 +391,41 @@ async fn release_or_let_expire(guard: Guard, client: Client, rest: Duration) -> 
 
 const SUDO_ADVICE: &str = "Use `sudo tenure lock … -- CMD`, without sudo in CMD";
 
-fn subtract_margin(when: HostTime, margin: Duration) -> HostTime {
-    let nanos = u64::try_from(margin.as_nanos()).unwrap_or(u64::MAX);
-    HostTime::from_nanos(when.as_nanos().saturating_sub(nanos))
+#[cfg(test)]
+mod tests {
+    use super::{Duration, Error, WAIT_MAX, claim_within, codes};
+    use std::cell::Cell;
+    use tenure_client::{Failed, Rejection};
+
+    fn timeout() -> Error {
+        Error::Failed(Failed::Rejected(Rejection {
+            code: codes::WAIT_TIMEOUT.number,
+            retryable: true,
+            outcome: codes::Outcome::NotApplied,
+            hard: false,
+            text: String::new(),
+            by: Vec::new(),
+            slot: None,
+        }))
+    }
+
+    /// Whether a claim gets a lock that is free only after two of the longest waits.
+    fn is_granted_on_the_third_day(wait: Duration) -> bool {
+        let requests = Cell::new(0);
+        let claim = async |wait| {
+            assert_eq!(wait, WAIT_MAX);
+            match requests.replace(requests.get() + 1) {
+                2 => Ok(()),
+                _ => Err(timeout()),
+            }
+        };
+        let outcome = tenure_rt::block_on(claim_within(wait, claim));
+        outcome.expect("the runtime starts").is_ok()
+    }
+
+    #[test]
+    fn a_wait_without_end_outlasts_the_longest_request() {
+        assert!(is_granted_on_the_third_day(Duration::MAX));
+        assert!(!is_granted_on_the_third_day(WAIT_MAX));
+    }
 }

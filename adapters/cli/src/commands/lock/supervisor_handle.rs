@@ -1,7 +1,8 @@
 //! The keeper's side of the supervisor.
 
 use super::ipc_channel::Channel;
-use super::ipc_messages::{CommandResult, CommandStart, FromKeeper, ToKeeper};
+use super::ipc_messages::{CommandResult, CommandStart, DeadlinePassed, FromKeeper, ToKeeper};
+use super::lease_deadline::LeaseDeadline;
 use super::process_tree::{Process, kill_descendants};
 use super::signal_forwarding;
 use super::spawn_and_reap::{ChildEvent, ChildReaper, become_subreaper, reexec_command};
@@ -14,8 +15,9 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::time::Duration;
+use tenure_rt::signal::Signals;
 use tenure_rt::sync::oneshot;
-use tenure_rt::{clock, spawn};
+use tenure_rt::{clock, select, spawn};
 
 /// How long the keeper waits at its end to reap the supervisor, which stays as long as a command
 /// that can't be killed.
@@ -26,12 +28,14 @@ pub(super) struct SupervisorHandle {
     pid: Pid,
     channel: Channel<FromKeeper, ToKeeper>,
     exited: oneshot::Receiver<WaitStatus>,
+    /// The signals of this process, which it only reports.
+    signals: Signals,
 }
 
 impl SupervisorHandle {
     /// Starts the supervisor, and hands it the standard input of this process: the socket to the
     /// wrapper.
-    pub(super) fn spawn(command: &[OsString]) -> io::Result<Self> {
+    pub(super) fn spawn(command: &[OsString], signals: Signals) -> io::Result<Self> {
         become_subreaper()?;
         let children = ChildReaper::watch()?;
         let (socket, other_end) = UnixStream::pair()?;
@@ -41,23 +45,27 @@ impl SupervisorHandle {
             .stdout(OwnedFd::from(other_end))
             .spawn()?;
         dup2_stdin(File::open("/dev/null")?)?;
-        let (pid, (has_exited, exited)) = (Pid::from_child(&child), oneshot::channel());
+        let pid = Pid::from_child(&child);
+        let (has_exited, exited) = oneshot::channel();
         drop(spawn(reap_children(children, pid, has_exited)));
         Ok(Self {
             pid,
             channel: Channel::new(socket)?,
             exited,
+            signals,
         })
     }
 
     /// Lets the command start.
-    pub(super) fn start_command(&mut self, start: CommandStart) {
-        self.channel.send(&FromKeeper::Start(start));
+    pub(super) fn start_command(&mut self, start: CommandStart, deadline: LeaseDeadline) {
+        self.channel
+            .send(&FromKeeper::Start(start, deadline.into()));
     }
 
-    /// Has SIGTERM sent to all processes of the command.
-    pub(super) fn terminate_command(&mut self) {
-        self.channel.send(&FromKeeper::Terminate);
+    /// Tells the supervisor when it must end the command.
+    pub(super) fn set_deadline(&mut self, deadline: LeaseDeadline) {
+        self.channel
+            .send_or_drop(&FromKeeper::Deadline(deadline.into()));
     }
 
     /// Kills all processes of the command, even if the supervisor hangs. Returns those that are
@@ -68,15 +76,19 @@ impl SupervisorHandle {
     }
 
     /// Waits until the lock is not needed any more.
-    pub(super) async fn wait_until_finished(&mut self) -> CommandResult {
-        while let Some(message) = self.channel.recv().await {
-            match message {
-                ToKeeper::Notice(text) => eprintln!("tenure: {text}"),
-                ToKeeper::Finished(result) => return result,
+    pub(super) async fn wait_until_finished(&mut self) -> Result<CommandResult, DeadlinePassed> {
+        loop {
+            select! { biased;
+                message = self.channel.recv() => match message {
+                    Some(ToKeeper::Notice(text)) => eprintln!("tenure: {text}"),
+                    Some(ToKeeper::Finished(result)) => return result,
+                    None => break,
+                },
+                signal = self.signals.recv() => self.channel.send_or_drop(&FromKeeper::Signal(signal)),
             }
         }
         self.kill_command().await; // the supervisor was killed
-        CommandResult::Failed(None)
+        Ok(CommandResult::Failed(None))
     }
 
     /// Ends the supervisor and reaps it. Process 1 of a container may reap no orphans. Fails if the
