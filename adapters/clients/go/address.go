@@ -22,7 +22,7 @@ type address struct {
 	fallback     int    // tried next, or 0
 }
 
-func parseAddress(text string, needsTLS, isNative bool) (address, error) {
+func parseAddress(text string, hasCA, isNative bool) (address, error) {
 	full, hasScheme := text, strings.Contains(text, "://")
 	if !hasScheme {
 		full = "https://" + text
@@ -35,11 +35,11 @@ func parseAddress(text string, needsTLS, isNative bool) (address, error) {
 	if strings.Contains(u.Hostname(), ":") && !strings.HasPrefix(u.Host, "[") {
 		return address{}, invalid
 	}
-	if needsTLS && u.Scheme == "http" {
-		return address{}, fmt.Errorf("%q has no TLS, but the CA or the API key needs it: write https://", text)
+	if hasCA && u.Scheme == "http" {
+		return address{}, fmt.Errorf("%q has no TLS, but a CA is given: write https://", text)
 	}
 	a := address{scheme: u.Scheme, host: u.Hostname(), prefix: strings.TrimRight(u.EscapedPath(), "/")}
-	if !hasScheme && !needsTLS && isLoopback(a.host) {
+	if !hasScheme && !hasCA && isLoopback(a.host) {
 		a.scheme = "http"
 	}
 	switch port, err := strconv.Atoi(u.Port()); {

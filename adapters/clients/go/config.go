@@ -23,8 +23,7 @@ import (
 type Config struct {
 	// URLs are the servers' addresses: URLs, HOST:PORT with either port of a
 	// server, or bare hosts. One without a scheme uses TLS, unless it is on
-	// loopback, CA is empty, and the API key is not from a cluster with TLS.
-	// Default: TENURE_URLS, else TENURE_ENDPOINTS.
+	// loopback and CA is empty. Default: TENURE_URLS, else TENURE_ENDPOINTS.
 	URLs []string
 
 	// APIKey is a user's API key, or "@FILE". The file is read for each
@@ -147,9 +146,6 @@ func newTLSConfig(ca string) (func() *tls.Config, error) {
 // A server ignores credentials of another form, and on loopback it then allows
 // everything.
 var apiKeyForm = regexp.MustCompile(`^tnr_\w+$`)
-
-// An API key begins so if its cluster uses TLS. It must not be sent without TLS.
-const keyForTLS = "tnr_715c1a55"
 
 // newAPIKey returns a function that gives the current API key, or "".
 func newAPIKey(given string) (func() string, error) {

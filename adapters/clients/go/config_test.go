@@ -13,9 +13,9 @@ import (
 
 func TestAddresses(t *testing.T) {
 	for _, test := range []struct {
-		text               string
-		needsTLS, isNative bool
-		want               string // or "" for an error
+		text            string
+		hasCA, isNative bool
+		want            string // or "" for an error
 	}{
 		{"127.0.0.1:7601", false, false, "http://127.0.0.1:7601 7600"},
 		{"127.0.0.1:7601", false, true, "http://127.0.0.1:7600 7601"},
@@ -31,20 +31,12 @@ func TestAddresses(t *testing.T) {
 		{":7600", false, false, ""},
 	} {
 		got := ""
-		if a, err := parseAddress(test.text, test.needsTLS, test.isNative); err == nil {
+		if a, err := parseAddress(test.text, test.hasCA, test.isNative); err == nil {
 			got = fmt.Sprintf("%s://%s%s %d", a.scheme, a.hostPort(a.port), a.prefix, a.fallback)
 		}
 		if got != test.want {
 			t.Errorf("%+v gives %q", test, got)
 		}
-	}
-}
-
-func TestKeyOfClusterWithTLS(t *testing.T) {
-	t.Setenv("TENURE_CA", "")
-	_, err := New(Config{URLs: []string{"http://localhost:1"}, APIKey: keyForTLS + "_0"})
-	if err == nil || !strings.Contains(err.Error(), "has no TLS") {
-		t.Errorf("the key may be sent without TLS: %v", err)
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -93,9 +92,8 @@ func newTransport(config Config) (*transport, error) {
 	if t.apiKey, err = newAPIKey(config.APIKey); err != nil {
 		return nil, err
 	}
-	needsTLS := config.CA != "" || strings.HasPrefix(t.apiKey(), keyForTLS)
 	for _, text := range config.URLs {
-		a, err := parseAddress(text, needsTLS, config.isNative)
+		a, err := parseAddress(text, config.CA != "", config.isNative)
 		if err != nil {
 			return nil, err
 		}

@@ -47,8 +47,6 @@ export interface Settings {
 
 const DEVELOPMENT = "127.0.0.1:7600,127.0.0.1:7610,127.0.0.1:7620";
 const HTTP_PORT = 7600;
-/** How an API key begins if its cluster uses TLS. It must not be sent without TLS. */
-const KEY_FOR_TLS = "tnr_715c1a55";
 const PEM = "-----BEGIN CERTIFICATE-----";
 
 export function settingsOf(options: ClientOptions, env: Record<string, string | undefined>): Settings {
@@ -65,11 +63,9 @@ export function settingsOf(options: ClientOptions, env: Record<string, string | 
         .split(/[\s,]+/)
         .filter(Boolean);
     if (addresses.length === 0) throw new TypeError("urls names no server");
-    const key = apiKeyOf(bare(apiKey ?? env["TENURE_API_KEY"]));
-    const needsTls = authority() !== undefined || key()?.startsWith(KEY_FOR_TLS) === true;
     return {
-        urls: addresses.map((address) => urlOf(address, needsTls, native !== undefined)),
-        apiKey: key,
+        urls: addresses.map((address) => urlOf(address, authority() !== undefined, native !== undefined)),
+        apiKey: apiKeyOf(bare(apiKey ?? env["TENURE_API_KEY"])),
         ca: authority,
         zone: bare(zone ?? env["TENURE_ZONE"]),
         holder: holder ?? `${hostname()}:${process.pid}`,
@@ -84,22 +80,22 @@ function bare(text: string | undefined): string | undefined {
     return text?.trim().replace(/^(["'])(.*)\1$/s, "$2") || undefined;
 }
 
-function urlOf(address: string, needsTls: boolean, isNative: boolean): Address {
+function urlOf(address: string, hasAuthority: boolean, isNative: boolean): Address {
     const hasScheme = address.includes("://");
     const text = hasScheme ? address : `https://${address}`;
     if (!/^https?:/i.test(text) || !URL.canParse(text)) {
         throw new TypeError(`"${address}" is not the address of a server, such as https://10.0.0.1:7600`);
     }
     const url = new Address(text);
-    if (needsTls && url.protocol === "http:")
-        throw new TypeError(`"${address}" has no TLS, but the ca or the API key needs it: write https://`);
+    if (hasAuthority && url.protocol === "http:")
+        throw new TypeError(`"${address}" has no TLS, but a ca is given: write https://`);
     const port = /^(?:\w+:\/\/)?[^/]*:(\d+)(\/|$)/.exec(address)?.[1];
     if (Number(port) > 0) {
         url.isLowered = isNative && !hasScheme;
         url.fallback = url.isLowered ? Number(port) : Number(port) - 1;
     }
     if (hasScheme) return url;
-    if (isLoopback(url) && !needsTls) url.protocol = "http:";
+    if (isLoopback(url) && !hasAuthority) url.protocol = "http:";
     url.port = String(port === undefined ? HTTP_PORT : Number(port) - Number(isNative));
     return url;
 }

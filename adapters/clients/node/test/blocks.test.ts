@@ -90,7 +90,6 @@ test("a mistake in the options is named", async () => {
     assert.throws(() => new Client({ apiKey: "secret" }), /tnr_/);
     assert.throws(() => new Client({ ca: Buffer.from("text") }), /no PEM/);
     assert.throws(() => new Client({ urls: "http://a", ca: PEM }), /has no TLS/);
-    assert.throws(() => new Client({ urls: "http://localhost", apiKey: "tnr_715c1a55_0" }), /has no TLS/);
 });
 
 test("addresses come from the options, the environment, or the development servers", (t) => {

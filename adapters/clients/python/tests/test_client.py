@@ -48,11 +48,6 @@ class Settings(unittest.TestCase):
         self.assertEqual(urls(**both), ("http://a:1",))
         self.assertEqual(urls("c", "localhost:5", **both), ("https://c:7600", "http://localhost:5"))
 
-    def test_a_key_of_a_cluster_with_tls_gets_tls_on_loopback_too(self) -> None:
-        for key, scheme in (("tnr_715c1a55_0", "https"), ("tnr_0_0", "http")):
-            client = tenure.Client("localhost:1", api_key=key)
-            self.assertEqual(client.urls, (f"{scheme}://localhost:1",))
-
     def test_a_mistake_is_named(self) -> None:
         mistakes: list[tuple[str, Callable[[], object]]] = [
             ("not the address", lambda: urls("a:b")),
@@ -60,7 +55,6 @@ class Settings(unittest.TestCase):
             ("is empty", lambda: urls(" ")),
             ("not an API key", lambda: tenure.Client(api_key="secret")),
             ("has no TLS", lambda: tenure.Client(ca=__file__)),
-            ("has no TLS", lambda: tenure.Client("http://localhost:1", api_key="tnr_715c1a55_0")),
             ("not a file with a certificate", lambda: tenure.Client("a:1", ca=__file__)),
             ("needs a number and a unit", lambda: tenure.Client().lock("a", ttl="30")),
             ("0 or more", lambda: tenure.Client().lock("a", wait=-1)),

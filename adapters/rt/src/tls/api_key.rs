@@ -3,7 +3,7 @@
 use super::AuthorityId;
 
 /// The first digits of the secret in a key that a server with TLS has issued. The key keeps the form
-/// that all clients accept. The clients for Python, TypeScript and Go have these digits too.
+/// that all clients accept. The other 96 bits are random.
 pub const TLS_KEY_MARK: &str = "715c1a55";
 
 /// The cluster that an API key names, by the ID of its certificate authority.
@@ -16,20 +16,4 @@ pub fn authority_in_api_key(api_key: &str) -> Option<AuthorityId> {
 pub(crate) fn is_key_for_tls(api_key: &str) -> bool {
     let secret = api_key.strip_prefix("tnr_");
     secret.is_some_and(|secret| secret.starts_with(TLS_KEY_MARK))
-}
-
-#[cfg(all(test, not(madsim)))]
-mod tests {
-    use super::TLS_KEY_MARK;
-
-    #[test]
-    fn all_clients_know_the_same_mark() {
-        for source in [
-            include_str!("../../../clients/python/src/tenure/_settings.py"),
-            include_str!("../../../clients/node/src/settings.ts"),
-            include_str!("../../../clients/go/config.go"),
-        ] {
-            assert!(source.contains(&format!("\"tnr_{TLS_KEY_MARK}\"")));
-        }
-    }
 }

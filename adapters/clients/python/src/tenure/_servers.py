@@ -75,13 +75,12 @@ class Servers:
         api_key = api_key or variable("TENURE_API_KEY")
         ca = ca or variable("TENURE_CA")
         zone = bare(zone or variable("TENURE_ZONE") or "")
-        self.api_key = ApiKey(api_key) if api_key else None
-        needs_tls = bool(ca or (self.api_key and self.api_key.needs_tls()))
-        self.all = [Server(address) for address in addresses(urls, needs_tls)]
+        self.all = [Server(address) for address in addresses(urls, has_ca=bool(ca))]
         self.urls = tuple(server.address.url for server in self.all)
         self.root = f"/v1/zones/{segment(zone)}" if zone else "/v1"
         # Clients with the same scope mean the same lock by a name.
         self.scope = (frozenset(self.urls), zone or "default")
+        self.api_key = ApiKey(api_key) if api_key else None
         self._ca = ca
         self.authorities = read_authorities(ca) if ca else None
         self.patience = patience

@@ -39,7 +39,7 @@ class Address:
     """Whether `url` is one below the port that the user has named."""
 
 
-def addresses(given: str | Sequence[str] | None, needs_tls: bool) -> list[Address]:
+def addresses(given: str | Sequence[str] | None, has_ca: bool) -> list[Address]:
     """The servers' addresses."""
     if given is None:
         given = variable("TENURE_URLS")
@@ -47,13 +47,13 @@ def addresses(given: str | Sequence[str] | None, needs_tls: bool) -> list[Addres
     if given is None:
         given = native or _DEV_SERVERS
     words = map(bare, given.split(",") if isinstance(given, str) else given)
-    found = [_address(word, needs_tls, is_native=bool(native)) for word in words if word]
+    found = [_address(word, has_ca, is_native=bool(native)) for word in words if word]
     if not found:
         raise ValueError("the list of servers is empty")
     return found
 
 
-def _address(address: str, needs_tls: bool, is_native: bool) -> Address:
+def _address(address: str, has_ca: bool, is_native: bool) -> Address:
     try:
         parts = urlsplit(address if "://" in address else f"//{address}")
         host, port = parts.hostname, parts.port
@@ -61,9 +61,9 @@ def _address(address: str, needs_tls: bool, is_native: bool) -> Address:
             raise ValueError("write HOST:PORT or https://HOST:PORT")
     except ValueError as error:
         raise ValueError(f"{address!r} is not the address of a server: {error}") from None
-    if needs_tls and parts.scheme == "http":
-        raise ValueError(f"{address!r} has no TLS, but `ca` or the API key needs it: use https://")
-    scheme = parts.scheme or ("http" if is_loopback(host) and not needs_tls else "https")
+    if has_ca and parts.scheme == "http":
+        raise ValueError(f"{address!r} has no TLS, but a `ca` is given: write https://")
+    scheme = parts.scheme or ("http" if is_loopback(host) and not has_ca else "https")
 
     def at(port: int) -> str:
         return f"{scheme}://{f'[{host}]' if ':' in host else host}:{port}{parts.path.rstrip('/')}"
@@ -142,10 +142,6 @@ class ApiKey:
             with contextlib.suppress(OSError, ValueError):
                 self._key = self._checked(_read_file(self._file).decode())
         return self._key
-
-    def needs_tls(self) -> bool:
-        """Whether the key has the mark of a cluster with TLS, and must not be sent without it."""
-        return self._key.startswith("tnr_715c1a55")
 
     @staticmethod
     def _checked(text: str) -> str:
