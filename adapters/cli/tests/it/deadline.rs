@@ -2,10 +2,11 @@
 
 use crate::commands::{Service, is_alive, wait_until};
 use crate::limits::words;
-use crate::process_tree::{find_descendant, is_suspended};
+use crate::process_tree::is_suspended;
 use crate::runner::{RunningProcess, signal};
 use std::fs;
 use std::process::Command;
+use tenure_tests::process::find_descendant;
 
 /// A script that prints its process number, and ends only by SIGKILL. So does its child.
 const STUBBORN: &str = "trap '' TERM; sleep 600 & echo began $$ $!; wait";

@@ -3,12 +3,13 @@
 
 use crate::commands::{Service, is_alive, read, token_of, wait_until};
 use crate::limits::words;
-use crate::process_tree::{find_descendant, is_suspended};
+use crate::process_tree::is_suspended;
 use crate::runner::{RunningProcess, assert_fails, signal, signal_group};
 use crate::terminal::Terminal;
 use std::fs;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
+use tenure_tests::process::find_descendant;
 
 /// An interactive shell in its own session, which gets Ctrl-C even if this test was started in the
 /// background. `$LOCK` is `tenure lock`.

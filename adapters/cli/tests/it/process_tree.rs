@@ -8,25 +8,9 @@ use std::fs;
 use std::io::Write as _;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::process::{Command, Stdio};
+use tenure_tests::process::find_descendant;
 
 const TENURE: &str = env!("CARGO_BIN_EXE_tenure");
-
-/// The nearest descendant of a wrapper that was started under this name.
-pub(crate) fn find_descendant(wrapper: u32, name: &str) -> Option<u32> {
-    let entries = fs::read_dir("/proc").expect("there are processes");
-    let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-    let mut children = names
-        .filter_map(|name| name.parse().ok())
-        .filter(|pid: &u32| {
-            read(&format!("/proc/{pid}/status")).contains(&format!("\nPPid:\t{wrapper}\n"))
-        });
-    children.find_map(
-        |pid| match read(&format!("/proc/{pid}/cmdline")).starts_with(name) {
-            true => Some(pid),
-            false => find_descendant(pid, name),
-        },
-    )
-}
 
 pub(crate) fn is_suspended(pid: u32) -> bool {
     read(&format!("/proc/{pid}/status")).contains("\nState:\tT")

@@ -2,9 +2,9 @@
 
 use crate::commands::{Service, read, wait_until};
 use crate::limits::words;
-use crate::process_tree::find_descendant;
 use crate::runner::{RunningProcess, kill, signal, signal_group};
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
+use tenure_tests::process::find_descendant;
 
 const LOOP: &str = "echo began; while :; do sleep 0.01; done 2>&-";
 

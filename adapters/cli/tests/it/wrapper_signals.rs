@@ -2,12 +2,13 @@
 //! killed.
 
 use crate::commands::{Service, is_alive, read, start_locked, token_of, wait_until};
-use crate::process_tree::{find_descendant, force_unlock};
+use crate::process_tree::force_unlock;
 use crate::runner::{RunningProcess, assert_fails, kill, signal, signal_group};
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::process::{Child, Command, Stdio};
+use tenure_tests::process::find_descendant;
 
 /// A shell loop that waits for signals.
 const LOOP: &str = "while :; do sleep 0.01; done";

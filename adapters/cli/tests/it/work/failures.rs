@@ -2,10 +2,10 @@
 
 use crate::commands::{Service, wait_until};
 use crate::limits::words;
-use crate::process_tree::find_descendant;
 use crate::runner::{RunningProcess, signal};
 use serde_json::{Value, json};
 use std::fs;
+use tenure_tests::process::find_descendant;
 
 #[test]
 fn failed_items_name_their_cause_and_are_retried_or_dropped_together() {
