@@ -140,8 +140,7 @@ impl Machine {
         let offered = self.find_open_offer(zone, id, until);
         let at = offered.ok_or(Refusal::NoSuchTicket)?;
         let next_entry = self.stamp.plus(Duration::from_nanos(1));
-        self.tickets
-            .update(at, |ticket| ticket.deadline = next_entry);
+        self.update_and_requeue_ticket(at, |ticket| ticket.deadline = next_entry);
         Ok(Answer::Offered { ticket: id })
     }
 }
