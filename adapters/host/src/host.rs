@@ -336,6 +336,9 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         let age_queries = std::mem::take(&mut self.age_queries);
         if let Some(view) = self.node.view() {
             self.metrics.update(&view, now);
+            if let Some(publisher) = &self.publisher {
+                publisher.set_time(view.time);
+            }
             event_reporting::log_machine_level(&mut self.logged_level, &view);
             let ends = &self.metrics.api_key_expiry;
             self.api_keys.report_expiring_keys(&view, now, ends);

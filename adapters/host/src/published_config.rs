@@ -1,52 +1,92 @@
-//! The shared configuration and the stored level, as the host publishes them to the connections.
+//! The shared configuration, the stored level and the agreed time, as the host publishes them to the
+//! connections.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use tenure_core::base::feature_level::Level;
-use tenure_core::config::Config;
+use tenure_core::base::ids::ZoneId;
+use tenure_core::base::time::ClusterTime;
+use tenure_core::config::{Config, Principal, Rights, User};
 use tenure_rt::sync::watch;
 
 /// The publishing end, which the host has.
 #[derive(Debug)]
-pub struct Publisher(watch::Sender<(Arc<Config>, Level)>);
+pub struct Publisher {
+    config: watch::Sender<(Arc<Config>, Level)>,
+    time_ns: Arc<AtomicU64>,
+}
 
 /// The reading end. Each connection has its own clone.
 #[derive(Clone, Debug)]
-pub struct PublishedConfig(watch::Receiver<(Arc<Config>, Level)>);
+pub struct PublishedConfig {
+    config: watch::Receiver<(Arc<Config>, Level)>,
+    time_ns: Arc<AtomicU64>,
+}
 
 /// Makes a pair that begins with `config`, and without a stored level.
 pub fn config_channel(config: Config) -> (Publisher, PublishedConfig) {
-    let (publisher, published) = watch::channel((Arc::new(config), Level::FIRST));
-    (Publisher(publisher), PublishedConfig(published))
+    let publisher = Publisher {
+        config: watch::Sender::new((Arc::new(config), Level::FIRST)),
+        time_ns: Arc::default(),
+    };
+    let published = PublishedConfig {
+        config: publisher.config.subscribe(),
+        time_ns: Arc::clone(&publisher.time_ns),
+    };
+    (publisher, published)
 }
 
 impl Publisher {
     pub(crate) fn current(&self) -> Arc<Config> {
-        Arc::clone(&self.0.borrow().0)
+        Arc::clone(&self.config.borrow().0)
     }
 
     pub(crate) fn publish(&self, config: Config) {
-        self.0.send_modify(|(now, _)| *now = Arc::new(config));
+        self.config.send_modify(|(now, _)| *now = Arc::new(config));
+    }
+
+    pub(crate) fn set_time(&self, now: ClusterTime) {
+        self.time_ns.store(now.as_nanos(), Ordering::Relaxed);
     }
 
     /// Publishes the level that the superblock has.
     pub fn set_stored_level(&self, level: Level) {
-        self.0.send_modify(|(_, stored)| *stored = level);
+        self.config.send_modify(|(_, stored)| *stored = level);
     }
 }
 
 impl PublishedConfig {
     /// The current configuration.
     pub fn current(&self) -> Arc<Config> {
-        Arc::clone(&self.0.borrow().0)
+        Arc::clone(&self.config.borrow().0)
+    }
+
+    /// Whether the client is a user, and `is_allowed` accepts it. This copy may be behind, so it can only
+    /// save a question to the node: a refusal must come from there.
+    pub fn accepts(
+        &self,
+        principal: Principal,
+        is_allowed: impl FnOnce(&Rights, User<'_>) -> bool,
+    ) -> bool {
+        let config = self.current();
+        let rights = config.shared().rights();
+        let now = ClusterTime::from_nanos(self.time_ns.load(Ordering::Relaxed));
+        let user = rights.authenticate(principal, now);
+        user.is_ok_and(|user| is_allowed(rights, user))
+    }
+
+    /// [`Self::accepts`], for a user who may know that `zone` exists.
+    pub fn is_zone_visible(&self, principal: Principal, zone: ZoneId) -> bool {
+        self.accepts(principal, |rights, user| rights.is_zone_visible(user, zone))
     }
 
     /// The level that peers and joining servers must know.
     pub fn stored_level(&self) -> Level {
-        self.0.borrow().1
+        self.config.borrow().1
     }
 
     /// Waits for a new configuration or level. Returns false if the server is stopping.
     pub async fn changed(&mut self) -> bool {
-        self.0.changed().await.is_ok()
+        self.config.changed().await.is_ok()
     }
 }

@@ -44,6 +44,12 @@ macro_rules! instant {
                 Self(self.0.saturating_add(saturating_nanos(delay)))
             }
 
+            /// The time `age` earlier, at least [`Self::ZERO`].
+            #[must_use]
+            pub fn minus(self, age: Duration) -> Self {
+                Self(self.0.saturating_sub(saturating_nanos(age)))
+            }
+
             /// The time since `earlier`. Zero if `earlier` is later.
             pub const fn since(self, earlier: Self) -> Duration {
                 Duration::from_nanos(self.0.saturating_sub(earlier.0))

@@ -13,7 +13,7 @@ use crate::config::{Identity, Principal};
 use crate::entry::Entry;
 use crate::machine::Machine;
 use crate::protocol::command::{
-    Acquire, Command, Configure, Force, Kill, RetryIdentity, UndeliveredGrant, Write,
+    Acquire, Command, Configure, Force, Kill, Operation, RetryIdentity, UndeliveredGrant, Write,
 };
 use crate::protocol::key::Key;
 use crate::protocol::schema::schema;
@@ -373,6 +373,9 @@ pub enum Query {
 impl Query {
     /// Whether this reads the state of a zone.
     pub(super) const fn is_of_zone(&self) -> bool {
+        if let Self::Explain(command) = self {
+            return !matches!(command.operation, Operation::Configure(_));
+        }
         !matches!(self, Self::Config | Self::Snapshot)
     }
 
@@ -488,6 +491,9 @@ impl ClientRequest {
     pub const fn is_of_zone(&self) -> bool {
         if let Self::Read(query) | Self::Stale(query) = self {
             return query.is_of_zone();
+        }
+        if let Self::Explain { ask, .. } = self {
+            return ask.is_of_zone();
         }
         !matches!(
             self,

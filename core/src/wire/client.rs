@@ -39,7 +39,7 @@ pub use client_connection::{
     AnswerError, ClientConnection, Explained, ReadPoint, Rejection, Response, ServerMessage,
     ServerRow,
 };
-pub use forwarding::{Handover, read_forwarded_for};
+pub use forwarding::{CommandRelay, Handover, read_forwarded_for};
 pub use server_connection::{IncomingRequest, ServerConnection};
 pub use stream_registers::RegisterError;
 

@@ -26,7 +26,7 @@ pub struct Identity {
 impl Identity {
     /// The name to which rights, limits and the log refer. `proved` is the name that the client
     /// proved.
-    pub(crate) fn effective_name<'a>(&self, proved: &'a str) -> Cow<'a, str> {
+    pub fn effective_name<'a>(&self, proved: &'a str) -> Cow<'a, str> {
         match &self.on_behalf_of {
             Some(other) => Cow::Owned(format!("{proved}+{other}")),
             None => Cow::Borrowed(proved),

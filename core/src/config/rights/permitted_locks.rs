@@ -1,6 +1,6 @@
 //! Finds the locks that a user's rights cover. `node::rights` decides by it about each request.
 
-use super::{Locks, ROOT, Right, Rights, Rule, SERVER, Verb};
+use super::{Enforcement, Locks, ROOT, Right, Rights, Rule, SERVER, User, Verb};
 use crate::base::hash::hash64_seeded;
 use crate::base::ids::ZoneId;
 use alloc::vec::Vec;
@@ -89,6 +89,16 @@ impl Rights {
     /// The rights that rules give to a user.
     pub fn rights_of(&self, user: &str) -> impl Iterator<Item = &Right> {
         self.rules_for_user(user).map(|rule| &rule.right)
+    }
+
+    /// Whether a user may read anything in `zone`, and so may know that it exists.
+    pub fn is_zone_visible(&self, user: User<'_>, zone: ZoneId) -> bool {
+        match user {
+            User::Named(name) if self.enforcement() == Enforcement::On => !self
+                .permitted_locks(name, Verb::Read, Some(zone))
+                .is_empty(),
+            User::Named(_) | User::Local | User::Itself => true,
+        }
     }
 
     /// The locks of `zone` on which a user may do `verb`. Without a zone, only rules for all zones

@@ -1,6 +1,7 @@
 //! Keeps this server from telling clients anything about a zone that its group does not serve. The
 //! adapters forward such requests, and the log refuses their commands (`machine/execute/zone_move.rs`).
 
+use super::RejectReason;
 use crate::base::ids::{Slot, ZoneId};
 use crate::config::Principal;
 use crate::node::Node;
@@ -30,12 +31,27 @@ impl Node {
         }
     }
 
-    pub(super) fn check_serves_request(&self, request: &Request) -> Result<(), Failure> {
-        match &request.ask {
+    /// The same for a request. The refusal shows that the zone exists, and lets an adapter forward the
+    /// request. So a client that may not see the zone gets it only if its request is allowed.
+    pub(super) fn check_serves_request(&mut self, request: &Request) -> Result<(), RejectReason> {
+        let served = match &request.ask {
             ask if !ask.is_of_zone() => Ok(()),
             ask if ask.is_read() => self.check_serves_reader(request.principal, request.zone),
             _ => self.check_serves(request.zone),
+        };
+        if served.is_err() && !self.is_zone_visible(request) {
+            self.authorize_unlogged(request)?;
+            // Some requests need no permission, but a proof.
+            let by = (&request.identity(), request.zone);
+            self.plan_request(by, request.ask.inner().clone())?;
         }
+        Ok(served?)
+    }
+
+    fn is_zone_visible(&self, request: &Request) -> bool {
+        let rights = self.machine.shared_config().rights();
+        let user = self.authenticate(request.principal);
+        user.is_ok_and(|user| rights.is_zone_visible(user, request.zone))
     }
 
     /// Whether what the entry of `slot` has done in a zone must not be told. A copy of the zone may lack it.

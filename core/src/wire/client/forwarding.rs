@@ -2,7 +2,7 @@
 //!
 //! A connection belongs to the group of the first zone that it uses. Until then the server records
 //! the client's commands. If the zone is another group's, it sends them there, so that the registers
-//! are the same, and from then on only copies bytes. It must not even answer a `PING`, since a pong
+//! are the same, and from then on only copies them, with their age. It must not even answer a `PING`, since a pong
 //! tells a client that its connection lock still holds.
 
 use super::{
@@ -10,9 +10,12 @@ use super::{
 };
 use crate::base::ids::ZoneId;
 use crate::config::{Member, Principal};
+use crate::node::input::{ClientRequest, Request};
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use bytes::{Buf, BufMut, BytesMut};
 use core::task::Poll;
+use core::time::Duration;
 
 /// A connection that sends more before it uses a zone is not forwarded. Any request fits.
 const RECORDED_BYTES_MAX: usize = 64 << 10;
@@ -31,6 +34,15 @@ pub struct Handover {
     zone: ZoneId,
     principal: Principal,
     prologue: Prologue,
+    /// The request that comes next, unless it is invalid.
+    request: Option<Box<Request>>,
+}
+
+/// Passes the commands of a forwarded connection on to the owner.
+#[derive(Debug, Default)]
+pub struct CommandRelay {
+    /// The last value of `FORWARDED_AGE_MS`.
+    age_ms: u32,
 }
 
 impl Prologue {
@@ -46,12 +58,42 @@ impl Prologue {
         self.commands.len() <= RECORDED_BYTES_MAX
     }
 
-    pub(super) const fn into_handover(self, zone: ZoneId, principal: Principal) -> Handover {
+    pub(super) fn recorded_bytes(&self) -> usize {
+        self.commands.len()
+    }
+
+    pub(super) const fn into_handover(
+        self,
+        zone: ZoneId,
+        principal: Principal,
+        request: Option<Box<Request>>,
+    ) -> Handover {
         Handover {
             zone,
             principal,
             prologue: self,
+            request,
         }
+    }
+}
+
+impl CommandRelay {
+    /// Moves the complete commands of `input` to `out`. They have waited at this server for `age`.
+    pub fn relay(&mut self, input: &mut BytesMut, age: Duration, out: &mut BytesMut) {
+        let age_ms = u32::try_from(age.as_millis()).unwrap_or(u32::MAX);
+        if age_ms != self.age_ms {
+            put_int(out, n::FORWARDED_AGE_MS, age_ms.into());
+            self.age_ms = age_ms;
+        }
+        let mut rest = input.as_ref();
+        let incomplete = loop {
+            match parse_next_command(rest) {
+                Ok(Some((_, len))) => rest.advance(len),
+                Ok(None) => break rest.len(),
+                Err(_) => break 0, // the owner reports it, and closes the connection
+            }
+        };
+        out.put(input.split_to(input.len() - incomplete));
     }
 }
 
@@ -64,6 +106,19 @@ impl Handover {
     /// What the client has proved, or the API key that it has sent.
     pub const fn principal(&self) -> Principal {
         self.principal
+    }
+
+    /// The request that comes next, in a form that changes nothing. The node refuses it with
+    /// `NotReady::OtherGroup` if the client may learn that the zone exists. `None` if it is invalid.
+    pub fn dry_run(&self) -> Option<Request> {
+        let mut request = *self.request.clone()?;
+        request.principal = self.principal;
+        if !request.ask.is_query() {
+            let ask = Box::new(request.ask);
+            let is_stale = true;
+            request.ask = ClientRequest::Explain { ask, is_stale };
+        }
+        Some(request)
     }
 
     /// Writes what the owner gets first. `client` describes the client. Returns the number of the
@@ -129,4 +184,33 @@ pub fn read_forwarded_for(bytes: &[u8]) -> Poll<Option<(ZoneId, &[u8])>> {
             .ok()
             .map(|zone| (ZoneId::new(zone), client)),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_age_goes_between_two_commands_wherever_a_read_ends() {
+        let commands = |ages: [Option<u64>; 2]| {
+            let mut out = BytesMut::new();
+            for age in ages {
+                age.into_iter()
+                    .for_each(|age| put_int(&mut out, n::FORWARDED_AGE_MS, age));
+                put_text(&mut out, n::LOCK_NAME, b"a");
+            }
+            out
+        };
+        let sent = commands([None, None]);
+        for cut in sent.len() / 2..sent.len() {
+            let [mut input, mut out] = Default::default();
+            let mut relay = CommandRelay::default();
+            let (first, second) = sent.split_at(cut);
+            for (piece, age_ms) in [(first, 0), (second, 7)] {
+                BytesMut::extend_from_slice(&mut input, piece);
+                relay.relay(&mut input, Duration::from_millis(age_ms), &mut out);
+            }
+            assert_eq!(out, commands([None, Some(7)]));
+        }
+    }
 }

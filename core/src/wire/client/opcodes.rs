@@ -134,6 +134,8 @@ schema! { numbers [commands!] {
     EXIT_STATUS = 0x200b Register,
     /// Between servers, as the first command: the number of the zone for which a connection is forwarded.
     FORWARDED_ZONE = 0x200c Register,
+    /// Between servers: how long the following commands of all streams have waited at the forwarding server.
+    FORWARDED_AGE_MS = 0x200d Register,
 
     /// Fence of a grant.
     FENCE = 0x3001 Register,

@@ -19,6 +19,7 @@ use crate::wire::codes;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use bytes::{Buf, BytesMut};
+use core::time::Duration;
 
 /// A request that arrived on the connection.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -65,6 +66,10 @@ pub struct ServerConnection {
     handover: Option<Box<Handover>>,
     /// The zone of the first request that has needed one.
     first_zone: Option<ZoneId>,
+    /// The earliest time at which the next bytes may have reached this server.
+    arrived: Option<HostTime>,
+    /// How long they have waited at the server that has forwarded them.
+    forwarded_age: Duration,
 }
 
 /// Whether the answer may give the connection the right to use another session.
@@ -113,6 +118,27 @@ impl ServerConnection {
         self.proved.set_time(now);
     }
 
+    /// Sets the earliest time at which the next bytes may have reached this server.
+    pub const fn set_arrival_time(&mut self, arrived: HostTime) {
+        self.arrived = Some(arrived);
+    }
+
+    /// The principal of the next request.
+    pub const fn principal(&self) -> Principal {
+        self.principal
+    }
+
+    /// About how much memory the commands take that are not executed yet.
+    pub fn buffered_bytes(&self) -> usize {
+        let recorded = self.prologue.as_ref().map_or(0, |it| it.recorded_bytes());
+        recorded
+            + self
+                .streams
+                .iter()
+                .map(Registers::memory_bytes)
+                .sum::<usize>()
+    }
+
     /// Whether the connection still has to prove a user. An API key proves one once the node has answered a request with it.
     pub const fn is_anonymous(&self) -> bool {
         match self.principal {
@@ -140,6 +166,8 @@ impl ServerConnection {
             prologue: (!config.shared().directory().is_empty()).then(Box::default),
             handover: None,
             first_zone: None,
+            arrived: None,
+            forwarded_age: Duration::ZERO,
         };
         answers::put_hello(out, connection.reply_address(), config);
         connection
@@ -215,9 +243,15 @@ impl ServerConnection {
             return false;
         };
         let directory = config.shared().directory();
-        let is_foreign = directory.owner_of(zone) != directory.own_group();
-        self.handover = is_foreign.then(|| Box::new(prologue.into_handover(zone, self.principal)));
-        is_foreign
+        if directory.owner_of(zone) == directory.own_group() {
+            return false;
+        }
+        let registers = self.current_stream_registers();
+        let request = requests::read_request(registers, config.shared(), command.number, true).ok();
+        let request = request.filter(|it| self.check_session_proved(it, command.number).is_ok());
+        let handover = prologue.into_handover(zone, self.principal, request);
+        self.handover = Some(Box::new(handover));
+        true
     }
 
     /// Writes the reply to a request. Returns false if the request already had its last answer.
@@ -329,6 +363,10 @@ impl ServerConnection {
             self.stream = found;
             return Ok(());
         }
+        if let (n::FORWARDED_AGE_MS, Param::Int(age_ms)) = (number, command.param) {
+            self.forwarded_age = Duration::from_millis(age_ms);
+            return Ok(());
+        }
         let reason = "this version does not serve it";
         let unsupported = RegisterError::new(codes::UNSUPPORTED, number, reason);
         match (n::kind(number), command.param) {
@@ -421,6 +459,7 @@ impl ServerConnection {
             self.principal = Principal::Key(KeyHash::of(&key));
         }
         request.principal = self.principal;
+        request.timing.arrived = self.arrived.map(|it| it.minus(self.forwarded_age));
         let (number, session) = (
             self.next_number,
             Field::get(self.current_stream_registers(), n::SESSION_ID)?,

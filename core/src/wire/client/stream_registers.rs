@@ -113,6 +113,19 @@ impl Registers {
         }
     }
 
+    /// About how much memory the values take.
+    pub(super) fn memory_bytes(&self) -> usize {
+        let text_bytes = |(_, value): &(u16, RegisterValue)| match value {
+            RegisterValue::Text(text) => text.len(),
+            RegisterValue::Path(key) => key.as_ref().map_or(0, |key| key.as_bytes().len()),
+            RegisterValue::Int(_) | RegisterValue::Bytes16(_) | RegisterValue::Bytes32(_) => 0,
+        };
+        let keys = self.parts.iter().map(|part| part.key.as_bytes().len());
+        size_of_val(self.set.as_slice())
+            + size_of_val(self.parts.as_slice())
+            + self.set.iter().map(text_bytes).chain(keys).sum::<usize>()
+    }
+
     /// Makes the next command that executes on this stream fail.
     pub(super) fn set_error(&mut self, bad: RegisterError) {
         self.error.get_or_insert(bad);
