@@ -11,6 +11,7 @@
 //! - `SystemTime` and `Instant` are simulated, but raw system calls are not. So all code uses
 //!   [`clock::now`].
 
+pub mod backlog;
 pub mod blocking_calls;
 pub mod clock;
 pub mod connection_limit;

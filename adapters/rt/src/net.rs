@@ -121,6 +121,10 @@ impl Listener {
     /// The address is in use, or does not belong to this machine.
     pub async fn bind(address: SocketAddr) -> io::Result<Self> {
         let inner = TcpListener::bind(address).await?;
+        // The runtime lets only 128 connections wait, and a further client loses a second or more. The
+        // kernel lowers this number to `net.core.somaxconn` (`listen(2)`).
+        #[cfg(not(madsim))]
+        rustix::net::listen(&inner, i32::MAX)?;
         let last_empty = Mutex::new(clock::now());
         Ok(Self {
             inner,

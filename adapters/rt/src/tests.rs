@@ -212,6 +212,22 @@ fn a_speaker_that_is_not_heard_is_stopped_at_its_limit() {
 }
 
 #[test]
+fn output_is_overdue_only_if_the_peer_does_not_read_it() {
+    block_on(async {
+        let (a, _b) = pair().await;
+        let (writer, _reader) = write_through_socket::split(a, limits(64 << 20));
+        let interval = Duration::from_millis(20);
+        for (bytes, is_overdue) in [(1, false), (32 << 20, true)] {
+            assert!(writer.try_write(|out| out.resize(bytes, 1)));
+            writer.flush();
+            let overdue = clock::timeout(interval * 5, writer.wait_until_overdue(interval));
+            assert_eq!(overdue.await.is_some(), is_overdue);
+        }
+    })
+    .expect("the runtime starts");
+}
+
+#[test]
 fn a_peer_that_does_not_read_is_not_read_from() {
     block_on(async {
         let (a, mut b) = pair().await;

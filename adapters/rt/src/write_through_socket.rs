@@ -4,13 +4,15 @@
 //! thread. So a writer uses the socket itself, and leaves to the task only what the kernel does not
 //! accept.
 
-use crate::lock;
+use crate::backlog::Charge;
 use crate::net::{Exchange, Stream};
+use crate::{clock, lock};
 use bytes::BytesMut;
 use std::future::poll_fn;
 use std::io;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker, ready};
+use std::time::Duration;
 
 /// The largest output buffer that a connection keeps when all is written.
 const KEPT_BYTES_MAX: usize = 32 << 10;
@@ -20,6 +22,10 @@ struct DuplexState {
     stream: Stream,
     output: BytesMut,
     limits: OutputLimits,
+    /// Counts the output that the kernel has not accepted.
+    charge: Charge,
+    /// How many bytes were added to the output since [`WriteEnd::wait_until_overdue`] last looked.
+    added_bytes: usize,
     /// Wakes the reading task when it must also write, or end.
     task: Waker,
     /// Whether [`WriteEnd::wait_drained`] returns once the output is empty.
@@ -52,6 +58,8 @@ pub fn split(stream: Stream, limits: OutputLimits) -> (WriteEnd, ReadEnd) {
         stream,
         output: BytesMut::new(),
         limits,
+        charge: Charge::default(),
+        added_bytes: 0,
         task: Waker::noop().clone(),
         was_congested: false,
         broken: None,
@@ -60,6 +68,24 @@ pub fn split(stream: Stream, limits: OutputLimits) -> (WriteEnd, ReadEnd) {
 }
 
 impl WriteEnd {
+    /// Lets `charge` count the output that the kernel has not accepted.
+    pub fn count_output(&self, charge: Charge) {
+        lock(&self.0).charge = charge;
+    }
+
+    /// Returns when some output has waited for the kernel for a whole `interval`, which it checks once
+    /// in each.
+    pub async fn wait_until_overdue(&self, interval: Duration) {
+        loop {
+            lock(&self.0).added_bytes = 0;
+            clock::sleep(interval).await;
+            let shared = lock(&self.0);
+            if shared.output.len() > shared.added_bytes {
+                return;
+            }
+        }
+    }
+
     /// Lets `write` add bytes to the output. Returns false, without a call to `write`, if the
     /// connection is broken or its output is full.
     pub fn try_write(&self, write: impl FnOnce(&mut BytesMut)) -> bool {
@@ -67,7 +93,9 @@ impl WriteEnd {
         if shared.broken.is_some() || shared.output.len() > shared.limits.output_bytes_max {
             return false;
         }
+        let before = shared.output.len();
         write(&mut shared.output);
+        shared.note_output_since(before);
         true
     }
 
@@ -80,6 +108,7 @@ impl WriteEnd {
         let mut context = Context::from_waker(Waker::noop());
         let written = shared.poll_write(&mut context);
         shared.free_large_buffer();
+        shared.update_charge();
         if !matches!(written, Poll::Ready(Ok(()))) || shared.was_congested {
             // The task polls the socket again with its own waker, or sees that the connection is
             // broken or drained.
@@ -132,6 +161,7 @@ impl ReadEnd {
             let was_drained = shared.is_output_drained();
             let read = shared.poll_read(context, input);
             shared.free_large_buffer();
+            shared.update_charge();
             if shared.is_output_drained() && !was_drained {
                 context.waker().wake_by_ref();
             }
@@ -142,6 +172,7 @@ impl ReadEnd {
 
     /// Copies bytes between this connection and `other`, until one of them ends. `input` was read from
     /// this one, and `other_input` from the other. Nothing is read while the receiver takes nothing.
+    /// After each read from this one, `pass_on` moves bytes from the input to what `other` gets.
     ///
     /// # Errors
     ///
@@ -151,31 +182,49 @@ impl ReadEnd {
         mut input: BytesMut,
         mut other: Stream,
         other_input: BytesMut,
+        mut pass_on: impl FnMut(&mut BytesMut, &mut BytesMut),
     ) -> io::Result<()> {
         lock(&self.0).output.unsplit(other_input);
+        let mut for_other = BytesMut::new();
+        pass_on(&mut input, &mut for_other);
         poll_fn(|context| {
-            let DuplexState { stream, output, .. } = &mut *lock(&self.0);
-            match poll_copy(context, (stream, &mut other), &mut input) {
-                Poll::Pending => poll_copy(context, (&mut other, stream), output),
-                ended => ended,
+            let shared = &mut *lock(&self.0);
+            if other.poll_write_all(context, &mut for_other)?.is_ready() {
+                match poll_piece(context, &mut shared.stream, &mut input)? {
+                    Poll::Ready(0) => return Poll::Ready(Ok(())),
+                    Poll::Ready(_) => {
+                        pass_on(&mut input, &mut for_other);
+                        // At once, since it may tell the time. The next turn writes the rest.
+                        let _written = other.poll_write_all(context, &mut for_other)?;
+                    }
+                    Poll::Pending => {}
+                }
             }
+            let written = shared.poll_write(context)?;
+            shared.update_charge();
+            ready!(written);
+            if ready!(poll_piece(context, &mut other, &mut shared.output))? == 0 {
+                return Poll::Ready(Ok(()));
+            }
+            shared.note_output_since(0);
+            Poll::Pending
         })
         .await
     }
 }
 
-/// Copies one piece in a turn, so that a busy connection does not keep the thread. Ready at the end.
-fn poll_copy(
+/// Reads one piece in a turn, so that a busy connection does not keep the thread. Returns 0 at the end.
+fn poll_piece(
     context: &mut Context<'_>,
-    (from, to): (&mut Stream, &mut Stream),
+    from: &mut Stream,
     buffer: &mut BytesMut,
-) -> Poll<io::Result<()>> {
-    ready!(to.poll_write_all(context, buffer))?;
-    if let Exchange::Ended = ready!(from.poll_exchange(context, buffer, &mut BytesMut::new()))? {
-        return Poll::Ready(Ok(()));
-    }
+) -> Poll<io::Result<usize>> {
+    let exchanged = ready!(from.poll_exchange(context, buffer, &mut BytesMut::new()))?;
     context.waker().wake_by_ref();
-    Poll::Pending
+    Poll::Ready(Ok(match exchanged {
+        Exchange::Read(count) => count,
+        Exchange::Written | Exchange::Ended => 0,
+    }))
 }
 
 impl Drop for ReadEnd {
@@ -183,10 +232,25 @@ impl Drop for ReadEnd {
         let mut shared = lock(&self.0);
         shared.broken.get_or_insert(io::ErrorKind::NotConnected);
         shared.output = BytesMut::new();
+        shared.update_charge();
     }
 }
 
 impl DuplexState {
+    /// Notes that the output has grown from the length `before`.
+    fn note_output_since(&mut self, before: usize) {
+        let added = self.output.len().saturating_sub(before);
+        self.added_bytes = self.added_bytes.saturating_add(added);
+    }
+
+    /// The buffer keeps its largest size until it is empty.
+    fn update_charge(&mut self) {
+        self.charge.resize(match self.output.is_empty() {
+            true => 0,
+            false => self.charge.bytes().max(self.output.capacity()),
+        });
+    }
+
     fn is_output_drained(&self) -> bool {
         self.was_congested && self.output.is_empty()
     }

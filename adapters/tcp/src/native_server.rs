@@ -2,7 +2,7 @@
 //! this module handles the sockets.
 
 use bytes::BytesMut;
-use forwarding::{Tunnel, accept_forwarded_client};
+use forwarding::{Tunnel, identify_client, may_forward};
 use std::convert::Infallible;
 use std::io;
 use std::net::IpAddr;
@@ -21,10 +21,11 @@ use tenure_host::metrics::ConnectionRefusal;
 use tenure_host::{
     ArrivalClock, GroupDialer, NodeSender, PublishedConfig, Replies, log_refused_credential,
 };
+use tenure_rt::backlog::{Backlog, SlowClient};
 use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::net::{Dialer, Incoming, Listener};
 use tenure_rt::sync::watch;
-use tenure_rt::tls::{AuthenticatedUser, PeerIdentity};
+use tenure_rt::tls::{AuthenticatedUser, ForwardedClient};
 use tenure_rt::write_through_socket::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::{clock, lock, select, spawn, yield_now};
 
@@ -39,6 +40,10 @@ const LIMITS: OutputLimits = OutputLimits {
 };
 /// While more bytes of answers than this are unsent, the queries of a connection wait.
 const CONGESTED_ABOVE_BYTES: usize = 256 << 10;
+/// An answer must be read within this time. A connection is closed within twice this time.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
+/// So many bytes of a connection's registers do not count in its backlog: some of them always stay.
+const KEPT_REGISTER_BYTES: usize = 8 << 10;
 /// After a read of so many bytes, the node and other connections get their turn. Otherwise a client
 /// with a full socket would keep the thread for megabytes.
 const TURN_BYTES: usize = 8 << 10;
@@ -56,54 +61,57 @@ pub async fn serve(
     limit: ConnectionLimit,
     dialer: Dialer,
 ) {
-    serve_with_auth_timeout(listener, config, (sender, limit), dialer, AUTH_TIMEOUT).await;
+    serve_with_auth_timeout(listener, config, sender, limit, dialer, AUTH_TIMEOUT).await;
 }
 
-/// Like [`serve`], with `timeout` as the timeout for authentication.
+/// What all connections of a listener share.
+struct NativeServer {
+    config: PublishedConfig,
+    sender: NodeSender,
+    arrivals: ArrivalClock,
+    groups: GroupDialer,
+    auth_timeout: Duration,
+}
+
+/// Like [`serve`], with another timeout for authentication.
 pub(crate) async fn serve_with_auth_timeout(
     listener: Listener,
     config: PublishedConfig,
-    (sender, limit): (NodeSender, ConnectionLimit),
+    sender: NodeSender,
+    limit: ConnectionLimit,
     dialer: Dialer,
-    timeout: Duration,
+    auth_timeout: Duration,
 ) {
-    let arrivals = ArrivalClock::start(listener.oldest_arrival());
-    let groups = GroupDialer::new(dialer, &limit);
+    let server = Arc::new(NativeServer {
+        config,
+        sender,
+        arrivals: ArrivalClock::start(listener.oldest_arrival()),
+        groups: GroupDialer::new(dialer, &limit),
+        auth_timeout,
+    });
     loop {
         let (incoming, from) = listener.accept().await;
-        if !config.current().takes_clients() {
+        if !server.config.current().takes_clients() {
             tracing::debug!(%from, "a quorum-only server accepts no clients");
             continue;
         }
+        let refused = server.sender.refused_connections_metric().clone();
         let Some(permit) = limit.try_acquire() else {
-            sender
-                .refused_connections_metric()
-                .count(ConnectionRefusal::ClientsFull);
+            refused.count(ConnectionRefusal::ClientsFull);
             let max = limit.max_connections();
             tracing::warn!(%from, "the limit of {max} native clients is reached: closing a new connection");
             continue;
         };
-        let (config, sender, refused) = (
-            config.clone(),
-            sender.clone(),
-            sender.refused_connections_metric().clone(),
-        );
-        let (arrivals, groups) = (arrivals.clone(), groups.clone());
+        let server = Arc::clone(&server);
+        let backlog = limit.new_backlog();
         drop(spawn(async move {
-            match serve_connection(
-                incoming,
-                from.ip(),
-                (config, sender),
-                (arrivals, groups),
-                timeout,
-            )
-            .await
-            {
+            match serve_connection(server, incoming, from.ip(), backlog).await {
                 Ok(()) => {}
                 Err(CloseReason::Stream(error)) => {
                     refused.count(ConnectionRefusal::ClientBadProtocol);
                     tracing::warn!(%from, "closing the connection of a client: {error}");
                 }
+                Err(CloseReason::Slow(slow)) => slow.log(from),
                 Err(CloseReason::Io(error)) => {
                     tracing::debug!(%from, %error, "a client disconnected")
                 }
@@ -146,6 +154,8 @@ enum CloseReason {
     #[error("it began a TLS handshake, and this server uses no TLS")]
     Tls,
     #[error(transparent)]
+    Slow(#[from] SlowClient),
+    #[error(transparent)]
     Stream(#[from] StreamError),
     #[error(transparent)]
     Io(#[from] io::Error),
@@ -157,10 +167,9 @@ enum CloseReason {
 #[derive(Clone)]
 struct NativeConnection {
     connection: Arc<Mutex<ServerConnection>>,
-    config: PublishedConfig,
+    server: Arc<NativeServer>,
     writer: WriteEnd,
-    arrivals: ArrivalClock,
-    groups: GroupDialer,
+    backlog: Backlog,
     /// Told of each round of replies, while the connection waits to be forwarded.
     replied: watch::Sender<()>,
     /// Whether the node has refused a request for a zone of another group, in this round of replies.
@@ -175,14 +184,12 @@ impl NativeConnection {
         from: IpAddr,
         conn: &tenure_host::Conn,
     ) {
-        let arrived = self.arrivals.earliest_arrival();
         for IncomingRequest {
             number,
             mut request,
         } in requests
         {
             set_default_holder(&mut request, from);
-            request.timing.arrived = Some(arrived);
             if conn.try_submit(number, request).is_err() {
                 self.reply(number, &Reply::Failed(Failure::Busy));
             }
@@ -190,10 +197,15 @@ impl NativeConnection {
         self.writer.flush();
     }
 
-    /// Connects to the owner of the zone. If that fails, the node refuses the requests with the reason.
+    /// Connects to the owner of the zone. If that fails, or the client may not use the zone, the node
+    /// refuses the requests with the reason.
     async fn open_tunnel(&self, handover: &Handover, from: IpAddr) -> Option<Tunnel> {
-        let config = self.config.current();
-        let opened = Tunnel::open(&self.groups, &config, handover, from).await;
+        let arrived = self.server.arrivals.earliest_arrival();
+        if !may_forward(&self.server, handover, from).await {
+            return None;
+        }
+        self.backlog.set_user(handover.principal());
+        let opened = Tunnel::open(&self.server, handover, from, arrived).await;
         let log = |error: &io::Error| tracing::debug!(%from, %error, "a client can't be forwarded");
         let tunnel = opened.inspect_err(log).ok()?;
         // The owner's bytes arrive in pieces, and no answer of this server may come between two.
@@ -210,10 +222,18 @@ impl NativeConnection {
         Some(tunnel)
     }
 
+    /// Assigns the backlog to the user, once the client has proved one.
+    fn update_backlog_user(&self) {
+        let connection = lock(&self.connection);
+        if !connection.is_anonymous() {
+            self.backlog.set_user(connection.principal());
+        }
+    }
+
     fn reply(&self, request: u64, reply: &Reply) {
         let mut connection = lock(&self.connection);
         let answer = |out: &mut BytesMut| {
-            connection.write_reply(&self.config.current(), request, reply, out);
+            connection.write_reply(&self.server.config.current(), request, reply, out);
         };
         if !self.writer.try_write(answer) {
             self.writer.close();
@@ -231,9 +251,10 @@ impl Replies for NativeConnection {
     }
 
     fn flush(&mut self) {
+        self.update_backlog_user();
         self.writer.flush();
         if std::mem::take(&mut self.has_foreign_zone)
-            && lock(&self.connection).is_at_wrong_group(&self.config.current())
+            && lock(&self.connection).is_at_wrong_group(&self.server.config.current())
         {
             self.writer.close();
         }
@@ -246,17 +267,17 @@ impl Replies for NativeConnection {
 }
 
 async fn serve_connection(
+    server: Arc<NativeServer>,
     incoming: Incoming,
     from: IpAddr,
-    (config, sender): (PublishedConfig, NodeSender),
-    (arrivals, groups): (ArrivalClock, GroupDialer),
-    timeout: Duration,
+    backlog: Backlog,
 ) -> Result<(), CloseReason> {
     let stream = incoming.handshake().await?;
-    let caller = stream.peer_identity().clone();
-    let user = caller.user();
-    // A client without a certificate may still send an API key.
-    let principal = user.principal();
+    let client = ForwardedClient {
+        identity: stream.peer_identity().clone(),
+        address: from,
+    };
+    let user = client.identity.user();
     if user == AuthenticatedUser::Root {
         tracing::info!(target: "audit", user = "root", %from, "an operator with the token key connected");
     }
@@ -264,21 +285,27 @@ async fn serve_connection(
         log_refused_credential(Some(from), reason);
     }
     let (writer, mut reader) = write_through_socket::split(stream, LIMITS);
+    writer.count_output(backlog.charge(0));
     let mut hello = BytesMut::new();
-    let connection = ServerConnection::new(principal, &config.current(), &mut hello);
+    // A client without a certificate may still send an API key.
+    let connection = ServerConnection::new(user.principal(), &server.config.current(), &mut hello);
     writer.try_write(|out| out.extend_from_slice(&hello));
     writer.flush();
     let shared = NativeConnection {
         connection: Arc::new(Mutex::new(connection)),
-        config,
+        server,
         writer,
-        arrivals,
-        groups,
+        backlog,
         replied: watch::Sender::new(()),
         has_foreign_zone: false,
     };
-    let conn = sender.open_connection(Box::new(shared.clone())).await?;
-    let ended = read_requests((&shared, caller), &mut reader, (from, &conn), timeout).await;
+    let replies = Box::new(shared.clone());
+    let conn = shared.server.sender.open_connection(replies).await?;
+    let ended = select! { biased;
+        ended = read_requests(&shared, client, &mut reader, &conn) => ended,
+        slow = shared.backlog.wait_until_evicted() => Err(slow.into()),
+        () = shared.writer.wait_until_overdue(ANSWER_TIMEOUT) => Err(SlowClient::Overdue.into()),
+    };
     conn.close().await;
     if matches!(ended, Err(CloseReason::Stream(_))) {
         let drained = clock::timeout(CLOSE_TIMEOUT, discard_until_closed(&mut reader));
@@ -291,25 +318,21 @@ async fn serve_connection(
 
 /// Passes the client's requests to the node, or its bytes to another group, until it disconnects.
 async fn read_requests(
-    (shared, mut caller): (&NativeConnection, PeerIdentity),
+    shared: &NativeConnection,
+    mut client: ForwardedClient,
     reader: &mut ReadEnd,
-    (mut from, conn): (IpAddr, &tenure_host::Conn),
-    timeout: Duration,
+    conn: &tenure_host::Conn,
 ) -> Result<(), CloseReason> {
-    let (mut input, mut requests) = (BytesMut::new(), Vec::new());
+    let mut input = BytesMut::new();
+    let mut requests = Vec::new();
+    let mut registers = shared.backlog.charge(0);
     // When the client must have authenticated, if it has not done so yet.
     let mut deadline = None;
     // `None` until the first command has arrived.
     let mut began_as_tls = None;
     loop {
-        let client = (&caller, from);
-        let read = shared.read_while_authenticated(
-            reader,
-            &mut input,
-            client,
-            conn,
-            (&mut deadline, timeout),
-        );
+        let read =
+            shared.read_while_authenticated(reader, &mut input, &client, conn, &mut deadline);
         let count = read.await?;
         if count == 0 {
             return Ok(());
@@ -318,24 +341,25 @@ async fn read_requests(
             let Poll::Ready(forwarded) = read_forwarded_for(&input) else {
                 continue;
             };
-            if let Some(forwarded) = forwarded {
-                let client = accept_forwarded_client(&shared.config.current(), &caller, forwarded)?;
-                (caller, from) = (client.identity, client.address);
-            }
+            client = identify_client(&shared.server.config.current(), client, forwarded)?;
         }
         let is_tls = *began_as_tls.get_or_insert(input.starts_with(&TLS_HANDSHAKE));
         loop {
-            let decoded = shared.decode_requests(&caller, &mut input, &mut requests);
-            shared.submit_requests(requests.drain(..), from, conn);
+            let user = client.identity.user();
+            let decoded = shared.decode_requests(&user, &mut input, &mut requests);
+            shared.submit_requests(requests.drain(..), client.address, conn);
             let handover = match decoded {
                 Err(CloseReason::Stream(_)) if is_tls => return Err(CloseReason::Tls),
                 decoded => decoded?,
             };
             let Some(handover) = handover else { break };
-            if let Some(tunnel) = Box::pin(shared.open_tunnel(&handover, from)).await {
-                return Box::pin(tunnel.relay(reader, input, &caller)).await;
+            if let Some(tunnel) = Box::pin(shared.open_tunnel(&handover, client.address)).await {
+                return Box::pin(tunnel.relay(reader, input, &client.identity, &user)).await;
             }
         }
+        shared.update_backlog_user();
+        let buffered = lock(&shared.connection).buffered_bytes();
+        registers.resize(buffered.saturating_sub(KEPT_REGISTER_BYTES));
         if count >= TURN_BYTES {
             yield_now().await;
         }
@@ -346,16 +370,18 @@ impl NativeConnection {
     /// Takes the requests from `input`, up to one that another group must answer.
     fn decode_requests(
         &self,
-        caller: &PeerIdentity,
+        user: &AuthenticatedUser,
         input: &mut BytesMut,
         requests: &mut Vec<IncomingRequest>,
     ) -> Result<Option<Box<Handover>>, CloseReason> {
         let mut read = Ok(None);
         let take = |out: &mut BytesMut| {
             let mut connection = lock(&self.connection);
-            connection.set_principal(caller.user().principal());
+            connection.set_principal(user.principal());
             connection.set_time(clock::now());
-            let taken = connection.read_requests(&self.config.current(), input, requests, out);
+            connection.set_arrival_time(self.server.arrivals.earliest_arrival());
+            let taken =
+                connection.read_requests(&self.server.config.current(), input, requests, out);
             read = taken.map(|()| connection.take_handover());
         };
         if !self.writer.try_write(take) {
@@ -364,15 +390,16 @@ impl NativeConnection {
         Ok(read?)
     }
 
-    /// Waits for more bytes. A client has `timeout` to authenticate, and must stay authenticated.
+    /// Waits for more bytes. A client must authenticate by `deadline`, and must stay authenticated.
     async fn read_while_authenticated(
         &self,
         reader: &mut ReadEnd,
         input: &mut BytesMut,
-        (caller, from): (&PeerIdentity, IpAddr),
+        client: &ForwardedClient,
         conn: &tenure_host::Conn,
-        (deadline, timeout): (&mut Option<HostTime>, Duration),
+        deadline: &mut Option<HostTime>,
     ) -> Result<usize, CloseReason> {
+        let caller = &client.identity;
         loop {
             let user = caller.user();
             let is_anonymous = {
@@ -382,7 +409,7 @@ impl NativeConnection {
             };
             *deadline = deadline.filter(|_| is_anonymous);
             if is_anonymous {
-                deadline.get_or_insert(clock::now().plus(timeout));
+                deadline.get_or_insert(clock::now().plus(self.server.auth_timeout));
             }
             select! { biased;
                 () = clock::sleep_until(deadline.unwrap_or(HostTime::MAX)), if is_anonymous => {
@@ -396,7 +423,7 @@ impl NativeConnection {
                     let user = caller.user();
                     connection.set_principal(user.principal());
                     if let AuthenticatedUser::Refused(why) = &user {
-                        log_refused_credential(Some(from), why);
+                        log_refused_credential(Some(client.address), why);
                     }
                     // Otherwise its waiting requests could still get locks.
                     if connection.is_anonymous() {

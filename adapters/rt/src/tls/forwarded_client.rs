@@ -15,6 +15,12 @@ pub struct ForwardedClient {
 }
 
 impl ForwardedClient {
+    /// The client of a forwarding connection that names none.
+    pub fn anonymous(address: IpAddr) -> Self {
+        let identity = PeerIdentity::fixed(AuthenticatedUser::Anonymous);
+        Self { identity, address }
+    }
+
     /// The text that describes a client: its address, a space, and what it has proved.
     pub fn describe(address: IpAddr, principal: Principal) -> String {
         let proof = match principal {

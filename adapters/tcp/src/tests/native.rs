@@ -122,7 +122,8 @@ async fn serve((listener, address): (Listener, String), timeout: Duration) -> Se
     drop(spawn(native_server::serve_with_auth_timeout(
         listener,
         config_channel(config).1,
-        (sender, ConnectionLimit::for_one_protocol(8)),
+        sender,
+        ConnectionLimit::for_one_protocol(8),
         Dialer::PLAIN,
         timeout,
     )));
@@ -338,6 +339,20 @@ fn a_client_that_does_not_authenticate_loses_its_connection_slot() {
                 ServerMessage::Servers { .. }
             ));
         }
+    });
+}
+
+#[test]
+fn a_server_that_names_no_client_is_a_stranger() {
+    test(async {
+        let (ours, company) = (authority(1), authority(2));
+        let (server, _given) = secure(&ours, &company, Duration::from_millis(100)).await;
+        let sender = LocalCertificate::for_server(&ours, Vec::new()).expect("the key is good");
+        let connector = Connector::new(ours.signing_id(), Some(&sender));
+        let dialer = Dialer::with(connector, OnLoopback::Tls);
+        let mut forwarder = Connection::with_dialer(&dialer, &server).await;
+        forwarder.send(&[(1, ClientRequest::Servers)]).await;
+        forwarder.wait_for_close().await;
     });
 }
 
