@@ -21,9 +21,11 @@ use tenure_tests::release::{Release, USERS_LEVEL};
 mod faults;
 mod features;
 mod forwarded_headers;
+mod forwarding;
 mod machines;
 mod moves;
 mod restores;
+mod slow_clients;
 mod upgrades;
 
 use machines::Machines;

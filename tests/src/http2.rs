@@ -1,5 +1,5 @@
-//! One request over HTTP/2 without TLS (RFC 9113). It sends headers that the standard forbids,
-//! which the library `h2` refuses to do.
+//! Requests over HTTP/2 without TLS (RFC 9113). It sends headers that the standard forbids, and reads
+//! nothing if it is told so, which the library `h2` refuses to do.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -27,11 +27,32 @@ pub fn request(
     headers: &[(&str, &str)],
     timeout: Duration,
 ) -> io::Result<Option<String>> {
-    let authority = address.to_string();
+    let settings = frame(SETTINGS, 0, 0, &[]);
+    let head = request_head(1, method, target, headers, false);
+    let mut stream = TcpStream::connect_timeout(&address, timeout)?;
+    stream.set_read_timeout(Some(timeout))?;
+    stream.write_all(&[PREFACE, &settings, &head].concat())?;
+    read_body(&mut stream)
+}
+
+/// The first bytes of a client that takes no byte of any answer's body.
+pub fn preface_without_window() -> Vec<u8> {
+    const NO_INITIAL_WINDOW: [u8; 6] = [0, 4, 0, 0, 0, 0];
+    [PREFACE, &frame(SETTINGS, 0, 0, &NO_INITIAL_WINDOW)].concat()
+}
+
+/// The frame that begins a request on `stream`.
+pub fn request_head(
+    stream: u32,
+    method: &str,
+    target: &str,
+    headers: &[(&str, &str)],
+    has_body: bool,
+) -> Vec<u8> {
     let pseudo_headers = [
         (":method", method),
         (":scheme", "http"),
-        (":authority", &authority),
+        (":authority", "localhost"),
         (":path", target),
     ];
     let mut block = Vec::new();
@@ -41,12 +62,8 @@ pub fn request(
         put_string(&mut block, &name.to_ascii_lowercase());
         put_string(&mut block, value);
     }
-    let settings = frame(SETTINGS, 0, 0, &[]);
-    let head = frame(HEADERS, END_STREAM | END_HEADERS, 1, &block);
-    let mut stream = TcpStream::connect_timeout(&address, timeout)?;
-    stream.set_read_timeout(Some(timeout))?;
-    stream.write_all(&[PREFACE, &settings, &head].concat())?;
-    read_body(&mut stream)
+    let end = if has_body { 0 } else { END_STREAM };
+    frame(HEADERS, end | END_HEADERS, stream, &block)
 }
 
 fn read_body(stream: &mut TcpStream) -> io::Result<Option<String>> {

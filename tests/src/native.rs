@@ -66,6 +66,19 @@ impl Native {
         Self { caller, ..self }
     }
 
+    /// Makes all requests with this API key.
+    ///
+    /// # Errors
+    ///
+    /// The connection is broken, or there is no answer within `timeout`. A refusal is none.
+    pub fn authenticate(&mut self, api_key: &str, timeout: Duration) -> io::Result<()> {
+        let mut out = BytesMut::new();
+        self.caller
+            .authenticate(RequestId::new(1), api_key, &mut out);
+        self.stream.write_all(&out)?;
+        self.receive(Instant::now() + timeout).map(drop)
+    }
+
     /// The cluster of the server.
     pub fn cluster(&self) -> ClusterId {
         self.cluster

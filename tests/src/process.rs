@@ -200,3 +200,16 @@ impl CapturedOutput {
         }
     }
 }
+
+/// The state of each thread of a process, as in `proc_pid_stat(5)`: `R` runs, and `T` is stopped.
+///
+/// # Panics
+///
+/// The process has ended.
+pub fn thread_states(id: u32) -> impl Iterator<Item = char> {
+    let threads = std::fs::read_dir(format!("/proc/{id}/task")).expect("it runs");
+    threads.filter_map(|thread| {
+        let stat = std::fs::read_to_string(thread.ok()?.path().join("stat")).ok()?;
+        stat.rsplit_once(") ")?.1.chars().next()
+    })
+}

@@ -8,10 +8,10 @@ use crate::request::cursor::CursorCodec;
 use crate::request::head::{RequestHead, RequestZone, single_header_text};
 use crate::request::lock_keys;
 use crate::request::params::Params;
-use crate::request::path::percent_decode;
+use crate::request::path::{is_zone_scoped, percent_decode};
 use crate::request::trace_id::TraceIdGenerator;
 use crate::response::dry_run;
-use crate::response::memory_limit::ResponseMemoryLimit;
+use crate::response::memory_limit::{Reader, ResponseMemoryLimit};
 use crate::response::problem::Problem;
 use crate::state::any_of_rotation::RoundRobin;
 use crate::state::event_cache::EventPageCache;
@@ -45,6 +45,8 @@ use tenure_host::{GroupDialer, PublishedConfig};
 use tenure_rt::net::Dialer;
 use tenure_rt::tls::{AuthenticatedUser, OperatorCerts};
 
+mod authentication;
+mod forwarded_answer;
 pub(crate) mod forwarding;
 mod grant_proof;
 mod if_match;
@@ -131,8 +133,11 @@ impl Context {
         let path = head.parts.uri.path();
         let lock = path.starts_with("/v1/locks/").then(|| &path[name.clone()]);
         let key = lock.map(lock_keys::parse_lock_key_in_path).transpose()?;
+        let age = forwarding::forwarded_age(&head)?;
+        let arrived = state.gateway.arrivals().earliest_arrival();
+        let arrived = arrived.min(head.source.delayed_arrival().unwrap_or(HostTime::MAX));
         Ok(Self {
-            arrived: Some(state.gateway.earliest_arrival_time()),
+            arrived: Some(arrived.minus(age)),
             state,
             name,
             key,
@@ -195,6 +200,10 @@ impl Context {
 
     pub(crate) fn config(&self) -> Arc<Config> {
         self.state.config.current()
+    }
+
+    pub(crate) fn head(&self) -> &RequestHead {
+        &self.head
     }
 
     pub(crate) fn headers(&self) -> &HeaderMap {
@@ -264,6 +273,15 @@ impl Context {
             None => self.zone.unwrap_or_default(),
             Some(RequestZone::Known(zone)) => zone,
             Some(RequestZone::Unknown(_)) => NO_ZONE,
+        }
+    }
+
+    /// Whose room a large answer takes.
+    pub(crate) fn reader(&self) -> Reader {
+        let is_of_zone = is_zone_scoped(self.head.parts.uri.path());
+        Reader {
+            principal: self.principal(),
+            zone: is_of_zone.then(|| self.zone()),
         }
     }
 
@@ -394,10 +412,8 @@ impl Context {
     ) -> Result<Reply, Problem> {
         if let ClientRequest::Read(query) | ClientRequest::Stale(query) = &request
             && query.is_list()
-            && let Some(permit) = self.head.source.list_permit()
-            && !permit.acquire().await
         {
-            return Err(Problem::from_failure(&Failure::Busy));
+            self.acquire_list_permit().await?;
         }
         let mut call = self.start_node_call(client, request)?;
         match call.next_reply().await {
@@ -406,6 +422,17 @@ impl Context {
             // A query changes nothing, so the client can safely ask another server.
             Err(NoAnswer) => Err(Problem::from_failure(&Failure::NoQuorum)),
         }
+    }
+
+    /// Waits until the connection may have one more list. The request counts in the backlog meanwhile.
+    pub(crate) async fn acquire_list_permit(&self) -> Result<(), Problem> {
+        if let Some(permit) = self.head.source.list_permit() {
+            let _waiting = self.head.charge();
+            if !permit.acquire().await {
+                return Err(Problem::from_failure(&Failure::Busy));
+            }
+        }
+        Ok(())
     }
 
     pub(crate) fn start_node_call(

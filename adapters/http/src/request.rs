@@ -1,6 +1,7 @@
 //! Reads a request: its head, its path, its fields, and the identity of its client.
 
 pub(crate) mod authentication;
+pub(crate) mod body_reader;
 pub(crate) mod credentials;
 pub(crate) mod cursor;
 pub(crate) mod field_reader;

@@ -16,6 +16,8 @@ use crate::state::server_status_cache::StatusCache;
 use crate::state::token_derived_keys::SharedKeyring;
 use crate::transport::body::Body;
 use crate::transport::connection_info::Source;
+use crate::transport::disconnect::SharedSocket;
+use crate::transport::unstarted_requests::UnstartedRequests;
 use bytes::Bytes;
 use http::header::AUTHORIZATION;
 use http::{Request, Response};
@@ -30,8 +32,9 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tenure_history::History;
-use tenure_host::metrics::ConnectionRefusal;
+use tenure_host::metrics::{ConnectionRefusal, RefusedConnections};
 use tenure_host::{GroupDialer, NodeSender, PublishedConfig, Stopped};
+use tenure_rt::backlog::Backlog;
 use tenure_rt::connection_limit::{ConnectionLimit, ConnectionPermit};
 use tenure_rt::net::{Dialer, HandshakeOutcome, Incoming, Listener, Stream, is_local};
 use tenure_rt::sync::watch;
@@ -122,11 +125,10 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
     if !listener.has_tls() {
         require_loopback_address(listener.local_addr()?)?;
     }
-    let (gateway, mut node_ends) = Gateway::open(&sender, listener.oldest_arrival()).await?;
+    let (gateway, node_ends) = Gateway::open(&sender, listener.oldest_arrival()).await?;
     let refused = sender.refused_connections_metric().clone();
     // Otherwise the listener would keep the host's inbox open.
     drop(sender);
-    let max = limit.max_connections();
     let state = Arc::new(AppState {
         is_offering_snapshot: AtomicBool::default(),
         gateway,
@@ -143,11 +145,11 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
         trace_ids: TraceIdGenerator::default(),
         status_cache: StatusCache::default(),
         event_cache: EventPageCache::default(),
-        answer_limit: ResponseMemoryLimit::new(),
+        answer_limit: ResponseMemoryLimit::default(),
         round_robin: RoundRobin::default(),
         wait_margin: WAIT_MARGIN,
         liveness: LivenessProbe::new(HANGS_AFTER),
-        connections_max: max,
+        connections_max: limit.max_connections(),
     });
     if let Some(report) = served.on_readiness {
         drop(spawn(readiness_monitor::monitor_readiness(
@@ -157,39 +159,57 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
     }
     drop(spawn(follow_moves(Arc::clone(&state))));
     drop(spawn(keep_groups_in_sync(Arc::clone(&state))));
-    let (full, for_the_rest) = (
-        Router::Full(Arc::clone(&state)),
-        ConnectionLimit::for_one_protocol(BRIEF_CONNECTIONS_MAX),
-    );
+    select! { biased;
+        _ = node_ends => {}
+        never = accept_connections(&listener, state, &limit, &refused) => match never {},
+    }
+    clock::sleep(LINGER_PAUSE).await;
+    Ok(())
+}
+
+async fn accept_connections(
+    listener: &Listener,
+    state: Arc<AppState>,
+    limit: &ConnectionLimit,
+    refused: &RefusedConnections,
+) -> Infallible {
+    let max = limit.max_connections();
+    let full = Router::Full(Arc::clone(&state));
+    let for_the_rest = ConnectionLimit::for_one_protocol(BRIEF_CONNECTIONS_MAX);
+    let unstarted = UnstartedRequests::new(state.gateway.arrivals().clone());
     let router = Router::Ready(state);
     loop {
-        let (incoming, from) = select! { biased;
-            _ = &mut node_ends => break,
-            accepted = listener.accept() => accepted,
-        };
+        let (incoming, from) = listener.accept().await;
         let Some(permit) = limit.try_acquire() else {
             refused.count(ConnectionRefusal::HttpFull);
             tracing::warn!(%from, "the limit of {max} HTTP clients is reached: refusing a new connection");
             answer_once_and_close((incoming, from), &full, for_the_rest.try_acquire());
             continue;
         };
-        let (router, refused) = (router.clone(), refused.clone());
+        let router = router.clone();
+        let refused = refused.clone();
+        let backlog = limit.new_backlog();
+        let unstarted = unstarted.clone();
         drop(spawn(async move {
-            if !handshake_and_serve(incoming, from, router).await {
+            if !handshake_and_serve(incoming, from, router, backlog, unstarted).await {
                 refused.count(ConnectionRefusal::HttpBadProtocol);
             }
             drop(permit);
         }));
     }
-    clock::sleep(LINGER_PAUSE).await;
-    Ok(())
 }
 
 /// Serves one connection. Returns false if the client did not speak HTTP.
-async fn handshake_and_serve(incoming: Incoming, from: SocketAddr, router: Router) -> bool {
+async fn handshake_and_serve(
+    incoming: Incoming,
+    from: SocketAddr,
+    router: Router,
+    backlog: Backlog,
+    unstarted: UnstartedRequests,
+) -> bool {
     match incoming.handshake_unless_plaintext(PLAIN_PROBE).await {
         Ok(HandshakeOutcome::Client(stream)) => {
-            serve_connection(stream, from, router, IDLE_TIMEOUT).await
+            serve_connection(stream, from, router, backlog, unstarted, IDLE_TIMEOUT).await
         }
         Ok(HandshakeOutcome::Plaintext(stream)) => {
             let answered = Box::pin(answer_plaintext_probe(stream, router));
@@ -275,8 +295,11 @@ fn answer_once_and_close(
             });
             let mut bound = connection_builder().http1_only();
             bound.http1().keep_alive(false);
-            let served = bound.serve_connection(TokioIo::new(stream), service).await;
-            served.map_err(io::Error::other)
+            let socket = SharedSocket::new(stream, None);
+            let served = bound.serve_connection(socket.clone(), service).await;
+            served.map_err(io::Error::other)?;
+            socket.linger().await;
+            Ok(())
         };
         if let Some(Err(error)) = clock::timeout(BRIEF_TIMEOUT, served).await {
             tracing::debug!(%from, %error, "an HTTP connection ended");

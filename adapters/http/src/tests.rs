@@ -1,5 +1,6 @@
 //! Tests of the routes with a real node on a host, whose log is in memory.
 
+mod admission;
 mod bounds;
 mod claims;
 mod concurrent_lists;
@@ -10,6 +11,7 @@ mod documents;
 mod event_stream;
 mod events;
 mod explain;
+mod forwarding;
 mod history;
 mod http2;
 mod invalid_requests;

@@ -6,4 +6,6 @@ pub(crate) mod disconnect;
 pub(crate) mod hold_until_sent;
 pub(crate) mod idle_timeout;
 pub(crate) mod list_request_limit;
+pub(crate) mod unsent_answers;
+pub(crate) mod unstarted_requests;
 pub(crate) mod upstream;

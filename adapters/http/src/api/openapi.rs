@@ -10,8 +10,12 @@
 
 use crate::api::routes::OPERATIONS;
 use crate::request::head::check_size_and_path;
-use crate::response::json_document::json_ok_without_slot;
+use crate::request::params::find_spec;
+use crate::request::path::is_zone_scoped;
+use crate::response::json_document::{JSON, response_with_content_type};
 use crate::response::problem::HandlerResult;
+use bytes::Bytes;
+use http::StatusCode;
 use http::request::Parts;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
@@ -27,8 +31,10 @@ A lock service. `POST` takes a lock, `PATCH` renews it, `DELETE` releases it, `G
 * Users send an API key: `Authorization: Bearer tnr_…`. Servers on loopback also accept requests without one. A service that acts on behalf of a user of its own adds `On-Behalf-Of: alice`.
 * `Lock-Index` in an answer is the position in the log to which it refers. Reads are linearizable at every server, except with `stale`.";
 
-/// The document. It does not change while the program runs.
-pub(crate) static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
+/// The text of the document, which all answers share.
+static TEXT: LazyLock<Bytes> = LazyLock::new(|| format!("{}\n", document()).into());
+
+pub(crate) fn document() -> Value {
     let settings = SchemaSettings::draft2020_12()
         .for_serialize()
         .with(|settings| {
@@ -38,8 +44,15 @@ pub(crate) static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
     let mut schemas = settings.into_generator();
     let mut paths = Map::new();
     for operation in OPERATIONS {
-        let on = paths.entry(operation.path).or_insert_with(|| json!({}));
-        on[operation.method.to_lowercase()] = operation.openapi_entry(&mut schemas);
+        let entry = operation.openapi_entry(&mut schemas);
+        let mut add = |path: String, entry| {
+            paths.entry(path).or_insert_with(|| json!({}))[operation.method.to_lowercase()] = entry;
+        };
+        if is_zone_scoped(operation.path) {
+            let path = operation.path.replacen("/v1/", "/v1/zones/{zone}/", 1);
+            add(path, in_named_zone(entry.clone(), operation.id));
+        }
+        add(operation.path.to_owned(), entry);
     }
     json!({
         "openapi": "3.1.0",
@@ -54,13 +67,31 @@ pub(crate) static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
         "tags": [
             {"name": "basics", "description": "The functions that most clients need."},
             {"name": "advanced", "description": "All other functions."},
+            {"name": "zones", "description": "The same functions in a zone that the path names."},
         ],
+        "security": [{"apiKey": []}, {}],
         "paths": paths,
-        "components": {"schemas": schemas.take_definitions(true)},
+        "components": {
+            "schemas": schemas.take_definitions(true),
+            "securitySchemes": {
+                "apiKey": {"type": "http", "scheme": "bearer", "description": "An API key: `tnr_…`."},
+            },
+        },
     })
-});
+}
+
+/// The entry of an operation of the zone `default`, for any zone.
+fn in_named_zone(mut entry: Value, id: &str) -> Value {
+    entry["operationId"] = format!("{id}InZone").into();
+    entry["tags"] = json!(["zones"]);
+    if let Some(parameters) = entry["parameters"].as_array_mut() {
+        parameters.insert(0, find_spec("zone").openapi_parameter("path", true, true));
+    }
+    entry
+}
 
 pub(crate) fn serve_document(head: &Parts) -> HandlerResult {
     check_size_and_path(head)?;
-    Ok(json_ok_without_slot(&*DOCUMENT))
+    let body = TEXT.clone().into();
+    Ok(response_with_content_type(StatusCode::OK, JSON, None, body))
 }

@@ -4,14 +4,15 @@
 use crate::api::field_warnings;
 use crate::context::Context;
 use crate::handlers::lock_bodies::TicketBody;
-use crate::request::field_reader::{BODY_TIMEOUT, read_body};
+use crate::request::authentication::is_public_path;
+use crate::request::body_reader::{BODY_TIMEOUT, read_body};
 use crate::request::params::{FieldSpec, IN_HEADER, Params, find_spec};
 use crate::request::path::is_zone_scoped;
-use crate::response::problem::{HandlerResult, ProblemBody, http_status, reject_field_if};
+use crate::response::problem::{HandlerResult, Problem, ProblemBody, http_status, reject_field_if};
 use crate::transport::body::Body;
 use bytes::Bytes;
 use http::StatusCode;
-use http::header::IF_MATCH;
+use http::header::{IF_MATCH, IF_NONE_MATCH};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -127,15 +128,30 @@ pub(crate) async fn run_handler<P: Params, F: Future<Output = HandlerResult>>(
 }
 
 impl ApiOperation {
-    pub(crate) async fn handle_request(&self, context: Context, body: Body) -> HandlerResult {
-        let mut bytes = Bytes::new();
-        if self.is_reading_fields() {
-            // The client relies on its condition, so one without effect is refused.
-            let has_condition = context.headers().contains_key(IF_MATCH);
-            let is_ignored = has_condition && !self.headers.contains(&"If-Match");
-            reject_field_if(is_ignored, "If-Match", "this request supports no condition")?;
-            bytes = read_body(body, self.body_bytes_max, BODY_TIMEOUT).await?;
+    /// Authenticates the client and checks the head of its request, and only then reads the body.
+    pub(crate) async fn admit_request(
+        &self,
+        context: &Context,
+        body: Body,
+    ) -> Result<Bytes, Problem> {
+        context.authenticate().await?;
+        if !self.is_reading_fields() {
+            return Ok(Bytes::new());
         }
+        // The client relies on its condition, so one without effect is refused.
+        let has = |condition| context.headers().contains_key(condition);
+        let is_ignored = has(IF_MATCH) && !self.headers.contains(&"If-Match");
+        reject_field_if(is_ignored, "If-Match", "this request supports no condition")?;
+        let is_ignored = has(IF_NONE_MATCH) && self.method != "GET";
+        reject_field_if(
+            is_ignored,
+            "If-None-Match",
+            "no change supports this condition: remove it",
+        )?;
+        read_body(context.head(), body, self.body_bytes_max, BODY_TIMEOUT).await
+    }
+
+    pub(crate) async fn handle_request(&self, context: Context, bytes: Bytes) -> HandlerResult {
         // The answers to changes are small, and health checks and operators must not wait for room.
         let reads_zones = is_zone_scoped(self.path) || self.path.starts_with("/v1/all-zones/");
         if self.method != "GET" || !reads_zones {
@@ -143,7 +159,7 @@ impl ApiOperation {
         }
         let build = |is_repeated| (self.handler)(context.for_attempt(is_repeated), bytes.clone());
         let limit = &context.state().answer_limit;
-        limit.build_within_limit(context.zone(), build).await
+        limit.build_within_limit(context.reader(), build).await
     }
 
     /// The description of one of its fields, headers or names in the address.
@@ -238,6 +254,9 @@ impl ApiOperation {
         });
         if self.has_body() {
             document["requestBody"] = self.openapi_request_body();
+        }
+        if is_public_path(self.path) {
+            document["security"] = json!([]);
         }
         document
     }

@@ -143,7 +143,8 @@ impl Route {
     }
 
     fn method_not_allowed(&self) -> Problem {
-        let methods: Vec<&str> = self.operations.iter().map(|it| it.method).collect();
+        let with_head = |method| if method == "GET" { "GET, HEAD" } else { method };
+        let methods = Vec::from_iter(self.operations.iter().map(|it| with_head(it.method)));
         Problem::method_not_allowed(&methods.join(", "))
     }
 }

@@ -12,7 +12,6 @@ use crate::context::{AppState, Context};
 use crate::handlers::groups::sync::lagging_group_warnings;
 use crate::handlers::health::healthy_response;
 use crate::request::authentication::require_authentication;
-use crate::request::field_reader::{BODY_TIMEOUT, read_body};
 use crate::request::head::{RequestHead, check_size_and_path};
 use crate::request::path::{is_zone_scoped, resolve_zone_prefix};
 use crate::request::trace_id::TracedRequest;
@@ -20,7 +19,9 @@ use crate::response::json_document::response_with_headers;
 use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::{Body, Request, Response};
 use crate::transport::connection_info::Source;
+use crate::transport::unsent_answers::SharedBody;
 use crate::ui;
+use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use http::request::Parts;
 use http::{Method, Uri};
@@ -58,26 +59,30 @@ enum GroupRoute {
     Here,
     /// This is home, and the other groups copy the change.
     CopyToGroups,
-    /// That group answers. The address is the original one.
-    Forward {
-        group: ServerGroupId,
-        uri: Box<Uri>,
-        is_of_zone: bool,
-    },
+    /// Another group answers.
+    Forward(Box<Forwarding>),
+}
+
+/// Where a request is forwarded.
+struct Forwarding {
+    group: ServerGroupId,
+    /// The original address.
+    uri: Uri,
+    /// Whether the group owns its zone. Otherwise it is home.
+    is_of_zone: bool,
 }
 
 impl GroupRoute {
     /// The other group that owns the zone of the request.
     fn other_owner(&self) -> Option<ServerGroupId> {
         match self {
-            Self::Forward {
-                group, is_of_zone, ..
-            } => is_of_zone.then_some(*group),
+            Self::Forward(to) => to.is_of_zone.then_some(to.group),
             Self::Here | Self::CopyToGroups => None,
         }
     }
 
     async fn answer(self, operation: &ApiOperation, context: Context, body: Body) -> HandlerResult {
+        let body = operation.admit_request(&context, body).await?;
         match self {
             Self::Here => operation.handle_request(context, body).await,
             Self::CopyToGroups => {
@@ -85,11 +90,36 @@ impl GroupRoute {
                 let warnings = Box::pin(lagging_group_warnings(&context)).await;
                 field_warnings::add_warnings(Ok(response), warnings).await
             }
-            Self::Forward { group, uri, .. } => {
-                let body = read_body(body, operation.body_bytes_max, BODY_TIMEOUT).await?;
-                Box::pin(context.forward(group, &uri, body)).await
+            Self::Forward(to) => Box::pin(to.answer(operation, context, body)).await,
+        }
+    }
+}
+
+impl Forwarding {
+    /// Forwards a request, if its client may learn of the other group.
+    async fn answer(
+        &self,
+        operation: &ApiOperation,
+        context: Context,
+        body: Bytes,
+    ) -> HandlerResult {
+        if !self.is_of_zone {
+            context.require_config_read_right().await?;
+        } else if !context.is_zone_visible() {
+            // The node refuses it as for a zone that does not exist, unless it allows it.
+            let answered = operation
+                .handle_request(context.clone(), body.clone())
+                .await;
+            if !answered.as_ref().is_err_and(Problem::is_for_other_group) {
+                return answered;
             }
         }
+        let config = context.config();
+        if self.is_of_zone && config.shared().is_draining(config.me()) {
+            let reason = NotReady::Drained { node: config.me() };
+            return Err(Problem::from_failure(&Failure::NotReady(reason)));
+        }
+        context.forward(self.group, &self.uri, body).await
     }
 }
 
@@ -106,17 +136,22 @@ impl Router {
             Self::Full(_) | Self::Waiting(_) => None,
         };
         let trace = traced.as_ref().map(TracedRequest::id).unwrap_or_default();
-        let (mut owner, mut is_forwarded) = (None, false);
+        let mut owner = None;
+        let mut is_forwarded = false;
         let answered = match self.route(request, source, trace) {
             Ok(RouteOutcome::Operation(operation, context, body, groups)) => {
                 let certificate = context.client_certificate();
-                (owner, is_forwarded) = (groups.other_owner(), context.is_forwarded());
+                owner = groups.other_owner();
+                is_forwarded = context.is_forwarded();
                 select! { biased;
                     answered = groups.answer(operation, context, body) => answered,
                     problem = certificate.wait_until_invalid() => Err(problem),
                 }
             }
-            Ok(RouteOutcome::Page(page)) => Ok(page),
+            Ok(RouteOutcome::Page(mut page)) => {
+                page.extensions_mut().insert(SharedBody);
+                Ok(page)
+            }
             Err(problem) => Err(problem),
         };
         let mut response = match traced {
@@ -204,7 +239,7 @@ fn serve_web_page(
 ) -> Result<RouteOutcome, Problem> {
     match head.method {
         Method::GET | Method::HEAD => page().map(RouteOutcome::Page),
-        _ => Err(Problem::method_not_allowed("GET")),
+        _ => Err(Problem::method_not_allowed("GET, HEAD")),
     }
 }
 
@@ -234,15 +269,11 @@ fn route_to_operation(
     let groups = match directory.is_empty() {
         true => GroupRoute::Here,
         false => match other_group_for(directory, &head)? {
-            Some(_) if is_zone_scoped(path) && config.shared().is_draining(config.me()) => {
-                let reason = NotReady::Drained { node: config.me() };
-                return Err(Problem::from_failure(&Failure::NotReady(reason)));
-            }
-            Some(group) => GroupRoute::Forward {
+            Some(group) => GroupRoute::Forward(Box::new(Forwarding {
                 group,
-                uri: Box::new(original),
+                uri: original,
                 is_of_zone: is_zone_scoped(path),
-            },
+            })),
             None if operation.method != "GET" && is_shared() => GroupRoute::CopyToGroups,
             None => GroupRoute::Here,
         },

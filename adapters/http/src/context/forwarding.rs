@@ -3,7 +3,7 @@
 
 use super::Context;
 use crate::request::authentication::reject_credential;
-use crate::request::head::{RequestHead, RequestZone};
+use crate::request::head::{RequestHead, RequestZone, single_header_text};
 use crate::request::path::is_zone_scoped;
 use crate::request::trace_id::TRACEPARENT;
 use crate::response::problem::{HandlerResult, Problem};
@@ -11,17 +11,21 @@ use crate::transport::body::{Body, Request, Response};
 use crate::transport::connection_info::Source;
 use bytes::Bytes;
 use http::request::Parts;
-use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, Uri, Version};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, Version};
 use std::net::Ipv4Addr;
+use std::time::Duration;
 use tenure_core::base::ids::{ServerGroupId, ZoneId};
 use tenure_core::config::{Directory, GroupStage, SharedConfig};
 use tenure_core::node::output::{Failure, NotReady};
 use tenure_core::wire::codes;
 use tenure_host::PublishedConfig;
+use tenure_rt::clock;
 use tenure_rt::tls::{AuthenticatedUser, ForwardedClient};
 
 /// The header that describes the client of a forwarded request.
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("tenure-forwarded-for");
+/// How many milliseconds a forwarded request has waited at the server that forwards it.
+const FORWARDED_AGE: &str = "tenure-forwarded-age";
 /// The HTTP addresses of the group that owns the zone of a forwarded request.
 const OWNER: HeaderName = HeaderName::from_static("tenure-owner");
 /// The ID of the group that has answered a forwarded request or `/readyz`, or that a client means.
@@ -56,6 +60,17 @@ pub(crate) fn original_source(head: &Parts, source: Source) -> Result<Source, Pr
     let client = ForwardedClient::parse(client.as_bytes(), &sender);
     let refusal = || Problem::bad_value("Tenure-Forwarded-For", "only servers send this header");
     Ok(source.on_behalf_of(client.ok_or_else(refusal)?))
+}
+
+/// How long a request has waited at another server. Version 0.2.0 does not tell.
+pub(super) fn forwarded_age(head: &RequestHead) -> Result<Duration, Problem> {
+    if !head.source.is_forwarded() {
+        return Ok(Duration::ZERO);
+    }
+    let text = single_header_text(&head.parts.headers, FORWARDED_AGE)?;
+    let age_ms = text.map_or(Ok(0), str::parse);
+    let age_ms = age_ms.map_err(|_| Problem::bad_value(FORWARDED_AGE, "expected milliseconds"))?;
+    Ok(Duration::from_millis(age_ms))
 }
 
 /// Whether a request with this path is about what home keeps for all groups.
@@ -139,6 +154,18 @@ impl Context {
         uri: &Uri,
         body: Bytes,
     ) -> HandlerResult {
+        let request = self.forwarded_request(self.head.parts.method.clone(), uri, body)?;
+        self.send_to_group(group, request).await
+    }
+
+    /// Like [`Self::forward`], for a request without a zone and without a body. It also gets the body of
+    /// the answer to `HEAD`.
+    pub(crate) async fn forward_query(&self, group: ServerGroupId) -> HandlerResult {
+        let request = self.forwarded_request(Method::GET, &self.head.parts.uri, Bytes::new())?;
+        self.send_to_group(group, request).await
+    }
+
+    async fn send_to_group(&self, group: ServerGroupId, mut request: Request) -> HandlerResult {
         let config = self.config();
         let upstreams = self.head.source.upstreams();
         let name = config.shared().directory().name_of(group);
@@ -152,11 +179,15 @@ impl Context {
             );
             return Err(Problem::new(codes::NOT_READY, detail));
         }
-        let request = self.forwarded_request(uri, body)?;
         let _waiting = self.count_as_waiting();
-        let connected = upstreams.connect(&self.state.group_dialer, &config, group);
-        let mut sender = connected.await.map_err(|error| unreachable(&error))?;
-        let answered = sender.try_send_request(request).await;
+        let connected = upstreams.connect(&self.state.group_dialer, &config, group, || {
+            self.head.charge()
+        });
+        let upstream = connected.await.map_err(|error| unreachable(&error))?;
+        let age = self.arrived.map(|arrived| clock::now().since(arrived));
+        let age_ms = clock::millis(age.unwrap_or_default());
+        request.headers_mut().insert(FORWARDED_AGE, age_ms.into());
+        let answered = upstream.send(request).await;
         if !answered
             .as_ref()
             .is_ok_and(|it| it.status() != StatusCode::SERVICE_UNAVAILABLE)
@@ -166,7 +197,7 @@ impl Context {
         match answered {
             Ok(mut response) => {
                 *response.version_mut() = Version::default();
-                Ok(response.map(Body::new))
+                Ok(response.map(|body| self.forwarded_body(body)))
             }
             Err(error) if error.message().is_some() || self.head.parts.method.is_safe() => {
                 Err(unreachable(&"its server has stopped answering"))
@@ -175,13 +206,12 @@ impl Context {
         }
     }
 
-    /// Like [`Self::forward`], for a request without a zone and without a body.
-    pub(crate) async fn forward_query(&self, group: ServerGroupId) -> HandlerResult {
-        self.forward(group, &self.head.parts.uri, Bytes::new())
-            .await
-    }
-
-    fn forwarded_request(&self, uri: &Uri, body: Bytes) -> Result<Request, Problem> {
+    fn forwarded_request(
+        &self,
+        method: Method,
+        uri: &Uri,
+        body: Bytes,
+    ) -> Result<Request, Problem> {
         let mut headers = HeaderMap::new();
         for (name, value) in self.headers() {
             if FORWARDED_HEADERS.contains(&name.as_str()) {
@@ -202,7 +232,7 @@ impl Context {
         *request.uri_mut() = format!("http://localhost{path}")
             .parse()
             .map_err(|_| Problem::bad_value("path", "it is not a valid address"))?;
-        *request.method_mut() = self.head.parts.method.clone();
+        *request.method_mut() = method;
         *request.headers_mut() = headers;
         Ok(request)
     }

@@ -12,26 +12,38 @@ use tenure_rt::tls::{AuthenticatedUser, PeerIdentity};
 
 /// The certificate with which a client authenticates, if it does.
 #[derive(Clone, Default)]
-pub(crate) struct ClientCertificate(Option<(PeerIdentity, AuthenticatedUser, Option<IpAddr>)>);
+pub(crate) struct ClientCertificate {
+    caller: Option<PeerIdentity>,
+    /// What it proved when the request arrived.
+    principal: Principal,
+    from: Option<IpAddr>,
+}
 
 impl ClientCertificate {
     pub(crate) fn from_request(principal: Principal, source: &Source) -> Self {
-        let by = source.identity().filter(|_| match principal {
+        let caller = source.identity().filter(|_| match principal {
             Principal::Certificate(_) | Principal::Root | Principal::Server => true,
             Principal::Key(_) | Principal::Local | Principal::Anonymous | Principal::Itself => {
                 false
             }
         });
-        Self(by.map(|caller| (caller.clone(), caller.user(), source.client_ip())))
+        Self {
+            caller: caller.cloned(),
+            principal,
+            from: source.client_ip(),
+        }
     }
 
     /// Waits until the certificate is no longer valid, and returns the reason.
     pub(crate) async fn wait_until_invalid(&self) -> Problem {
-        let Some((caller, user, from)) = &self.0 else {
+        let Some(caller) = &self.caller else {
             return std::future::pending().await;
         };
-        caller.wait_for_change(user).await;
-        unauthenticated_error(caller.user(), *from)
+        let user = caller.user();
+        if user.principal() == self.principal {
+            caller.wait_for_change(&user).await;
+        }
+        unauthenticated_error(caller.user(), self.from)
     }
 }
 
@@ -52,7 +64,7 @@ pub(crate) fn reject_credential(reason: &str, from: Option<IpAddr>) -> Problem {
 /// Whether clients need no authentication for this path. These are the health checks, the
 /// documentation, the files of the dashboard, and public keys. A server that joins proves its right
 /// by its invitation.
-fn is_public_path(path: &str) -> bool {
+pub(crate) fn is_public_path(path: &str) -> bool {
     const ALONE: [&str; 8] = [
         "/",
         "/healthz",
@@ -68,8 +80,8 @@ fn is_public_path(path: &str) -> bool {
         || ["/docs/", "/ui/"].iter().any(|at| path.starts_with(at))
 }
 
-/// Refuses a client that is not authenticated at a port that requires it, or whose credential cannot
-/// be read.
+/// Refuses a client that has sent no credential at a port that requires one, or one that cannot be read.
+/// `Context::authenticate` checks the others.
 pub(crate) fn require_authentication(head: &RequestHead) -> Result<(), Problem> {
     if head.principal != Principal::Anonymous || is_public_path(head.parts.uri.path()) {
         return Ok(());

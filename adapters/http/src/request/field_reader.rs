@@ -1,31 +1,23 @@
 //! Reads the fields of a request. A query, a form and a JSON object are equivalent.
 
 use crate::response::problem::Problem;
-use crate::transport::body::Body;
-use bytes::Bytes;
+use http::header;
 use http::request::Parts;
-use http::{StatusCode, header};
-use http_body_util::{BodyExt as _, LengthLimitError, Limited};
-use hyper::body::Body as _;
 use percent_encoding::percent_decode;
 use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::fmt;
-use std::time::Duration;
 use tenure_core::base::limits::{ITEM_BYTES_MAX, PAIRS_BYTES_MAX};
 use tenure_core::base::value_parsers::{self, TextError};
 use tenure_core::wire::codes;
-use tenure_rt::clock;
 
 /// The maximum size of most bodies. The largest one has a key of typed pairs in JSON, with hex digits.
 pub(crate) const BODY_BYTES_MAX: usize = 64 << 10;
 /// The maximum size of a body with an item. JSON may write each byte of its data as `\u0000`.
 pub(crate) const ITEM_BODY_BYTES_MAX: usize = 128 << 10;
 const _: () = assert!(6 * (ITEM_BYTES_MAX + PAIRS_BYTES_MAX) < ITEM_BODY_BYTES_MAX);
-/// How long a client may take to send its body.
-pub(crate) const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The value of one field.
 pub(crate) enum RawField<'a> {
@@ -136,30 +128,6 @@ impl<'de> Deserialize<'de> for JsonMembers<'de> {
             }
         }
         from.deserialize_map(Members_)
-    }
-}
-
-/// Reads the body, if there is one.
-pub(crate) async fn read_body(
-    body: Body,
-    bytes_max: usize,
-    timeout: Duration,
-) -> Result<Bytes, Problem> {
-    if body.is_end_stream() {
-        return Ok(Bytes::new());
-    }
-    let too_long = || {
-        let detail = format!("a body can have at most {bytes_max} bytes");
-        Problem::too_long(StatusCode::PAYLOAD_TOO_LARGE, "body", detail)
-    };
-    let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
-    if announced > bytes_max {
-        return Err(too_long());
-    }
-    match clock::timeout(timeout, Limited::new(body, bytes_max).collect()).await {
-        Some(Ok(parts)) => Ok(parts.to_bytes()),
-        Some(Err(error)) if error.is::<LengthLimitError>() => Err(too_long()),
-        Some(Err(_)) | None => Err(Problem::bad_value("body", "the body is incomplete")),
     }
 }
 

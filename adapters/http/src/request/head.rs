@@ -3,15 +3,19 @@
 use crate::request::credentials::identify_client;
 use crate::response::problem::Problem;
 use crate::transport::connection_info::Source;
+use crate::transport::unsent_answers::REQUEST_OVERHEAD_BYTES;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use tenure_core::base::ids::{TraceId, ZoneId};
 use tenure_core::config::Principal;
+use tenure_rt::backlog::Charge;
 
 /// The maximum size of all headers.
 const HEAD_BYTES_MAX: usize = 16 << 10;
 /// The maximum size of the address. It has room for the longest key, escaped, and a query.
 const ADDRESS_BYTES_MAX: usize = 16 << 10;
+/// About how much memory a header takes, besides its text.
+const HEADER_OVERHEAD_BYTES: usize = 128;
 
 /// A request without its body.
 pub(crate) struct RequestHead {
@@ -43,13 +47,31 @@ impl RequestHead {
             zone: None,
         }
     }
+
+    /// Counts the request in the backlog of its connection, until the result is dropped.
+    pub(crate) fn charge(&self) -> Charge {
+        let entries = self.parts.headers.len() * HEADER_OVERHEAD_BYTES;
+        let text = address_bytes(&self.parts) + header_bytes(&self.parts);
+        self.source.charge(REQUEST_OVERHEAD_BYTES + entries + text)
+    }
+}
+
+fn address_bytes(head: &Parts) -> usize {
+    let address = head.uri.path_and_query();
+    address.map_or(0, |address| address.as_str().len())
+}
+
+fn header_bytes(head: &Parts) -> usize {
+    let fields = head.headers.iter();
+    fields
+        .map(|(name, value)| name.as_str().len() + value.len())
+        .sum()
 }
 
 /// Refuses a request if its head is too long, or if programs could interpret its address in
 /// different ways.
 pub(crate) fn check_size_and_path(head: &Parts) -> Result<(), Problem> {
-    let address = head.uri.path_and_query();
-    if address.map_or(0, |address| address.as_str().len()) > ADDRESS_BYTES_MAX {
+    if address_bytes(head) > ADDRESS_BYTES_MAX {
         let detail = format!("an address can have at most {ADDRESS_BYTES_MAX} bytes");
         let status = StatusCode::URI_TOO_LONG;
         return Err(Problem::too_long(status, "address", detail));
@@ -58,11 +80,8 @@ pub(crate) fn check_size_and_path(head: &Parts) -> Result<(), Problem> {
         let detail = "browsers and proxies read `\\` in an address as `/`: write %5C";
         return Err(Problem::bad_value("path", detail));
     }
-    let fields = head.headers.iter();
-    let bytes: usize = fields
-        .map(|(name, value)| name.as_str().len() + value.len())
-        .sum();
-    if bytes > HEAD_BYTES_MAX {
+    single_header(&head.headers, "Host")?; // RFC 9112, 3.2
+    if header_bytes(head) > HEAD_BYTES_MAX {
         let detail = format!("the headers can have at most {HEAD_BYTES_MAX} bytes in total");
         let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
         return Err(Problem::too_long(status, "head", detail));

@@ -198,8 +198,14 @@ fn is_event_stream_accepted(headers: &HeaderMap) -> bool {
         .filter_map(|value| value.to_str().ok())
         .flat_map(|value| value.split(','));
     kinds.any(|kind| {
-        let name = kind.split(';').next().unwrap_or_default();
-        name.trim().eq_ignore_ascii_case("text/event-stream")
+        let mut parts = kind.split(';').map(str::trim);
+        let name = parts.next().unwrap_or_default();
+        // The weight 0 means "not acceptable" (RFC 9110, 12.4.2).
+        let is_refusal = |parameter: &str| {
+            let (name, weight) = parameter.split_once('=').unwrap_or_default();
+            name.eq_ignore_ascii_case("q") && weight.parse() == Ok(0.0_f32)
+        };
+        name.eq_ignore_ascii_case("text/event-stream") && !parts.any(is_refusal)
     })
 }
 

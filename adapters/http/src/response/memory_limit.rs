@@ -1,5 +1,5 @@
-//! Limits the memory of the large answers that clients have not read yet, for each zone and for the
-//! whole server.
+//! Lets large answers wait for room, before they fill the backlogs of the server and a connection is
+//! closed. There is room for each user, each zone and the whole server.
 //!
 //! The size of an answer is known only when it is built. One that finds no room is dropped, and is
 //! built again when room is reserved for it. So a search or a wait takes no room, and slow readers
@@ -13,27 +13,45 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use tenure_core::base::ids::ZoneId;
+use tenure_core::config::Principal;
 use tenure_core::wire::codes;
+use tenure_rt::backlog::BACKLOG_BYTES_MAX;
 use tenure_rt::sync::{OwnedSemaphorePermit, Semaphore};
 use tenure_rt::{clock, lock};
 
 /// The most bytes of unread answers in all zones.
 const SERVER_BYTES_MAX: usize = 32 << 20;
+const _: () = assert!(SERVER_BYTES_MAX < BACKLOG_BYTES_MAX);
 /// The most bytes of unread answers in one zone. A larger answer takes all of this room.
 pub(crate) const ZONE_BYTES_MAX: usize = SERVER_BYTES_MAX / 4;
-/// An answer up to this size needs no room: a connection takes as much itself.
+/// The same for one API key or certificate, in all zones.
+const USER_BYTES_MAX: usize = ZONE_BYTES_MAX / 2;
+/// An answer up to this size waits for no room.
 pub(crate) const SMALL_BYTES_MAX: usize = 16 << 10;
 /// How long it may take to get room, and to build the answer again.
 const RESERVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The room for unread answers. A permit is a byte.
-pub(crate) struct ResponseMemoryLimit {
-    server: Arc<Semaphore>,
-    zones: Mutex<BTreeMap<ZoneId, Weak<Semaphore>>>,
+#[derive(Default)]
+pub(crate) struct ResponseMemoryLimit(Mutex<BTreeMap<Room, Weak<Semaphore>>>);
+
+/// For whom an answer is.
+#[derive(Clone, Copy)]
+pub(crate) struct Reader {
+    pub(crate) principal: Principal,
+    /// `None` for a list of all zones.
+    pub(crate) zone: Option<ZoneId>,
 }
 
-/// Room in a zone and in the server. It is free again when all clones are dropped.
-pub(crate) type Reservation = Arc<[OwnedSemaphorePermit; 2]>;
+#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+enum Room {
+    User(Principal),
+    Zone(Option<ZoneId>),
+    Server,
+}
+
+/// A part of each room of a reader. It is free again when all clones are dropped.
+pub(crate) type Reservation = Arc<[OwnedSemaphorePermit]>;
 
 /// An answer, or a part of one, that stays in memory until it is sent.
 pub(crate) trait BufferedResponse {
@@ -53,8 +71,29 @@ impl BufferedResponse for Response {
     }
 }
 
-fn permits_for_bytes(bytes: usize) -> u32 {
-    u32::try_from(bytes.min(ZONE_BYTES_MAX)).unwrap_or(u32::MAX)
+impl Reader {
+    /// Its rooms, the smallest first. Clients without a credential are not one user.
+    fn rooms(self) -> impl Iterator<Item = Room> {
+        let is_user = self.principal != Principal::Local;
+        let user = is_user.then_some(Room::User(self.principal));
+        user.into_iter()
+            .chain([Room::Zone(self.zone), Room::Server])
+    }
+}
+
+impl Room {
+    const fn bytes_max(self) -> usize {
+        match self {
+            Self::User(_) => USER_BYTES_MAX,
+            Self::Zone(_) => ZONE_BYTES_MAX,
+            Self::Server => SERVER_BYTES_MAX,
+        }
+    }
+
+    fn permits_for(self, bytes: usize) -> u32 {
+        let bytes = bytes.min(self.bytes_max()).min(ZONE_BYTES_MAX);
+        u32::try_from(bytes).unwrap_or(u32::MAX)
+    }
 }
 
 /// The error for an answer that finds no room.
@@ -65,13 +104,6 @@ pub(crate) fn memory_full_error() -> Problem {
 }
 
 impl ResponseMemoryLimit {
-    pub(crate) fn new() -> Self {
-        Self {
-            server: Arc::new(Semaphore::new(SERVER_BYTES_MAX)),
-            zones: Mutex::default(),
-        }
-    }
-
     /// Builds an answer that has room. `build` must change nothing, and is told whether an earlier
     /// answer was dropped.
     pub(crate) async fn build_within_limit<
@@ -79,7 +111,7 @@ impl ResponseMemoryLimit {
         F: Future<Output = Result<T, Problem>>,
     >(
         &self,
-        zone: ZoneId,
+        reader: Reader,
         build: impl Fn(bool) -> F,
     ) -> Result<T, Problem> {
         let answer = build(false).await?;
@@ -87,7 +119,7 @@ impl ResponseMemoryLimit {
         if size <= SMALL_BYTES_MAX {
             return Ok(answer);
         }
-        if let Some(reservation) = self.try_reserve(zone, size) {
+        if let Some(reservation) = self.try_reserve(reader, size) {
             return Ok(answer.with_reservation(reservation));
         }
         drop(answer);
@@ -96,7 +128,7 @@ impl ResponseMemoryLimit {
                 // The answer may have grown meanwhile.
                 let reserved = size + size / 4;
                 let reservation = self
-                    .reserve(zone, reserved)
+                    .reserve(reader, reserved)
                     .await
                     .ok_or_else(memory_full_error)?;
                 let answer = build(true).await?;
@@ -111,35 +143,37 @@ impl ResponseMemoryLimit {
         again.await.ok_or_else(memory_full_error)?
     }
 
-    fn try_reserve(&self, zone: ZoneId, bytes: usize) -> Option<Reservation> {
-        let take = |of: Arc<Semaphore>| of.try_acquire_many_owned(permits_for_bytes(bytes)).ok();
-        let of_zone = take(self.zone_semaphore(zone))?;
-        Some(Arc::new([of_zone, take(Arc::clone(&self.server))?]))
+    fn try_reserve(&self, reader: Reader, bytes: usize) -> Option<Reservation> {
+        let take = |room: Room| {
+            let semaphore = self.semaphore(room);
+            semaphore
+                .try_acquire_many_owned(room.permits_for(bytes))
+                .ok()
+        };
+        reader.rooms().map(take).collect()
     }
 
     /// Waits for room, in the order of the calls.
-    async fn reserve(&self, zone: ZoneId, bytes: usize) -> Option<Reservation> {
-        let (of_zone, of_server) = (self.zone_semaphore(zone), Arc::clone(&self.server));
-        let of_zone = of_zone
-            .acquire_many_owned(permits_for_bytes(bytes))
-            .await
-            .ok()?;
-        let of_server = of_server
-            .acquire_many_owned(permits_for_bytes(bytes))
-            .await
-            .ok()?;
-        Some(Arc::new([of_zone, of_server]))
+    async fn reserve(&self, reader: Reader, bytes: usize) -> Option<Reservation> {
+        let mut permits = Vec::new();
+        for room in reader.rooms() {
+            let permit = self
+                .semaphore(room)
+                .acquire_many_owned(room.permits_for(bytes));
+            permits.push(permit.await.ok()?);
+        }
+        Some(permits.into())
     }
 
-    /// The room of a zone. It exists while answers have a part of it, or wait for one.
-    fn zone_semaphore(&self, zone: ZoneId) -> Arc<Semaphore> {
-        let mut zones = lock(&self.zones);
-        if let Some(semaphore) = zones.get(&zone).and_then(Weak::upgrade) {
+    /// A room exists while answers have a part of it, or wait for one.
+    fn semaphore(&self, room: Room) -> Arc<Semaphore> {
+        let mut rooms = lock(&self.0);
+        if let Some(semaphore) = rooms.get(&room).and_then(Weak::upgrade) {
             return semaphore;
         }
-        zones.retain(|_, semaphore| semaphore.strong_count() > 0);
-        let semaphore = Arc::new(Semaphore::new(ZONE_BYTES_MAX));
-        zones.insert(zone, Arc::downgrade(&semaphore));
+        rooms.retain(|_, semaphore| semaphore.strong_count() > 0);
+        let semaphore = Arc::new(Semaphore::new(room.bytes_max()));
+        rooms.insert(room, Arc::downgrade(&semaphore));
         semaphore
     }
 }

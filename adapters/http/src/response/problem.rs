@@ -6,7 +6,7 @@ use crate::transport::body::Response;
 use http::{HeaderValue, StatusCode, header};
 use std::borrow::Cow;
 use tenure_core::base::ids::{Slot, TraceId};
-use tenure_core::node::output::Failure;
+use tenure_core::node::output::{Failure, NotReady};
 use tenure_core::protocol::answer::{Blocker, LimitFull, Refusal};
 use tenure_core::wire::codes::{self, Code};
 
@@ -41,6 +41,8 @@ pub(crate) struct ProblemDetails {
     slot: Option<Slot>,
     allow: Option<HeaderValue>,
     warnings: Vec<String>,
+    /// Whether the node allows the request, and another group must answer it.
+    is_for_other_group: bool,
 }
 
 documents! {
@@ -179,6 +181,7 @@ impl ProblemDetails {
             slot: None,
             allow: None,
             warnings: Vec::new(),
+            is_for_other_group: false,
         })
     }
 
@@ -240,6 +243,7 @@ impl Problem {
         if let Failure::Late { slot } = failure {
             document.slot = Some(*slot);
         }
+        document.is_for_other_group = matches!(failure, Failure::NotReady(NotReady::OtherGroup));
         Self::Error(document)
     }
 
@@ -261,6 +265,11 @@ impl Problem {
 
     pub(crate) fn has_code(&self, code: Code) -> bool {
         matches!(self, Self::Error(document) if document.code == code)
+    }
+
+    /// Whether the node allows the request, and another group must answer it.
+    pub(crate) fn is_for_other_group(&self) -> bool {
+        matches!(self, Self::Error(document) if document.is_for_other_group)
     }
 
     /// The error, for people.

@@ -9,22 +9,27 @@ use crate::transport::connection_info::Source;
 use crate::transport::disconnect::{RequestCounter, SharedSocket};
 use crate::transport::idle_timeout::OpenRequests;
 use crate::transport::list_request_limit::ListConcurrencyLimit;
-use crate::transport::upstream::Upstreams;
-use http_body_util::BodyExt;
-use hyper::body::{Body as _, Frame, Incoming};
+use crate::transport::unsent_answers::{CountedBody, UnsentAnswers};
+use crate::transport::unstarted_requests::UnstartedRequests;
+use crate::transport::upstream::{STREAMS_MAX, Upstreams};
+use hyper::body::{Body as _, Incoming};
 use hyper::service::service_fn;
-use hyper::{Method, Request, Version};
+use hyper::{Method, Request, Response, Version};
 use hyper_util::server::conn::auto;
 use std::convert::Infallible;
+use std::error::Error;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::time::Duration;
+use tenure_rt::backlog::Backlog;
 use tenure_rt::hyper_executor::Executor;
 use tenure_rt::net::Stream;
 use tenure_rt::select;
-use tenure_rt::tls::AuthenticatedUser;
+use tenure_rt::sync::watch;
+use tenure_rt::tls::{AuthenticatedUser, PeerIdentity};
 
-/// How long a connection may have no open request. A request is open once its head has arrived.
+/// How long a connection may have no open request. A request is open once its head has arrived. Each
+/// part of an answer must be read within this time too, and its connection is closed within twice that.
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a connection that has had no request may take to close. Hyper would wait for the rest of
 /// a first head.
@@ -32,9 +37,6 @@ const UNUSED_CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The maximum size of a connection's buffer, and of a head. For a longer head hyper itself
 /// answers, without a document.
 const BUFFER_BYTES_MAX: u32 = 64 << 10;
-/// The maximum number of concurrent requests on one connection of HTTP/2. It is the same as for
-/// native clients.
-pub(crate) const STREAMS_MAX: u32 = 64;
 
 /// The limits of every connection.
 pub(crate) fn connection_builder() -> auto::Builder<Executor> {
@@ -56,76 +58,135 @@ pub(crate) fn connection_builder() -> auto::Builder<Executor> {
     bound
 }
 
-/// Serves a connection until its client disconnects, or has sent no request for `timeout`. Returns
-/// false if the client did not speak HTTP.
+/// What the requests of one connection share.
+struct Connection {
+    socket: SharedSocket,
+    router: Router,
+    caller: PeerIdentity,
+    from: SocketAddr,
+    backlog: Backlog,
+    open: OpenRequests,
+    waits: RequestCounter,
+    lists: ListConcurrencyLimit,
+    upstreams: Upstreams,
+    unsent: UnsentAnswers,
+    unstarted: UnstartedRequests,
+}
+
+impl Connection {
+    fn answer(
+        &self,
+        request: Request<Incoming>,
+    ) -> impl Future<Output = Result<Response<CountedBody>, Infallible>> + use<> {
+        let is_http2 = request.version() >= Version::HTTP_2;
+        // A claim that searches for its locks must not keep a place while it waits.
+        let is_limited = is_http2 && request.method() == Method::GET;
+        let permit = is_limited.then(|| self.lists.new_unacquired_permit());
+        let source = Source::new(self.caller.clone(), Some(self.from.ip()))
+            // With HTTP/2 hyper always continues to read.
+            .with_wait_counter((!is_http2).then(|| self.waits.clone()))
+            .with_list_permit(permit.clone())
+            .with_upstreams(self.upstreams.clone())
+            .with_delayed_arrival(self.socket.delayed_arrival())
+            .with_backlog(self.backlog.clone());
+        let router = self.router.clone();
+        let unsent = self.unsent.clone();
+        let mut open = self.open.begin_request();
+        let hold_permit = move |body| match permit {
+            Some(permit) => permit.hold_until_sent(body),
+            None => body,
+        };
+        let unstarted = is_http2.then(|| self.unstarted.add());
+        async move {
+            drop(unstarted);
+            let answer = router.serve(request.map(Body::new), source).await;
+            // A stream may be silent, and stays open until its body is dropped.
+            if answer.body().size_hint().exact().is_some() {
+                open.end();
+            }
+            Ok(unsent.count(answer.map(hold_permit), open))
+        }
+    }
+
+    /// Serves requests until hyper ends the connection, and returns its result. `None` if this server
+    /// ends it.
+    async fn run(
+        &self,
+        mut waiting: watch::Receiver<usize>,
+        mut timeout: Duration,
+    ) -> Option<Result<(), Box<dyn Error + Send + Sync>>> {
+        let bound = connection_builder();
+        let service = service_fn(|request| self.answer(request));
+        let mut served = pin!(bound.serve_connection(self.socket.clone(), service));
+        let mut too_slow = pin!(self.unsent.wait_until_too_slow(
+            &self.backlog,
+            &self.open,
+            timeout
+        ));
+        // An HTTP/2 client is first asked to close the connection, so that a request which is on its
+        // way is still served.
+        for _ in 0..2 {
+            select! { biased;
+                served = served.as_mut() => return Some(served),
+                () = self.socket.wait_for_disconnect(&mut waiting) => {
+                    tracing::debug!(from = %self.from, "a client disconnected while it waited for a lock");
+                    break;
+                }
+                () = self.open.wait_until_idle(timeout) => served.as_mut().graceful_shutdown(),
+                slow = too_slow.as_mut() => {
+                    slow.log(self.from);
+                    break;
+                }
+            }
+            if !self.open.has_seen_request() {
+                timeout = timeout.min(UNUSED_CLOSE_TIMEOUT);
+            }
+        }
+        None
+    }
+}
+
+/// Serves a connection until its client disconnects, has sent no request for `timeout`, or is too slow.
+/// Returns false if the client did not speak HTTP.
 ///
 /// The first bytes show the version of HTTP.
 pub(crate) async fn serve_connection(
     stream: Stream,
     from: SocketAddr,
     router: Router,
-    mut timeout: Duration,
+    backlog: Backlog,
+    unstarted: UnstartedRequests,
+    timeout: Duration,
 ) -> bool {
-    let open = OpenRequests::default();
-    let (waits, mut waiting) = RequestCounter::new();
     let caller = stream.peer_identity().clone();
     if caller.user() == AuthenticatedUser::Root {
         let from = from.ip();
         tracing::info!(target: "audit", user = "root", %from, "an operator with the token key connected");
     }
-    let (page_limit, upstreams) = (ListConcurrencyLimit::new(), Upstreams::default());
-    let service = service_fn(|request: Request<Incoming>| {
-        let is_http2 = request.version() >= Version::HTTP_2;
-        // A claim that searches for its locks must not keep a place while it waits.
-        let is_limited = is_http2 && request.method() == Method::GET;
-        let permit = is_limited.then(|| page_limit.new_unacquired_permit());
-        let source = Source::new(caller.clone(), Some(from.ip()))
-            // With HTTP/2 hyper always continues to read.
-            .with_wait_counter((!is_http2).then(|| waits.clone()))
-            .with_list_permit(permit.clone())
-            .with_upstreams(upstreams.clone());
-        let (router, request) = (router.clone(), request.map(Body::new));
-        let mut open = open.begin_request();
-        let hold_permit = move |body| match permit {
-            Some(permit) => permit.hold_until_sent(body),
-            None => body,
-        };
-        async move {
-            let answer = router.serve(request, source).await;
-            // A stream may be silent, and stays open until its body is dropped. Other answers must be read,
-            // or a client that has stopped would keep them in memory forever.
-            if answer.body().size_hint().exact().is_some() {
-                open.end();
-            }
-            let answer = answer.map(hold_permit);
-            let on_frame = move |_: &Frame<_>| open.reset_idle_timer();
-            Ok::<_, Infallible>(answer.map(|body| body.inspect_frame(on_frame)))
-        }
-    });
-    let bound = connection_builder();
-    let socket = SharedSocket::new(stream);
-    let mut served = pin!(bound.serve_connection(socket.clone(), service));
-    // An HTTP/2 client is first asked to close the connection, so that a request which is on its
-    // way is still served.
-    for _ in 0..2 {
-        select! { biased;
-            served = served.as_mut() => {
-                let Err(error) = served else {
-                    return true;
-                };
-                tracing::debug!(%from, %error, "an HTTP connection ended");
-                let error = error.downcast_ref::<hyper::Error>();
-                return !error.is_some_and(hyper::Error::is_parse);
-            }
-            () = socket.wait_for_disconnect(&mut waiting) => {
-                tracing::debug!(%from, "a client disconnected while it waited for a lock");
-                return true;
-            }
-            () = open.wait_until_idle(timeout) => served.as_mut().graceful_shutdown(),
-        }
-        if !open.has_seen_request() {
-            timeout = timeout.min(UNUSED_CLOSE_TIMEOUT);
-        }
-    }
-    true
+    let (waits, waiting) = RequestCounter::new();
+    let socket = SharedSocket::new(stream, Some(unstarted.clone().into_read_turns()));
+    let connection = Connection {
+        socket: socket.clone(),
+        router,
+        caller,
+        from,
+        backlog,
+        open: OpenRequests::default(),
+        waits,
+        lists: ListConcurrencyLimit::new(),
+        upstreams: Upstreams::default(),
+        unsent: UnsentAnswers::default(),
+        unstarted,
+    };
+    let Some(served) = connection.run(waiting, timeout).await else {
+        return true;
+    };
+    drop(connection);
+    let Err(error) = served else {
+        socket.linger().await;
+        return true;
+    };
+    tracing::debug!(%from, %error, "an HTTP connection ended");
+    let error = error.downcast_ref::<hyper::Error>();
+    !error.is_some_and(hyper::Error::is_parse)
 }

@@ -155,9 +155,9 @@ impl Gateway {
         Ok((gateway, sorting))
     }
 
-    /// The earliest time at which a request that this thread reads at the moment may have arrived.
-    pub(crate) fn earliest_arrival_time(&self) -> HostTime {
-        self.arrivals.earliest_arrival()
+    /// Tells when the requests that this thread reads may have arrived.
+    pub(crate) const fn arrivals(&self) -> &ArrivalClock {
+        &self.arrivals
     }
 
     pub(crate) fn send_to_node(&self, request: Request) -> Result<Call<'_>, QueueFull> {

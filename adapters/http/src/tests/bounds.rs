@@ -267,14 +267,14 @@ fn methods_and_addresses_that_are_not_there_are_said_so() {
     test(async {
         let world = World::real().await;
         for (method, address, allow) in [
-            (M::PUT, "/v1/locks/a", "POST, GET, PATCH, DELETE"),
-            (M::DELETE, "/v1/locks", "GET, POST"),
+            (M::PUT, "/v1/locks/a", "POST, GET, HEAD, PATCH, DELETE"),
+            (M::DELETE, "/v1/locks", "GET, HEAD, POST"),
             (M::GET, "/v1/locks/a:verify", "POST"),
             (M::DELETE, "/v1/members/1:replace", "POST"),
-            (M::POST, "/v1/cluster", "GET"),
-            (M::POST, "/docs", "GET"),
-            (M::POST, "/healthz", "GET"),
-            (M::POST, "/readyz", "GET"),
+            (M::POST, "/v1/cluster", "GET, HEAD"),
+            (M::POST, "/docs", "GET, HEAD"),
+            (M::POST, "/healthz", "GET, HEAD"),
+            (M::POST, "/readyz", "GET, HEAD"),
         ] {
             let got = world.request(method, address, &[], "").await;
             got.assert_problem(405, "method-not-allowed", None);

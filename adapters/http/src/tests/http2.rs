@@ -2,9 +2,11 @@
 
 use super::sockets::serve_at_free_port;
 use super::test_server::{World, bytes_of, test};
-use crate::serve::connection::{IDLE_TIMEOUT, STREAMS_MAX, serve_connection};
+use crate::serve::connection::{IDLE_TIMEOUT, serve_connection};
 use crate::transport::body::Body;
 use crate::transport::list_request_limit::LISTS_MAX;
+use crate::transport::unstarted_requests::UnstartedRequests;
+use crate::transport::upstream::STREAMS_MAX;
 use bytes::BytesMut;
 use http::{Request, Response};
 use hyper::body::Incoming;
@@ -13,6 +15,7 @@ use hyper_util::rt::TokioIo;
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::time::Duration;
+use tenure_rt::backlog::BacklogLimit;
 use tenure_rt::hyper_executor::Executor;
 use tenure_rt::net::{Listener, Stream};
 use tenure_rt::{JoinHandle, clock, spawn};
@@ -189,10 +192,12 @@ pub(super) async fn serve_one(world: &World, timeout: Duration) -> SocketAddr {
     let listener = Listener::bind(any).await.expect("a port is free");
     let address = listener.local_addr().expect("it listens");
     let routes = world.router.clone();
+    let unstarted = UnstartedRequests::new(world.gateway.arrivals().clone());
     drop(spawn(async move {
         let (incoming, from) = listener.accept().await;
         let stream = incoming.handshake().await.expect("there is nothing to do");
-        serve_connection(stream, from, routes, timeout).await;
+        let backlog = BacklogLimit::default().new_backlog();
+        serve_connection(stream, from, routes, backlog, unstarted, timeout).await;
     }));
     address
 }
@@ -256,6 +261,41 @@ fn a_connection_that_reads_no_answer_is_closed() {
             written.expect("it is connected");
             assert!(has_goaway(&read_to_end(&mut stream).await));
         }
+    });
+}
+
+#[test]
+fn other_requests_do_not_extend_the_deadline_of_an_unread_answer() {
+    test(async {
+        let world = World::real().await;
+        let timeout = Duration::from_millis(200);
+        let stream = Stream::connect(serve_one(&world, timeout).await).await;
+        let mut builder = Builder::new(Executor);
+        let stream = TokioIo::new(stream.expect("it listens"));
+        let connected = builder.initial_stream_window_size(1024).handshake(stream);
+        let (mut sender, driver) = connected.await.expect("it speaks HTTP/2");
+        drop(spawn(async { drop(driver.await) }));
+        let mut get = |path| {
+            let request = Request::get(format!("http://localhost{path}")).body(Body::empty());
+            sender.send_request(request.expect("it is a request"))
+        };
+        // After this answer the server knows the window.
+        get("/healthz").await.expect("it is answered");
+        let _unread = get("/docs/rapidoc-min.js").await.expect("it is answered");
+        let closed = async { while get("/healthz").await.is_ok() {} };
+        assert!(clock::timeout(IDLE_TIMEOUT / 3, closed).await.is_some());
+    });
+}
+
+#[test]
+fn a_stream_that_is_read_has_no_deadline() {
+    test(async {
+        let world = World::real().await;
+        let address = serve_one(&world, Duration::from_millis(100)).await;
+        let caller = Caller::at(address).await;
+        let _held = caller.post("/v1/locks/deploy/prod?ttl=connection").await;
+        let waited = caller.post("/v1/locks/deploy/prod?wait=500ms").await;
+        assert_eq!(waited.status(), 423);
     });
 }
 

@@ -4,10 +4,13 @@
 use super::http2::serve_one;
 use super::sockets::{exchange, serve_at_free_port};
 use super::test_server::{World, test};
-use crate::request::field_reader::{BODY_BYTES_MAX, read_body};
+use crate::request::body_reader::read_body;
+use crate::request::field_reader::BODY_BYTES_MAX;
+use crate::request::head::RequestHead;
 use crate::response::streamed_body::with_streamed_body;
 use crate::serve::connection::IDLE_TIMEOUT;
 use crate::transport::body::Response;
+use crate::transport::connection_info::Source;
 use bytes::BytesMut;
 use http::Method;
 use std::iter::repeat;
@@ -334,7 +337,9 @@ fn a_body_that_never_ends_is_not_waited_for() {
     test(async {
         let (_open, more) = mpsc::channel(1);
         let endless = with_streamed_body(Response::new("holder=".into()), more).into_body();
-        let read = read_body(endless, BODY_BYTES_MAX, Duration::from_millis(20)).await;
+        let (parts, ()) = http::Request::new(()).into_parts();
+        let head = RequestHead::new(parts, Source::default(), Default::default());
+        let read = read_body(&head, endless, BODY_BYTES_MAX, Duration::from_millis(20)).await;
         assert!(read.is_err());
     });
 }

@@ -2,7 +2,7 @@
 //! its schemas with every response in any test.
 
 use super::test_server::{TestResponse, World, group_restore_message, test};
-use crate::api::openapi::DOCUMENT;
+use crate::api::openapi::document;
 use crate::api::operation::ApiOperation;
 use crate::api::route_lookup::find_operation;
 use crate::api::routes::OPERATIONS;
@@ -12,8 +12,11 @@ use crate::request::path::is_zone_scoped;
 use http::{Method, StatusCode, Uri};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 use tenure_core::base::ids::SnapshotId;
 use tenure_core::node::output::Reply;
+
+pub(super) static DOCUMENT: LazyLock<Value> = LazyLock::new(document);
 
 /// Whether a path is for people, or part of the documentation.
 fn is_page(path: &str) -> bool {
@@ -111,7 +114,7 @@ pub(super) fn assert_documented(method: &Method, uri: &Uri, got: &TestResponse) 
 }
 
 /// A server with everything that the examples name, and the values for their parameters.
-async fn world_of_examples() -> (World, BTreeMap<&'static str, String>) {
+pub(super) async fn world_of_examples() -> (World, BTreeMap<&'static str, String>) {
     let world = World::real().await;
     let shared = "permits=2&capacity=3";
     let alice = world
@@ -168,7 +171,7 @@ async fn world_of_examples() -> (World, BTreeMap<&'static str, String>) {
 }
 
 /// Brings the group `perth` into the state that an operation needs.
-async fn prepare_group(world: &World, operation: &str) {
+pub(super) async fn prepare_group(world: &World, operation: &str) {
     let invited = world.post("/v1/groups/perth:invite?count=1").await;
     let secret = invited.str("secret");
     let steps = [
@@ -365,4 +368,24 @@ fn every_header_of_an_operation_is_forwarded_to_the_owner() {
         let name = header.to_ascii_lowercase();
         assert!(FORWARDED_HEADERS.contains(&name.as_str()), "{header}");
     }
+}
+
+#[test]
+fn every_operation_of_a_zone_is_described_for_all_zones() {
+    for operation in OPERATIONS.iter().filter(|it| is_zone_scoped(it.path)) {
+        let path = format!("/v1/zones/{{zone}}{}", &operation.path["/v1".len()..]);
+        let entry = &DOCUMENT["paths"][path][operation.method.to_lowercase()];
+        assert_eq!(entry["parameters"][0]["name"], "zone", "{}", operation.id);
+    }
+}
+
+#[test]
+fn only_public_operations_need_no_key() {
+    let scheme = &DOCUMENT["components"]["securitySchemes"]["apiKey"];
+    assert_eq!(scheme["scheme"], "bearer");
+    let is_public = |operation: &&ApiOperation| {
+        DOCUMENT["paths"][operation.path][operation.method.to_lowercase()]["security"].is_array()
+    };
+    let public = Vec::from_iter(OPERATIONS.iter().filter(is_public).map(|it| it.id));
+    assert_eq!(public, ["joinCluster", "listKeys", "isAlive", "isReady"]);
 }

@@ -36,7 +36,7 @@ fn pages_can_only_be_read() {
         ] {
             let got = world.post(page).await;
             got.assert_problem(405, "method-not-allowed", None);
-            assert_eq!(got.header("allow"), "GET", "{page}");
+            assert_eq!(got.header("allow"), "GET, HEAD", "{page}");
         }
         for other in ["//", "/uix", "/docs/", "/docs/a/b", "/ca.crt/"] {
             world

@@ -1,6 +1,6 @@
 //! Checks responses against the schemas of the `OpenAPI` document.
 
-use crate::api::openapi::DOCUMENT;
+use super::openapi::DOCUMENT;
 use crate::api::operation::ApiOperation;
 use jsonschema::Validator;
 use serde_json::Value;

@@ -37,8 +37,8 @@ use tenure_core::replica::message::Message;
 use tenure_core::wire::groups::{EncodedConfig, GroupMessage, GroupRequest};
 use tenure_history::{HistoryThread, MemoryFiles, Store};
 use tenure_host::{
-    Appended, DiskJob, Host, HostOptions, Log, NodeInterface, NodeSender, Peers, SealedGroup,
-    SyncMode, config_channel,
+    Appended, DiskJob, Host, HostOptions, Log, NodeInterface, NodeSender, Peers, PublishedConfig,
+    SealedGroup, SyncMode, config_channel,
 };
 use tenure_rt::net::Dialer;
 use tenure_rt::tls::OperatorCerts;
@@ -145,6 +145,7 @@ pub(super) struct World {
     pub(super) sender: NodeSender,
     pub(super) gateway: Arc<Gateway>,
     pub(super) router: Router,
+    pub(super) config: PublishedConfig,
 }
 
 /// The response to a request.
@@ -243,7 +244,7 @@ impl World {
             snapshot_path: Box::new(|_| SNAPSHOT.into()),
             history,
             gateway: Arc::clone(&gateway),
-            config: published,
+            config: published.clone(),
             genesis,
             peer: "127.0.0.1:7602".to_owned(),
             dialer: Dialer::PLAIN,
@@ -257,7 +258,7 @@ impl World {
             trace_ids: TraceIdGenerator::default(),
             status_cache: StatusCache::default(),
             event_cache: EventPageCache::default(),
-            answer_limit: ResponseMemoryLimit::new(),
+            answer_limit: ResponseMemoryLimit::default(),
             round_robin: RoundRobin::default(),
             wait_margin,
             liveness: LivenessProbe::new(wait_margin),
@@ -268,6 +269,7 @@ impl World {
             sender,
             gateway,
             router: Router::Ready(Arc::new(state)),
+            config: published,
         }
     }
 

@@ -1,5 +1,6 @@
 //! HTTP at a port with TLS.
 
+use super::forwarding::add_zone_with_streams;
 use super::sockets::{read_until, send_text, served};
 use super::test_server::{World, test};
 use crate::client::{HttpRequest, send_to_address};
@@ -49,6 +50,7 @@ impl Server {
         let keyring = Keyring::new(&secrets, named, Some(cluster));
         let (keyring, read) = watch::channel(keyring);
         served.keyring = SharedKeyring(read);
+        served.config = world.config.clone();
         drop(spawn(serve(listener.with_tls(Some(acceptor)), served)));
         let dialer = |me| Dialer::with(Connector::new(authority.signing_id(), me), OnLoopback::Tls);
         Self {
@@ -276,6 +278,7 @@ fn what_lasts_ends_when_the_certificate_by_which_it_was_asked_is_worth_nothing()
         let server = Server::start(&world).await;
         let off = world.request(Method::PATCH, "/v1/config?rights=off", &[], "");
         assert_eq!(off.await.status, 200);
+        let mut at_owner = add_zone_with_streams(&world, "forwarded").await;
         let company = Authorities::from_secrets(&Secrets::new([8; 32])).expect("the key is good");
         let owner = LocalCertificate::for_root(&company).expect("the key is good");
         let trusted = server
@@ -296,10 +299,18 @@ fn what_lasts_ends_when_the_certificate_by_which_it_was_asked_is_worth_nothing()
             server.authorities.replace(&next).expect("the key is good");
         };
         assert_ends_with_cert(rotate, "root", &server.root, &server, &world).await;
+        for _ in ["certified", "root"] {
+            at_owner
+                .recv()
+                .await
+                .expect("it was forwarded")
+                .closed()
+                .await;
+        }
     });
 }
 
-/// Begins an event stream, a lock and a wait, which must end when the client's certificate does.
+/// Begins an event stream, a forwarded stream, a lock and a wait, which must end when the client's certificate does.
 async fn assert_ends_with_cert(
     end: impl FnOnce(),
     lock: &str,
@@ -310,6 +321,8 @@ async fn assert_ends_with_cert(
     let by = (owner, server);
     let events = "GET /v1/events HTTP/1.1\r\nAccept: text/event-stream";
     let mut events = begin(by, events, |text| text.contains("retry:")).await;
+    let forwarded = "POST /v1/zones/shop/locks/a?ttl=connection HTTP/1.1";
+    let mut forwarded = begin(by, forwarded, |text| text.contains("forwarded")).await;
     let path = format!("/v1/locks/{lock}");
     let held = format!("POST {path}?ttl=connection HTTP/1.1");
     let mut held = begin(by, &held, |text| text.contains("fence")).await;
@@ -320,7 +333,7 @@ async fn assert_ends_with_cert(
     let refused = read_until(&mut waits, |text| text.contains("no configured CA")).await;
     assert!(refused.starts_with("HTTP/1.1 401 "), "{refused}");
     // The last chunk of each answer.
-    for stream in [&mut events, &mut held] {
+    for stream in [&mut events, &mut forwarded, &mut held] {
         read_until(stream, |text| text.ends_with("0\r\n\r\n")).await;
     }
 }

@@ -4,6 +4,9 @@ use crate::transport::disconnect::{CountGuard, RequestCounter};
 use crate::transport::list_request_limit::ListPermit;
 use crate::transport::upstream::Upstreams;
 use std::net::IpAddr;
+use tenure_core::base::time::HostTime;
+use tenure_core::config::Principal;
+use tenure_rt::backlog::{Backlog, Charge};
 use tenure_rt::tls::{AuthenticatedUser, ForwardedClient, PeerIdentity};
 
 /// Where a request comes from. The default stands for this process.
@@ -14,6 +17,8 @@ pub(crate) struct Source {
     waiting: Option<RequestCounter>,
     list_permit: Option<ListPermit>,
     upstreams: Option<Upstreams>,
+    backlog: Option<Backlog>,
+    delayed_arrival: Option<HostTime>,
     is_forwarded: bool,
 }
 
@@ -46,6 +51,20 @@ impl Source {
         Self { upstreams, ..self }
     }
 
+    /// The same for a connection whose memory is limited.
+    pub(crate) fn with_backlog(self, backlog: Backlog) -> Self {
+        let backlog = Some(backlog);
+        Self { backlog, ..self }
+    }
+
+    /// The same for a request that may have waited to be read.
+    pub(crate) fn with_delayed_arrival(self, delayed_arrival: Option<HostTime>) -> Self {
+        Self {
+            delayed_arrival,
+            ..self
+        }
+    }
+
     /// The same for a request that a server has forwarded for this client.
     pub(crate) fn on_behalf_of(self, client: ForwardedClient) -> Self {
         Self {
@@ -54,6 +73,11 @@ impl Source {
             is_forwarded: true,
             ..self
         }
+    }
+
+    /// When the request may have arrived, if it has waited to be read.
+    pub(crate) const fn delayed_arrival(&self) -> Option<HostTime> {
+        self.delayed_arrival
     }
 
     pub(crate) const fn is_forwarded(&self) -> bool {
@@ -80,6 +104,17 @@ impl Source {
     /// Counts the request as one that waits for a lock, until the result is dropped.
     pub(crate) fn count_as_waiting(&self) -> Option<CountGuard> {
         self.waiting.as_ref().map(RequestCounter::increment)
+    }
+
+    /// Counts `bytes` in the backlog of the connection, until the result is dropped.
+    pub(crate) fn charge(&self, bytes: usize) -> Charge {
+        let charge = self.backlog.as_ref().map(|it| it.charge(bytes));
+        charge.unwrap_or_default()
+    }
+
+    /// Assigns the backlog of the connection to the user of its latest request.
+    pub(crate) fn set_backlog_user(&self, user: Principal) {
+        self.backlog.iter().for_each(|it| it.set_user(user));
     }
 
     /// The place of the request among the lists of its connection, if those are limited.

@@ -4,6 +4,7 @@
 //! the end of the connection after that. A client that has disconnected must not get a lock, so
 //! this module reads the connection while a request waits.
 
+use crate::transport::unstarted_requests::ReadTurns;
 use bytes::BytesMut;
 use hyper::rt::{Read, ReadBuf, ReadBufCursor, Write};
 use hyper_util::rt::TokioIo;
@@ -12,15 +13,20 @@ use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
+use tenure_core::base::time::HostTime;
 use tenure_rt::net::Stream;
 use tenure_rt::sync::watch;
-use tenure_rt::{lock, select};
+use tenure_rt::{clock, lock, select};
 
 /// The maximum number of bytes that a client may send after a request that waits. If it sends more,
 /// the connection is closed.
 const AHEAD_BYTES_MAX: usize = 64 << 10;
 /// The most bytes that are joined for one write.
 const WRITE_BYTES_MAX: usize = 64 << 10;
+/// How long a client may go on sending after its last answer, and how long it may pause meanwhile.
+const LINGER_TIMEOUT: Duration = Duration::from_secs(10);
+const LINGER_PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// A connection that both hyper and the check for disconnected clients can read.
 #[derive(Clone)]
@@ -30,13 +36,37 @@ struct ReadAheadStream {
     stream: TokioIo<Stream>,
     /// Bytes that were read by the check, and not yet by hyper.
     ahead: BytesMut,
+    /// `None` for a connection with a single request.
+    turns: Option<ReadTurns>,
 }
 
 impl SharedSocket {
-    pub(crate) fn new(stream: Stream) -> Self {
-        let stream = TokioIo::new(stream);
-        let ahead = BytesMut::new();
-        Self(Arc::new(Mutex::new(ReadAheadStream { stream, ahead })))
+    pub(crate) fn new(stream: Stream, turns: Option<ReadTurns>) -> Self {
+        Self(Arc::new(Mutex::new(ReadAheadStream {
+            stream: TokioIo::new(stream),
+            ahead: BytesMut::new(),
+            turns,
+        })))
+    }
+
+    /// See [`ReadTurns::delayed_arrival`].
+    pub(crate) fn delayed_arrival(&self) -> Option<HostTime> {
+        lock(&self.0).turns.as_ref()?.delayed_arrival()
+    }
+
+    /// Reads and drops what the client still sends, such as a refused body. A socket that is closed with
+    /// unread bytes is reset, and the client may lose its answer (RFC 9112, 9.6).
+    pub(crate) async fn linger(&self) {
+        let discard = |context: &mut Context<'_>| {
+            let mut buffer = [0; 16 << 10];
+            let mut read = ReadBuf::new(&mut buffer);
+            let polled = Pin::new(&mut lock(&self.0).stream).poll_read(context, read.unfilled());
+            polled.map(|result| result.is_ok() && !read.filled().is_empty())
+        };
+        let discard_all = async {
+            while clock::timeout(LINGER_PAUSE_MAX, poll_fn(discard)).await == Some(true) {}
+        };
+        clock::timeout(LINGER_TIMEOUT, discard_all).await;
     }
 
     /// Returns when the client has disconnected while one of its requests was `waiting`.
@@ -75,9 +105,13 @@ impl Read for SharedSocket {
         context: &mut Context<'_>,
         mut buffer: ReadBufCursor<'_>,
     ) -> Poll<io::Result<()>> {
-        let mut socket = lock(&self.0);
+        let socket = &mut *lock(&self.0);
         if socket.ahead.is_empty() {
-            return Pin::new(&mut socket.stream).poll_read(context, buffer);
+            let stream = Pin::new(&mut socket.stream);
+            return match &mut socket.turns {
+                Some(turns) => turns.poll_read(context, |it| stream.poll_read(it, buffer)),
+                None => stream.poll_read(context, buffer),
+            };
         }
         let count = socket.ahead.len().min(buffer.remaining());
         buffer.put_slice(&socket.ahead.split_to(count));

@@ -32,6 +32,10 @@ impl OpenRequests {
         OpenRequest { activity, is_open }
     }
 
+    pub(crate) fn count(&self) -> usize {
+        lock(&self.0).open
+    }
+
     pub(crate) fn has_seen_request(&self) -> bool {
         let ConnectionActivity { open, last_at } = *lock(&self.0);
         open > 0 || last_at.is_some()

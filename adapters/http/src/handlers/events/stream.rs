@@ -68,7 +68,7 @@ async fn start_stream(context: Context, fields: Box<EventStream>) -> HandlerResu
     // has begun.
     let build = |_| fetch_initial_events(&context, &query, sign);
     let limit = &context.state().answer_limit;
-    let first = limit.build_within_limit(context.zone(), build).await?;
+    let first = limit.build_within_limit(context.reader(), build).await?;
     query.after = Some(first.upto);
     let (pages, more) = mpsc::channel(1);
     drop(spawn(stream_events(context, query, sign, pages)));
@@ -94,7 +94,7 @@ async fn stream_events(
         let page = select! { biased;
             () = pages.closed() => return,
             _ = certificate.wait_until_invalid() => return,
-            page = context.state().answer_limit.build_within_limit(context.zone(), build) => page,
+            page = context.state().answer_limit.build_within_limit(context.reader(), build) => page,
         };
         let Ok(page) = page else {
             return;

@@ -11,15 +11,17 @@ use crate::response::json_document::{add_header_if_stale, documents, json_ok_wit
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
 use http_body_util::BodyExt as _;
+use hyper::body::Body as _;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use std::collections::BTreeSet;
 use tenure_core::base::ids::{ServerGroupId, ZoneId};
-use tenure_core::config::GroupStage;
+use tenure_core::config::{GroupStage, SharedConfig, User};
 use tenure_core::node::input::Query;
-use tenure_core::node::output::Reply;
+use tenure_core::node::output::{Failure, Reply};
 use tenure_core::query::{Listing, LockView, Order};
 use tenure_core::wire::codes;
+use tenure_rt::backlog::Charge;
 use tenure_rt::spawn;
 
 /// A page ends after so many bytes, as that of one zone does.
@@ -61,6 +63,33 @@ struct Row {
     document: Box<RawValue>,
 }
 
+/// The zones, as the node knows them.
+struct Zones {
+    shared: SharedConfig,
+    /// Those in which the client may read. A question about another one would be audited as a refusal.
+    visible: BTreeSet<ZoneId>,
+}
+
+impl Zones {
+    async fn read(context: &Context, is_stale: bool) -> Result<Self, Problem> {
+        let (shared, _, now) = context.for_internal_query().read_config(is_stale).await?;
+        let rights = shared.rights();
+        let identity = context.effective_identity();
+        let user = rights.authenticate(identity.principal, now);
+        let user = user.map_err(|why| Problem::from_failure(&Failure::Unauthenticated(why)))?;
+        let name = identity.effective_name(user.name());
+        let user = match user {
+            User::Named(_) => User::Named(&name),
+            User::Local | User::Itself => user,
+        };
+        let zones = shared.zones().keys().copied();
+        let visible = zones
+            .filter(|zone| rights.is_zone_visible(user, *zone))
+            .collect();
+        Ok(Self { shared, visible })
+    }
+}
+
 impl Row {
     fn new(zone: &str, view: &LockView, order: &Order) -> Self {
         Self {
@@ -77,6 +106,10 @@ impl MergedPage {
     fn end(&self) -> Option<Vec<u8>> {
         let last = self.rows.last().filter(|_| self.has_more);
         last.map(|row| row.sort_key.clone())
+    }
+
+    fn document_bytes(&self) -> usize {
+        self.rows.iter().map(|row| row.document.get().len()).sum()
     }
 
     /// Adds the page of other zones, and keeps at most `limit` rows, unless one lock has more.
@@ -104,7 +137,8 @@ impl MergedPage {
 }
 
 pub(crate) async fn list(context: Context, fields: Box<LocksParams>) -> HandlerResult {
-    let (headers, is_stale) = (context.headers(), fields.stale.unwrap_or_default());
+    let headers = context.headers();
+    let is_stale = fields.stale.unwrap_or_default();
     let has_body = headers.get(CONTENT_LENGTH).is_some_and(|it| it != "0")
         || headers.contains_key(TRANSFER_ENCODING);
     reject_field_if(
@@ -113,22 +147,24 @@ pub(crate) async fn list(context: Context, fields: Box<LocksParams>) -> HandlerR
         "put the fields of this request into its address",
     )?;
     let listing = read_listing(&context, *fields)?;
+    context.acquire_list_permit().await?;
+    let zones = Zones::read(&context, is_stale).await?;
     if context.is_forwarded() {
-        return Ok(json_ok_without_slot(
-            &read_own_zones(&context, &listing, is_stale).await?,
-        ));
+        let page = read_own_zones(&context, &zones, &listing, is_stale).await?;
+        return Ok(json_ok_without_slot(&page));
     }
-    let config = context.config();
-    let (zones, directory) = (config.shared().zones().keys(), config.shared().directory());
+    let directory = zones.shared.directory();
     let is_served =
         |zone: &&ZoneId| directory.stage_of(directory.owner_of(**zone)) != GroupStage::Forgotten;
-    let wanted = BTreeSet::from_iter(zones.filter(is_served).copied());
+    let wanted = BTreeSet::from_iter(zones.visible.iter().filter(is_served).copied());
     let others = wanted.iter().filter(|it| !directory.owns(**it));
     let others = BTreeSet::from_iter(others.map(|it| directory.owner_of(*it))).into_iter();
     let others = Vec::from_iter(others.map(|group| spawn(read_group(context.clone(), group))));
-    let mut page = read_own_zones(&context, &listing, is_stale).await?;
+    let mut page = read_own_zones(&context, &zones, &listing, is_stale).await?;
     for task in others {
-        page.merge(task.await.map_err(|_| zones_are_moving())??, listing.limit);
+        let _waiting = context.head().source.charge(page.document_bytes());
+        let (other, _charge) = task.await.map_err(|_| zones_are_moving())??;
+        page.merge(other, listing.limit);
     }
     let listed = BTreeSet::from_iter(page.zones.iter().copied());
     if listed.len() != page.zones.len() || !listed.is_superset(&wanted) {
@@ -153,14 +189,23 @@ fn zones_are_moving() -> Problem {
 /// The first rows of the zones of this group, as far as the client may read them.
 async fn read_own_zones(
     context: &Context,
+    zones: &Zones,
     listing: &Listing,
     mut is_stale: bool,
 ) -> Result<MergedPage, Problem> {
-    let (config, mut merged) = (context.config(), MergedPage::default());
-    let (zones, directory) = (config.shared().zones().iter(), config.shared().directory());
-    for (id, zone) in zones.filter(|(id, _)| directory.owns(**id)) {
+    let mut merged = MergedPage::default();
+    let directory = zones.shared.directory();
+    for (id, zone) in zones
+        .shared
+        .zones()
+        .iter()
+        .filter(|(id, _)| directory.owns(**id))
+    {
+        merged.zones.push(*id);
+        if !zones.visible.contains(id) {
+            continue;
+        }
         let mut page = MergedPage::default();
-        page.zones.push(*id);
         let request = Query::List(listing.clone()).into_request(is_stale);
         match context.in_zone(*id).query_node(request).await {
             Ok(Reply::Locks { page: found, .. }) => {
@@ -182,15 +227,21 @@ async fn read_own_zones(
     Ok(merged)
 }
 
-async fn read_group(context: Context, group: ServerGroupId) -> Result<MergedPage, Problem> {
+/// The page of another group. It counts in the backlog until it is merged.
+async fn read_group(
+    context: Context,
+    group: ServerGroupId,
+) -> Result<(MergedPage, Charge), Problem> {
     let answer = context.forward_query(group).await?;
+    let length = usize::try_from(answer.body().size_hint().lower()).unwrap_or_default();
+    let charge = context.head().source.charge(length);
     let body = answer
         .into_body()
         .collect()
         .await
         .map(|it| it.to_bytes())
         .unwrap_or_default();
-    serde_json::from_slice(&body).map_err(|_| {
+    let page = serde_json::from_slice(&body).map_err(|_| {
         let (config, problem) = (
             context.config(),
             serde_json::from_slice::<serde_json::Value>(&body),
@@ -206,7 +257,8 @@ async fn read_group(context: Context, group: ServerGroupId) -> Result<MergedPage
             codes::NOT_READY,
             format!("group {name} gives no list: {reason}"),
         )
-    })
+    })?;
+    Ok((page, charge))
 }
 
 #[cfg(test)]
