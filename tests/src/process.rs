@@ -153,9 +153,7 @@ pub fn signal_process(id: u32, signal: Signal) -> rustix::io::Result<()> {
 /// others run on until that one has returned from a sync. A server answers requests meanwhile.
 fn wait_until_stopped(id: u32) {
     crate::members::wait_until("all threads have stopped", || {
-        let threads = std::fs::read_dir(format!("/proc/{id}/task"));
-        let mut threads = threads.into_iter().flatten().flatten();
-        threads.all(|it| matches!(thread_state(&it.path()), None | Some('T' | 'Z' | 'X')))
+        thread_states(id).all(|state| matches!(state, 'T' | 'Z' | 'X'))
     });
 }
 
@@ -232,4 +230,11 @@ pub fn find_descendant(ancestor: u32, name: &str) -> Option<u32> {
         true => Some(id),
         false => find_descendant(id, name),
     })
+}
+
+/// The state of each thread of a process, as in `proc_pid_stat(5)`: `R` runs, and `T` is stopped.
+pub fn thread_states(id: u32) -> impl Iterator<Item = char> {
+    let threads = std::fs::read_dir(format!("/proc/{id}/task"));
+    let threads = threads.into_iter().flatten().flatten();
+    threads.filter_map(|thread| thread_state(&thread.path()))
 }

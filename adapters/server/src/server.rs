@@ -2,7 +2,7 @@
 
 use crate::console::stderr_writer;
 use crate::data_dir::wal_adapter::FileLog;
-use crate::data_dir::{disk_usage, history, members_file, open, peers_file, require_keys_file};
+use crate::data_dir::{disk_usage, history, members_file, open, peers_file};
 use crate::first_start::{self, BootstrapListeners};
 use crate::http_thread::{HttpListener, HttpThread};
 use crate::notify::{self, Reporter};
@@ -95,8 +95,7 @@ impl Server {
         let listening = Listeners::bind(settings).await?;
         let (listening, early, owner) = first_start(settings, listening, report).await?;
         let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
-        let (disk, keeper, recovered, restored) = open::open_data_dir(&settings.data, owner, seed)?;
-        require_keys_file::store(&settings.data, settings.require_keys)?;
+        let (disk, keeper, recovered, restored) = open::open_data_dir(settings, owner, seed)?;
         let secrets = token_key::load(&settings.token_key)?;
         let (listening, security) = listening.with_certificate(early, &secrets, settings)?;
 

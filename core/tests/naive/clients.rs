@@ -261,21 +261,7 @@ impl Clients {
             RequestSpec::ExpireOffer {
                 ticket,
                 is_present_offer,
-            } => {
-                let (zone, ticket) = self
-                    .pick_ticket(*ticket)
-                    .filter(|_| self.level >= Level::VERSION_0_3)?;
-                let until = if *is_present_offer {
-                    ClusterTime::MAX
-                } else {
-                    ClusterTime::ZERO
-                };
-                self.command_from(
-                    &Sender::Anonymous,
-                    zone,
-                    Operation::ExpireOffer { ticket, until },
-                )
-            }
+            } => return self.offer_expiry(*ticket, *is_present_offer),
             RequestSpec::Left {
                 ticket,
                 by,
@@ -325,6 +311,17 @@ impl Clients {
             RequestSpec::Wrong { sender, kind } => self.invalid_command(sender, *kind),
             RequestSpec::Again { .. } | RequestSpec::Forwarded { .. } => return None,
         })
+    }
+
+    fn offer_expiry(&mut self, ticket: u8, is_present_offer: bool) -> Option<Command> {
+        let picked = self.pick_ticket(ticket);
+        let (zone, ticket) = picked.filter(|_| self.level >= Level::VERSION_0_3)?;
+        let until = match is_present_offer {
+            true => ClusterTime::MAX,
+            false => ClusterTime::ZERO,
+        };
+        let expiry = Operation::ExpireOffer { ticket, until };
+        Some(self.command_from(&Sender::Anonymous, zone, expiry))
     }
 
     fn grant_command(&mut self, spec: &RequestSpec) -> Option<Command> {

@@ -4,7 +4,6 @@ use crate::request::field_reader::unescape;
 use crate::request::head::{RequestHead, RequestZone};
 use crate::response::problem::Problem;
 use std::borrow::Cow;
-use tenure_core::config::Principal;
 use tenure_host::PublishedConfig;
 
 /// A part of an address, without its escapes.
@@ -47,13 +46,7 @@ pub(crate) fn resolve_zone_prefix(
     }
     let name = percent_decode(name)?;
     let zone = config.current().shared().zone_named(&name);
-    let zone = match zone {
-        Some(zone) => RequestZone::Known(zone),
-        None if head.principal == Principal::Local && !head.source.is_forwarded() => {
-            return Err(Problem::unknown_zone(&name));
-        }
-        None => RequestZone::Unknown(name),
-    };
+    let zone = zone.map_or(RequestZone::Unknown(name), RequestZone::Known);
     if let Some(query) = head.parts.uri.query() {
         address = format!("{address}?{query}");
     }

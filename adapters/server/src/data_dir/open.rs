@@ -1,9 +1,10 @@
 //! Restores the state from the data directory: the newest snapshot, and the log after it.
 
 use crate::console::progress::Progress;
-use crate::data_dir::{peers_file, permissions};
+use crate::data_dir::{peers_file, permissions, require_keys_file};
 use crate::first_start;
 use crate::server::StartError;
+use crate::settings::Settings;
 use std::path::Path;
 use tenure_core::base::ids::{Ballot, Seed};
 use tenure_core::config::SharedConfig;
@@ -27,10 +28,11 @@ type OpenedDataDir = (
 
 /// Opens the data directory, which must belong to this owner.
 pub(crate) fn open_data_dir(
-    dir: &Path,
+    settings: &Settings,
     owner: DirectoryOwner,
     seed: Seed,
 ) -> Result<OpenedDataDir, StartError> {
+    let dir = settings.data.as_path();
     let options = DiskOptions {
         since_1970: clock::since_1970(),
         ..DiskOptions::default()
@@ -56,6 +58,7 @@ pub(crate) fn open_data_dir(
     })?;
     let (disk, keeper, recovered) = opening.finish()?;
     tracing::info!(decided = %recovered.decided, bytes = recovered.bytes, "the log is being checked");
+    require_keys_file::store(dir, settings.require_keys)?;
     permissions::restrict_to_owner(dir);
     Ok((disk, keeper, recovered, restored))
 }
