@@ -511,9 +511,9 @@ fn restart_after_lost_promise(s: &mut ScriptedCluster) {
     s.acquire("ann", 1, 5_000, 0);
     s.advance_ms(4_500);
     s.add_narration(
-        "Promised and started again. Ann's lease of 5 s has half a second left, and nothing was written meanwhile. Server 1 dies,\n\
+        "Promised and started again. Ann's lease of 5 s has half a second left, which the log does not show. Server 1 dies,\n\
          2 stands, and the promise of 3 is lost. The bug: 3 starts again, and says that it may have followed\n\
-         the candidate that it promised, which is 2 itself. So 2 used the time in the log of 3: all 4.5 s were counted again.",
+         the candidate that it promised, which is 2 itself. So 2 used the time in the log of 3: what followed was counted again.",
     );
     s.crash(1, CrashMode::Kept);
     s.drop_messages(3, 2, "promise");
