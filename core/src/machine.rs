@@ -77,6 +77,7 @@ pub mod work_queue;
 
 pub(crate) use delivery::offer_timeout::OpenOffer;
 pub use execute::dry_run::DryRun;
+pub use expiry::deferred_work::UnfinishedWork;
 pub use integrity::audit::Violation;
 pub(crate) use lock::locks_by_owner::LockOwnerRef;
 pub use lock::metadata::MetadataView;

@@ -28,7 +28,7 @@ pub mod waiter_order;
 pub mod work_items;
 
 use crate::Nanos;
-use crate::run::coverage::Marks;
+use crate::run::coverage::{Mark, Marks};
 use crate::scenario::HostKnobs;
 use crate::server::{genesis_config, node_id};
 use call_history::CallHistory;
@@ -141,7 +141,15 @@ impl Checkers {
     }
 
     /// A server installed a snapshot.
-    pub fn on_snapshot_installed(&mut self, server: usize, id: SnapshotId, machine: &Machine) {
+    pub fn on_snapshot_installed(
+        &mut self,
+        server: usize,
+        id: SnapshotId,
+        machine: &Machine,
+        marks: &mut Marks,
+    ) {
+        let has_work = machine.unfinished_work().next().is_some();
+        marks.hit_if(has_work, Mark::InstalledWithWork);
         self.replay
             .check_server_machine(server, machine, &mut self.errors);
         self.replay

@@ -125,6 +125,9 @@ pub fn run(seed: u64, trace: Trace) -> Outcome {
     sim.spawn(nemesis::aim_at_moves(sim.clone()));
     sim.spawn(home_sync::begin_moves(sim.clone()));
     sim.spawn_awaited(run_until_settled(sim.clone()));
+    if Rand::stream(seed, "claims at pauses").chance(500_000) {
+        sim.spawn(clients::claim_at_pauses(sim.clone()));
+    }
     let is_done = sim.run_until_done(RUN_END);
     let mut world = sim.world();
     if world.errors.first().is_none() {

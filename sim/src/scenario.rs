@@ -1,5 +1,6 @@
 //! The plan of a run, which a seed draws: the servers, the faults and their strength, and the load.
 
+mod backlog;
 mod contention;
 mod disk_rollbacks;
 mod elections;
@@ -12,6 +13,7 @@ mod long_isolation;
 mod members;
 mod processing_time;
 mod rights_changes;
+mod second_failures;
 mod snapshots;
 mod swarm;
 mod tiny_capacities;
@@ -97,6 +99,14 @@ pub enum Scenario {
     Rights,
     /// Requests are held back before they reach a node, for seconds and for minutes, while their clients go on elsewhere.
     LateRequests,
+    /// The same, in a cluster that is idle between short bursts of requests.
+    IdleTimes,
+    /// A server fails again before it has recovered from a power cut, or from the return of an old disk.
+    SecondFailures,
+    /// Entries leave most of their work to later ones, while snapshots are made and installed.
+    Backlog,
+    /// Users are added and rights change, while followers lag by fractions of a second.
+    LateRights,
     /// Clients also use limits and work queues, under the faults of the swarm or of another scenario.
     Work,
     /// Servers keep a history on disk and are asked who held locks, under the faults of another scenario.
@@ -135,6 +145,10 @@ impl Scenario {
         ("castaway", Self::Castaway),
         ("rights", Self::Rights),
         ("late-requests", Self::LateRequests),
+        ("idle-times", Self::IdleTimes),
+        ("second-failures", Self::SecondFailures),
+        ("backlog", Self::Backlog),
+        ("late-rights", Self::LateRights),
         ("work", Self::Work),
         ("history", Self::History),
         ("groups", Self::Groups),
@@ -245,6 +259,8 @@ pub enum Fault {
     CrashLeader,
     /// All servers lose power at once.
     PowerCut,
+    /// A server loses power in some of its next writes to the log, and in those that repair the log.
+    PowerCutsInWrites,
     /// A server's process is paused.
     Pause,
     /// The leader's process is paused, for about as long as an election takes.
@@ -313,6 +329,8 @@ pub enum Fault {
     Wipe,
     /// A server's disk is copied, or replaced by an earlier copy.
     SetBack,
+    /// The same for a follower, which then restarts more than once.
+    SetBackAndRestart,
     /// A bit on a server's disk changes.
     Damage,
     /// A server's disk is nearly full, or has room again.
@@ -401,6 +419,7 @@ impl Plan {
             Scenario::Groups => return plan.with_groups(),
             Scenario::Work => return Self::with_limits_and_queues(seed),
             Scenario::History => return Self::with_history(seed),
+            Scenario::IdleTimes => return Self::with_idle_times(seed),
             Scenario::Lite => plan.set_up_crashes_only(&mut rand),
             Scenario::Swarm => {
                 plan.set_up_swarm(&mut rand);
@@ -442,6 +461,9 @@ impl Plan {
             Scenario::Members => plan.set_up_member_changes(&mut rand),
             Scenario::Roles => plan.set_up_role_changes(&mut rand),
             Scenario::LateRequests => plan.set_up_late_requests(&mut rand),
+            Scenario::SecondFailures => plan.set_up_second_failures(&mut rand),
+            Scenario::Backlog => plan.set_up_backlog(&mut rand),
+            Scenario::LateRights => plan.set_up_late_rights(&mut rand),
             Scenario::Outage => plan.set_up_outage(),
             Scenario::ColdFollower => plan.set_up_cold_follower(&mut rand),
             Scenario::FullDisks => plan.set_up_full_disks(&mut rand),

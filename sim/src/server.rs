@@ -246,6 +246,8 @@ pub struct Server {
     hangs_until: Nanos,
     /// When its process ran its last round.
     round_at: Nanos,
+    /// Whether its last start dropped an unsealed group, and no group was synced since.
+    pub had_unsealed_tail: bool,
     token_key: [u8; 32],
 }
 
@@ -281,6 +283,7 @@ impl Server {
             sync_factor: 1,
             hangs_until: 0,
             round_at: 0,
+            had_unsealed_tail: false,
             token_key: [7; 32],
         }
     }

@@ -14,7 +14,9 @@ mod history;
 mod membership_changes;
 mod nemesis;
 mod quorum;
+mod reverted_disks;
 mod rights_changes;
+mod second_failures;
 mod server_outputs;
 mod server_round_checks;
 mod snapshot_outputs;
@@ -38,6 +40,8 @@ use delayed_requests::RequestDelays;
 use event_queue::{Event, EventQueue};
 use failure_patterns::PatternState;
 use history::Histories;
+use reverted_disks::RevertChecker;
+use second_failures::SecondFailures;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 use tenure_core::base::ids::{Fence, Slot, Tag};
@@ -90,6 +94,8 @@ pub struct World {
     /// The server of each request, and from when it can learn that the client has disconnected.
     requests: BTreeMap<Tag, (usize, Nanos)>,
     delays: RequestDelays,
+    second_failures: SecondFailures,
+    reverts: RevertChecker,
     histories: Histories,
     /// The storages behind the locks. Each refuses a lower fence than it has seen.
     stores: BTreeMap<Key, Fence>,
@@ -163,6 +169,8 @@ impl World {
             crashes: Rand::stream(seed, "crashes"),
             requests: BTreeMap::new(),
             delays: RequestDelays::default(),
+            second_failures: SecondFailures::default(),
+            reverts: RevertChecker::default(),
             histories: Histories::new(seed, plan.servers),
             stores: BTreeMap::new(),
             phase: Phase::Safety,
@@ -177,13 +185,7 @@ impl World {
             outsiders: Vec::new(),
             plan,
         };
-        if world.plan.bad_clock.is_some() {
-            world.checkers.errors.clock_slack = 2 * ELECTION_TIMEOUT.as_nanos() as Nanos;
-        }
-        world.checkers.replay.lease_ends.is_enabled = world.plan.lateness;
-        let net = &world.plan.net;
-        world.checkers.replay.not_applied.is_enabled =
-            net.duplicate_ppm == 0 && net.replay_ppm == 0;
+        world.configure_checkers();
         match world.trace.verbosity() {
             Verbosity::Silent => {}
             Verbosity::All => println!("{:?}", world.plan), // all drawn options
@@ -191,6 +193,15 @@ impl World {
         }
         world.schedule_initial_events();
         world
+    }
+
+    fn configure_checkers(&mut self) {
+        if self.plan.bad_clock.is_some() {
+            self.checkers.errors.clock_slack = 2 * ELECTION_TIMEOUT.as_nanos() as Nanos;
+        }
+        self.checkers.replay.lease_ends.is_enabled = self.plan.lateness;
+        let net = &self.plan.net;
+        self.checkers.replay.not_applied.is_enabled = net.duplicate_ppm == 0 && net.replay_ppm == 0;
     }
 
     fn schedule_initial_events(&mut self) {
@@ -442,7 +453,7 @@ impl World {
         let fate = match self.crashes.below(6) {
             0 => CrashMode::Lost,
             1 => CrashMode::Kept,
-            2 | 3 if cause != Mark::PowerCut => CrashMode::Cached,
+            2 | 3 if !matches!(cause, Mark::PowerCut | Mark::PowerCutInGroup) => CrashMode::Cached,
             _ => CrashMode::Mixed,
         };
         server.disk.crash(fate, &mut self.crashes, &mut self.marks);

@@ -13,10 +13,13 @@ mod grants_match_claims;
 mod limits_and_queues;
 mod lock_updates;
 mod metadata;
+mod offer_timeouts;
+mod outdated_refusals;
 mod past_holders;
 mod reentry;
 mod refusals;
 mod replies;
+mod restored_machines;
 mod taints;
 mod undelivered_grants;
 
@@ -104,6 +107,10 @@ pub struct LogReplay {
     metadata: metadata::MetadataLedger,
     closed: closed_zones::ClosedZones,
     rights: RightsChecker,
+    /// The requests of users, and the rights that they may count on.
+    pub refusals: outdated_refusals::RefusalChecker,
+    offers: offer_timeouts::OfferChecker,
+    restored: restored_machines::RestoredMachines,
     /// The leases in true time.
     pub lease_ends: LeaseEndChecker,
     /// The expected snapshots.
@@ -150,6 +157,9 @@ impl LogReplay {
             metadata: metadata::MetadataLedger::default(),
             closed: closed_zones::ClosedZones::default(),
             rights: RightsChecker::default(),
+            refusals: outdated_refusals::RefusalChecker::default(),
+            offers: offer_timeouts::OfferChecker::default(),
+            restored: restored_machines::RestoredMachines::default(),
             lease_ends: LeaseEndChecker::default(),
             snapshots: SnapshotChecker::default(),
             dedup: DedupChecker::default(),
@@ -201,6 +211,11 @@ impl LogReplay {
             let entry = chosen.entry.clone();
             self.entry_times.on_chosen(slot, &entry, errors);
             self.apply(slot, &entry, beliefs, errors, marks);
+            self.refusals
+                .record_rights(slot, self.machine.shared_config());
+            self.restored.apply(&entry, &self.machine, errors);
+            self.restored
+                .add_if_unfinished(&mut self.machine, self.limits, errors, marks);
         }
     }
 
@@ -290,6 +305,7 @@ impl LogReplay {
         marks: &mut Marks,
     ) {
         let stamp = self.stamp;
+        self.offers.on_event(event, commands, errors, marks);
         match event {
             Event::Answered { command_id, answer } => {
                 let Some(command) = commands.get(command_id) else {

@@ -109,7 +109,7 @@ fn locks_needing_rights(operation: &Operation) -> Vec<&Key> {
 }
 
 /// Operators in simulated worlds allow each lock by its name.
-fn may_lock(rights: &config::Rights, user: &str, key: &Key) -> bool {
+pub(super) fn may_lock(rights: &config::Rights, user: &str, key: &Key) -> bool {
     rights.rules().iter().any(|rule| {
         let is_it = matches!(&rule.right.locks, Locks::One(one) if one == key.as_bytes());
         rule.user == user && rule.right.verb == Verb::Lock && is_it

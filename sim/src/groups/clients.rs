@@ -1,5 +1,9 @@
 //! The clients of a zone. They reach it through any server's directory, and repeat requests under their keys.
 
+mod after_pause;
+
+pub(super) use after_pause::claim_at_pauses;
+
 use super::LOAD_END;
 use super::checks::{GrantValidity, Lock};
 use super::move_progress::{MovePhase, MoveProgress};

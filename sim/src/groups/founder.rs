@@ -116,7 +116,7 @@ async fn offer_snapshot(sim: Simulation, server: usize, move_id: ChangeId) {
 }
 
 /// Some reports are late. That of a copy may also race the abort, and come again in a later move.
-async fn report(sim: &Simulation, server: usize, id: ChangeId, step: MoveStep) {
+pub(super) async fn report(sim: &Simulation, server: usize, id: ChangeId, step: MoveStep) {
     let has_faults = sim.world().has_faults();
     if has_faults && matches!(step, MoveStep::Copied(..)) {
         if sim.chance(500_000) {

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use tenure_core::base::ids::{Ballot, Boot, RecordNo, Seed, Slot, SnapshotId};
 use tenure_core::config::Membership;
+use tenure_core::entry::Entry;
 use tenure_core::machine::snapshot::SnapshotRestorer;
 use tenure_core::machine::{Limits, Machine};
 use tenure_core::node::input::Input;
@@ -95,6 +96,10 @@ impl MemoryDisk {
 
     pub(super) fn snapshot(&self, id: SnapshotId) -> Option<SnapshotFile> {
         self.snapshots.get(&id).cloned()
+    }
+
+    pub(super) fn entry(&self, slot: Slot) -> Option<&Entry> {
+        self.written.entries.get(&slot).map(|it| &it.entry)
     }
 
     /// Returns false if a later sync has ended before.

@@ -223,6 +223,23 @@ impl Disk {
         }
     }
 
+    /// Stores the sectors of a sync that `is_kept` names by their order, and loses the others. A power
+    /// cut must follow.
+    pub fn tear_sync(&mut self, sync: &PendingSync, is_kept: impl Fn(usize) -> bool) {
+        let Some(file) = self.files.get_mut(&sync.file) else {
+            return;
+        };
+        file.durable.resize(file.cache.len(), 0);
+        for (number, (sector, bytes)) in sync.sectors.iter().enumerate() {
+            let range = file.sector_range(*sector);
+            if is_kept(number) {
+                file.store_durably(range.clone(), bytes);
+            }
+            file.cache[range.clone()].copy_from_slice(&file.durable[range]);
+            file.dirty.remove(sector);
+        }
+    }
+
     /// The process dies, or the power fails. `fate` says what happens to unsynced data.
     pub fn crash(&mut self, fate: CrashMode, rand: &mut Rand, marks: &mut Marks) {
         if fate == CrashMode::Cached {

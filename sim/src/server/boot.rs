@@ -179,7 +179,12 @@ impl Server {
                 marks.hit_if(snapshots.1.is_some(), Mark::Restored);
                 self.check_recovered(&recovered, checkers);
                 if let Some(restored) = &snapshots.1 {
-                    checkers.on_snapshot_installed(self.index, restored.id, &restored.machine);
+                    checkers.on_snapshot_installed(
+                        self.index,
+                        restored.id,
+                        &restored.machine,
+                        marks,
+                    );
                     // The name may have become durable in the moment of the crash.
                     checkers.promises[self.index].on_snapshot_durable(restored.id.slot);
                 }
@@ -220,6 +225,7 @@ impl Server {
             }
         };
         marks.hit_if(tail.verdict == TailVerdict::Torn, Mark::RecoveredTorn);
+        self.had_unsealed_tail = tail.verdict == TailVerdict::Unsealed;
         let mut syncs = Vec::new();
         if let Some(zeroing) = tail.zero {
             let segment = zeroing.segment.get();
@@ -298,6 +304,14 @@ impl Server {
     /// Whether the server reads its disk.
     pub fn is_booting(&self) -> bool {
         matches!(self.state, ServerState::Booting(_))
+    }
+
+    /// Whether the server waits for the sync of the zeros over a group that it has dropped.
+    pub fn is_zeroing_tail(&self) -> bool {
+        let ServerState::Booting(boot) = &self.state else {
+            return false;
+        };
+        matches!(&boot.step, BootStep::Tail { tail, .. } if tail.zero.is_some())
     }
 
     /// The promise in the durable superblock.

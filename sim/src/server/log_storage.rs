@@ -14,9 +14,9 @@ use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
 use tenure_core::node::input::{DiskSpace, Input};
 use tenure_core::replica::durable_state::Record;
-use tenure_core::wal::SegmentSizes;
 use tenure_core::wal::superblock::{DurableSuperblock, PendingSuperblock};
 use tenure_core::wal::writer::{AppendError, LogWriter, WriteGroup};
+use tenure_core::wal::{ATOM_BYTES, SegmentSizes};
 
 /// An operation of a disk that is done.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -261,6 +261,29 @@ impl Server {
         Some((ends, done))
     }
 
+    /// The first later sector of the group being synced that begins with a record, counted from the
+    /// group's start.
+    pub fn sector_between_records(&self) -> Option<usize> {
+        let group = &self.process_ref()?.storage.in_flight.as_ref()?.group;
+        // The second word of a record is its position in the log.
+        let position =
+            |sector: &[u8]| Some(u64::from_le_bytes(sector.get(8..16)?.try_into().ok()?));
+        let first = position(&group.bytes)?;
+        let mut sectors = group.bytes.chunks(ATOM_BYTES).enumerate().skip(1);
+        let found = sectors.find(|(number, sector)| {
+            position(sector) == first.checked_add((number * ATOM_BYTES) as u64)
+        });
+        found.map(|(number, _)| number)
+    }
+
+    /// Decides what the next crash leaves of the group being synced. Sectors count from its start.
+    pub fn tear_group(&mut self, is_kept: impl Fn(usize) -> bool) {
+        let process = super::process_of(&mut self.state);
+        if let Some(flying) = process.and_then(|process| process.storage.in_flight.as_ref()) {
+            self.disk.tear_sync(&flying.sync, is_kept);
+        }
+    }
+
     /// Draws when a sync that begins now will end.
     pub(super) fn schedule_sync_end(
         &mut self,
@@ -418,6 +441,7 @@ impl Server {
             return;
         };
         self.disk.end_sync(&flying.sync);
+        self.had_unsealed_tail = false;
         let group = &flying.group;
         // The checkers look at the disk image, and do not trust the sync.
         if self

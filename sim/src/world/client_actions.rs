@@ -1,5 +1,6 @@
 //! The actions of clients, and the storages behind their locks.
 
+use super::delayed_requests::is_late_after_idle_time;
 use super::event_queue::Event;
 use super::{Phase, World};
 use crate::Nanos;
@@ -100,7 +101,15 @@ impl World {
             let is_abandoned = self.now > sent + SECOND && !self.requests.contains_key(&tag);
             self.marks.hit_if(is_abandoned, Mark::AbandonedArrives);
             self.checkers.open_requests.on_request(process, tag);
+            let view = process.node.view();
+            let is_late = is_late_after_idle_time(&request, self.now - sent, &view);
+            self.marks.hit_if(is_late, Mark::LateAfterIdleTime);
             let history = &mut self.checkers.replay;
+            let acknowledged = history.reads.answered;
+            let known = view.machine.shared_config().rights();
+            history
+                .refusals
+                .on_request(tag, &request, acknowledged, known, &mut self.marks);
             history.not_applied.on_request(receiver, tag, &request);
             let has_waited_here = request.timing.arrived.is_some();
             let times = (sent, if has_waited_here { sent } else { self.now });

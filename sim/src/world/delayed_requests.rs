@@ -7,7 +7,8 @@ use crate::check::request_deadlines::is_timed_from_sending;
 use crate::run::coverage::Mark;
 use crate::scenario::{Fault, MS, SECOND};
 use std::collections::BTreeMap;
-use tenure_core::base::limits::DEDUPE_MS;
+use tenure_core::base::limits::{DEDUPE_MS, REQUEST_TIMEOUT};
+use tenure_core::node::NodeView;
 use tenure_core::node::input::{ClientRequest, Request};
 use tenure_core::protocol::command::RetryIdentity;
 
@@ -20,6 +21,18 @@ const UNDATED_HOLD_MAX: Nanos = REMEMBERED / 2;
 
 /// The longest time after a pause until a host has read the requests that waited for it.
 const READ_AFTER_PAUSE: Nanos = 300 * MS;
+
+/// Whether a dated request is too old after `held`, at a server whose last entry is too old for the date
+/// of a retry. The server then leaves the refusal to the log.
+pub(super) fn is_late_after_idle_time(
+    request: &Request,
+    held: Nanos,
+    server: &NodeView<'_>,
+) -> bool {
+    let idle = server.time.since(server.machine.stamp());
+    let is_late = u128::from(held) > REQUEST_TIMEOUT.as_nanos();
+    is_late && is_timed_from_sending(request) && idle >= REQUEST_TIMEOUT / 2
+}
 
 /// The holds in progress.
 #[derive(Debug, Default)]

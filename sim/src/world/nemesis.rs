@@ -65,16 +65,14 @@ impl World {
             Fault::PowerCut => {
                 self.for_each_server(|world, index| world.crash_server(index, Mark::PowerCut))
             }
+            Fault::PowerCutsInWrites => self.plan_power_cuts(any),
             Fault::Pause => self.pause_server(any, stall),
             Fault::PauseLeader => self.pause_leader(),
             Fault::PauseAll => self.for_each_server(|world, at| world.pause_server(at, stall)),
             Fault::PauseLong | Fault::HoldRequests | Fault::HoldRequestsLong => {
                 self.delay_requests(fault, any);
             }
-            Fault::SlowCpu => {
-                self.marks.hit(Mark::SlowCpu);
-                self.servers[any].slow_cpu_until = self.now + stall;
-            }
+            Fault::SlowCpu => self.slow_down_cpu(any, stall),
             Fault::SlowDisk => {
                 self.marks.hit(Mark::SlowDisk);
                 self.servers[any].slow_disk_until = self.now + stall;
@@ -110,6 +108,7 @@ impl World {
             Fault::ChangeRight => self.change_intended_rights(),
             Fault::Wipe => self.wipe_disk(any),
             Fault::SetBack => self.roll_back_disk(any),
+            Fault::SetBackAndRestart => self.roll_back_or_restart(any),
             Fault::Damage => self.corrupt_disk(any),
             Fault::LowSpace => self.fill_or_free_disk(any),
             Fault::LowSpaces => self.for_each_server(Self::fill_or_free_disk),
@@ -119,6 +118,11 @@ impl World {
             }
         }
         self.trace_event(any, fault_name(fault));
+    }
+
+    fn slow_down_cpu(&mut self, index: usize, stall: crate::Nanos) {
+        self.marks.hit(Mark::SlowCpu);
+        self.servers[index].slow_cpu_until = self.now + stall;
     }
 
     fn pause_leader(&mut self) {
@@ -432,6 +436,7 @@ const fn fault_name(fault: Fault) -> &'static str {
         Fault::Crash => "will crash",
         Fault::CrashLeader => "leader will crash",
         Fault::PowerCut => "power cut",
+        Fault::PowerCutsInWrites => "will lose power in its next writes",
         Fault::Pause => "pause",
         Fault::PauseLeader => "pause leader",
         Fault::PauseAll => "pause all",
@@ -466,6 +471,7 @@ const fn fault_name(fault: Fault) -> &'static str {
         Fault::ChangeRight => "operator changes a right",
         Fault::Wipe => "disk is lost",
         Fault::SetBack => "disk is copied, or its copy put back",
+        Fault::SetBackAndRestart => "disk is copied or put back, or its server restarts",
         Fault::Damage => "disk is damaged",
         Fault::LowSpace => "space changes",
         Fault::LowSpaces => "space changes on all",

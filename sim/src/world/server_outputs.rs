@@ -70,7 +70,11 @@ impl World {
         let late = server.tick_lateness(now);
         let is_starved = late > ELECTION_TIMEOUT.as_nanos() as crate::Nanos;
         self.marks.hit_if(is_starved, Mark::ClockStarved);
+        let reports = self.reverts.before_round(server, self.plan.host.inputs_max);
         let outputs = server.run_round(now);
+        let errors = &mut self.checkers.errors;
+        self.reverts
+            .after_round(server, &reports, &outputs, errors, &mut self.marks);
         let is_costly = server.is_busy_with_round(now + MS);
         self.marks.hit_if(is_costly, Mark::CostlyRound);
         self.rounds += 1;
@@ -96,7 +100,7 @@ impl World {
     fn handle_outputs(&mut self, index: usize, outputs: Vec<Output>) {
         let start = self.servers[index].start;
         for output in self.shuffle_outputs(outputs) {
-            if self.crashes_before_effect(index) {
+            if self.crashes_before_effect(index) || self.crashes_before_report(index, &output) {
                 self.marks.hit(Mark::CrashBetweenOutputs);
                 return;
             }
@@ -379,6 +383,9 @@ impl World {
         }
         if self.crashes_before_effect(index) {
             self.marks.hit(Mark::CrashInSync);
+            return;
+        }
+        if self.loses_power_before(index, done) {
             return;
         }
         if self.phase == Phase::Safety && self.crashes.chance(self.plan.host.sync_error_ppm) {

@@ -122,7 +122,7 @@ impl Checkers {
             }
             if let Output::Event(OperatorEvent::Installed { id }) = output {
                 marks.hit(Mark::Installed);
-                self.on_snapshot_installed(index, *id, view.machine);
+                self.on_snapshot_installed(index, *id, view.machine, marks);
             }
             if let Output::Send { message, .. } = output {
                 marks.hit_if(matches!(message, Message::Nack { .. }), Mark::Nacked);
@@ -176,6 +176,9 @@ impl Checkers {
             } => {
                 let callers = &mut self.replay.not_applied;
                 callers.on_failed(*tag, failure, &mut self.errors);
+                self.replay
+                    .refusals
+                    .on_failed(*tag, failure, &mut self.errors);
             }
             Output::Truncate { upto, .. } => {
                 self.promises[index].on_truncate(index, *upto, &mut self.errors);

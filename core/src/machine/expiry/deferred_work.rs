@@ -8,6 +8,19 @@ use crate::protocol::answer::Event;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
+/// A kind of work that later entries continue.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub enum UnfinishedWork {
+    /// The waiters of a lock are served.
+    Queue,
+    /// The grants and claims of an ended session are removed.
+    Session,
+    /// The claims that wait for a changed limit are reviewed.
+    LimitReview,
+    /// The waiting claims are checked after a right or a server was taken away.
+    ClaimRecheck,
+}
+
 /// A list of work for each zone that has some. Below [`Level::SENDER_TIME`], and while a snapshot is
 /// read, the list of the default zone has the work of all.
 #[derive(Debug, Default)]
@@ -49,6 +62,16 @@ impl DeferredWork {
 }
 
 impl Machine {
+    /// The kind of each piece of work that the entries so far have left.
+    pub fn unfinished_work(&self) -> impl Iterator<Item = UnfinishedWork> {
+        let deferred = self.deferred.iter().map(|work| match work {
+            DeferredTask::Queue(_) => UnfinishedWork::Queue,
+            DeferredTask::Session(_) => UnfinishedWork::Session,
+            DeferredTask::Review(_) => UnfinishedWork::LimitReview,
+        });
+        deferred.chain(self.recheck.map(|_| UnfinishedWork::ClaimRecheck))
+    }
+
     /// Leaves work to a later turn or entry.
     pub(in crate::machine) fn defer_work(&mut self, work: DeferredTask) {
         let zone = match work {
