@@ -34,7 +34,7 @@ impl Plan {
         load.clients = self.users;
         load.keys = 2;
         load.think = 200 * MS;
-        load.timeout = 200 * MS;
+        load.timeout = 50 * MS;
         load.force_ppm = 0;
     }
 }
