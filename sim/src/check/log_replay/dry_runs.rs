@@ -4,15 +4,17 @@
 use super::super::Violations;
 use super::LogReplay;
 use crate::run::coverage::{Mark, Marks};
-use tenure_core::base::ids::{Seed, Slot};
+use tenure_core::base::ids::{Seed, Slot, TicketId};
 use tenure_core::entry::{Entry, EntryKind};
+use tenure_core::machine::Machine;
 use tenure_core::machine::snapshot::{SnapshotRestorer, SnapshotSlice};
 use tenure_core::protocol::answer::{Answer, Event, Refusal, Table};
-use tenure_core::protocol::command::Command;
+use tenure_core::protocol::command::{Command, Operation};
 use tenure_core::protocol::log_codec;
 use tenure_core::query::DryRun;
 
-/// A take whose search is unfinished is proposed again, as a server does. No search needs more entries.
+/// No search for a channel needs more entries. A take that may not wait is proposed again in each, as a
+/// server does.
 const PROPOSALS_MAX: usize = 1_000;
 
 impl LogReplay {
@@ -72,8 +74,34 @@ impl LogReplay {
                 _ => None,
             })
         });
-        answers.find(|it| *it != Some(Answer::Refused(Refusal::Outdated)))?
+        let answer = answers.find(|it| *it != Some(Answer::Refused(Refusal::Outdated)))??;
+        let is_take =
+            matches!(&command.operation, Operation::Acquire(it) if it.parts.is_for_item());
+        match answer {
+            Answer::Queued { ticket, .. } if is_take => {
+                finish_search(&mut copy, ticket).or(Some(answer))
+            }
+            _ => Some(answer),
+        }
     }
+}
+
+/// A take that may wait joins the workers while its search is unfinished. Returns what it has got when
+/// the search is over, with no time passing; `None` if it still waits.
+fn finish_search(machine: &mut Machine, take: TicketId) -> Option<Answer> {
+    let entry = Entry::new(EntryKind::Noop, machine.stamp(), &[]);
+    let mut events = Vec::new();
+    for _ in 0..PROPOSALS_MAX {
+        if machine.unfinished_work().next().is_none() {
+            break;
+        }
+        machine.apply(machine.applied().next(), &entry, &mut events);
+    }
+    events.into_iter().find_map(|event| match event {
+        Event::Offered { ticket } if ticket == take => Some(Answer::Offered { ticket }),
+        Event::Ended { ticket, answer } if ticket == take => Some(answer),
+        _ => None,
+    })
 }
 
 fn is_same_outcome(outcome: &DryRun, answer: &Answer) -> bool {
@@ -96,7 +124,10 @@ fn is_same_outcome(outcome: &DryRun, answer: &Answer) -> bool {
             ),
         ) => true,
         (DryRun::Fail(predicted), _) => is_refused(predicted),
-        (DryRun::Get(_), Answer::Granted(_) | Answer::Converted { .. })
+        (
+            DryRun::Get(_),
+            Answer::Granted(_) | Answer::Offered { .. } | Answer::Converted { .. },
+        )
         | (DryRun::Wait { .. }, Answer::Queued { .. }) => true,
         (DryRun::Do { .. }, answer) => !matches!(
             answer,
