@@ -29,6 +29,7 @@ mod abandoned_commands;
 mod caller_index;
 mod disconnect_reports;
 mod lane_occupancy;
+pub(super) mod offer_timers;
 mod proposed_command;
 pub(super) mod restart_cleanup;
 mod retry_index;

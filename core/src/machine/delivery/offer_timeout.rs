@@ -2,8 +2,9 @@
 //!
 //! No server can know of an offer before its entry is decided, and the log does not tell when that
 //! was. If the time for the answer began at the entry's stamp, one slow sync would use it up. So from
-//! level 4 on the leader measures it (`node/offer_timers.rs`), and proposes `ExpireOffer` behind all
-//! confirmations that have reached it. The offer's own deadline only covers the loss of that command.
+//! level 4 on the leader measures it (`node/pending_commands/offer_timers.rs`), and proposes
+//! `ExpireOffer` behind all confirmations that have reached it. The offer's own deadline only covers
+//! the loss of that command.
 
 use crate::base::feature_level::Level;
 use crate::base::ids::{TicketId, ZoneId};

@@ -223,8 +223,9 @@ impl Machine {
             // Proposed again in each entry, it would time out before a long search ends.
             Err(Refusal::Outdated) if self.can_search_while_waiting(acquire) => {
                 let workers = ResolvedLocks::Blocked(requested.last().clone());
-                let resolved =
-                    self.check_indirect_claim_fits(command, acquire, queue_key, workers)?;
+                let fits = self.check_indirect_claim_fits(command, acquire, queue_key, workers);
+                // Without room to wait, it may still find an item.
+                let resolved = fits.map_err(|_| Refusal::Outdated)?;
                 let queued = self.execute_indirect_plan(origin, command, acquire, from, resolved);
                 let lock = self.locks.get(zone, requested.last().key.as_bytes());
                 if let Some(queue) = lock.and_then(|lock| lock.queue) {

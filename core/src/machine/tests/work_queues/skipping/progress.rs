@@ -148,6 +148,20 @@ fn pausing_and_resuming_a_tenant_with_items_leaves_the_backlog_of_another_in_its
 }
 
 #[test]
+fn a_take_without_room_to_wait_gets_its_item_after_a_long_search() {
+    let mut world = World::with_limits(Limits {
+        search_steps: 1,
+        selectors: 1,
+        ..Limits::default()
+    });
+    world.queued(RetryIdentity::None, wait(r#"host="b""#));
+    world.push_unwanted(0..20);
+    world.run(&push_to(r#"host="a""#, 0));
+    let grant = world.acquire_granted(&wait(r#"host="a""#));
+    assert_eq!(grant.key(), &channel_of(r#"host="a""#));
+}
+
+#[test]
 fn a_take_that_may_wait_is_queued_while_its_search_is_unfinished() {
     let mut world = slow_world();
     world.push_unwanted(0..20);

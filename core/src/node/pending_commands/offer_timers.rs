@@ -2,28 +2,28 @@
 //! ends those that time out (`machine/delivery/offer_timeout.rs`). Followers measure too, since
 //! they may become the leader.
 
-use super::Node;
 use crate::base::limits::{ANSWER_MS, DISMISSALS_MAX};
 use crate::base::time::HostTime;
 use crate::machine::{Machine, OpenOffer};
+use crate::node::Node;
 use alloc::collections::BinaryHeap;
 use core::cmp::Reverse;
 use core::time::Duration;
 
 /// Offers by the time at which they time out. Those that have ended are dropped when they are first.
 #[derive(Debug, Default)]
-pub(super) struct OfferTimers(BinaryHeap<Reverse<(HostTime, OpenOffer)>>);
+pub(in crate::node) struct OfferTimers(BinaryHeap<Reverse<(HostTime, OpenOffer)>>);
 
 impl OfferTimers {
     /// The timers for the state of a snapshot.
-    pub(super) fn start_all(machine: &Machine, now: HostTime) -> Self {
+    pub(in crate::node) fn start_all(machine: &Machine, now: HostTime) -> Self {
         let mut timers = Self::default();
         timers.start(&machine.open_offers(), now);
         timers
     }
 
     /// Starts the timers of the last entry's offers. It drops more than it adds, if so many have ended.
-    pub(super) fn on_entry_applied(&mut self, machine: &Machine, now: HostTime) {
+    pub(in crate::node) fn on_entry_applied(&mut self, machine: &Machine, now: HostTime) {
         let offers = machine.new_offers();
         self.drop_ended(machine, 1 + 2 * offers.len());
         self.start(offers, now);
@@ -47,7 +47,7 @@ impl OfferTimers {
 impl Node {
     /// When this server next ends an offer, if it leads. Confirmations that the last leader had are
     /// sent again, and get their time.
-    pub(super) fn offer_wake_at(&self) -> Option<HostTime> {
+    pub(in crate::node) fn offer_wake_at(&self) -> Option<HostTime> {
         let Reverse((first, _)) = self.offer_timers.0.peek()?;
         let earliest = self
             .replica
@@ -56,7 +56,7 @@ impl Node {
         Some(earliest.max(*first))
     }
 
-    pub(super) fn tick_offers(&mut self) {
+    pub(in crate::node) fn tick_offers(&mut self) {
         self.offer_timers.drop_ended(&self.machine, DISMISSALS_MAX);
         for _ in 0..DISMISSALS_MAX {
             if self.offer_wake_at().is_none_or(|at| self.now < at) {
