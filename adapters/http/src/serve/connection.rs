@@ -98,6 +98,9 @@ impl Connection {
             .with_upstreams(self.upstreams.clone())
             .with_delayed_arrival(self.socket.delayed_arrival())
             .with_backlog(self.backlog.clone());
+        if !is_http2 {
+            self.socket.end_read_turns();
+        }
         let router = self.router.clone();
         let unsent = self.unsent.clone();
         let mut open = self.open.begin_request();

@@ -1,6 +1,6 @@
 //! HTTP/2 without TLS, with clients that know that the server supports it.
 
-use super::sockets::serve_at_free_port;
+use super::sockets::{read_until, serve_at_free_port};
 use super::test_server::{World, bytes_of, test};
 use crate::serve::connection::{IDLE_TIMEOUT, serve_connection};
 use crate::transport::body::Body;
@@ -188,11 +188,19 @@ fn giants_are_refused() {
 
 /// Serves one connection, which may be idle for `timeout`.
 pub(super) async fn serve_one(world: &World, timeout: Duration) -> SocketAddr {
+    let unstarted = UnstartedRequests::new(world.gateway.arrivals().clone());
+    serve_one_beside(world, unstarted, timeout).await
+}
+
+async fn serve_one_beside(
+    world: &World,
+    unstarted: UnstartedRequests,
+    timeout: Duration,
+) -> SocketAddr {
     let any = SocketAddr::from(([127, 0, 0, 1], 0));
     let listener = Listener::bind(any).await.expect("a port is free");
     let address = listener.local_addr().expect("it listens");
     let routes = world.router.clone();
-    let unstarted = UnstartedRequests::new(world.gateway.arrivals().clone());
     drop(spawn(async move {
         let (incoming, from) = listener.accept().await;
         let stream = incoming.handshake().await.expect("there is nothing to do");
@@ -200,6 +208,28 @@ pub(super) async fn serve_one(world: &World, timeout: Duration) -> SocketAddr {
         serve_connection(stream, from, routes, backlog, unstarted, timeout).await;
     }));
     address
+}
+
+#[test]
+fn a_flood_of_streams_does_not_hold_up_a_connection_of_http1() {
+    test(async {
+        let world = World::real().await;
+        let unstarted = UnstartedRequests::new(world.gateway.arrivals().clone());
+        let address = serve_one_beside(&world, unstarted.clone(), Duration::from_secs(60)).await;
+        let mut quiet = Stream::connect(address).await.expect("it listens");
+        let mut assert_served = async || {
+            let mut request = BytesMut::from("GET /healthz HTTP/1.1\r\nhost: localhost\r\n\r\n");
+            quiet
+                .write_all(&mut request)
+                .await
+                .expect("it is connected");
+            let answer = read_until(&mut quiet, |text| text.contains("status")).await;
+            assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+        };
+        assert_served().await;
+        let _flood = Vec::from_iter((0..10_000).map(|_| unstarted.add()));
+        assert_served().await;
+    });
 }
 
 #[test]

@@ -36,7 +36,7 @@ struct ReadAheadStream {
     stream: TokioIo<Stream>,
     /// Bytes that were read by the check, and not yet by hyper.
     ahead: BytesMut,
-    /// `None` for a connection with a single request.
+    /// `None` for a connection that runs one request at a time.
     turns: Option<ReadTurns>,
 }
 
@@ -52,6 +52,11 @@ impl SharedSocket {
     /// See [`ReadTurns::delayed_arrival`].
     pub(crate) fn delayed_arrival(&self) -> Option<HostTime> {
         lock(&self.0).turns.as_ref()?.delayed_arrival()
+    }
+
+    /// Lets all further reads go on at once.
+    pub(crate) fn end_read_turns(&self) {
+        lock(&self.0).turns = None;
     }
 
     /// Reads and drops what the client still sends, such as a refused body. A socket that is closed with

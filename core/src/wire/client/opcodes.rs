@@ -153,7 +153,7 @@ schema! { numbers [commands!] {
     DONE_THROUGH = 0x3007 Register,
     /// Number of a waiting claim.
     TICKET = 0x3008 Register,
-    /// Position in the queue, from 1; 0: the lock is being offered to the claim.
+    /// Position in the queue, from 1; 0: the lock is being offered to the claim, or the claim has missed its offer and must be repeated.
     POSITION = 0x3009 Register,
     /// What is left of a lifetime, in milliseconds.
     REMAINING_MS = 0x300a Register,
