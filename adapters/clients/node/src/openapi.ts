@@ -78,6 +78,8 @@ export interface components {
             };
             /** @description A text that the grant writes on the lock in the same step, such as a leader's address. Not with several locks, `limits` or `reentrant`. */
             value?: string;
+            /** @description With `ttl=connection`: each line after the grant has `deadline_ms`, until when the lock is held, counted from the request. */
+            deadlines?: boolean;
         };
         TakeItemRequest: {
             /** @description Only matching pairs, such as `kind="web"`. A limit has the pairs of its group and `_limit`, a channel its own and `_queue`, and a queue only `_queue`. */
@@ -107,6 +109,8 @@ export interface components {
             seq?: number;
             /** @description The client has the answers to all requests up to this number. Default: the one before `seq`. */
             done_through?: number;
+            /** @description With `ttl=connection`: each line after the grant has `deadline_ms`, until when the lock is held, counted from the request. */
+            deadlines?: boolean;
         };
         PushItemRequest: {
             /** @description The pairs of the channel, given like `key_values` or as text: `kind="web", name="cart"`. Default: the channel without pairs. */
