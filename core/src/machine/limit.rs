@@ -23,6 +23,7 @@ use crate::protocol::limit_group_pattern::Group;
 use crate::protocol::lock_set::Part;
 use alloc::boxed::Box;
 use alloc::string::ToString;
+use alloc::vec;
 use alloc::vec::Vec;
 
 mod recheck_after_change;
@@ -68,6 +69,9 @@ impl Limit {
     }
 }
 
+/// How many counters with waiting channels are compared with an override that names only some values.
+const COMPARED_COUNTERS_MAX: usize = 256;
+
 /// The hash of a limit's name. Its overrides have the same.
 pub(super) fn limit_name_hash(name: &str) -> u64 {
     let (limit, _) = name.split_once('/').unwrap_or((name, ""));
@@ -90,6 +94,12 @@ impl Limit {
         let concrete = found.map(|pair| pair.filter(|it| *it != it.to_wildcard()));
         let values: Vec<RawPair<'_>> = concrete.collect::<Option<_>>()?;
         Some(Key::for_limit_counter(&self.name, values.into_iter()))
+    }
+
+    /// Whether this override may apply to claims that count in a counter.
+    fn may_apply_at(&self, counter: &Key) -> bool {
+        let mut values = self.group.raw_pairs().filter(|it| *it != it.to_wildcard());
+        values.all(|own| RawPair::find(counter.as_bytes(), own.name).is_none_or(|it| it == own))
     }
 }
 
@@ -201,18 +211,30 @@ impl Machine {
             .overridden_name()
             .and_then(|it| self.limit_store.get(by.zone, it));
         let counter = limit.and_then(|limit| limit.sole_counter_for(&by.group));
-        let scope = self.scope_of_dissolving(counter.as_ref());
+        let scopes = self.scopes_of_override(by, counter.as_ref());
         if counter.is_none_or(|it| self.items.has_group_at_lock(by.zone, it.as_bytes())) {
-            self.items
-                .schedule_limit_reopening(by.zone, &by.name, scope);
+            for scope in scopes {
+                self.items
+                    .schedule_limit_reopening(by.zone, &by.name, scope);
+            }
         }
     }
 
-    /// The groups to dissolve for a change that concerns one counter, or any. The channels of other
-    /// counters stay: each would cost the next search a step.
-    fn scope_of_dissolving(&self, counter: Option<&Key>) -> ReopenScope {
-        let counter = counter.filter(|_| self.level >= Level::VERSION_0_3);
-        counter.map_or(ReopenScope::Dissolve, ReopenScope::dissolve_at)
+    /// The groups to dissolve if an override is added or removed. The channels of other counters stay:
+    /// each would cost the next search a step.
+    fn scopes_of_override(&self, changed: &Limit, sole_counter: Option<&Key>) -> Vec<ReopenScope> {
+        if self.level < Level::VERSION_0_3 {
+            return vec![ReopenScope::Dissolve];
+        }
+        if let Some(counter) = sole_counter {
+            return vec![ReopenScope::dissolve_at(counter)];
+        }
+        let blockers = || self.items.blockers_of_limit(changed.zone, &changed.name);
+        if blockers().nth(COMPARED_COUNTERS_MAX).is_some() {
+            return vec![ReopenScope::Dissolve];
+        }
+        let concerned = blockers().filter(|it| changed.may_apply_at(it));
+        concerned.map(ReopenScope::dissolve_at).collect()
     }
 
     /// Takes the claims to which a new override applies out of the queues of its limit, by the rules of
@@ -256,13 +278,15 @@ impl Machine {
         let at = self.require_limit(zone, name)?;
         self.reviews.check_not_under_review(zone, name)?;
         let limit = self.limit_store.at(at);
-        let counter = limit
-            .overridden_name()
-            .and_then(|_| limit.sole_counter_for(&limit.group));
-        let scope = self.scope_of_dissolving(counter.as_ref());
+        let scopes = match limit.overridden_name() {
+            Some(_) => {
+                self.scopes_of_override(limit, limit.sole_counter_for(&limit.group).as_ref())
+            }
+            None => vec![ReopenScope::Dissolve],
+        };
         let overrides = len_to_u64(self.limit_store.remove(at));
         self.record_limit_change(command);
-        self.dissolve_groups_of_limit(zone, name, scope);
+        self.dissolve_groups_of_limit(zone, name, &scopes);
         self.on_limit_changed(zone, name, events);
         Ok(Answer::LimitRemoved { overrides })
     }

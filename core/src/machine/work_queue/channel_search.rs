@@ -478,9 +478,11 @@ impl Machine {
         &mut self,
         zone: ZoneId,
         limit: &str,
-        scope: ReopenScope,
+        scopes: &[ReopenScope],
     ) {
-        self.items.schedule_limit_reopening(zone, limit, scope);
+        for scope in scopes {
+            self.items.schedule_limit_reopening(zone, limit, *scope);
+        }
         self.items
             .schedule_limit_reopening(zone, TOO_MANY_LIMITS, ReopenScope::Dissolve);
     }

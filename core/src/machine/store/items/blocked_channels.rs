@@ -252,6 +252,14 @@ impl Items {
         self.add_reopening(GroupReopening { zone, limit, scope });
     }
 
+    /// The counters at which the groups of a limit and its overrides wait.
+    pub(crate) fn blockers_of_limit(&self, zone: ZoneId, name: &str) -> impl Iterator<Item = &Key> {
+        let limit = limit_name_hash(name);
+        let all = (zone, limit, false, 0, 0)..=(zone, limit, true, u64::MAX, u32::MAX);
+        let groups = self.group_index.range(all);
+        groups.filter_map(|(.., slot)| Some(&self.groups.at(Ref::from_raw(*slot)?).blocker))
+    }
+
     fn add_reopening(&mut self, reopening: GroupReopening) {
         if self.first_group_to_reopen(reopening).is_some() {
             let entry = self.reopening_index.entry(reopening);

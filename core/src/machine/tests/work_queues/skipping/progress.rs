@@ -148,6 +148,28 @@ fn pausing_and_resuming_a_tenant_with_items_leaves_the_backlog_of_another_in_its
 }
 
 #[test]
+fn an_override_for_some_values_leaves_the_backlog_of_others_in_its_group() {
+    let mut world = slow_world();
+    world.set_limit("l", "region, tenant", 1);
+    let pairs = |tenant| format!("region=1u8, tenant={tenant:?}");
+    let holders = ["a", "big"].map(|it| world.acquire_granted(&job(&pairs(it), 0)));
+    world.load((0..50).map(|n| push_to(&format!("n={n}u32, {}", pairs("big")), 0)));
+    world.run(&push_to(&pairs("a"), 0));
+    world.run(&take());
+    let before = world.machine.applied().get();
+    world.run(&set("l/a", r#"region, tenant="a""#, Some(0)));
+    world.run(&take());
+    world.run(&release_grant(&holders[0]));
+    world.run(&Operation::RemoveLimit { name: "l/a".into() });
+    assert_eq!(
+        world.acquire_granted(&take()).key(),
+        &channel_of(&pairs("a"))
+    );
+    let entries = world.machine.applied().get() - before;
+    assert!(entries < 20, "{entries}");
+}
+
+#[test]
 fn a_take_without_room_to_wait_gets_its_item_after_a_long_search() {
     let mut world = World::with_limits(Limits {
         search_steps: 1,
