@@ -13,6 +13,7 @@ use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::Key;
+use tenure_core::query::ItemQuery;
 use tenure_core::wire::codes;
 
 /// No item has a number with this bit.
@@ -45,6 +46,27 @@ impl<'a> ItemListKey<'a> {
             }),
             _ => None,
         })
+    }
+
+    /// Refuses the key if it belongs to another request.
+    pub(crate) async fn bind(&self, query: &ItemQuery) -> Result<(), Problem> {
+        let state = query.state.map_or(0, |it| it as u8 + 1);
+        let selector = query.paging.selector.as_ref().map(ToString::to_string);
+        let fields = format!(
+            "{state} {} {}",
+            query.paging.limit,
+            selector.unwrap_or_default()
+        );
+        match self
+            .store_once(b"request", hash64(fields.as_bytes()))
+            .await?
+        {
+            true => Ok(()),
+            false => Err(Problem::new(
+                codes::REQUEST_ID_REUSED,
+                "this key was used for another request: use a new key",
+            )),
+        }
     }
 
     /// The key for the change of one item.

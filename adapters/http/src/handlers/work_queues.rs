@@ -298,6 +298,9 @@ async fn change_matching_items(
     // A dry run checks the permission, also if no item matches.
     let dry_run = dry_run::to_dry_run(change(queue.clone(), ItemId::new(0)));
     context.query_node(dry_run).await?;
+    if let Some(key) = &key {
+        key.bind(&query).await?;
+    }
     let (page, mut slot) = match context
         .query_node(Query::Items(query).into_request(false))
         .await?

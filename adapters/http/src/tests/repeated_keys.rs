@@ -174,6 +174,31 @@ fn a_copy_with_the_same_key_changes_nothing() {
 }
 
 #[test]
+fn a_request_for_many_items_refuses_the_key_of_another_one() {
+    test(async {
+        let world = World::real().await;
+        let send = async |line| Call::new(line, &BTreeMap::new()).send(&world, "key").await;
+        assert_eq!(
+            send("POST queues/q:drop?selector=k%3D1u8").await.status,
+            200
+        );
+        for other in [
+            "POST queues/q:drop?selector=k%3D2u8",
+            "POST queues/q:drop?selector=k%3D1u8&state=failed",
+            "POST queues/q:drop?selector=k%3D1u8&limit=1",
+            "POST queues/other:drop?selector=k%3D1u8",
+            "POST queues/q:retry?selector=k%3D1u8",
+        ] {
+            assert_eq!(
+                send(other).await.json()["code"],
+                "request-id-reused",
+                "{other}"
+            );
+        }
+    });
+}
+
+#[test]
 fn the_copy_of_a_request_for_many_items_fails_only_if_items_may_be_left_over() {
     test(async {
         let world = World::real().await;
