@@ -56,8 +56,10 @@ mod session_proof;
 mod zone_lookup;
 
 /// How much longer than its `wait` a request waits for the log to end the wait. The log takes
-/// longer only if there is no quorum.
+/// longer only if there is no quorum, or during a search for an item.
 pub(crate) const WAIT_MARGIN: Duration = Duration::from_secs(5);
+/// The headers by which proxies show themselves.
+const PROXY_HEADERS: [&str; 4] = ["via", "forwarded", "x-forwarded-for", "x-real-ip"];
 /// The ID for a zone that does not exist. There are never this many zones.
 const NO_ZONE: ZoneId = ZoneId::new(u32::MAX);
 
@@ -333,9 +335,11 @@ impl Context {
         self.head.source.count_as_waiting()
     }
 
-    /// Whether the client itself has ended an answer that continues.
+    /// Whether the client itself has ended an answer that continues. A proxy closes its connection also
+    /// if that of its client is reset.
     pub(crate) fn has_client_hung_up(&self) -> bool {
-        self.head.source.has_client_hung_up()
+        let has = |name| self.headers().contains_key(name);
+        !PROXY_HEADERS.into_iter().any(has) && self.head.source.has_client_hung_up()
     }
 
     /// The context for a query of this server itself. The client needs no right for what the server

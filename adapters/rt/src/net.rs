@@ -442,6 +442,11 @@ impl Stream {
 
     /// Begins to follow how the connection ends.
     pub fn close_monitor(&mut self) -> CloseMonitor {
+        // A port with TLS accepts plain bytes for proxies. Their close says nothing about their client.
+        let is_plain = matches!(self.inner, PlainOrTls::Plain(_));
+        if is_plain && self.identity.user() == AuthenticatedUser::Anonymous {
+            return CloseMonitor::default();
+        }
         self.close_reporter
             .get_or_insert_with(CloseReporter::new)
             .monitor()

@@ -8,6 +8,7 @@ use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
+use std::time::Instant;
 use tenure_service::{Claim, LockService as _};
 use tenure_tests::binary::{can_run_program, tenure, tests};
 use tenure_tests::http::{Http, Response};
@@ -142,6 +143,32 @@ fn behind_nginx_each_of_the_two_defences_refuses_a_client_without_a_key() {
         assert_eq!(add(Some(&key)).status, 200);
         server.wait_for_log("refused: the header Authorization cannot be read");
     }
+}
+
+/// The proxy closes its connection in the same way if only its own end was reset.
+#[test]
+fn the_close_of_the_proxy_in_the_manual_leaves_a_connection_lock_to_its_lease() {
+    if !can_run_program("nginx") {
+        return;
+    }
+    let server = Server::start("require_keys = true", |_| {});
+    let key = server.run_as_operator(&["user", "add", "ann", "--admin"]);
+    let key = format!("Bearer {key}");
+    let (_nginx, proxy) = nginx(&server, |_| true);
+    let mut holder = Http::connect(proxy, PATIENCE).expect("it listens");
+    let sent = holder.send_request(
+        "POST",
+        "/v1/locks/a?ttl=connection",
+        &[("Authorization", &key)],
+        "",
+    );
+    sent.and_then(|()| holder.receive_until("fence", Instant::now() + PATIENCE))
+        .expect("it is granted");
+    drop(holder);
+    assert_eq!(
+        request(proxy, "POST", "/v1/locks/a?wait=1s", Some(&key)).status,
+        423
+    );
 }
 
 #[test]

@@ -102,13 +102,13 @@ pub(crate) async fn acquire_lock_set(
         ))
         .await;
     }
-    let wait_ms = acquire.wait_ms;
+    let waits = acquire.wait_ms > 0 && !is_async;
+    let timeout = waits.then(|| context.wait_timeout(acquire.wait_ms, &acquire.parts));
     let mut call = context.start_node_call(client, ClientRequest::Acquire(acquire))?;
     call.key = key;
     let first = context.await_first_answer(&mut call).await?;
-    let waits = (is_retryable, is_async);
     context
-        .await_claim(call, first, wait_ms, waits, warnings)
+        .await_claim(call, first, timeout, is_retryable, warnings)
         .await
 }
 
@@ -187,9 +187,10 @@ async fn convert(context: Context, locks: LockSet, fields: Box<RenewParams>) -> 
             Ok(json_ok_at_slot(slot, &ConvertedBody::of(&locks, fence)))
         }
         first => {
-            let waits = (client != RetryIdentity::None, false);
+            let timeout = (wait_ms > 0).then(|| context.wait_timeout(wait_ms, &locks));
+            let is_retryable = client != RetryIdentity::None;
             context
-                .await_claim(call, first, wait_ms, waits, Vec::new())
+                .await_claim(call, first, timeout, is_retryable, Vec::new())
                 .await
         }
     }

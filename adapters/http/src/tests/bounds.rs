@@ -335,6 +335,17 @@ fn a_client_is_not_told_to_come_back_before_the_log_knows() {
 }
 
 #[test]
+fn the_timeout_of_a_take_leaves_time_for_its_search() {
+    test(async {
+        let world = World::scripted(vec![vec![queued()], vec![queued()]]).await;
+        tenure_rt::select! { biased;
+            take = world.post("/v1/queues/q:take?wait=1ms") => panic!("{take:?}"),
+            claim = world.post("/v1/locks/a?wait=50ms") => assert_eq!(claim.status, 202),
+        }
+    });
+}
+
+#[test]
 fn the_timeout_of_the_handler_reports_the_position_and_never_refuses() {
     test(async move {
         let world = World::scripted(vec![vec![queued()], vec![queued()]]).await;

@@ -5,7 +5,7 @@ use super::sockets::{read_until, send_text, serve_at_free_port};
 use super::test_server::{World, boot, config, test};
 use crate::context::WAIT_MARGIN;
 use std::io::Write as _;
-use std::net::TcpStream;
+use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
 use tenure_core::node::Node;
@@ -40,6 +40,37 @@ fn a_reset_leaves_the_lock_to_its_lease() {
         let other = world.post(&format!("{LOCK}?wait=1s")).await;
         other.assert_problem(423, "wait-timeout", None);
     });
+}
+
+#[test]
+fn a_close_frees_the_lock_unless_a_proxy_may_have_made_it_or_a_deadline_was_told() {
+    let with_header = |header| CLAIM.replace("Host: x", &format!("Host: x\r\n{header}"));
+    for (claim, status) in [
+        (CLAIM.to_owned(), 200),
+        (
+            CLAIM.replace("connection", "connection&deadlines=true"),
+            423,
+        ),
+        (with_header("Via: 1.1 nginx"), 423),
+        (with_header("Forwarded: for=192.0.2.1"), 423),
+        (with_header("X-Forwarded-For: 192.0.2.1"), 423),
+        (with_header("X-Real-IP: 192.0.2.1"), 423),
+    ] {
+        test(async {
+            let world = World::real().await;
+            let mut socket =
+                TcpStream::connect(serve_at_free_port(&world).await).expect("it listens");
+            socket.write_all(claim.as_bytes()).expect("it is open");
+            socket.set_nonblocking(true).expect("it is open");
+            while socket.peek(&mut [0]).is_err() {
+                yield_now().await;
+            }
+            socket.shutdown(Shutdown::Write).expect("it is open");
+            let wait = if status == 200 { "9s" } else { "300ms" };
+            let other = world.post(&format!("{LOCK}?wait={wait}")).await;
+            assert_eq!(other.status, status, "{claim}");
+        });
+    }
 }
 
 /// One line may be late by 4.7 s, and the holder then works for 8 s.

@@ -95,8 +95,7 @@ pub(crate) async fn acquire_while_connected(
     heartbeat: Heartbeat,
     warnings: Vec<String>,
 ) -> HandlerResult {
-    let timeout =
-        Duration::from_millis(acquire.wait_ms).saturating_add(context.state().wait_margin);
+    let timeout = context.wait_timeout(acquire.wait_ms, &acquire.parts);
     let mut call = context.start_node_call(RetryIdentity::None, ClientRequest::Acquire(acquire))?;
     let ended = clock::timeout(timeout, async {
         match context.await_first_answer(&mut call).await? {
@@ -176,7 +175,7 @@ impl ConnectionLock {
     }
 
     /// Renews the lock until its answer ends. Unless the client has hung up, it may still be at work,
-    /// and the lock lasts until it expires.
+    /// and the lock lasts until it expires. A deadline holds in any case, since not every proxy shows itself.
     async fn hold(self, valid_until: HostTime, heartbeat: Heartbeat, lines: mpsc::Sender<Bytes>) {
         let certificate = self.context.client_certificate();
         select! { biased;
@@ -184,7 +183,7 @@ impl ConnectionLock {
             _ = certificate.wait_until_invalid() => return,
             () = self.renew_until_lost(valid_until, heartbeat, &lines) => return,
         }
-        if self.context.has_client_hung_up() {
+        if matches!(heartbeat, Heartbeat::EmptyLines) && self.context.has_client_hung_up() {
             let proof = self.proof.clone();
             self.end_by(match proof.key.kind() {
                 // The item may be what killed its worker.

@@ -6,8 +6,10 @@ use crate::response::problem::{HandlerResult, Problem};
 use crate::state::node_gateway::Call;
 use std::time::Duration;
 use tenure_core::base::ids::TicketId;
+use tenure_core::base::limits::REQUEST_TIMEOUT;
 use tenure_core::protocol::answer::{Answer, Grant, Refusal};
 use tenure_core::protocol::key::KeyKind;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::lock_set::Part;
 use tenure_rt::clock;
 
@@ -29,14 +31,24 @@ impl Context {
         next_answer_with_token(call).await
     }
 
-    /// Waits for the end of a claim. If `is_async`, returns its position instead. The queue entry
+    /// How long a request waits for the log to end its wait for these locks.
+    pub(crate) fn wait_timeout(&self, wait_ms: u64, locks: &LockSet) -> Duration {
+        let search = if locks.is_for_item() {
+            REQUEST_TIMEOUT
+        } else {
+            Duration::ZERO
+        };
+        Duration::from_millis(wait_ms).saturating_add(self.state().wait_margin + search)
+    }
+
+    /// Waits for the end of a claim. Without a `timeout`, returns its position instead. The queue entry
     /// stays if the client has a key with which it can ask again.
     pub(crate) async fn await_claim(
         &self,
         mut call: Call<'_>,
         first: AnswerWithToken,
-        wait_ms: u64,
-        (is_retryable, is_async): (bool, bool),
+        timeout: Option<Duration>,
+        is_retryable: bool,
         warnings: Vec<String>,
     ) -> HandlerResult {
         let (ticket, position, slot) = match first {
@@ -45,7 +57,7 @@ impl Context {
             decided => return claim_result_response(self, decided, None, warnings),
         };
         // Without a wait only a retry is in the queue, and its client wants to know the position.
-        if is_async || wait_ms == 0 {
+        let Some(timeout) = timeout else {
             call.keep_ticket_for_retry();
             return match next_answer_with_token(&mut call).await? {
                 (
@@ -61,10 +73,9 @@ impl Context {
                 )),
                 ended => claim_result_response(self, ended, position, warnings),
             };
-        }
+        };
         let _waits = self.count_as_waiting();
         // The log ends the wait (rule 32). If it does not, return the position.
-        let timeout = Duration::from_millis(wait_ms).saturating_add(self.state().wait_margin);
         match clock::timeout(timeout, await_final_answer(&mut call, ticket)).await {
             Some(ended) => claim_result_response(self, ended?, position, warnings),
             None => {
