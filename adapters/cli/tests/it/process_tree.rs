@@ -1,7 +1,7 @@
 //! Which processes `tenure lock` and `tenure work` end: all descendants of the command, and no
 //! others.
 
-use crate::commands::{Service, is_alive, read};
+use crate::commands::{Service, is_alive, read, wait_until};
 use crate::limits::words;
 use crate::runner::{RunningProcess, signal, signal_group};
 use std::fs;
@@ -30,6 +30,14 @@ pub(crate) fn find_descendant(wrapper: u32, name: &str) -> Option<u32> {
 
 pub(crate) fn is_suspended(pid: u32) -> bool {
     read(&format!("/proc/{pid}/status")).contains("\nState:\tT")
+}
+
+/// Waits until a process has done what its signals ask for: none is pending, and it sleeps again.
+pub(crate) fn wait_until_signals_are_handled(pid: u32) {
+    wait_until("the signals are handled", || {
+        let status = read(&format!("/proc/{pid}/status"));
+        status.contains("\nShdPnd:\t0000000000000000") && status.contains("\nState:\tS")
+    });
 }
 
 pub(crate) fn force_unlock(service: &Service, lock: &str) {

@@ -1,8 +1,8 @@
 //! `tenure lock` and `tenure work` as the main process of a service.
 
-use crate::commands::{Service, read, wait_until};
+use crate::commands::{Service, wait_until};
 use crate::limits::words;
-use crate::process_tree::find_descendant;
+use crate::process_tree::{find_descendant, wait_until_signals_are_handled};
 use crate::runner::{RunningProcess, kill, signal, signal_group};
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 
@@ -71,16 +71,14 @@ fn the_command_of_a_worker_gets_each_signal_once() {
         send("-USR1", wrapper);
         assert_eq!(worker.lines_until("one"), ["one"]);
     }
-    // A service manager signals each process. The wrapper is the last one here, so that the others
-    // have their signal however busy the machine is.
-    let helpers = ["tenure-keeper", "tenure-supervisor"];
-    let [keeper, supervisor] = helpers.map(|name| find_descendant(wrapper, name).expect("it runs"));
-    kill("-USR1", &[&keeper.to_string(), &command]);
+    // A service manager signals each process. The wrapper and the supervisor get theirs in one call:
+    // if the sender is interrupted between them, they take it for two signals.
+    let keeper = find_descendant(wrapper, "tenure-keeper").expect("it runs");
+    kill("-USR1", &[&command]);
     assert_eq!(worker.lines_until("one"), ["one"]);
-    wait_until("the keeper has handled the signal", || {
-        read(&format!("/proc/{keeper}/status")).contains("\nShdPnd:\t0000000000000000")
-    });
-    kill("-USR1", &[&supervisor.to_string(), &wrapper.to_string()]);
+    signal("-USR1", keeper);
+    wait_until_signals_are_handled(keeper);
+    signal_group("-USR1", wrapper);
     signal("-USR2", wrapper);
     assert_eq!(worker.lines_until("two"), ["two"]);
 }
