@@ -29,6 +29,12 @@ impl StopSignal {
         }
     }
 
+    /// The numbers of the signals that could be among `signals`, but are not.
+    pub(crate) fn numbers_except(signals: &[Self]) -> Vec<i32> {
+        let all = [Signal::TERM, Signal::INT, Signal::HUP, Signal::QUIT].map(Signal::as_raw);
+        Vec::from_iter(all.into_iter().filter(|it| !Self::is_among(*it, signals)))
+    }
+
     /// Whether the signal with this number is one of `signals`.
     pub(crate) fn is_among(number: i32, signals: &[Self]) -> bool {
         Self::from_number(number).is_some_and(|signal| signals.contains(&signal))

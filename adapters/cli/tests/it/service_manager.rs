@@ -50,6 +50,7 @@ fn a_signal_that_is_no_stop_signal_only_reaches_the_command() {
     let mut standby = start(&service, line, &script);
     wait_for_standby(&service);
     signal("-HUP", standby.child.id());
+    wait_until_signals_are_handled(standby.child.id());
     for name in ["-HUP", "-USR2"] {
         signal(name, active.child.id());
         active.line_with("reloaded");

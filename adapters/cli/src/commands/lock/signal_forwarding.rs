@@ -123,6 +123,14 @@ impl SignalMatcher {
         self.received.extract_if(.., is_alone).collect()
     }
 
+    /// Forgets the wrapper's reports of this signal, so that it is not forwarded.
+    pub(super) fn discard(&mut self, signal: i32) {
+        if self.reported.iter().any(|(other, _)| *other == signal) {
+            self.reported.retain(|(other, _)| *other != signal);
+            self.received.remove(&signal);
+        }
+    }
+
     /// When to call [`Self::pop_wrapper_signal`].
     pub(super) fn deadline(&self) -> HostTime {
         self.reported.front().map_or(HostTime::MAX, |(_, at)| *at)
@@ -171,6 +179,16 @@ mod tests {
         let mut matcher = SignalMatcher::default();
         let flush = matcher.on_supervisor_signal(USR1);
         assert_eq!(matcher.take_unmatched_signals(flush), [USR1]);
+        assert!(!has_reached_group(&mut matcher, USR1));
+    }
+
+    #[test]
+    fn a_discarded_signal_is_not_forwarded_and_does_not_swallow_a_later_one() {
+        let mut matcher = SignalMatcher::default();
+        matcher.on_supervisor_signal(USR1);
+        matcher.on_wrapper_signal(USR1, HostTime::from_nanos(0));
+        matcher.discard(USR1);
+        assert_eq!(matcher.pop_wrapper_signal(), None);
         assert!(!has_reached_group(&mut matcher, USR1));
     }
 

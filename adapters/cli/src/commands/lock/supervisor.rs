@@ -230,6 +230,10 @@ impl Supervisor {
 
     /// Runs the command until all its processes have ended.
     async fn run_command(&mut self, start: &CommandStart) -> (RunOutcome, CommandResult) {
+        // A reload that was asked of a standby would end a command that has no handler yet.
+        for signal in StopSignal::numbers_except(&self.stop_signals) {
+            self.matcher.discard(signal);
+        }
         self.has_own_group = self.mode == RunMode::Work && !self.job.is_in_foreground();
         let started = self.command.send_start(start, self.has_own_group);
         if let Err(error) = &started {

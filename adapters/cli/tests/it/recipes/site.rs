@@ -1,5 +1,6 @@
 //! Runs the code blocks of `docs/RECIPES.md` in shells, against a server of their own.
 
+use crate::process_tree::wait_until_signals_are_handled;
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::Value;
 use std::os::unix::fs::PermissionsExt as _;
@@ -45,9 +46,11 @@ impl Shell {
         kill_process_group(group.expect("it has a number"), signal).expect("it runs");
     }
 
-    /// Sends SIGHUP to the first process alone, as `systemctl reload` does.
+    /// Sends SIGHUP to the first process alone, as `systemctl reload` does, and waits until that has
+    /// handled it.
     pub(super) fn reload(&self) {
         self.0.signal(Signal::HUP);
+        wait_until_signals_are_handled(self.0.id());
     }
 
     /// Waits for the end, checks the exit code, and returns the output.
