@@ -59,6 +59,15 @@ impl Service {
         command
     }
 
+    /// The program as a service manager starts it: in its own session, without a terminal.
+    pub(crate) fn command_in_session(&self, words: &[&str]) -> Command {
+        let mut command = Command::new("setsid");
+        command.arg(env!("CARGO_BIN_EXE_tenure")).args(words);
+        command.env("TENURE_ENDPOINTS", &self.endpoint);
+        command.env_remove("TENURE_LOG");
+        command
+    }
+
     pub(crate) fn run(&self, words: &[&str]) -> Output {
         self.command(words).output().expect("the binary runs")
     }

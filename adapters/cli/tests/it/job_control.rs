@@ -292,3 +292,16 @@ fn a_suspended_worker_leaves_items_to_others() {
     }
     assert!(worker.stop());
 }
+
+#[test]
+fn the_job_of_a_worker_in_the_background_can_prompt_after_fg() {
+    let service = Service::start();
+    service.run_line("push jobs");
+    let mut shell = shell(&service);
+    let tenure = env!("CARGO_BIN_EXE_tenure");
+    let job = "sh -c 'read a </dev/tty; echo got $a'";
+    shell.press(&format!("set -b; {tenure} work jobs --once -- {job} &\n"));
+    shell.wait_for("Stopped");
+    shell.press("fg\nblue\n");
+    shell.wait_for("got blue");
+}

@@ -4,13 +4,13 @@ use crate::commands::{Service, wait_until};
 use crate::limits::words;
 use crate::process_tree::{find_descendant, wait_until_signals_are_handled};
 use crate::runner::{RunningProcess, kill, signal, signal_group};
-use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
+use std::os::unix::process::ExitStatusExt as _;
 
 const LOOP: &str = "echo began; while :; do sleep 0.01; done 2>&-";
 
 fn start(service: &Service, line: &str, script: &str) -> RunningProcess {
-    let mut command = service.command(&words(line));
-    RunningProcess::run(command.args(["--", "sh", "-c", script]).process_group(0))
+    let mut command = service.command_in_session(&words(line));
+    RunningProcess::run(command.args(["--", "sh", "-c", script]))
 }
 
 fn wait_for_standby(service: &Service) {

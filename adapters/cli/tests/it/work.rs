@@ -5,7 +5,6 @@ use crate::limits::words;
 use crate::runner::{RunningProcess, signal, signal_group};
 use serde_json::{Value, json};
 use std::fs::{self, File};
-use std::os::unix::process::CommandExt as _;
 use std::process::Stdio;
 
 mod failures;
@@ -17,8 +16,8 @@ const ENDLESS: &str = "echo began $$; exec sleep 600";
 
 /// Starts a worker in a process group of its own. Its messages go to the file `log`.
 fn worker(service: &Service, line: &str, script: &str) -> RunningProcess {
-    let mut command = service.command(&words(line));
-    command.args(["--", "sh", "-c", script]).process_group(0);
+    let mut command = service.command_in_session(&words(line));
+    command.args(["--", "sh", "-c", script]);
     RunningProcess::run(command.stderr(File::create(service.file("log")).expect("there is room")))
 }
 

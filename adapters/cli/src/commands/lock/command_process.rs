@@ -5,17 +5,16 @@
 //! lose the terminal, a script would not notice Ctrl-C, and `fg` would continue the wrong group.
 //!
 //! The command of a worker gets its own group, so that `kill 0` in one job does not stop the worker.
-//! In the foreground of a terminal it does not, since only that group may prompt the user.
+//! With a terminal it does not, since only the shell's group can prompt the user, now or after `fg`.
 
 use super::ipc_channel::{receive_descriptor, send_descriptor, send_memory_file};
 use super::ipc_messages::CommandStart;
 use super::spawn_and_reap::{reexec_command, set_process_name};
 use crate::output::exit::{Code, Exit};
 use rustix::process::{
-    Pid, Signal, getpid, getppid, kill_process, set_parent_process_death_signal, setpgid,
+    Pid, Signal, getpid, getppid, kill_process, set_parent_process_death_signal,
 };
 use rustix::stdio::dup2_stdin;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
@@ -24,22 +23,17 @@ use std::net::Shutdown;
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
-use std::process::Command;
+use std::process::{Child, Command, Stdio};
 
 /// The argument with which this binary starts itself to become the command.
 pub(super) const EXEC_ARG: &str = "__exec";
-
-/// What the process gets from the supervisor before it becomes the command.
-#[derive(Deserialize, Serialize)]
-struct ExecSetup {
-    environment: BTreeMap<String, String>,
-    has_own_group: bool,
-}
 
 /// The supervisor's handle of the process. It is spawned while the lock is requested, so that the
 /// command can start as soon as the lock is granted.
 pub(super) struct CommandProcess {
     pid: Pid,
+    /// The process group that was made for the command, if there is one.
+    own_group: Option<Pid>,
     /// The standard input of the process until it starts the command. It answers with a byte if it
     /// can't.
     socket: UnixStream,
@@ -50,38 +44,50 @@ pub(super) struct CommandProcess {
 impl CommandProcess {
     /// Call this on the main thread: the kernel kills the command when the *thread* that spawned it
     /// ends.
-    pub(super) fn spawn(command: &[OsString], stdin: OwnedFd) -> io::Result<Self> {
+    pub(super) fn spawn(
+        command: &[OsString],
+        stdin: OwnedFd,
+        has_own_group: bool,
+    ) -> io::Result<Self> {
         let (socket, other_end) = UnixStream::pair()?;
-        let child = reexec_command("tenure-command")
-            .arg(EXEC_ARG)
-            .arg(getpid().to_string())
-            .args(command)
-            .stdin(OwnedFd::from(other_end))
-            .spawn()?;
-        let pid = Pid::from_child(&child);
-        Ok(Self { pid, socket, stdin })
+        let mut process = reexec_command("tenure-command");
+        process.arg(EXEC_ARG).arg(getpid().to_string());
+        process.args(command).stdin(OwnedFd::from(other_end));
+        let leader = has_own_group.then(spawn_group_leader).transpose()?;
+        let own_group = leader.as_ref().map(Pid::from_child);
+        if let Some(group) = own_group {
+            process.process_group(group.as_raw_nonzero().get());
+        }
+        let child = process.spawn();
+        if let Some(mut leader) = leader {
+            leader.wait()?;
+        }
+        let pid = Pid::from_child(&child?);
+        Ok(Self {
+            pid,
+            own_group,
+            socket,
+            stdin,
+        })
     }
 
     pub(super) const fn pid(&self) -> Pid {
         self.pid
     }
 
+    pub(super) const fn own_group(&self) -> Option<Pid> {
+        self.own_group
+    }
+
     /// Lets the process become the command.
-    pub(super) fn send_start(
-        &mut self,
-        start: &CommandStart,
-        has_own_group: bool,
-    ) -> io::Result<()> {
+    pub(super) fn send_start(&mut self, start: &CommandStart) -> io::Result<()> {
         kill_process(self.pid, Signal::CONT)?; // it may have been suspended while it waited
         match &start.input {
             Some(input) => send_memory_file(&self.socket, input)?,
             None => send_descriptor(&self.socket, &self.stdin)?,
         }
-        let setup = ExecSetup {
-            environment: start.environment.clone(),
-            has_own_group,
-        };
-        self.socket.write_all(&serde_json::to_vec(&setup)?)?;
+        self.socket
+            .write_all(&serde_json::to_vec(&start.environment)?)?;
         self.socket.shutdown(Shutdown::Write)
     }
 
@@ -92,18 +98,25 @@ impl CommandProcess {
     }
 }
 
+/// Makes a process group, which others can join until the returned child is reaped. The command must
+/// not lead its group: `setsid` would fail, and the program of that name would fork and exit with 0.
+fn spawn_group_leader() -> io::Result<Child> {
+    let mut leader = reexec_command("tenure-group");
+    leader.arg("--version").stdout(Stdio::null());
+    let mut leader = leader.process_group(0).spawn()?;
+    leader.kill()?;
+    Ok(leader)
+}
+
 /// Waits for [`CommandProcess::send_start`]. Returns the variables for the command's environment, after
-/// this process got the real standard input and its process group. `None` if the supervisor ended before.
+/// this process got the real standard input. `None` if the supervisor ended before.
 fn wait_for_start() -> io::Result<Option<BTreeMap<String, String>>> {
     let Some(stdin) = receive_descriptor(io::stdin())? else {
         return Ok(None);
     };
-    let setup: ExecSetup = serde_json::from_reader(io::stdin().lock())?;
+    let environment = serde_json::from_reader(io::stdin().lock())?;
     dup2_stdin(stdin)?;
-    if setup.has_own_group {
-        setpgid(None, None)?;
-    }
-    Ok(Some(setup.environment))
+    Ok(Some(environment))
 }
 
 /// Waits until the command may start, and turns this process into it. Ends silently if the

@@ -5,6 +5,11 @@ use rustix::process::{Pid, Signal};
 use rustix::termios::{tcgetpgrp, tcsetpgrp};
 use std::fs::File;
 
+/// Whether this process has a controlling terminal.
+pub(super) fn has_terminal() -> bool {
+    File::open("/dev/tty").is_ok()
+}
+
 /// The supervisor's view of the shell's job.
 pub(super) struct ShellJob {
     wrapper: Process,
@@ -29,7 +34,7 @@ impl ShellJob {
     }
 
     /// Whether the job is in the foreground of a terminal.
-    pub(super) fn is_in_foreground(&self) -> bool {
+    fn is_in_foreground(&self) -> bool {
         let foreground = File::open("/dev/tty")
             .ok()
             .and_then(|terminal| tcgetpgrp(terminal).ok());

@@ -15,7 +15,7 @@ use super::ipc_messages::{
     CommandResult, CommandStart, DeadlinePassed, FromKeeper, FromWrapper, RunMode, RunOutcome,
     ToKeeper, ToWrapper,
 };
-use super::job_control::ShellJob;
+use super::job_control::{ShellJob, has_terminal};
 use super::lease_deadline::{ExpiryStep, ExpiryTimer};
 use super::process_tree::{Process, descendants, kill_descendants};
 use super::signal_forwarding::{self, DELIVERY_WINDOW, SignalMatcher, WrapperSignal};
@@ -69,9 +69,7 @@ struct Supervisor {
     stop_timeout: Option<Duration>,
     stop_signals: Vec<StopSignal>,
     mode: RunMode,
-    /// Whether the command was started in its own process group.
-    has_own_group: bool,
-    /// Whether that group has had SIGTERM.
+    /// Whether the command's own process group has had SIGTERM.
     is_own_group_terminated: bool,
     /// Whether a stop signal has arrived, or the lock ends soon.
     is_stopping: bool,
@@ -118,13 +116,14 @@ impl Supervisor {
         dup2_stdout(stdout)?;
         become_subreaper()?;
         let children = ChildReaper::watch()?;
-        // In this order, every signal to the group that arrives here reaches the command too.
-        let command = CommandProcess::spawn(command, stdin)?;
-        let signals = signal_forwarding::listen_for_forwarded()?;
         let mut wrapper = Channel::new(wrapper)?;
         let Some(FromWrapper::Setup(setup)) = wrapper.recv().await else {
             return Ok(None);
         };
+        let has_own_group = setup.mode == RunMode::Work && !has_terminal();
+        // In this order, every signal to the group that arrives here reaches the command too.
+        let command = CommandProcess::spawn(command, stdin, has_own_group)?;
+        let signals = signal_forwarding::listen_for_forwarded()?;
         Ok(Some(Self {
             wrapper,
             keeper: Channel::new(keeper)?,
@@ -137,7 +136,6 @@ impl Supervisor {
             stop_timeout: setup.stop_timeout,
             stop_signals: setup.stop_signals,
             mode: setup.mode,
-            has_own_group: false,
             is_own_group_terminated: false,
             is_stopping: false,
             terminated: TerminationScope::None,
@@ -234,8 +232,7 @@ impl Supervisor {
         for signal in StopSignal::numbers_except(&self.stop_signals) {
             self.matcher.discard(signal);
         }
-        self.has_own_group = self.mode == RunMode::Work && !self.job.is_in_foreground();
-        let started = self.command.send_start(start, self.has_own_group);
+        let started = self.command.send_start(start);
         if let Err(error) = &started {
             self.send_notice(format!("the command can't be started: {error}"));
             signal_forwarding::send(self.command.pid(), Signal::KILL);
@@ -316,12 +313,9 @@ impl Supervisor {
             Signal::CONT => {
                 self.job.on_continued();
                 process.inspect(|process| self.job.restore_terminal(process));
-                match self.has_own_group {
-                    true => self.signal_own_group(signal),
-                    false => self.signal_command(signal),
-                }
+                self.signal_own_group(signal);
             }
-            _ if matched.reached_group && self.has_own_group => {
+            _ if matched.reached_group && self.command.own_group().is_some() => {
                 self.is_own_group_terminated |= signal == Signal::TERM;
                 if !matched.reached_keeper {
                     self.signal_own_group(signal);
@@ -332,9 +326,17 @@ impl Supervisor {
         }
     }
 
+    /// Sends a signal to the command's own group, and to the command if it is not in that group.
     fn signal_own_group(&mut self, signal: Signal) {
-        // The command may not have made its group yet.
-        if kill_process_group(self.command.pid(), signal).is_err() {
+        // The number of an empty group may belong to another one by now.
+        let has_reached_command = self.command.own_group().is_some_and(|group| {
+            let mut members = descendants();
+            members.retain(|process| process.is_in_group(group));
+            !members.is_empty()
+                && kill_process_group(group, signal).is_ok()
+                && members.iter().any(|it| it.has_pid(self.command.pid()))
+        });
+        if !has_reached_command {
             self.signal_command(signal);
         }
     }
@@ -398,10 +400,10 @@ impl Supervisor {
         for process in &processes {
             let has_had_it = match self.terminated {
                 TerminationScope::None => false,
-                TerminationScope::ProcessGroup if self.has_own_group => {
-                    self.is_own_group_terminated && process.is_in_group(self.command.pid())
-                }
-                TerminationScope::ProcessGroup => self.job.contains(process),
+                TerminationScope::ProcessGroup => match self.command.own_group() {
+                    Some(group) => self.is_own_group_terminated && process.is_in_group(group),
+                    None => self.job.contains(process),
+                },
                 TerminationScope::All => true,
             };
             if !has_had_it {

@@ -3,7 +3,7 @@
 use super::{states, worker};
 use crate::commands::{Service, read, wait_until};
 use crate::limits::words;
-use crate::runner::signal_group;
+use crate::runner::{RunningProcess, signal_group};
 use crate::terminal::Terminal;
 use serde_json::json;
 use std::io::{self, BufRead as _, BufReader};
@@ -37,6 +37,19 @@ fn a_signal_to_the_group_of_a_worker_reaches_all_processes_of_its_job() {
     signal_group("-TERM", worker.child.id());
     worker.line_with("child");
     assert!(worker.child.wait().expect("it is a child").success());
+}
+
+#[test]
+fn a_job_can_start_a_session_and_still_gets_the_signals_of_its_worker() {
+    let service = Service::start();
+    service.run_line("push jobs");
+    let script = "trap 'exit 5' TERM; echo began; while :; do sleep 0.01; done";
+    let mut command = service.command_in_session(&words("work jobs --once -- setsid sh -c"));
+    let mut worker = RunningProcess::run(command.arg(script));
+    worker.line_with("began");
+    signal_group("-TERM", worker.child.id());
+    assert_eq!(worker.child.wait().expect("it is a child").code(), Some(5));
+    assert_eq!(states(&service), json!([["waiting", 0]]));
 }
 
 #[test]
