@@ -1,4 +1,4 @@
-//! A line with two readings is refused at a terminal, and gets a warning in a script. Each spelling
+//! A line with two readings is refused at an interactive shell, and gets a warning in a script. Each spelling
 //! that the message advises has one reading.
 
 use crate::commands::Service;
@@ -53,22 +53,24 @@ const CASES: [(&str, [&str; 2]); 17] = [
     ("tenure sessions list -o table", ["SESSION", "SESSION"]),
 ];
 
-/// A shell with `tenure` and the program `remote` in its path. It prints `$?` at its end.
-fn shell(service: &Service, line: &str) -> Command {
+/// The shell `launcher` in its own session, with `tenure` and the program `remote` in its path. It prints
+/// `$?` at its end.
+fn shell(service: &Service, launcher: &str, line: &str) -> Command {
     let folder = service.file("");
     let program = Path::new(env!("CARGO_BIN_EXE_tenure")).parent();
     let programs = program.expect("it is in a folder").display();
-    let mut shell = Command::new("sh");
+    let mut shell = Command::new("setsid");
+    shell.args(launcher.split(' '));
     shell.args(["-c", &format!("{line}; echo status $?.")]);
     shell.env("PATH", format!("{folder}:{programs}:/usr/bin:/bin"));
-    shell
-        .env("TENURE_ENDPOINTS", &service.endpoint)
-        .current_dir(folder);
+    shell.env("TENURE_ENDPOINTS", &service.endpoint);
+    shell.env_remove("CI").current_dir(folder);
     shell
 }
 
+/// The screen after a line at an interactive shell.
 fn at_terminal(service: &Service, line: &str, status: u8) -> String {
-    let mut terminal = Terminal::run(&mut shell(service, line));
+    let mut terminal = Terminal::run(&mut shell(service, "--ctty bash --norc -i", line));
     let screen = terminal.wait_for("status ") + &terminal.wait_for(".");
     assert!(
         screen.ends_with(&format!("status {status}.")),
@@ -79,7 +81,7 @@ fn at_terminal(service: &Service, line: &str, status: u8) -> String {
 
 /// The standard error of a line that succeeds in a script.
 fn in_script(service: &Service, line: &str) -> String {
-    let output = shell(service, line).output().expect("it runs");
+    let output = shell(service, "sh", line).output().expect("it runs");
     assert!(
         output.stdout.ends_with(b"status 0.\n"),
         "{line}: {output:?}"
@@ -128,6 +130,29 @@ fn each_ambiguous_line_is_reported_with_a_working_spelling_of_both_readings() {
             .count(),
         1
     );
+}
+
+#[test]
+fn a_script_with_a_terminal_gets_only_a_warning() {
+    let service = Service::start();
+    let line = "tenure lock pr:123 -- true hunter2";
+    for script in [
+        format!("sh -c '{line}; exit'"),
+        format!("sh -c 'exec {line}'"),
+        format!("bash -c 'exec {line}'"),
+        format!("CI=true {line}"),
+    ] {
+        let screen = at_terminal(&service, &script, 0);
+        assert!(screen.contains("warning"), "{script}: {screen}");
+        assert!(!screen.contains("hunter2"), "{script}: {screen}");
+    }
+}
+
+#[test]
+fn a_file_that_cannot_be_run_is_no_program() {
+    let service = Service::start();
+    fs::write(service.file("b.csv"), "").expect("there is room");
+    at_terminal(&service, "tenure lock ./a.csv ./b.csv ./c.csv -- true", 0);
 }
 
 /// No server listens, so only a refusal ends a command with 2.
@@ -209,19 +234,16 @@ fn a_claim_does_not_wait_in_silence_for_the_command_under_which_it_runs() {
         ),
     ] {
         let line = format!("{outer} {inner}");
-        let refusal = at_terminal(&service, &line, 2);
-        let [waits, goes_on] = advised_commands(&refusal);
-        at_terminal(&service, &format!("{outer} {waits}"), 124);
+        let warning = at_terminal(&service, &line, 124).replace("CMD", "true");
+        let [waits, goes_on] = advised_commands(&warning);
+        let screen = at_terminal(&service, &format!("{outer} {waits}"), 124);
+        assert!(!screen.contains("warning"), "{screen}");
         at_terminal(&service, &format!("{outer} {goes_on}"), 0);
-        let warning = in_script(&service, &format!("{line}; test $? = 124"));
-        advised_commands(&warning);
     }
-    at_terminal(
-        &service,
-        "tenure lock x --shared -- tenure lock x --shared -- true",
-        0,
-    );
-    at_terminal(&service, "tenure lock x -- tenure lock x --try -- true", 73);
+    let shared = "tenure lock x --shared -- tenure lock x --shared -- true";
+    assert_eq!(in_script(&service, shared), "");
+    let screen = at_terminal(&service, "tenure lock x -- tenure lock x --try -- true", 73);
+    assert!(!screen.contains("warning"), "{screen}");
 }
 
 /// Each zone counts its own fences.
@@ -230,9 +252,7 @@ fn a_holder_in_another_zone_is_not_taken_for_the_enclosing_one() {
     let service = Service::start();
     service.run_line("zone add other");
     service.run_line("acquire x --zone other --ttl 1h");
-    at_terminal(
-        &service,
-        "tenure lock x -- tenure lock x --zone other --wait 50ms -- true",
-        124,
-    );
+    let line = "tenure lock x -- tenure lock x --zone other --wait 50ms -- true";
+    let screen = at_terminal(&service, line, 124);
+    assert!(!screen.contains("warning"), "{screen}");
 }

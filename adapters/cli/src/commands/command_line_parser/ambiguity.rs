@@ -1,10 +1,12 @@
 //! Handles a command line that has two readings.
 //!
-//! A person at a terminal can correct the line, so it is refused there. A script that was written for
-//! an earlier version must go on, so elsewhere the line gets a warning.
+//! A person who has typed the line can correct it, so it is refused. A script that was written for an
+//! earlier version must go on, with or without a terminal, so there the line gets a warning.
 
 use crate::output::exit::Exit;
 use std::io::{self, IsTerminal as _};
+use std::path::PathBuf;
+use std::{env, fs};
 
 /// Why a line has several readings, and a spelling of each that has no other.
 pub(crate) struct Ambiguity(String);
@@ -22,7 +24,7 @@ impl Ambiguity {
 
     /// Refuses the line, or prints the warning. Call this before `--quiet` takes effect.
     pub(crate) fn report(self) -> Result<(), Exit> {
-        if is_at_terminal() {
+        if is_typed_at_shell() {
             return Err(Exit::usage(format!("nothing was done, because {}", self.0)));
         }
         eprintln!("tenure: warning: {}", self.0);
@@ -30,8 +32,30 @@ impl Ambiguity {
     }
 }
 
-/// Whether a person can read a refusal and type again. Some CI systems give a job a terminal for its
-/// output alone.
-pub(super) fn is_at_terminal() -> bool {
-    io::stdin().is_terminal() && io::stderr().is_terminal()
+/// Whether a person has typed this line at an interactive shell, and can read a refusal.
+pub(super) fn is_typed_at_shell() -> bool {
+    io::stdin().is_terminal()
+        && io::stderr().is_terminal()
+        && env::var_os("CI").is_none()
+        && is_foreground_job()
+        && is_program_of_shell()
+}
+
+/// Whether this process leads the terminal's foreground group, but not its session. The commands of a
+/// script stay in its group, and `ssh -t` or `docker run -t` start a session. The system calls for these
+/// numbers have no value for a process outside of this PID namespace.
+fn is_foreground_job() -> bool {
+    let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
+    let pid = stat.split(' ').next();
+    let after_name = stat.rsplit(')').next().unwrap_or_default();
+    let field = |index| after_name.split_whitespace().nth(index);
+    let [group, session, foreground] = [2, 3, 5].map(field);
+    group == pid && foreground == pid && session != pid
+}
+
+/// Whether the shell has started this program, and not a script that ends with `exec`. A shell names the
+/// program that it starts in the variable `_`.
+fn is_program_of_shell() -> bool {
+    let [started, own] = [env::var_os("_"), env::args_os().next()].map(|it| it.map(PathBuf::from));
+    started.is_some_and(|started| own.is_some_and(|own| own.file_name() == started.file_name()))
 }

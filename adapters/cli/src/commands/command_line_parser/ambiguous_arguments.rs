@@ -290,7 +290,7 @@ fn is_program(word: &str) -> bool {
         about.is_ok_and(|about| about.is_file() && about.permissions().mode() & 0o111 != 0)
     };
     if word.contains('/') {
-        return word.starts_with("./") || is_executable(Path::new(word));
+        return is_executable(Path::new(word));
     }
     let folders = std::env::var_os("PATH").unwrap_or_default();
     std::env::split_paths(&folders).any(|folder| is_executable(&folder.join(word)))

@@ -1,6 +1,6 @@
 //! The command line of this process, from which messages make corrected ones.
 
-use super::ambiguity::is_at_terminal;
+use super::ambiguity::is_typed_at_shell;
 use crate::commands::Cli;
 use crate::output::text::join_with;
 use clap::{Arg, Command, CommandFactory as _};
@@ -25,12 +25,13 @@ pub(super) enum Place<'a> {
 }
 
 impl TypedLine {
-    /// The line of this process, whose command is `command`. Away from a terminal a message may end up
-    /// in a log, so the words that may be secret are placeholders there.
+    /// The line of this process, whose command is `command`. A token is a placeholder. The messages
+    /// of a script may end up in a log, so there all words that may be secret are placeholders.
     pub(crate) fn current(command: &str) -> Self {
         let words = std::env::args_os().skip(1);
         let mut words = Vec::from_iter(words.map(|word| word.to_string_lossy().into_owned()));
-        if !is_at_terminal() {
+        hide_option(&mut words, "--token", "TOKEN");
+        if !is_typed_at_shell() {
             hide_secrets(&mut words, command);
         }
         let parser = Cli::command();
@@ -88,14 +89,17 @@ fn hide_secrets(words: &mut Vec<String>, command: &str) {
     {
         words.splice(dashes + 1.., ["CMD".to_owned()]);
     }
-    let mut is_token = false;
+}
+
+fn hide_option(words: &mut [String], name: &str, placeholder: &str) {
+    let mut is_value = false;
     for word in words {
-        if is_token {
-            "TOKEN".clone_into(word);
-        } else if word.starts_with("--token=") {
-            "--token=TOKEN".clone_into(word);
+        if is_value {
+            placeholder.clone_into(word);
+        } else if word.starts_with(&format!("{name}=")) {
+            *word = format!("{name}={placeholder}");
         }
-        is_token = word == "--token";
+        is_value = word == name;
     }
 }
 
