@@ -160,15 +160,11 @@ fn a_file_that_cannot_be_run_is_no_program() {
 fn every_command_that_takes_the_name_of_a_lock_refuses_a_list_at_a_terminal() {
     let mut service = Service::start();
     service.kill_server();
-    let token = format!("--token 1.{}", "0".repeat(64));
-    let forced = "--fence 1 --reason test";
     let arguments = |command: &str| match command {
         "lock" => "-- true",
-        "release" | "renew" => &*token,
-        "revoke" | "force-unlock" => forced,
         "resize" => "5",
         "write" => "--value x",
-        "verify" | "gate" => "--fence 1",
+        "gate" => "--fence 1",
         _ => "",
     };
     let help = service.run_line("--help");
@@ -182,7 +178,8 @@ fn every_command_that_takes_the_name_of_a_lock_refuses_a_list_at_a_terminal() {
     };
     let commands = Vec::from_iter(rows.filter(takes_name));
     assert!(commands.len() >= 14, "{commands:?}");
-    for command in commands {
+    let with_grant = ["release", "renew", "verify", "revoke", "force-unlock"];
+    for command in commands.into_iter().filter(|it| !with_grant.contains(it)) {
         let screen = at_terminal(
             &service,
             &format!("tenure {command} a,b {}", arguments(command)),
@@ -193,13 +190,31 @@ fn every_command_that_takes_the_name_of_a_lock_refuses_a_list_at_a_terminal() {
 }
 
 #[test]
-fn a_warning_in_a_script_shows_neither_a_token_nor_the_command() {
+fn a_name_with_a_token_or_a_fencing_token_has_one_reading() {
     let service = Service::start();
-    let token = service.run_line("acquire a,b");
-    for token in [format!("--token {token}"), format!("--token={token}")] {
-        let warning = in_script(&service, &format!("tenure release a,b {}", token.trim()));
+    for name in ["a,b", "/srv/data/"] {
+        let token = service.run_ok(&["acquire", name]);
+        let fence = token.split('.').next().expect("a token begins with it");
+        at_terminal(
+            &service,
+            &format!("tenure verify {name} --fence {fence}"),
+            0,
+        );
+        for command in ["verify", "renew", "release"] {
+            let line = format!("tenure {command} {name} --token {}", token.trim());
+            let screen = at_terminal(&service, &line, 0);
+            assert!(!screen.contains("warning"), "{line}: {screen}");
+        }
+    }
+}
+
+#[test]
+fn a_message_shows_no_token_and_in_a_script_no_command() {
+    let service = Service::start();
+    for token in ["--token hunter2", "--token=hunter2"] {
+        let refusal = at_terminal(&service, &format!("tenure lock a,b -- true {token}"), 2);
         assert!(
-            advised_commands(&warning)
+            advised_commands(&refusal)
                 .iter()
                 .all(|it| it.ends_with("TOKEN"))
         );

@@ -17,6 +17,9 @@ use tenure_server::console::shell_quote;
 /// Reports each ambiguous argument of a command.
 pub(crate) fn check(command: &str, matches: &ArgMatches) -> Result<(), Exit> {
     let arguments = Arguments { command, matches };
+    if arguments.names_grant() {
+        return Ok(());
+    }
     let names = arguments.unquoted_names();
     let mut found = Vec::from_iter(arguments.program_as_name(&names));
     found.extend(arguments.verb_as_name());
@@ -77,6 +80,12 @@ impl<'a> Arguments<'a> {
 
     fn is_claim(&self) -> bool {
         matches!(self.command, "lock" | "acquire" | "explain")
+    }
+
+    /// Whether a token or a fencing token says which lock is meant. A gate accepts one of any lock.
+    fn names_grant(&self) -> bool {
+        let is_given = |id| self.typed_values(id).count() > 0;
+        self.command != "gate" && (is_given("token") || is_given("fence"))
     }
 
     /// Whether the command prints the warnings of a grant, which cover its names.
