@@ -49,11 +49,9 @@ pub(super) async fn run_wrapper(work: &WorkArgs) -> Result<u8, Exit> {
             true => failures.saturating_add(1),
             false => 0,
         };
-        if let Some(pause) = pause_after_failures(failures) {
-            let seconds = pause.as_secs();
-            eprintln!(
-                "tenure: {failures} commands failed in a row; the worker pauses for {seconds} s"
-            );
+        if let Some(pause) = pause_after_failures(failures, work.wait) {
+            let time = format_duration_rounded_up(to_millis(pause));
+            eprintln!("tenure: {failures} commands failed in a row; the worker pauses for {time}");
             if let Some(signal) = wrapper.pause(pause).await {
                 break signal;
             }
@@ -67,10 +65,14 @@ pub(super) async fn run_wrapper(work: &WorkArgs) -> Result<u8, Exit> {
 
 /// How long a worker pauses after this many failures in a row. The fault may be its own, such as a
 /// full disk, and it would use up the attempts of all items before the other workers get them.
-fn pause_after_failures(failures: u32) -> Option<Duration> {
+/// A pause beyond `wait` would let failed items become ready again, and keep the worker from exiting.
+fn pause_after_failures(failures: u32, wait: Option<Duration>) -> Option<Duration> {
     let doublings = failures.checked_sub(FAILURES_BEFORE_PAUSE)?;
     let pause = Duration::from_secs(2_u64.saturating_pow(doublings));
-    Some(pause.min(FAILURE_PAUSE_MAX))
+    let pause = pause
+        .min(FAILURE_PAUSE_MAX)
+        .min(wait.unwrap_or(Duration::MAX));
+    (!pause.is_zero()).then_some(pause)
 }
 
 /// Runs as the keeper of one item. Returns the exit status.

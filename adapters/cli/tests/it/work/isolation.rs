@@ -105,12 +105,26 @@ fn a_worker_pauses_after_five_failures_in_a_row_until_a_command_succeeds() {
         service.run_line(&format!("push jobs --attempts 1 --data {status}"));
     }
     let began = Instant::now();
-    let mut worker = worker(&service, "work jobs --wait 0s", "exit $(cat)");
-    assert_eq!(worker.child.wait().expect("it is a child").code(), Some(73));
+    let worker = worker(&service, "work jobs", "exit $(cat)");
+    wait_until("the last item is done", || {
+        service.json_values("items jobs").len() == 7
+    });
+    assert!(worker.stop());
     assert!(began.elapsed() >= Duration::from_secs(3));
     let log = read(&service.file("log"));
     let pauses = log
         .lines()
         .filter_map(|line| line.split_once("pauses for "));
     assert_eq!(Vec::from_iter(pauses.map(|it| it.1)), ["1 s", "2 s"]);
+}
+
+#[test]
+fn a_worker_that_does_not_wait_does_not_pause() {
+    let service = Service::start();
+    for _ in 0..6 {
+        service.run_line("push jobs --attempts 1");
+    }
+    let mut worker = worker(&service, "work jobs --wait 0s", "false");
+    assert_eq!(worker.child.wait().expect("it is a child").code(), Some(73));
+    assert!(!read(&service.file("log")).contains("pauses"));
 }
