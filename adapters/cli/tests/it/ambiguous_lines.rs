@@ -228,6 +228,20 @@ fn a_message_shows_no_token_and_in_a_script_no_command() {
 }
 
 #[test]
+fn a_warning_in_a_script_shows_no_value_and_no_data() {
+    let service = Service::start();
+    for line in [
+        "tenure lock pr:123 --value hunter2 -- true",
+        "tenure write config/ --value=hunter2",
+        r#"tenure push mails '{"password":"hunter2"}'"#,
+    ] {
+        let warning = in_script(&service, line);
+        advised_commands(&warning);
+        assert!(!warning.contains("hunter2"), "{warning}");
+    }
+}
+
+#[test]
 fn a_doubtful_name_gets_a_warning_outside_of_claims_too() {
     let service = Service::start();
     assert!(in_script(&service, "tenure show env=prod,shard=5").contains("looks like pairs"));

@@ -2,7 +2,7 @@
 //!
 //! A lock's name in double quotes has only one reading.
 
-use super::ambiguity::Ambiguity;
+use super::ambiguity::{Ambiguity, is_typed_at_shell};
 use super::typed_line::{Place, TypedLine};
 use crate::args::parse_lock_with_mode;
 use crate::output::escape::terminal_safe_text;
@@ -282,8 +282,12 @@ impl<'a> Arguments<'a> {
         let json = self.typed_values("channel").next()?;
         serde_json::from_str::<serde_json::Value>(json).ok()?;
         let pairs = self.parsed_values::<Key>("channel").first()?.to_string();
+        let [pairs, json] = match is_typed_at_shell() {
+            true => [&*pairs, json],
+            false => ["PAIRS", "JSON"],
+        };
         let line = self.line();
-        let as_channel = line.replace(Place::Positional(1), &[&pairs]);
+        let as_channel = line.replace(Place::Positional(1), &[pairs]);
         let as_data = line.replace(Place::Positional(1), &["--data", json]);
         let problem = "the JSON is read as the pairs of a channel, and the item has no data";
         let ambiguity =

@@ -89,6 +89,7 @@ fn hide_secrets(words: &mut Vec<String>, command: &str) {
     {
         words.splice(dashes + 1.., ["CMD".to_owned()]);
     }
+    hide_option(words, "--value", "VALUE");
 }
 
 fn hide_option(words: &mut [String], name: &str, placeholder: &str) {
