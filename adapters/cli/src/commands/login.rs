@@ -3,7 +3,7 @@
 use crate::args::{parse_endpoint, parse_http_address};
 use crate::connect::probe::is_native_port;
 use crate::connect::saved_login::{
-    LoginFile, NO_API_KEY, SavedLogin, config_folder, dialer_for_api_key,
+    LoginFile, NO_API_KEY, SavedLogin, config_folder, describe_dial_error, dialer_for_api_key,
 };
 use crate::output::exit::{Code, Exit};
 use crate::output::print;
@@ -39,7 +39,7 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
     })?;
     let api_key = prompt_for_api_key()?;
     let dialer = dialer_for_api_key(&api_key).ok_or_else(|| Exit::usage(NO_API_KEY))?;
-    let (at, native) = split_http_and_native(&dialer, &login.at).await?;
+    let (at, native) = split_http_and_native(&dialer, &api_key, &login.at).await?;
     let request = |path| HttpRequest {
         api_key: Some(&api_key),
         ..HttpRequest::get(path)
@@ -92,6 +92,7 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
 /// Returns the HTTP address, and the native ones among those that the user gave.
 async fn split_http_and_native(
     dialer: &Dialer,
+    api_key: &str,
     addresses: &[String],
 ) -> Result<(String, Vec<String>), Exit> {
     let (mut http, mut native) = (Vec::new(), Vec::new());
@@ -113,7 +114,7 @@ async fn split_http_and_native(
                 if is_other_cluster_error(&error) {
                     code = Code::NotPermitted;
                 }
-                failures.push(format!("{at}: {error}"));
+                failures.push(format!("{at}: {}", describe_dial_error(&error, api_key)));
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use crate::args::DEFAULT_ENDPOINTS;
 use crate::connect::credentials;
-use crate::connect::saved_login::SavedLogin;
+use crate::connect::saved_login::{SavedLogin, describe_dial_error};
 use crate::output::exit::{Code, Exit};
 use crate::output::text::join_with;
 use bytes::BytesMut;
@@ -111,7 +111,10 @@ async fn probe_port(endpoint: String) -> EndpointAnswer {
         Err(error) => {
             is_refused = error.kind() == ErrorKind::ConnectionRefused;
             lacks_credentials = is_other_cluster_error(&error);
-            Err(error.to_string())
+            Err(describe_dial_error(
+                &error,
+                &credentials::api_key().unwrap_or_default(),
+            ))
         }
         Ok(stream) => match read_greeting(stream).await {
             Greeting::RequiresTls => {

@@ -1,10 +1,10 @@
 //! The file in which `tenure login` saves an API key and the addresses of the servers.
 
 use serde::{Deserialize, Serialize};
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 use tenure_rt::net::Dialer;
-use tenure_rt::tls::authority_in_api_key;
+use tenure_rt::tls::{TLS_KEY_MARK, authority_in_api_key, is_no_tls_error};
 
 /// The message for a text that does not have the form of an API key.
 pub(crate) const NO_API_KEY: &str = "not an API key: `tenure user add` prints one, tnr_…_…";
@@ -39,11 +39,34 @@ fn has_curl_file_with_tls() -> bool {
 /// cluster, says that the cluster uses TLS. `None` if the text is not an API key.
 pub(crate) fn dialer_for_api_key(api_key: &str) -> Option<Dialer> {
     let dialer = Dialer::for_api_key(api_key)?;
-    let saved = LoginFile::read().ok().flatten();
-    match saved.is_some_and(|saved| saved.uses_tls && saved.login.is_for_cluster_of(api_key)) {
+    match has_login_with_tls(api_key) {
         true => Some(dialer.without_fallback()),
         false => Some(dialer),
     }
+}
+
+fn has_login_with_tls(api_key: &str) -> bool {
+    let saved = LoginFile::read().ok().flatten();
+    saved.is_some_and(|saved| saved.uses_tls && saved.login.is_for_cluster_of(api_key))
+}
+
+/// Describes the error of a connection with this API key. If the server has no TLS, it adds why this
+/// client requires TLS, and the cure.
+pub(crate) fn describe_dial_error(error: &io::Error, api_key: &str) -> String {
+    let is_marked = api_key.starts_with(&format!("tnr_{TLS_KEY_MARK}"));
+    let [reason, cure] = match (is_marked, has_login_with_tls(api_key)) {
+        _ if !is_no_tls_error(error) => return error.to_string(),
+        (false, false) => return error.to_string(),
+        (false, true) => ["the saved login has found TLS", "run `tenure logout`"],
+        (true, false) => ["a server with TLS has issued the API key", "get a new key"],
+        (true, true) => [
+            "a server with TLS has issued the API key",
+            "run `tenure logout`, and get a new key",
+        ],
+    };
+    format!(
+        "{error}, which is required because {reason}. If TLS was switched off on purpose, {cure}"
+    )
 }
 
 /// The HTTP address of the saved login, if these are its endpoints.

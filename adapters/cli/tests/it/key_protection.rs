@@ -1,6 +1,6 @@
 //! A client that knows of TLS sends no secret to another program that has taken the server's port.
 
-use crate::runner::{RunningProcess, free_ports, tenure};
+use crate::runner::{RunningProcess, assert_fails, free_ports, tenure};
 use serde_json::Value;
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -160,6 +160,29 @@ fn a_login_with_tls_protects_a_released_key() {
         for line in NATIVE_AND_HTTP {
             assert!(!site.falls_back(line, ""), "{line} after {login}");
             assert!(!site.falls_back(line, &site.unmarked_key()), "{line}");
+        }
+    }
+}
+
+#[test]
+fn a_client_that_requires_tls_says_why_and_names_the_cure() {
+    let site = Site::new();
+    let key_file = site.home.path().join("key");
+    let login = format!("login 127.0.0.1:{}", site.port);
+    for (key, cure) in [
+        (site.unmarked_key(), "run `tenure logout`"),
+        (site.api_key.clone(), "get a new key"),
+    ] {
+        fs::write(&key_file, &key).expect("there is room");
+        for line in [&*login, NATIVE_AND_HTTP[0]] {
+            let mut command = command_in(&site.home, line);
+            command.stdin(fs::File::open(&key_file).expect("it is there"));
+            let output = command.env("TENURE_API_KEY", &key).output();
+            assert_fails(
+                &output.expect("it runs"),
+                75,
+                &["is required because", cure],
+            );
         }
     }
 }
