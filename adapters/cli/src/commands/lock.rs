@@ -82,8 +82,10 @@ pub(crate) fn run_if_helper_process(
         supervisor::SUPERVISE_ARG => Some(supervisor::run(&Vec::from_iter(args)).map(|()| 0)),
         command_process::EXEC_ARG => {
             let parent = args.next()?;
+            let survived = args.next()?;
             Some(command_process::exec_when_started(
                 &parent,
+                &survived,
                 &Vec::from_iter(args),
             ))
         }

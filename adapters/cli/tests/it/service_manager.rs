@@ -1,6 +1,6 @@
 //! `tenure lock` and `tenure work` as the main process of a service.
 
-use crate::commands::{Service, wait_until};
+use crate::commands::{Service, read, wait_until};
 use crate::limits::words;
 use crate::process_tree::{find_descendant, wait_until_signals_are_handled};
 use crate::runner::{RunningProcess, kill, signal, signal_group};
@@ -57,6 +57,27 @@ fn a_signal_that_is_no_stop_signal_only_reaches_the_command() {
     }
     signal("-TERM", active.child.id());
     standby.line_with("began");
+}
+
+#[test]
+fn a_standby_survives_a_signal_to_its_group_that_is_no_stop_signal() {
+    let service = Service::start();
+    let token = service.run_line("acquire leader --ttl 1h");
+    let mut standby = start(&service, "lock leader --stop-signals TERM,INT", LOOP);
+    wait_for_standby(&service);
+    let wrapper = standby.child.id();
+    let command = || find_descendant(wrapper, "tenure-command");
+    wait_until("the process of the command waits", || {
+        command().is_some_and(|pid| read(&format!("/proc/{pid}/comm")) == "lock-command")
+    });
+    signal_group("-HUP", wrapper);
+    wait_until_signals_are_handled(wrapper);
+    service.run_ok(&["release", "leader", "--token", token.trim()]);
+    standby.line_with("began");
+    // The command has the default action.
+    signal_group("-HUP", wrapper);
+    let status = standby.child.wait().expect("it is a child");
+    assert_eq!(status.code(), Some(129));
 }
 
 #[test]

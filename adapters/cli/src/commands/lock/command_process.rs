@@ -9,6 +9,7 @@
 
 use super::ipc_channel::{receive_descriptor, send_descriptor, send_memory_file};
 use super::ipc_messages::CommandStart;
+use super::process_tree::ignored_signals;
 use super::spawn_and_reap::{reexec_command, set_process_name};
 use crate::output::exit::{Code, Exit};
 use rustix::process::{
@@ -24,6 +25,8 @@ use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, Stdio};
+use tenure_rt::block_on;
+use tenure_rt::signal::Signals;
 
 /// The argument with which this binary starts itself to become the command.
 pub(super) const EXEC_ARG: &str = "__exec";
@@ -43,15 +46,17 @@ pub(super) struct CommandProcess {
 
 impl CommandProcess {
     /// Call this on the main thread: the kernel kills the command when the *thread* that spawned it
-    /// ends.
+    /// ends. The signals in `survived` do not end the process while it waits.
     pub(super) fn spawn(
         command: &[OsString],
         stdin: OwnedFd,
         has_own_group: bool,
+        survived: &[i32],
     ) -> io::Result<Self> {
         let (socket, other_end) = UnixStream::pair()?;
         let mut process = reexec_command("tenure-command");
         process.arg(EXEC_ARG).arg(getpid().to_string());
+        process.arg(serde_json::to_string(survived)?);
         process.args(command).stdin(OwnedFd::from(other_end));
         let leader = has_own_group.then(spawn_group_leader).transpose()?;
         let own_group = leader.as_ref().map(Pid::from_child);
@@ -119,13 +124,30 @@ fn wait_for_start() -> io::Result<Option<BTreeMap<String, String>>> {
     Ok(Some(environment))
 }
 
+/// Handles the signals in this list without any effect. Unlike an ignored signal, a handled one has its
+/// default action again in the command.
+fn survive_signals(list: &OsStr) -> io::Result<()> {
+    let mut signals: Vec<i32> = serde_json::from_slice(list.as_encoded_bytes())?;
+    if signals.is_empty() {
+        return Ok(());
+    }
+    let ignored = ignored_signals();
+    signals.retain(|signal| ignored >> (signal - 1) & 1 == 0);
+    block_on(async { Signals::listen(signals).map(drop) })?
+}
+
 /// Waits until the command may start, and turns this process into it. Ends silently if the
 /// supervisor ends before. The kernel kills this process when `parent` is killed. This takes a
 /// separate program, because only a few calls are safe between fork and exec.
-pub(super) fn exec_when_started(parent: &OsStr, command: &[OsString]) -> Result<u8, Exit> {
+pub(super) fn exec_when_started(
+    parent: &OsStr,
+    survived: &OsStr,
+    command: &[OsString],
+) -> Result<u8, Exit> {
     set_parent_process_death_signal(Some(Signal::KILL)).map_err(io::Error::from)?;
     // The parent may have been killed before the call above.
     let has_parent = getppid().is_some_and(|pid| *parent == *pid.to_string());
+    survive_signals(survived)?;
     set_process_name("lock-command");
     let mut supervisor = File::from(io::stdin().as_fd().try_clone_to_owned()?); // closed by exec
     let started = if has_parent { wait_for_start()? } else { None };

@@ -121,8 +121,9 @@ impl Supervisor {
             return Ok(None);
         };
         let has_own_group = setup.mode == RunMode::Work && !has_terminal();
+        let survived = StopSignal::numbers_except(&setup.stop_signals);
         // In this order, every signal to the group that arrives here reaches the command too.
-        let command = CommandProcess::spawn(command, stdin, has_own_group)?;
+        let command = CommandProcess::spawn(command, stdin, has_own_group, &survived)?;
         let signals = signal_forwarding::listen_for_forwarded()?;
         Ok(Some(Self {
             wrapper,
