@@ -4,6 +4,8 @@
 use crate::args::{DEFAULT_ENDPOINTS, piped_secrets};
 use crate::connect::saved_login::{NO_API_KEY, SavedLogin, dialer_for_api_key};
 use crate::output::exit::{Code, Exit};
+use std::fs;
+use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use tenure_client::{Options, api_key_in};
@@ -92,9 +94,7 @@ fn user_credentials(explicit: &[String]) -> Result<Credentials, Exit> {
     let saved = SavedLogin::load().map_err(Exit::config)?;
     let login = match env_key {
         Some(key) => {
-            let read = |file| piped_secrets::read_secret(file, api_key_in);
-            let api_key = file.map_or_else(|| Ok(key.to_owned()), read);
-            let api_key = api_key.map_err(Exit::with_subject(Code::Config, API_KEY))?;
+            let api_key = file.map_or_else(|| Ok(key.to_owned()), read_api_key)?;
             let same = saved.filter(|login| login.is_for_cluster_of(&api_key));
             let endpoints = same.map_or_else(Vec::new, |login| login.endpoints);
             SavedLogin { api_key, endpoints }
@@ -123,6 +123,17 @@ fn user_credentials(explicit: &[String]) -> Result<Credentials, Exit> {
             .filter(|file| !piped_secrets::is_piped(file))
             .map(PathBuf::from),
         endpoints: login.endpoints,
+    })
+}
+
+fn read_api_key(file: &str) -> Result<String, Exit> {
+    piped_secrets::read_secret(file, api_key_in).map_err(|error| {
+        let is_pipe = fs::metadata(file).is_ok_and(|about| about.file_type().is_fifo());
+        let hint = match is_pipe {
+            true => ". A pipe can be read only once: under `tenure lock` or `tenure work`, use a regular file or the key itself",
+            false => "",
+        };
+        Exit::config(format!("{API_KEY}: {error}{hint}"))
     })
 }
 

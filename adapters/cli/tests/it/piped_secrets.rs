@@ -29,6 +29,10 @@ fn every_command_reads_its_secrets_from_pipes() {
             format!("{piped} lock a --key <(cat {private_key}) -- echo ran"),
             "ran",
         ),
+        (
+            format!(r#"{piped} lock a -- "$TENURE" whoami 2>&1"#),
+            "A pipe can be read only once",
+        ),
         (format!("{piped} work jobs --wait 0s -- cat"), "12"),
     ] {
         let output = shell(&service, &script).output().expect("it runs");
