@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// A line, and a part of the output of each reading, in the order of the message.
-const CASES: [(&str, [&str; 2]); 17] = [
+const CASES: [(&str, [&str; 2]); 20] = [
     (
         "tenure lock -q db remote x -- echo it",
         ["it", "remote got x -- echo it"],
@@ -42,6 +42,15 @@ const CASES: [(&str, [&str; 2]); 17] = [
         ["get shared:b at", "get b at"],
     ),
     ("tenure history 'deploy/*'", ["LOCK", "deploy/prod"]),
+    ("tenure history -- 'deploy/*'", ["LOCK", "deploy/prod"]),
+    (
+        "tenure explain -- shared:b",
+        ["get shared:b at", "get b at"],
+    ),
+    (
+        r#"tenure push -- news '{"to":"ann"}'"#,
+        ["Pushed", "Pushed"],
+    ),
     ("tenure history deploy/", ["LOCK", "deploy/prod"]),
     ("tenure show 'deploy/*'", ["deploy/*   free", "deploy/prod"]),
     (

@@ -202,22 +202,20 @@ impl<'a> Arguments<'a> {
             _ => "--mode",
         };
         let (mode, rest) = name.text.split_once(':')?;
-        let words = match name.place {
-            Place::Option { name, .. } => vec![name, rest, option, mode],
-            Place::Positional(_) if self.typed_values("names").count() > 1 => {
-                vec!["--and", name.text]
-            }
-            Place::Positional(_) => vec![rest, option, mode],
-        };
         let line = self.line();
+        let with_mode = match name.place {
+            Place::Positional(_) if self.typed_values("names").count() > 1 => line
+                .replace(name.place, &[])
+                .with_option("--and", name.text),
+            _ => name
+                .replace_in(&line, &[rest.to_owned()])
+                .with_option(option, mode),
+        };
         let ambiguity = name.ambiguity(
             &line,
             "is read as the name of an exclusive lock, not as a mode and a name",
         );
-        Some(ambiguity.reading(
-            "use that mode",
-            &line.replace(name.place, &words).to_shell(),
-        ))
+        Some(ambiguity.reading("use that mode", &with_mode.to_shell()))
     }
 
     /// `tenure show 'deploy/*'`, as `ls` and permissions take a prefix.
@@ -233,7 +231,9 @@ impl<'a> Arguments<'a> {
         );
         Some(match self.command {
             "history" | "watch" => {
-                let with_prefix = line.replace(name.place, &["--prefix", prefix]);
+                let with_prefix = line
+                    .replace(name.place, &[])
+                    .with_option("--prefix", prefix);
                 ambiguity.reading("use all locks with that prefix", &with_prefix.to_shell())
             }
             _ => {
@@ -288,7 +288,9 @@ impl<'a> Arguments<'a> {
         };
         let line = self.line();
         let as_channel = line.replace(Place::Positional(1), &[pairs]);
-        let as_data = line.replace(Place::Positional(1), &["--data", json]);
+        let as_data = line
+            .replace(Place::Positional(1), &[])
+            .with_option("--data", json);
         let problem = "the JSON is read as the pairs of a channel, and the item has no data";
         let ambiguity =
             Ambiguity::new(problem.to_owned()).reading("use this channel", &as_channel.to_shell());

@@ -50,6 +50,14 @@ impl TypedLine {
         line
     }
 
+    /// The line with a further option, which must stand before `--`.
+    pub(super) fn with_option(mut self, name: &str, value: &str) -> Self {
+        let dashes = self.words.iter().position(|word| word == "--");
+        let at = dashes.unwrap_or(self.words.len());
+        self.words.splice(at..at, [name, value].map(str::to_owned));
+        self
+    }
+
     /// The line with further words at its end.
     pub(super) fn append(mut self, words: &[&str]) -> Self {
         self.words
