@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// A line, and a part of the output of each reading, in the order of the message.
-const CASES: [(&str, [&str; 2]); 20] = [
+const CASES: [(&str, [&str; 2]); 21] = [
     (
         "tenure lock -q db remote x -- echo it",
         ["it", "remote got x -- echo it"],
@@ -58,6 +58,7 @@ const CASES: [(&str, [&str; 2]); 20] = [
         ["Written", "gpu/1"],
     ),
     (r#"tenure push mails '{"to":"ann"}'"#, ["Pushed", "Pushed"]),
+    ("tenure zone add locks=3", ["", ""]),
     ("tenure items ls", ["ID", "mails"]),
     ("tenure sessions list -o table", ["SESSION", "SESSION"]),
 ];
@@ -131,6 +132,7 @@ fn each_ambiguous_line_is_reported_with_a_working_spelling_of_both_readings() {
         );
         advised_commands(&warning);
     }
+    assert!(service.run_line("zone ls").contains("\nadd "));
     let items = service.json_values("items mails");
     assert_eq!(
         items

@@ -23,6 +23,7 @@ pub(crate) fn check(command: &str, matches: &ArgMatches) -> Result<(), Exit> {
     let names = arguments.unquoted_names();
     let mut found = Vec::from_iter(arguments.program_as_name(&names));
     found.extend(arguments.verb_as_name());
+    found.extend(arguments.verb_as_zone());
     found.extend(arguments.json_as_channel());
     for name in &names {
         let ambiguity = arguments.list_as_name(name);
@@ -272,6 +273,25 @@ impl<'a> Arguments<'a> {
             &without.clone().append(&["--", verb]).to_shell(),
         );
         Some(ambiguity.reading("list all", &without.to_shell()))
+    }
+
+    /// `tenure zone add locks=3`, where the name may be missing.
+    fn verb_as_zone(&self) -> Option<Ambiguity> {
+        let verb = self.typed_values("name").next()?;
+        let has_no_name = self.typed_values("settings").next()?.contains('=');
+        if self.command != "zone" || !matches!(verb, "add" | "create") || !has_no_name {
+            return None;
+        }
+        let with_name = |name| {
+            self.line()
+                .replace(Place::Positional(0), &[verb, name])
+                .to_shell()
+        };
+        let ambiguity = Ambiguity::new(format!(
+            "{verb} is read as the name of a zone, not as a command"
+        ));
+        let ambiguity = ambiguity.reading("use this name", &with_name(verb));
+        Some(ambiguity.reading("create another zone", &with_name("ZONE")))
     }
 
     /// `tenure push mails '{"to":"ann"}'`, as other queues take a message.
