@@ -364,11 +364,13 @@ impl Supervisor {
             self.kill_at = self.kill_at.min(after_grace());
         }
         if !names.is_empty() {
+            let hint = match self.mode {
+                RunMode::Lock { .. } => ". --leave-running keeps them",
+                RunMode::Work => "",
+            };
             self.send_notice(match self.is_stopping {
                 true => format!("waiting for processes that the command left running: {names}"),
-                false => format!(
-                    "stopping processes that the command left running: {names}. --leave-running keeps them"
-                ),
+                false => format!("stopping processes that the command left running: {names}{hint}"),
             });
         }
         self.wait_for_leftover_processes(HostTime::MAX).await;

@@ -128,3 +128,16 @@ fn a_worker_that_does_not_wait_does_not_pause() {
     assert_eq!(worker.child.wait().expect("it is a child").code(), Some(73));
     assert!(!read(&service.file("log")).contains("pauses"));
 }
+
+#[test]
+fn a_worker_advises_no_option_of_lock() {
+    let service = Service::start();
+    service.run_line("push jobs");
+    let mut worker = worker(&service, "work jobs --once", "sleep 600 &");
+    assert!(worker.child.wait().expect("it is a child").success());
+    let log = read(&service.file("log"));
+    assert!(
+        log.contains("left running") && !log.contains("--leave-running"),
+        "{log}"
+    );
+}
