@@ -223,6 +223,15 @@ fn a_token_works_with_any_lock_of_its_claim() {
 }
 
 #[test]
+fn the_mode_of_a_later_lock_changes_alone() {
+    let service = Service::start();
+    let token = service.run_line("acquire app db");
+    service.run_line(&format!("renew db --shared --token {}", token.trim()));
+    service.run_line("acquire db --shared");
+    service.assert_fails("acquire app --shared", 73, "held");
+}
+
+#[test]
 fn a_cancelled_waiter_is_told_so() {
     let service = Service::start();
     service.run_line("acquire job --ttl 1h");

@@ -12,7 +12,7 @@ use crate::output::exit::Exit;
 use crate::output::grant::{print_conversion, print_grant, print_renewal};
 use clap::Args;
 use std::time::Duration;
-use tenure_client::{Client, ClientRequest, LockSet, Part, Proof};
+use tenure_client::{Client, ClientRequest, LockSet, Part, Proof, Verify};
 
 /// The arguments of `renew`.
 #[derive(Debug, Args)]
@@ -90,13 +90,35 @@ async fn convert_lock_mode(
 ) -> Result<(), Exit> {
     let wait = renew.wait.unwrap_or_default();
     let (fence, output) = (proof.fence, renew.view.output);
+    let sent = with_lock_of_token(client, &proof, &parts).await?;
     if renew.trial.explain {
-        let request = ClientRequest::Convert(proof.convert(parts, to_millis(wait)));
+        let request = ClientRequest::Convert(proof.convert(sent, to_millis(wait)));
         return print_dry_run(client, request, output).await;
     }
-    let converted = client.convert(proof, parts.clone(), wait).await;
+    let converted = client.convert(proof, sent, wait).await;
     match converted.map_err(|error| token_request_error(&error, not_acquired_error))? {
         Some((grant, proof)) => print_grant(&grant, &proof.text(), output),
         None => print_conversion(&parts, fence, output),
     }
+}
+
+/// A conversion must begin with the lock that its token fits. If that is not to change, this adds it in
+/// its present mode.
+async fn with_lock_of_token(
+    client: &Client,
+    proof: &Proof,
+    parts: &LockSet,
+) -> Result<LockSet, Exit> {
+    if parts.first().key <= proof.key {
+        return Ok(parts.clone());
+    }
+    let key = proof.key.clone();
+    let verdict = client
+        .verify(Verify::fence(key.clone(), proof.fence))
+        .await?;
+    let first = verdict.value.held.map(|held| Part {
+        key,
+        mode: held.mode,
+    });
+    LockSet::new(Vec::from_iter(parts.iter().cloned().chain(first))).map_err(Exit::usage)
 }
