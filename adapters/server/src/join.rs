@@ -20,7 +20,9 @@ use tenure_core::node::Secrets;
 use tenure_http::client::{HttpRequest, send_to_address};
 use tenure_rt::clock;
 use tenure_rt::net::{Dialer, resolve_all};
-use tenure_rt::tls::{IssueError, OperatorCerts, is_no_tls_error, is_other_cluster_error};
+use tenure_rt::tls::{
+    Authorities, IssueError, OperatorCerts, is_no_tls_error, is_other_cluster_error,
+};
 
 /// How long to look for a member that answers.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
@@ -99,6 +101,9 @@ pub(crate) async fn join(
 ) -> Result<JoinResponse, JoinError> {
     let proof = credential_form_field(how.proof.as_ref().ok_or(JoinError::NoCredential)?)?;
     let dialer = match ours {
+        Some(secrets) if is_from_cluster_with_tls(&proof.1, secrets)? => {
+            dialer_with_key(secrets, member, requires_keys)?.without_fallback()
+        }
         Some(secrets) => dialer_with_key(secrets, member, requires_keys)?,
         None if proof.0 == "secret" => {
             // Only a cluster with TLS sends its token key, so the secret never goes out without TLS.
@@ -141,6 +146,13 @@ pub(crate) async fn join(
         clock::sleep(backoff).await;
         backoff = (backoff * 2).min(BACKOFF_MAX);
     }
+}
+
+/// Whether this is an invitation that ends with the ID of the cluster's authority. Without TLS all its
+/// digits are random.
+fn is_from_cluster_with_tls(secret: &str, secrets: &Secrets) -> Result<bool, IssueError> {
+    let ids = Authorities::from_secrets(secrets)?.ids();
+    Ok(ids.iter().any(|id| secret.ends_with(&id.to_string())))
 }
 
 /// Connects to other servers as one that has the token key.

@@ -145,6 +145,23 @@ fn a_key_and_an_invitation_from_a_server_with_tls_are_never_sent_without_it() {
 }
 
 #[test]
+fn a_server_with_the_token_key_sends_an_invitation_from_a_server_with_tls_only_with_it() {
+    let site = Site::new();
+    let join = format!(
+        "--join 127.0.0.1:{} --invite {}",
+        site.port, site.invitation
+    );
+    let own = format!(
+        "--token-key data/token.key --data new --listen 127.0.0.1:{}",
+        free_ports()
+    );
+    let mut serve = command_in(&site.home, &format!("serve {join} {own}"));
+    let _server = RunningProcess::run(serve.stderr(Stdio::null()));
+    let first = site.first_bytes.recv_timeout(Duration::from_secs(30));
+    assert_eq!(first, Ok(HANDSHAKE));
+}
+
+#[test]
 fn a_login_with_tls_protects_a_released_key() {
     let site = Site::new();
     let file = site.home.path().join("tenure/login");
