@@ -1,4 +1,4 @@
-//! A line with two readings is refused at a terminal, and gets a warning in a script. Each spelling
+//! A line with two readings is refused at an interactive shell, and gets a warning in a script. Each spelling
 //! that the message advises has one reading.
 
 use crate::commands::Service;
@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// A line, and a part of the output of each reading, in the order of the message.
-const CASES: [(&str, [&str; 2]); 17] = [
+const CASES: [(&str, [&str; 2]); 21] = [
     (
         "tenure lock -q db remote x -- echo it",
         ["it", "remote got x -- echo it"],
@@ -42,6 +42,15 @@ const CASES: [(&str, [&str; 2]); 17] = [
         ["get shared:b at", "get b at"],
     ),
     ("tenure history 'deploy/*'", ["LOCK", "deploy/prod"]),
+    ("tenure history -- 'deploy/*'", ["LOCK", "deploy/prod"]),
+    (
+        "tenure explain -- shared:b",
+        ["get shared:b at", "get b at"],
+    ),
+    (
+        r#"tenure push -- news '{"to":"ann"}'"#,
+        ["Pushed", "Pushed"],
+    ),
     ("tenure history deploy/", ["LOCK", "deploy/prod"]),
     ("tenure show 'deploy/*'", ["deploy/*   free", "deploy/prod"]),
     (
@@ -49,26 +58,29 @@ const CASES: [(&str, [&str; 2]); 17] = [
         ["Written", "gpu/1"],
     ),
     (r#"tenure push mails '{"to":"ann"}'"#, ["Pushed", "Pushed"]),
+    ("tenure zone add locks=3", ["", ""]),
     ("tenure items ls", ["ID", "mails"]),
     ("tenure sessions list -o table", ["SESSION", "SESSION"]),
 ];
 
-/// A shell with `tenure` and the program `remote` in its path. It prints `$?` at its end.
-fn shell(service: &Service, line: &str) -> Command {
+/// The shell `launcher` in its own session, with `tenure` and the program `remote` in its path. It prints
+/// `$?` at its end.
+fn shell(service: &Service, launcher: &str, line: &str) -> Command {
     let folder = service.file("");
     let program = Path::new(env!("CARGO_BIN_EXE_tenure")).parent();
     let programs = program.expect("it is in a folder").display();
-    let mut shell = Command::new("sh");
+    let mut shell = Command::new("setsid");
+    shell.args(launcher.split(' '));
     shell.args(["-c", &format!("{line}; echo status $?.")]);
     shell.env("PATH", format!("{folder}:{programs}:/usr/bin:/bin"));
-    shell
-        .env("TENURE_ENDPOINTS", &service.endpoint)
-        .current_dir(folder);
+    shell.env("TENURE_ENDPOINTS", &service.endpoint);
+    shell.env_remove("CI").current_dir(folder);
     shell
 }
 
+/// The screen after a line at an interactive shell.
 fn at_terminal(service: &Service, line: &str, status: u8) -> String {
-    let mut terminal = Terminal::run(&mut shell(service, line));
+    let mut terminal = Terminal::run(&mut shell(service, "--ctty bash --norc -i", line));
     let screen = terminal.wait_for("status ") + &terminal.wait_for(".");
     assert!(
         screen.ends_with(&format!("status {status}.")),
@@ -79,7 +91,7 @@ fn at_terminal(service: &Service, line: &str, status: u8) -> String {
 
 /// The standard error of a line that succeeds in a script.
 fn in_script(service: &Service, line: &str) -> String {
-    let output = shell(service, line).output().expect("it runs");
+    let output = shell(service, "sh", line).output().expect("it runs");
     assert!(
         output.stdout.ends_with(b"status 0.\n"),
         "{line}: {output:?}"
@@ -120,6 +132,7 @@ fn each_ambiguous_line_is_reported_with_a_working_spelling_of_both_readings() {
         );
         advised_commands(&warning);
     }
+    assert!(service.run_line("zone ls").contains("\nadd "));
     let items = service.json_values("items mails");
     assert_eq!(
         items
@@ -130,20 +143,39 @@ fn each_ambiguous_line_is_reported_with_a_working_spelling_of_both_readings() {
     );
 }
 
+#[test]
+fn a_script_with_a_terminal_gets_only_a_warning() {
+    let service = Service::start();
+    let line = "tenure lock pr:123 -- true hunter2";
+    for script in [
+        format!("sh -c '{line}; exit'"),
+        format!("sh -c 'exec {line}'"),
+        format!("bash -c 'exec {line}'"),
+        format!("CI=true {line}"),
+    ] {
+        let screen = at_terminal(&service, &script, 0);
+        assert!(screen.contains("warning"), "{script}: {screen}");
+        assert!(!screen.contains("hunter2"), "{script}: {screen}");
+    }
+}
+
+#[test]
+fn a_file_that_cannot_be_run_is_no_program() {
+    let service = Service::start();
+    fs::write(service.file("b.csv"), "").expect("there is room");
+    at_terminal(&service, "tenure lock ./a.csv ./b.csv ./c.csv -- true", 0);
+}
+
 /// No server listens, so only a refusal ends a command with 2.
 #[test]
 fn every_command_that_takes_the_name_of_a_lock_refuses_a_list_at_a_terminal() {
     let mut service = Service::start();
     service.kill_server();
-    let token = format!("--token 1.{}", "0".repeat(64));
-    let forced = "--fence 1 --reason test";
     let arguments = |command: &str| match command {
         "lock" => "-- true",
-        "release" | "renew" => &*token,
-        "revoke" | "force-unlock" => forced,
         "resize" => "5",
         "write" => "--value x",
-        "verify" | "gate" => "--fence 1",
+        "gate" => "--fence 1",
         _ => "",
     };
     let help = service.run_line("--help");
@@ -157,7 +189,8 @@ fn every_command_that_takes_the_name_of_a_lock_refuses_a_list_at_a_terminal() {
     };
     let commands = Vec::from_iter(rows.filter(takes_name));
     assert!(commands.len() >= 14, "{commands:?}");
-    for command in commands {
+    let with_grant = ["release", "renew", "verify", "revoke", "force-unlock"];
+    for command in commands.into_iter().filter(|it| !with_grant.contains(it)) {
         let screen = at_terminal(
             &service,
             &format!("tenure {command} a,b {}", arguments(command)),
@@ -168,13 +201,31 @@ fn every_command_that_takes_the_name_of_a_lock_refuses_a_list_at_a_terminal() {
 }
 
 #[test]
-fn a_warning_in_a_script_shows_neither_a_token_nor_the_command() {
+fn a_name_with_a_token_or_a_fencing_token_has_one_reading() {
     let service = Service::start();
-    let token = service.run_line("acquire a,b");
-    for token in [format!("--token {token}"), format!("--token={token}")] {
-        let warning = in_script(&service, &format!("tenure release a,b {}", token.trim()));
+    for name in ["a,b", "/srv/data/"] {
+        let token = service.run_ok(&["acquire", name]);
+        let fence = token.split('.').next().expect("a token begins with it");
+        at_terminal(
+            &service,
+            &format!("tenure verify {name} --fence {fence}"),
+            0,
+        );
+        for command in ["verify", "renew", "release"] {
+            let line = format!("tenure {command} {name} --token {}", token.trim());
+            let screen = at_terminal(&service, &line, 0);
+            assert!(!screen.contains("warning"), "{line}: {screen}");
+        }
+    }
+}
+
+#[test]
+fn a_message_shows_no_token_and_in_a_script_no_command() {
+    let service = Service::start();
+    for token in ["--token hunter2", "--token=hunter2"] {
+        let refusal = at_terminal(&service, &format!("tenure lock a,b -- true {token}"), 2);
         assert!(
-            advised_commands(&warning)
+            advised_commands(&refusal)
                 .iter()
                 .all(|it| it.ends_with("TOKEN"))
         );
@@ -185,6 +236,20 @@ fn a_warning_in_a_script_shows_neither_a_token_nor_the_command() {
             .iter()
             .all(|it| it.ends_with("-- CMD"))
     );
+}
+
+#[test]
+fn a_warning_in_a_script_shows_no_value_and_no_data() {
+    let service = Service::start();
+    for line in [
+        "tenure lock pr:123 --value hunter2 -- true",
+        "tenure write config/ --value=hunter2",
+        r#"tenure push mails '{"password":"hunter2"}'"#,
+    ] {
+        let warning = in_script(&service, line);
+        advised_commands(&warning);
+        assert!(!warning.contains("hunter2"), "{warning}");
+    }
 }
 
 #[test]
@@ -209,19 +274,16 @@ fn a_claim_does_not_wait_in_silence_for_the_command_under_which_it_runs() {
         ),
     ] {
         let line = format!("{outer} {inner}");
-        let refusal = at_terminal(&service, &line, 2);
-        let [waits, goes_on] = advised_commands(&refusal);
-        at_terminal(&service, &format!("{outer} {waits}"), 124);
+        let warning = at_terminal(&service, &line, 124).replace("CMD", "true");
+        let [waits, goes_on] = advised_commands(&warning);
+        let screen = at_terminal(&service, &format!("{outer} {waits}"), 124);
+        assert!(!screen.contains("warning"), "{screen}");
         at_terminal(&service, &format!("{outer} {goes_on}"), 0);
-        let warning = in_script(&service, &format!("{line}; test $? = 124"));
-        advised_commands(&warning);
     }
-    at_terminal(
-        &service,
-        "tenure lock x --shared -- tenure lock x --shared -- true",
-        0,
-    );
-    at_terminal(&service, "tenure lock x -- tenure lock x --try -- true", 73);
+    let shared = "tenure lock x --shared -- tenure lock x --shared -- true";
+    assert_eq!(in_script(&service, shared), "");
+    let screen = at_terminal(&service, "tenure lock x -- tenure lock x --try -- true", 73);
+    assert!(!screen.contains("warning"), "{screen}");
 }
 
 /// Each zone counts its own fences.
@@ -230,9 +292,7 @@ fn a_holder_in_another_zone_is_not_taken_for_the_enclosing_one() {
     let service = Service::start();
     service.run_line("zone add other");
     service.run_line("acquire x --zone other --ttl 1h");
-    at_terminal(
-        &service,
-        "tenure lock x -- tenure lock x --zone other --wait 50ms -- true",
-        124,
-    );
+    let line = "tenure lock x -- tenure lock x --zone other --wait 50ms -- true";
+    let screen = at_terminal(&service, line, 124);
+    assert!(!screen.contains("warning"), "{screen}");
 }

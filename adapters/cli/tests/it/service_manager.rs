@@ -2,15 +2,16 @@
 
 use crate::commands::{Service, read, wait_until};
 use crate::limits::words;
+use crate::process_tree::wait_until_signals_are_handled;
 use crate::runner::{RunningProcess, kill, signal, signal_group};
-use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
+use std::os::unix::process::ExitStatusExt as _;
 use tenure_tests::process::find_descendant;
 
 const LOOP: &str = "echo began; while :; do sleep 0.01; done 2>&-";
 
 fn start(service: &Service, line: &str, script: &str) -> RunningProcess {
-    let mut command = service.command(&words(line));
-    RunningProcess::run(command.args(["--", "sh", "-c", script]).process_group(0))
+    let mut command = service.command_in_session(&words(line));
+    RunningProcess::run(command.args(["--", "sh", "-c", script]))
 }
 
 fn wait_for_standby(service: &Service) {
@@ -50,12 +51,34 @@ fn a_signal_that_is_no_stop_signal_only_reaches_the_command() {
     let mut standby = start(&service, line, &script);
     wait_for_standby(&service);
     signal("-HUP", standby.child.id());
+    wait_until_signals_are_handled(standby.child.id());
     for name in ["-HUP", "-USR2"] {
         signal(name, active.child.id());
         active.line_with("reloaded");
     }
     signal("-TERM", active.child.id());
     standby.line_with("began");
+}
+
+#[test]
+fn a_standby_survives_a_signal_to_its_group_that_is_no_stop_signal() {
+    let service = Service::start();
+    let token = service.run_line("acquire leader --ttl 1h");
+    let mut standby = start(&service, "lock leader --stop-signals TERM,INT", LOOP);
+    wait_for_standby(&service);
+    let wrapper = standby.child.id();
+    let command = || find_descendant(wrapper, "tenure-command");
+    wait_until("the process of the command waits", || {
+        command().is_some_and(|pid| read(&format!("/proc/{pid}/comm")) == "lock-command")
+    });
+    signal_group("-HUP", wrapper);
+    wait_until_signals_are_handled(wrapper);
+    service.run_ok(&["release", "leader", "--token", token.trim()]);
+    standby.line_with("began");
+    // The command has the default action.
+    signal_group("-HUP", wrapper);
+    let status = standby.child.wait().expect("it is a child");
+    assert_eq!(status.code(), Some(129));
 }
 
 #[test]
@@ -71,16 +94,14 @@ fn the_command_of_a_worker_gets_each_signal_once() {
         send("-USR1", wrapper);
         assert_eq!(worker.lines_until("one"), ["one"]);
     }
-    // A service manager signals each process. The wrapper is the last one here, so that the others
-    // have their signal however busy the machine is.
-    let helpers = ["tenure-keeper", "tenure-supervisor"];
-    let [keeper, supervisor] = helpers.map(|name| find_descendant(wrapper, name).expect("it runs"));
-    kill("-USR1", &[&keeper.to_string(), &command]);
+    // A service manager signals each process. The wrapper and the supervisor get theirs in one call:
+    // if the sender is interrupted between them, they take it for two signals.
+    let keeper = find_descendant(wrapper, "tenure-keeper").expect("it runs");
+    kill("-USR1", &[&command]);
     assert_eq!(worker.lines_until("one"), ["one"]);
-    wait_until("the keeper has handled the signal", || {
-        read(&format!("/proc/{keeper}/status")).contains("\nShdPnd:\t0000000000000000")
-    });
-    kill("-USR1", &[&supervisor.to_string(), &wrapper.to_string()]);
+    signal("-USR1", keeper);
+    wait_until_signals_are_handled(keeper);
+    signal_group("-USR1", wrapper);
     signal("-USR2", wrapper);
     assert_eq!(worker.lines_until("two"), ["two"]);
 }

@@ -2,7 +2,7 @@
 //!
 //! A lock's name in double quotes has only one reading.
 
-use super::ambiguity::Ambiguity;
+use super::ambiguity::{Ambiguity, is_typed_at_shell};
 use super::typed_line::{Place, TypedLine};
 use crate::args::parse_lock_with_mode;
 use crate::output::escape::terminal_safe_text;
@@ -17,9 +17,13 @@ use tenure_server::console::shell_quote;
 /// Reports each ambiguous argument of a command.
 pub(crate) fn check(command: &str, matches: &ArgMatches) -> Result<(), Exit> {
     let arguments = Arguments { command, matches };
+    if arguments.names_grant() {
+        return Ok(());
+    }
     let names = arguments.unquoted_names();
     let mut found = Vec::from_iter(arguments.program_as_name(&names));
     found.extend(arguments.verb_as_name());
+    found.extend(arguments.verb_as_zone());
     found.extend(arguments.json_as_channel());
     for name in &names {
         let ambiguity = arguments.list_as_name(name);
@@ -77,6 +81,12 @@ impl<'a> Arguments<'a> {
 
     fn is_claim(&self) -> bool {
         matches!(self.command, "lock" | "acquire" | "explain")
+    }
+
+    /// Whether a token or a fencing token says which lock is meant. A gate accepts one of any lock.
+    fn names_grant(&self) -> bool {
+        let is_given = |id| self.typed_values(id).count() > 0;
+        self.command != "gate" && (is_given("token") || is_given("fence"))
     }
 
     /// Whether the command prints the warnings of a grant, which cover its names.
@@ -193,22 +203,20 @@ impl<'a> Arguments<'a> {
             _ => "--mode",
         };
         let (mode, rest) = name.text.split_once(':')?;
-        let words = match name.place {
-            Place::Option { name, .. } => vec![name, rest, option, mode],
-            Place::Positional(_) if self.typed_values("names").count() > 1 => {
-                vec!["--and", name.text]
-            }
-            Place::Positional(_) => vec![rest, option, mode],
-        };
         let line = self.line();
+        let with_mode = match name.place {
+            Place::Positional(_) if self.typed_values("names").count() > 1 => line
+                .replace(name.place, &[])
+                .with_option("--and", name.text),
+            _ => name
+                .replace_in(&line, &[rest.to_owned()])
+                .with_option(option, mode),
+        };
         let ambiguity = name.ambiguity(
             &line,
             "is read as the name of an exclusive lock, not as a mode and a name",
         );
-        Some(ambiguity.reading(
-            "use that mode",
-            &line.replace(name.place, &words).to_shell(),
-        ))
+        Some(ambiguity.reading("use that mode", &with_mode.to_shell()))
     }
 
     /// `tenure show 'deploy/*'`, as `ls` and permissions take a prefix.
@@ -224,7 +232,9 @@ impl<'a> Arguments<'a> {
         );
         Some(match self.command {
             "history" | "watch" => {
-                let with_prefix = line.replace(name.place, &["--prefix", prefix]);
+                let with_prefix = line
+                    .replace(name.place, &[])
+                    .with_option("--prefix", prefix);
                 ambiguity.reading("use all locks with that prefix", &with_prefix.to_shell())
             }
             _ => {
@@ -265,6 +275,25 @@ impl<'a> Arguments<'a> {
         Some(ambiguity.reading("list all", &without.to_shell()))
     }
 
+    /// `tenure zone add locks=3`, where the name may be missing.
+    fn verb_as_zone(&self) -> Option<Ambiguity> {
+        let verb = self.typed_values("name").next()?;
+        let has_no_name = self.typed_values("settings").next()?.contains('=');
+        if self.command != "zone" || !matches!(verb, "add" | "create") || !has_no_name {
+            return None;
+        }
+        let with_name = |name| {
+            self.line()
+                .replace(Place::Positional(0), &[verb, name])
+                .to_shell()
+        };
+        let ambiguity = Ambiguity::new(format!(
+            "{verb} is read as the name of a zone, not as a command"
+        ));
+        let ambiguity = ambiguity.reading("use this name", &with_name(verb));
+        Some(ambiguity.reading("create another zone", &with_name("ZONE")))
+    }
+
     /// `tenure push mails '{"to":"ann"}'`, as other queues take a message.
     fn json_as_channel(&self) -> Option<Ambiguity> {
         if self.command != "push" || self.typed_values("data").count() > 0 {
@@ -273,9 +302,15 @@ impl<'a> Arguments<'a> {
         let json = self.typed_values("channel").next()?;
         serde_json::from_str::<serde_json::Value>(json).ok()?;
         let pairs = self.parsed_values::<Key>("channel").first()?.to_string();
+        let [pairs, json] = match is_typed_at_shell() {
+            true => [&*pairs, json],
+            false => ["PAIRS", "JSON"],
+        };
         let line = self.line();
-        let as_channel = line.replace(Place::Positional(1), &[&pairs]);
-        let as_data = line.replace(Place::Positional(1), &["--data", json]);
+        let as_channel = line.replace(Place::Positional(1), &[pairs]);
+        let as_data = line
+            .replace(Place::Positional(1), &[])
+            .with_option("--data", json);
         let problem = "the JSON is read as the pairs of a channel, and the item has no data";
         let ambiguity =
             Ambiguity::new(problem.to_owned()).reading("use this channel", &as_channel.to_shell());
@@ -290,7 +325,7 @@ fn is_program(word: &str) -> bool {
         about.is_ok_and(|about| about.is_file() && about.permissions().mode() & 0o111 != 0)
     };
     if word.contains('/') {
-        return word.starts_with("./") || is_executable(Path::new(word));
+        return is_executable(Path::new(word));
     }
     let folders = std::env::var_os("PATH").unwrap_or_default();
     std::env::split_paths(&folders).any(|folder| is_executable(&folder.join(word)))

@@ -3,7 +3,7 @@
 use super::{states, worker};
 use crate::commands::{Service, read, wait_until};
 use crate::limits::words;
-use crate::runner::signal_group;
+use crate::runner::{RunningProcess, signal_group};
 use crate::terminal::Terminal;
 use serde_json::json;
 use std::io::{self, BufRead as _, BufReader};
@@ -37,6 +37,19 @@ fn a_signal_to_the_group_of_a_worker_reaches_all_processes_of_its_job() {
     signal_group("-TERM", worker.child.id());
     worker.line_with("child");
     assert!(worker.child.wait().expect("it is a child").success());
+}
+
+#[test]
+fn a_job_can_start_a_session_and_still_gets_the_signals_of_its_worker() {
+    let service = Service::start();
+    service.run_line("push jobs");
+    let script = "trap 'exit 5' TERM; echo began; while :; do sleep 0.01; done";
+    let mut command = service.command_in_session(&words("work jobs --once -- setsid sh -c"));
+    let mut worker = RunningProcess::run(command.arg(script));
+    worker.line_with("began");
+    signal_group("-TERM", worker.child.id());
+    assert_eq!(worker.child.wait().expect("it is a child").code(), Some(5));
+    assert_eq!(states(&service), json!([["waiting", 0]]));
 }
 
 #[test]
@@ -92,12 +105,39 @@ fn a_worker_pauses_after_five_failures_in_a_row_until_a_command_succeeds() {
         service.run_line(&format!("push jobs --attempts 1 --data {status}"));
     }
     let began = Instant::now();
-    let mut worker = worker(&service, "work jobs --wait 0s", "exit $(cat)");
-    assert_eq!(worker.child.wait().expect("it is a child").code(), Some(73));
+    let worker = worker(&service, "work jobs", "exit $(cat)");
+    wait_until("the last item is done", || {
+        service.json_values("items jobs").len() == 7
+    });
+    assert!(worker.stop());
     assert!(began.elapsed() >= Duration::from_secs(3));
     let log = read(&service.file("log"));
     let pauses = log
         .lines()
         .filter_map(|line| line.split_once("pauses for "));
     assert_eq!(Vec::from_iter(pauses.map(|it| it.1)), ["1 s", "2 s"]);
+}
+
+#[test]
+fn a_worker_that_does_not_wait_does_not_pause() {
+    let service = Service::start();
+    for _ in 0..6 {
+        service.run_line("push jobs --attempts 1");
+    }
+    let mut worker = worker(&service, "work jobs --wait 0s", "false");
+    assert_eq!(worker.child.wait().expect("it is a child").code(), Some(73));
+    assert!(!read(&service.file("log")).contains("pauses"));
+}
+
+#[test]
+fn a_worker_advises_no_option_of_lock() {
+    let service = Service::start();
+    service.run_line("push jobs");
+    let mut worker = worker(&service, "work jobs --once", "sleep 600 &");
+    assert!(worker.child.wait().expect("it is a child").success());
+    let log = read(&service.file("log"));
+    assert!(
+        log.contains("left running") && !log.contains("--leave-running"),
+        "{log}"
+    );
 }
