@@ -4,12 +4,14 @@ use crate::transport::body::{Body, Response};
 use crate::transport::idle_timeout::{OpenRequest, OpenRequests};
 use bytes::{Buf, Bytes};
 use hyper::body::{Body as HttpBody, Frame, SizeHint};
+use std::convert::Infallible;
 use std::future::poll_fn;
 use std::io;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
+use tenure_core::base::time::HostTime;
 use tenure_rt::backlog::{Backlog, SlowClient};
 use tenure_rt::{clock, lock, select};
 
@@ -17,6 +19,8 @@ use tenure_rt::{clock, lock, select};
 pub(crate) const REQUEST_OVERHEAD_BYTES: usize = 8 << 10;
 /// The same with its handler, or with the task that feeds its stream.
 const OPEN_REQUEST_BYTES: usize = 24 << 10;
+/// A client that keeps up takes more bytes within this time, also if it is far away.
+const STALLED_AFTER: Duration = Duration::from_secs(2);
 
 /// Marks a response whose body all requests share, so that its length does not count.
 #[derive(Clone, Copy)]
@@ -34,6 +38,8 @@ struct UnsentBytes {
     old: usize,
     /// What was queued since.
     new: usize,
+    /// When the client last took bytes of a part.
+    taken_at: Option<HostTime>,
     /// The task of the connection.
     task: Option<Waker>,
 }
@@ -74,28 +80,39 @@ impl UnsentAnswers {
 
     /// Returns when the connection must be closed: its backlog is evicted, or a part has stayed unsent
     /// for a whole `interval`. The task of the connection must poll this after hyper, so that only
-    /// what the client has not taken counts in `backlog`. While there is any, its `open` requests count too.
+    /// what the client has not taken counts in `backlog`.
     pub(crate) async fn wait_until_too_slow(
         &self,
         backlog: &Backlog,
         open: &OpenRequests,
         interval: Duration,
     ) -> SlowClient {
-        let mut charge = backlog.charge(0);
-        let update_charge = poll_fn(|context| {
-            let mut unsent = lock(&self.0);
-            unsent.task.get_or_insert_with(|| context.waker().clone());
-            charge.resize(match unsent.old + unsent.new {
-                0 => 0,
-                bytes => bytes + open.count() * OPEN_REQUEST_BYTES,
-            });
-            Poll::Pending
-        });
         select! { biased;
-            never = update_charge => never,
+            never = self.update_charge(backlog, open) => match never {},
             slow = backlog.wait_until_evicted() => slow,
             () = self.wait_until_overdue(interval) => SlowClient::Overdue,
         }
+    }
+
+    /// Counts the unsent parts. If the client has stalled with any, its `open` requests count too.
+    async fn update_charge(&self, backlog: &Backlog, open: &OpenRequests) -> Infallible {
+        let mut charge = backlog.charge(0);
+        let mut stall = pin!(clock::sleep_until(HostTime::MAX));
+        poll_fn(|context| {
+            let mut unsent = lock(&self.0);
+            unsent.task.get_or_insert_with(|| context.waker().clone());
+            let mut bytes = unsent.old + unsent.new;
+            let is_stalled = |taken_at: HostTime| {
+                stall.set(clock::sleep_until(taken_at.plus(STALLED_AFTER)));
+                stall.as_mut().poll(context).is_ready()
+            };
+            if bytes > 0 && unsent.taken_at.is_none_or(is_stalled) {
+                bytes += open.count() * OPEN_REQUEST_BYTES;
+            }
+            charge.resize(bytes);
+            Poll::Pending
+        })
+        .await
     }
 
     async fn wait_until_overdue(&self, interval: Duration) {
@@ -162,6 +179,7 @@ impl Buf for UnsentPart {
 
     fn advance(&mut self, count: usize) {
         self.bytes.advance(count);
+        lock(&self.unsent.0).taken_at = Some(clock::now());
     }
 }
 
@@ -172,5 +190,39 @@ impl Drop for UnsentPart {
             true => unsent.new -= self.counted_bytes,
             false => unsent.old -= self.counted_bytes,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tenure_rt::backlog::{BACKLOG_BYTES_MAX, BacklogLimit};
+
+    #[test]
+    fn open_requests_count_only_while_the_client_takes_nothing() {
+        let ran = tenure_rt::block_on(async {
+            for is_reading in [false, true] {
+                let open = OpenRequests::default();
+                let too_many = 0..=BACKLOG_BYTES_MAX / OPEN_REQUEST_BYTES;
+                let _requests = Vec::from_iter(too_many.map(|_| open.begin_request()));
+                let unsent = UnsentAnswers::default();
+                let answer = Response::new(Body::empty());
+                let mut answer = unsent.clone().count(answer, open.begin_request());
+                let mut part = answer.body_mut().count_part(Bytes::from_static(b"page"));
+                if is_reading {
+                    part.advance(1);
+                }
+                let backlog = BacklogLimit::default().new_backlog();
+                let interval = Duration::from_secs(20);
+                let mut slow = pin!(unsent.wait_until_too_slow(&backlog, &open, interval));
+                let first = poll_fn(|context| Poll::Ready(slow.as_mut().poll(context))).await;
+                assert_eq!(first.is_pending(), is_reading);
+                if is_reading {
+                    let evicted = clock::timeout(interval / 2, slow).await;
+                    assert_eq!(evicted, Some(SlowClient::Evicted));
+                }
+            }
+        });
+        ran.expect("the runtime starts");
     }
 }
