@@ -239,7 +239,7 @@ async fn answer_plaintext_probe(stream: Stream, router: Router) -> io::Result<()
             Ok::<_, Infallible>(bare)
         }
     });
-    let mut bound = connection_builder(IDLE_TIMEOUT).http1_only();
+    let mut bound = connection_builder().http1_only();
     bound.http1().keep_alive(false);
     let served = bound.serve_connection(TokioIo::new(stream), service).await;
     served.map_err(io::Error::other)
@@ -293,7 +293,7 @@ fn answer_once_and_close(
                 let answer = router.clone().serve(request.map(Body::new), source);
                 async { Ok::<_, Infallible>(answer.await) }
             });
-            let mut bound = connection_builder(IDLE_TIMEOUT).http1_only();
+            let mut bound = connection_builder().http1_only();
             bound.http1().keep_alive(false);
             let socket = SharedSocket::new(stream, None);
             let served = bound.serve_connection(socket.clone(), service).await;

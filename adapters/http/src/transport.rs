@@ -4,6 +4,7 @@ pub(crate) mod body;
 pub(crate) mod connection_info;
 pub(crate) mod disconnect;
 pub(crate) mod hold_until_sent;
+pub(crate) mod holder_pings;
 pub(crate) mod idle_timeout;
 pub(crate) mod list_request_limit;
 pub(crate) mod unsent_answers;

@@ -73,6 +73,9 @@ pub enum SlowClient {
     /// An answer has missed its deadline.
     #[error("it has not read an answer for more than a minute")]
     Overdue,
+    /// A holder over HTTP/2 has stopped reading.
+    #[error("it holds a lock with ttl=connection, and has not answered a ping")]
+    Silent,
 }
 
 impl SlowClient {

@@ -7,6 +7,8 @@ use crate::api::router::Router;
 use crate::transport::body::Body;
 use crate::transport::connection_info::Source;
 use crate::transport::disconnect::{RequestCounter, SharedSocket};
+use crate::transport::hold_until_sent::guarded_body;
+use crate::transport::holder_pings::ping_holders;
 use crate::transport::idle_timeout::OpenRequests;
 use crate::transport::list_request_limit::ListConcurrencyLimit;
 use crate::transport::unsent_answers::{CountedBody, UnsentAnswers};
@@ -20,8 +22,9 @@ use std::convert::Infallible;
 use std::error::Error;
 use std::net::SocketAddr;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
-use tenure_rt::backlog::Backlog;
+use tenure_rt::backlog::{Backlog, SlowClient};
 use tenure_rt::close_monitor::CloseMonitor;
 use tenure_rt::hyper_executor::Executor;
 use tenure_rt::net::Stream;
@@ -35,15 +38,12 @@ pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a connection that has had no request may take to close. Hyper would wait for the rest of
 /// a first head.
 const UNUSED_CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
-/// The least time for the answer to a ping.
-const PING_TIMEOUT_MIN: Duration = Duration::from_secs(2);
 /// The maximum size of a connection's buffer, and of a head. For a longer head hyper itself
 /// answers, without a document.
 const BUFFER_BYTES_MAX: u32 = 64 << 10;
 
-/// The limits of every connection. A client of HTTP/2 that has stopped reading answers no ping, and is
-/// disconnected after `timeout`.
-pub(crate) fn connection_builder(timeout: Duration) -> auto::Builder<Executor> {
+/// The limits of every connection.
+pub(crate) fn connection_builder() -> auto::Builder<Executor> {
     let mut bound = auto::Builder::new(Executor);
     // A client that closes its end while it waits is gone. Hyper then drops the future of the
     // answer, unless half-closed connections are allowed. If more bytes follow the request, hyper
@@ -54,9 +54,6 @@ pub(crate) fn connection_builder(timeout: Duration) -> auto::Builder<Executor> {
         .half_close(false);
     bound
         .http2()
-        .timer(Executor)
-        .keep_alive_interval(timeout / 3)
-        .keep_alive_timeout(PING_TIMEOUT_MIN.max(timeout - timeout / 3))
         .max_concurrent_streams(STREAMS_MAX)
         .max_header_list_size(BUFFER_BYTES_MAX)
         .initial_stream_window_size(BUFFER_BYTES_MAX)
@@ -75,6 +72,8 @@ struct Connection {
     backlog: Backlog,
     open: OpenRequests,
     waits: RequestCounter,
+    /// The open answers to `ttl=connection`, also forwarded ones.
+    http2_locks: RequestCounter,
     lists: ListConcurrencyLimit,
     upstreams: Upstreams,
     unsent: UnsentAnswers,
@@ -109,12 +108,17 @@ impl Connection {
             None => body,
         };
         let unstarted = is_http2.then(|| self.unstarted.add());
+        // The only stream that answers a `POST` is that of a lock.
+        let locks =
+            (is_http2 && request.method() == Method::POST).then(|| self.http2_locks.clone());
         async move {
             drop(unstarted);
-            let answer = router.serve(request.map(Body::new), source).await;
+            let mut answer = router.serve(request.map(Body::new), source).await;
             // A stream may be silent, and stays open until its body is dropped.
             if answer.body().size_hint().exact().is_some() {
                 open.end();
+            } else if let Some(locks) = locks {
+                answer = answer.map(|body| guarded_body(body, Arc::new(locks.increment())));
             }
             Ok(unsent.count(answer.map(hold_permit), open))
         }
@@ -127,7 +131,8 @@ impl Connection {
         mut waiting: watch::Receiver<usize>,
         mut timeout: Duration,
     ) -> Option<Result<(), Box<dyn Error + Send + Sync>>> {
-        let bound = connection_builder(timeout);
+        let mut bound = connection_builder();
+        ping_holders(&mut bound, self.http2_locks.clone(), timeout);
         let service = service_fn(|request| self.answer(request));
         let mut served = pin!(bound.serve_connection(self.socket.clone(), service));
         let mut too_slow = pin!(self.unsent.wait_until_too_slow(
@@ -187,6 +192,7 @@ pub(crate) async fn serve_connection(
         backlog,
         open: OpenRequests::default(),
         waits,
+        http2_locks: RequestCounter::new().0,
         lists: ListConcurrencyLimit::new(),
         upstreams: Upstreams::default(),
         unsent: UnsentAnswers::default(),
@@ -202,5 +208,8 @@ pub(crate) async fn serve_connection(
     };
     tracing::debug!(%from, %error, "an HTTP connection ended");
     let error = error.downcast_ref::<hyper::Error>();
+    if error.is_some_and(hyper::Error::is_timeout) {
+        SlowClient::Silent.log(from);
+    }
     !error.is_some_and(hyper::Error::is_parse)
 }

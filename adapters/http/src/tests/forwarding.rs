@@ -8,7 +8,7 @@ use crate::api::operation::ApiOperation;
 use crate::api::routes::OPERATIONS;
 use crate::request::path::is_zone_scoped;
 use crate::response::streamed_body::with_streamed_body;
-use crate::serve::connection::{IDLE_TIMEOUT, connection_builder};
+use crate::serve::connection::connection_builder;
 use crate::transport::body::{Body, Response};
 use crate::transport::connection_info::Source;
 use crate::transport::upstream::Upstreams;
@@ -56,7 +56,7 @@ pub(super) async fn add_zone_with_streams(
             let stream = TokioIo::new(stream.expect("there is nothing to do"));
             let service = service.clone();
             drop(spawn(async {
-                let builder = connection_builder(IDLE_TIMEOUT).http2_only();
+                let builder = connection_builder().http2_only();
                 drop(builder.serve_connection(stream, service).await);
             }));
         }

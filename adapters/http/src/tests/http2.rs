@@ -393,3 +393,20 @@ fn a_connection_that_reads_no_pages_has_only_a_few_built() {
         assert_eq!(count(json(further).await), Some(23));
     });
 }
+
+#[test]
+fn a_client_without_a_connection_lock_need_not_answer_pings() {
+    const PATH: &[u8] = b"/v1/locks/deploy/prod?wait=3s";
+    test(async {
+        let world = World::real().await;
+        assert_eq!(world.post(LOCK).await.status, 200);
+        let address = serve_one(&world, Duration::from_millis(500)).await;
+        let mut stream = Stream::connect(address).await.expect("it listens");
+        let head = [b"\x83\x86\x01\x01x\x04", &[PATH.len() as u8][..], PATH].concat();
+        let sent = [PREFACE, &frame(4, 0, 0, &[]), &frame(1, 0b101, 1, &head)].concat();
+        let written = stream.write_all(&mut BytesMut::from(&*sent)).await;
+        written.expect("it is connected");
+        let received = read_to_end(&mut stream).await;
+        assert!(String::from_utf8_lossy(&received).contains("wait-timeout"));
+    });
+}

@@ -178,6 +178,11 @@ impl RequestCounter {
         self.0.send_modify(|count| *count += 1);
         CountGuard(self.clone())
     }
+
+    /// Returns when it is not zero.
+    pub(crate) async fn wait_for_any(&self) {
+        drop(self.0.subscribe().wait_for(|count| *count > 0).await);
+    }
 }
 
 /// Counts as one until it is dropped.
