@@ -43,10 +43,10 @@ impl SlowClient<'_> {
     }
 
     /// Requests on half of the streams of a connection. Only a `POST` has a body, which never comes.
-    fn http2_heads(&self, method: &str, targets: &[String]) -> Vec<u8> {
+    fn http2_heads(&self, method: &str, targets: &[String], accept: &str) -> Vec<u8> {
         let bearer = self.key.map(|key| format!("Bearer {key}"));
         let mut headers = Vec::from_iter(bearer.iter().map(|it| ("Authorization", it.as_str())));
-        headers.push(("Accept", "text/event-stream"));
+        headers.push(("Accept", accept));
         let streams = (1..64).step_by(2).zip(targets.iter().cycle());
         let heads = streams.flat_map(|(stream, target)| {
             request_head(stream, method, target, &headers, method == "POST")
@@ -68,7 +68,7 @@ impl SlowClient<'_> {
             self.zone,
             "h".repeat(4000)
         );
-        self.http2_heads("POST", &[long, "/v1/members:join".to_owned()])
+        self.http2_heads("POST", &[long, "/v1/members:join".to_owned()], "*/*")
     }
 
     fn unread_http1_answers(&self) -> Vec<u8> {
@@ -85,11 +85,20 @@ impl SlowClient<'_> {
             "/openapi.json".to_owned(),
             "/healthz".to_owned(),
         ];
-        self.http2_heads("GET", &targets)
+        self.http2_heads("GET", &targets, "*/*")
+    }
+
+    /// Asks for two full pages.
+    fn unread_http2_pages(&self) -> Vec<u8> {
+        let page = format!("/v1/zones/{}/locks?limit={LARGE_LOCKS}", self.zone);
+        let mut targets = vec!["/healthz".to_owned(); 15];
+        targets.push(page);
+        self.http2_heads("GET", &targets, "*/*")
     }
 
     fn unread_http2_streams(&self) -> Vec<u8> {
-        self.http2_heads("GET", &[format!("/v1/zones/{}/events", self.zone)])
+        let events = format!("/v1/zones/{}/events", self.zone);
+        self.http2_heads("GET", &[events], "text/event-stream")
     }
 
     /// Asks for pages of this many locks.
@@ -277,6 +286,7 @@ tests! {
     incomplete_native_requests at client,
     unread_http1_answers at http,
     unread_http2_answers at http,
+    unread_http2_pages at http,
     unread_http2_streams at http,
     unread_native_answers at client,
 }

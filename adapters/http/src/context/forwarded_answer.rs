@@ -3,7 +3,7 @@
 use super::Context;
 use crate::transport::body::Body;
 use crate::transport::hold_until_sent::guarded_body;
-use crate::transport::upstream::ANSWER_WINDOW_BYTES;
+use crate::transport::upstream::{ANSWER_WINDOW_BYTES, EVENTS_WINDOW_BYTES};
 use bytes::Bytes;
 use http_body_util::BodyExt as _;
 use hyper::body::{Body as HttpBody, Frame, Incoming};
@@ -15,7 +15,6 @@ use std::time::Duration;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{clock, select, spawn};
 
-const WINDOW_BYTES: usize = ANSWER_WINDOW_BYTES as usize;
 /// If the client takes no part of a stream for this long, the owner may have filled the window.
 const STALLED_AFTER: Duration = Duration::from_millis(100);
 
@@ -31,7 +30,7 @@ impl Context {
         if let Some(length) = body.size_hint().exact() {
             let ahead = usize::try_from(length)
                 .unwrap_or(usize::MAX)
-                .min(WINDOW_BYTES);
+                .min(ANSWER_WINDOW_BYTES as usize);
             return guarded_body(Body::new(body), Arc::new(self.head.source.charge(ahead)));
         }
         // Hyper polls a body only while the client reads, so a task of its own must watch the certificate.
@@ -53,7 +52,9 @@ impl Context {
             let is_stalled = clock::timeout(STALLED_AFTER, parts.reserve())
                 .await
                 .is_none();
-            let _window = is_stalled.then(|| self.head.source.charge(WINDOW_BYTES));
+            // The lines of a lock are too few to fill more than this.
+            let window = EVENTS_WINDOW_BYTES as usize;
+            let _window = is_stalled.then(|| self.head.source.charge(window));
             let is_last = part.is_err();
             if parts.send(part.map_err(io::Error::other)).await.is_err() || is_last {
                 return;

@@ -4,11 +4,13 @@
 use super::Context;
 use crate::request::authentication::reject_credential;
 use crate::request::head::{RequestHead, RequestZone, single_header_text};
+use crate::request::params::is_event_stream_accepted;
 use crate::request::path::is_zone_scoped;
 use crate::request::trace_id::TRACEPARENT;
 use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::{Body, Request, Response};
 use crate::transport::connection_info::Source;
+use crate::transport::upstream::{ANSWER_WINDOW_BYTES, EVENTS_WINDOW_BYTES, Route};
 use bytes::Bytes;
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, Version};
@@ -180,7 +182,15 @@ impl Context {
             return Err(Problem::new(codes::NOT_READY, detail));
         }
         let _waiting = self.count_as_waiting();
-        let connected = upstreams.connect(&self.state.group_dialer, &config, group, || {
+        let window_bytes = match is_event_stream_accepted(self.headers()) {
+            true => EVENTS_WINDOW_BYTES,
+            false => ANSWER_WINDOW_BYTES,
+        };
+        let route = Route {
+            group,
+            window_bytes,
+        };
+        let connected = upstreams.connect(&self.state.group_dialer, &config, route, || {
             self.head.charge()
         });
         let upstream = connected.await.map_err(|error| unreachable(&error))?;

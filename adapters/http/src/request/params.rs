@@ -192,7 +192,7 @@ impl Params for EventParams {
     }
 }
 
-fn is_event_stream_accepted(headers: &HeaderMap) -> bool {
+pub(crate) fn is_event_stream_accepted(headers: &HeaderMap) -> bool {
     let accepted = headers.get_all(ACCEPT).iter();
     let mut kinds = accepted
         .filter_map(|value| value.to_str().ok())

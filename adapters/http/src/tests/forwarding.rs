@@ -12,7 +12,7 @@ use crate::serve::connection::connection_builder;
 use crate::transport::body::{Body, Response};
 use crate::transport::connection_info::Source;
 use crate::transport::upstream::Upstreams;
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use http::{Method, Request};
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
@@ -33,16 +33,25 @@ async fn add_zone_of_other_group(world: &World) {
     assert_eq!(added.status, 200, "{}", added.text);
 }
 
+/// Adds the zone `shop`, and returns the port of its owner.
+async fn add_zone_with_listener(world: &World) -> Listener {
+    add_zone_of_other_group(world).await;
+    let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await;
+    let listener = listener.expect("a port is free");
+    let address = listener.local_addr().expect("it listens");
+    let set = format!("/v1/groups/perth?http={address}");
+    let set = world.request(Method::PATCH, &set, &[], "").await;
+    assert_eq!(set.status, 200, "{}", set.text);
+    listener
+}
+
 /// Adds the zone `shop`, whose owner answers each request with a stream that begins with `first`. The
 /// test gets the sender of each.
 pub(super) async fn add_zone_with_streams(
     world: &World,
     first: &'static str,
 ) -> mpsc::UnboundedReceiver<mpsc::Sender<Bytes>> {
-    add_zone_of_other_group(world).await;
-    let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await;
-    let listener = listener.expect("a port is free");
-    let address = listener.local_addr().expect("it listens");
+    let listener = add_zone_with_listener(world).await;
     let (streams, opened) = mpsc::unbounded_channel();
     let service = service_fn(move |_| {
         let (lines, more) = mpsc::channel(1);
@@ -61,9 +70,6 @@ pub(super) async fn add_zone_with_streams(
             }));
         }
     }));
-    let set = format!("/v1/groups/perth?http={address}");
-    let set = world.request(Method::PATCH, &set, &[], "").await;
-    assert_eq!(set.status, 200, "{}", set.text);
     opened
 }
 
@@ -177,6 +183,40 @@ fn concurrent_requests_of_a_client_share_one_connection_to_the_owner() {
         }));
         for request in requests {
             assert_eq!(request.await.expect("it ends").status(), 200);
+        }
+    });
+}
+
+#[test]
+fn the_owner_may_send_a_whole_page_ahead_but_little_of_a_stream() {
+    test(async {
+        let world = World::real().await;
+        let listener = add_zone_with_listener(&world).await;
+        let upstreams = Upstreams::default();
+        let mut open = Vec::new();
+        for (accept, window) in [("*/*", 1_u32 << 20), ("text/event-stream", 64 << 10)] {
+            let request = Request::get("/v1/zones/shop/events").header("accept", accept);
+            let request = request.body(Body::empty()).expect("it is a request");
+            let source = Source::default().with_upstreams(upstreams.clone());
+            let answer = spawn(world.router.clone().serve(request, source));
+            let mut received = BytesMut::new();
+            let mut stream = loop {
+                let stream = listener.accept().await.0.handshake().await;
+                let mut stream = stream.expect("there is nothing to do");
+                stream.read(&mut received).await.expect("it is not reset");
+                // The server's own requests use HTTP/1.1.
+                if received.starts_with(b"PRI") {
+                    break stream;
+                }
+                received.clear();
+            };
+            // SETTINGS_INITIAL_WINDOW_SIZE (RFC 9113, 6.5.2).
+            let setting = [&[0, 4], &window.to_be_bytes()[..]].concat();
+            while !received.windows(setting.len()).any(|it| it == setting) {
+                let count = stream.read(&mut received).await.expect("it is not reset");
+                assert!(count > 0, "{accept} has another window");
+            }
+            open.push((answer, stream));
         }
     });
 }

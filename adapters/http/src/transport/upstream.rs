@@ -31,17 +31,25 @@ use tenure_rt::{clock, lock, spawn};
 pub(crate) const STREAMS_MAX: u32 = 64;
 /// After this time of silence the owner gets a ping, and has as long to answer it.
 const PING_AFTER: Duration = Duration::from_secs(2);
-/// How much of an answer the owner may send before the client reads it. The rest stays there.
-pub(crate) const ANSWER_WINDOW_BYTES: u32 = 64 << 10;
-/// The window of a connection. It has room for all its streams, so that an unread answer holds up no other.
-const CONNECTION_WINDOW_BYTES: u32 = STREAMS_MAX * ANSWER_WINDOW_BYTES;
+/// How much of an answer the owner may send before the client reads it. The rest stays there. A full
+/// page fits, so it takes one round trip.
+pub(crate) const ANSWER_WINDOW_BYTES: u32 = 1 << 20;
+/// The same for a stream of events. It has no length, so all of its window counts when it stalls.
+pub(crate) const EVENTS_WINDOW_BYTES: u32 = 64 << 10;
 
 /// How long a change may wait to be written, after its age was measured.
 const WRITE_DELAY_MAX: Duration = Duration::from_secs(2);
 
-/// At most one connection to each group.
+/// Where a connection leads, and the window of each of its streams.
+#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) struct Route {
+    pub(crate) group: ServerGroupId,
+    pub(crate) window_bytes: u32,
+}
+
+/// At most one connection for each route.
 #[derive(Clone, Default)]
-pub(crate) struct Upstreams(Arc<Mutex<BTreeMap<ServerGroupId, Arc<Attempt>>>>);
+pub(crate) struct Upstreams(Arc<Mutex<BTreeMap<Route, Arc<Attempt>>>>);
 
 /// The result of connecting, which all requests share that arrive meanwhile.
 type Attempt = OnceCell<Result<Upstream, Arc<io::Error>>>;
@@ -64,17 +72,14 @@ struct TimelySocket {
 }
 
 impl Upstream {
-    async fn connect(
-        dialer: &GroupDialer,
-        config: &Config,
-        group: ServerGroupId,
-    ) -> io::Result<Self> {
+    async fn connect(dialer: &GroupDialer, config: &Config, route: Route) -> io::Result<Self> {
         let write_by = WriteDeadline::default();
         let begin = |stream: Stream| async {
             let mut builder = Builder::new(Executor);
             builder
-                .initial_stream_window_size(ANSWER_WINDOW_BYTES)
-                .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+                .initial_stream_window_size(route.window_bytes)
+                // Room for all streams, so that an unread answer holds up no other.
+                .initial_connection_window_size(STREAMS_MAX * route.window_bytes)
                 .timer(TokioTimer::new())
                 .keep_alive_interval(PING_AFTER)
                 .keep_alive_timeout(PING_AFTER);
@@ -84,7 +89,7 @@ impl Upstream {
             };
             builder.handshake(socket).await.map_err(io::Error::other)
         };
-        let connected = dialer.connect((config, group), |it| &it.http, begin);
+        let connected = dialer.connect((config, route.group), |it| &it.http, begin);
         let ((sender, connection), permit) = connected.await?;
         // The requests report its errors.
         drop(spawn(async move { drop((connection.await, permit)) }));
@@ -143,27 +148,27 @@ impl Upstreams {
         &self,
         dialer: &GroupDialer,
         config: &Config,
-        group: ServerGroupId,
+        route: Route,
         charge: impl FnOnce() -> Charge,
     ) -> Result<Upstream, Arc<io::Error>> {
         let is_usable = |attempt: &Arc<Attempt>| match attempt.get() {
             Some(connected) => connected.as_ref().is_ok_and(|it| !it.sender.is_closed()),
             None => true,
         };
-        let known = lock(&self.0).get(&group).cloned().filter(is_usable);
+        let known = lock(&self.0).get(&route).cloned().filter(is_usable);
         let _waiting = known
             .as_ref()
             .filter(|it| !it.initialized())
             .map(|_| charge());
         let attempt = known.unwrap_or_default();
-        lock(&self.0).insert(group, Arc::clone(&attempt));
-        let connect = async || Ok(Box::pin(Upstream::connect(dialer, config, group)).await?);
+        lock(&self.0).insert(route, Arc::clone(&attempt));
+        let connect = async || Ok(Box::pin(Upstream::connect(dialer, config, route)).await?);
         attempt.get_or_init(connect).await.clone()
     }
 
     /// Lets the next request try another server of the group. Open requests go on.
     pub(crate) fn forget(&self, group: ServerGroupId) {
-        lock(&self.0).remove(&group);
+        lock(&self.0).retain(|route, _| route.group != group);
     }
 }
 
