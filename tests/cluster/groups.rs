@@ -583,6 +583,21 @@ fn a_rotation_of_the_token_key_waits_for_all_groups_and_doctor_works_in_each() {
 }
 
 #[test]
+fn a_founder_that_waits_for_its_first_zone_remembers_that_it_requires_keys() {
+    let mut groups = Groups::home_only(&["--require-keys"]);
+    groups.add_group("perth", 1);
+    wait_until("it has the token key", || {
+        groups.data(1).join("token.key").exists()
+    });
+    assert!(groups.join_lines[1].contains(" --require-keys"));
+    groups.join_lines[1] = groups.join_lines[1].replace(" --require-keys", "");
+    groups.restart(1);
+    groups.operate(HOME, "zone shop group=perth");
+    groups.wait_until_ready(1);
+    assert_eq!(groups.send(1, "GET /v1/config", &[]).status, 401);
+}
+
+#[test]
 fn a_group_that_has_lost_its_data_is_not_founded_again() {
     let mut groups = Groups::start(&[], 1);
     groups.servers[1].kill();

@@ -5,7 +5,9 @@
 //! `--dev` must say it.
 
 use crate::console::progress;
-use crate::data_dir::{bootstrap_file, members_file, moved_copy_file, peers_file};
+use crate::data_dir::{
+    bootstrap_file, members_file, moved_copy_file, peers_file, require_keys_file,
+};
 use crate::join::{self, JoinError, JoinResponse};
 use crate::server::StartError;
 use crate::settings::{ClusterSource, Join, Settings, TokenKeyLocation};
@@ -61,6 +63,8 @@ pub(crate) async fn join_if_empty(settings: &Settings) -> Result<Option<JoinResp
     }
     let ours = existing_token_key(settings)?;
     let joined = join::join(how, &settings.member, ours.as_ref(), settings.require_keys).await?;
+    // A founder may wait for long, and restart, before it opens its data directory.
+    require_keys_file::store(&settings.data, settings.require_keys)?;
     if let (None, Some(received), TokenKeyLocation::Own(path)) =
         (&ours, &joined.token_key, &settings.token_key)
     {

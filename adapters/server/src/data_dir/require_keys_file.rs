@@ -13,7 +13,10 @@ pub(crate) fn is_set(dir: &Path) -> bool {
 
 pub(crate) fn store(dir: &Path, require_keys: bool) -> io::Result<()> {
     match (is_set(dir), require_keys) {
-        (false, true) => small_files::replace_durably(dir, NAME, &[]),
+        (false, true) => {
+            tenure_disk::create_private_folder(dir)?;
+            small_files::replace_durably(dir, NAME, &[])
+        }
         (true, false) => {
             tracing::warn!("this server no longer requires API keys on loopback");
             small_files::remove_durably(dir, NAME)
