@@ -71,6 +71,7 @@ struct Connection {
     from: SocketAddr,
     backlog: Backlog,
     open: OpenRequests,
+    /// The requests of HTTP/1 that wait for a lock, or hold one with `ttl=connection`.
     waits: RequestCounter,
     /// The open answers to `ttl=connection`, also forwarded ones.
     http2_locks: RequestCounter,
@@ -109,8 +110,10 @@ impl Connection {
         };
         let unstarted = is_http2.then(|| self.unstarted.add());
         // The only stream that answers a `POST` is that of a lock.
-        let locks =
-            (is_http2 && request.method() == Method::POST).then(|| self.http2_locks.clone());
+        let locks = (request.method() == Method::POST).then(|| match is_http2 {
+            true => self.http2_locks.clone(),
+            false => self.waits.clone(),
+        });
         async move {
             drop(unstarted);
             let mut answer = router.serve(request.map(Body::new), source).await;
@@ -146,7 +149,7 @@ impl Connection {
             select! { biased;
                 served = served.as_mut() => return Some(served),
                 () = self.socket.wait_for_disconnect(&mut waiting) => {
-                    tracing::debug!(from = %self.from, "a client disconnected while it waited for a lock");
+                    tracing::debug!(from = %self.from, "a client disconnected while it waited for a lock or held one");
                     break;
                 }
                 () = self.open.wait_until_idle(timeout) => served.as_mut().graceful_shutdown(),

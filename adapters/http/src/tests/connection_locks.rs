@@ -1,7 +1,7 @@
 //! A lock with `ttl=connection` lasts for as long as its holder may be at work.
 
 use super::http2::serve_one;
-use super::sockets::{read_until, send_text, serve_at_free_port};
+use super::sockets::{FIRST_HEARTBEAT, read_until, send_text, serve_at_free_port};
 use super::test_server::{World, boot, config, test};
 use crate::context::WAIT_MARGIN;
 use std::io::Write as _;
@@ -39,6 +39,21 @@ fn a_reset_leaves_the_lock_to_its_lease() {
         drop(socket); // with unread data, so Linux sends a reset
         let other = world.post(&format!("{LOCK}?wait=1s")).await;
         other.assert_problem(423, "wait-timeout", None);
+    });
+}
+
+#[test]
+fn a_close_frees_the_lock_at_once_also_after_a_stray_line_end() {
+    test(async {
+        let world = World::real().await;
+        let stream = Stream::connect(serve_at_free_port(&world).await).await;
+        let mut stream = stream.expect("it listens");
+        send_text(&mut stream, &format!("{CLAIM}\r\n")).await;
+        read_until(&mut stream, |text| text.ends_with(FIRST_HEARTBEAT)).await;
+        drop(stream);
+        // The lease of the lock would last longer.
+        let next = world.post(&format!("{LOCK}?wait=5s")).await;
+        assert_eq!(next.status, 200);
     });
 }
 

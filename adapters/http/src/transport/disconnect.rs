@@ -1,8 +1,8 @@
-//! Notices when a client disconnects while it waits for a lock.
+//! Notices when a client disconnects while it waits for a lock, or holds one with `ttl=connection`.
 //!
 //! While a request has no answer, hyper reads no further than the next request, and does not see
-//! the end of the connection after that. A client that has disconnected must not get a lock, so
-//! this module reads the connection while a request waits.
+//! the end of the connection after that. A client that has disconnected must not get or keep a lock, so
+//! this module reads the connection meanwhile.
 
 use crate::transport::unstarted_requests::ReadTurns;
 use bytes::BytesMut;
