@@ -19,6 +19,8 @@ use tenure_rt::{clock, lock, select};
 pub(crate) const REQUEST_OVERHEAD_BYTES: usize = 8 << 10;
 /// The same with its handler, or with the task that feeds its stream.
 const OPEN_REQUEST_BYTES: usize = 24 << 10;
+/// The same for a later part of an answer, which brings no new task.
+const PART_OVERHEAD_BYTES: usize = 512;
 /// A client that keeps up takes more bytes within this time, also if it is far away.
 const STALLED_AFTER: Duration = Duration::from_secs(2);
 
@@ -131,7 +133,11 @@ impl UnsentAnswers {
 impl CountedBody {
     fn count_part(&mut self, bytes: Bytes) -> UnsentPart {
         self.request.reset_idle_timer();
-        let counted_bytes = REQUEST_OVERHEAD_BYTES + if self.is_shared { 0 } else { bytes.len() };
+        let overhead = match self.has_begun {
+            true => PART_OVERHEAD_BYTES,
+            false => REQUEST_OVERHEAD_BYTES,
+        };
+        let counted_bytes = overhead + if self.is_shared { 0 } else { bytes.len() };
         let mut unsent = lock(&self.unsent.0);
         unsent.new += counted_bytes;
         // The head wakes the connection. A later part does not, if HTTP/2 has no window for it.
@@ -222,6 +228,18 @@ mod tests {
                     assert_eq!(evicted, Some(SlowClient::Evicted));
                 }
             }
+        });
+        ran.expect("the runtime starts");
+    }
+
+    #[test]
+    fn the_task_of_a_stream_does_not_count_with_each_event() {
+        let ran = tenure_rt::block_on(async {
+            let request = OpenRequests::default().begin_request();
+            let mut answer = UnsentAnswers::default().count(Response::new(Body::empty()), request);
+            let mut count_event = || answer.body_mut().count_part("event".into()).counted_bytes;
+            assert!(count_event() > REQUEST_OVERHEAD_BYTES);
+            assert!(count_event() < REQUEST_OVERHEAD_BYTES);
         });
         ran.expect("the runtime starts");
     }
