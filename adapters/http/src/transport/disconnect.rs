@@ -1,8 +1,8 @@
-//! Notices when a client disconnects while it waits for a lock.
+//! Notices when a client disconnects while it waits for a lock, or holds one with `ttl=connection`.
 //!
 //! While a request has no answer, hyper reads no further than the next request, and does not see
-//! the end of the connection after that. A client that has disconnected must not get a lock, so
-//! this module reads the connection while a request waits.
+//! the end of the connection after that. A client that has disconnected must not get or keep a lock, so
+//! this module reads the connection meanwhile.
 
 use crate::transport::unstarted_requests::ReadTurns;
 use bytes::BytesMut;
@@ -177,6 +177,11 @@ impl RequestCounter {
     pub(crate) fn increment(&self) -> CountGuard {
         self.0.send_modify(|count| *count += 1);
         CountGuard(self.clone())
+    }
+
+    /// Returns when it is not zero.
+    pub(crate) async fn wait_for_any(&self) {
+        drop(self.0.subscribe().wait_for(|count| *count > 0).await);
     }
 }
 
