@@ -5,6 +5,7 @@
 //! the node learns that the caller disconnected, and a grant that the caller did not get is
 //! released.
 
+use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
@@ -41,6 +42,7 @@ pub(crate) struct Gateway {
 #[derive(Default)]
 struct GatewayState {
     mailbox: Mutex<Mailbox>,
+    pages: Mutex<PageQueue>,
     wakeup: Notify,
     calls: Mutex<PendingCalls>,
 }
@@ -50,12 +52,18 @@ struct GatewayState {
 #[derive(Default)]
 struct Mailbox {
     replies: Vec<(u64, Box<Reply>)>,
-    /// How many of the replies are pages.
-    pages: usize,
     /// Calls whose callers disconnected, and whether the caller will ask again.
     disconnected: Vec<(u64, bool)>,
     orphans: Vec<(ZoneId, ClientRequest)>,
     is_closed: bool,
+}
+
+/// The replies that are pages. Encoding one takes long, so the calls get one in each round of the thread.
+#[derive(Default)]
+struct PageQueue {
+    replies: VecDeque<(u64, Box<Reply>)>,
+    /// Whether it has had more than [`PAGES_MAX`] since it was empty.
+    is_congested: bool,
 }
 
 /// The calls that wait for replies.
@@ -136,7 +144,6 @@ impl Gateway {
         let mail = MailboxSender {
             shared: Arc::clone(&shared),
             batch: Vec::new(),
-            is_congested: false,
         };
         let conn = sender.open_connection(Box::new(mail)).await?;
         let arrivals = ArrivalClock::start(unread_since);
@@ -346,8 +353,6 @@ const fn is_list_reply(reply: &Reply) -> bool {
 struct MailboxSender {
     shared: Arc<GatewayState>,
     batch: Vec<(u64, Box<Reply>)>,
-    /// Whether the mailbox had too many pages after the last flush.
-    is_congested: bool,
 }
 
 impl Replies for MailboxSender {
@@ -356,21 +361,17 @@ impl Replies for MailboxSender {
     }
 
     fn flush(&mut self) {
-        let pages = self
-            .batch
-            .iter()
-            .filter(|(_, reply)| is_list_reply(reply))
-            .count();
-        let mut mailbox = lock(&self.shared.mailbox);
-        mailbox.replies.append(&mut self.batch);
-        mailbox.pages += pages;
-        self.is_congested = mailbox.pages > PAGES_MAX;
-        drop(mailbox);
+        let mut pages = lock(&self.shared.pages);
+        let new_pages = self.batch.extract_if(.., |(_, reply)| is_list_reply(reply));
+        pages.replies.extend(new_pages);
+        pages.is_congested |= pages.replies.len() > PAGES_MAX;
+        drop(pages);
+        lock(&self.shared.mailbox).replies.append(&mut self.batch);
         self.shared.wakeup.notify_one();
     }
 
     fn is_congested(&mut self) -> bool {
-        self.is_congested
+        lock(&self.shared.pages).is_congested
     }
 }
 
@@ -390,6 +391,9 @@ async fn run_reply_dispatcher(gateway: &Arc<Gateway>) {
         shared.wakeup.notified().await;
         // The empty mailbox goes back with its allocations.
         std::mem::swap(&mut *lock(&shared.mailbox), &mut mail);
+        let page = lock(&shared.pages).replies.pop_front();
+        let has_page = page.is_some();
+        mail.replies.extend(page);
         lock(&shared.calls).deliver_replies(&mut mail);
         if mail.is_closed {
             return;
@@ -400,11 +404,10 @@ async fn run_reply_dispatcher(gateway: &Arc<Gateway>) {
         for (zone, request) in mail.orphans.drain(..) {
             gateway.release_undelivered(zone, request);
         }
-        let pages = std::mem::take(&mut mail.pages);
-        if pages > 0 {
-            yield_now().await; // the calls encode their pages before more are taken
-        }
-        if pages > PAGES_MAX {
+        if has_page {
+            shared.wakeup.notify_one(); // there may be more
+            yield_now().await; // the call encodes its page, and the thread serves its sockets
+        } else if std::mem::take(&mut lock(&shared.pages).is_congested) {
             gateway.conn.report_drained().await;
         }
     }

@@ -7,22 +7,38 @@ use http::Request;
 use http_body_util::BodyExt;
 use hyper::body::Body as _;
 use std::sync::Arc;
-use tenure_rt::spawn;
+use std::sync::atomic::{AtomicU64, Ordering};
+use tenure_rt::{spawn, yield_now};
 
-/// They take several rounds, each of which congests the gateway.
+/// They congest the gateway several times.
 #[test]
-fn a_thousand_lists_at_once_are_all_answered() {
+fn a_thousand_lists_at_once_are_answered_in_as_many_rounds_of_the_thread() {
+    static ROUND: AtomicU64 = AtomicU64::new(0);
     test(async {
         let world = Arc::new(World::real().await);
         world.post("/v1/locks/a").await;
+        let counter = spawn(async {
+            loop {
+                ROUND.fetch_add(1, Ordering::Relaxed);
+                yield_now().await;
+            }
+        });
         let lists = (0..1000).map(|_| {
             let world = Arc::clone(&world);
-            spawn(async move { world.get("/v1/locks").await.json() })
+            spawn(async move {
+                let page = world.get("/v1/locks").await.json();
+                assert_eq!(page["locks"].as_array().map(Vec::len), Some(1), "{page}");
+                ROUND.load(Ordering::Relaxed)
+            })
         });
+        let mut rounds = Vec::new();
         for list in lists.collect::<Vec<_>>() {
-            let page = list.await.expect("it does not panic");
-            assert_eq!(page["locks"].as_array().map(Vec::len), Some(1), "{page}");
+            rounds.push(list.await.expect("it does not panic"));
         }
+        counter.abort();
+        // The counter runs before or after a page, so it may show one value to the pages of two rounds.
+        rounds.sort_unstable();
+        assert!(rounds.windows(3).all(|it| it[0] != it[2]), "{rounds:?}");
     });
 }
 

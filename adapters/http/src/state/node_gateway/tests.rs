@@ -7,7 +7,6 @@ fn only_pages_that_were_not_taken_congest_the_gateway() {
     let mut mail = MailboxSender {
         shared: Arc::default(),
         batch: Vec::new(),
-        is_congested: false,
     };
     let mut is_congested_by = |reply: &Reply| {
         mail.deliver(0, reply.clone());
