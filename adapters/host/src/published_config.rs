@@ -21,6 +21,7 @@ pub struct Publisher {
 pub struct PublishedConfig {
     config: watch::Receiver<(Arc<Config>, Level)>,
     time_ns: Arc<AtomicU64>,
+    is_dev: bool,
 }
 
 /// Makes a pair that begins with `config`, and without a stored level.
@@ -32,6 +33,7 @@ pub fn config_channel(config: Config) -> (Publisher, PublishedConfig) {
     let published = PublishedConfig {
         config: publisher.config.subscribe(),
         time_ns: Arc::clone(&publisher.time_ns),
+        is_dev: false,
     };
     (publisher, published)
 }
@@ -56,6 +58,18 @@ impl Publisher {
 }
 
 impl PublishedConfig {
+    /// Sets [`Self::is_dev`].
+    #[must_use]
+    pub const fn with_dev(mut self, is_dev: bool) -> Self {
+        self.is_dev = is_dev;
+        self
+    }
+
+    /// Whether this is a development server. Clients without settings warn about any other.
+    pub const fn is_dev(&self) -> bool {
+        self.is_dev
+    }
+
     /// The current configuration.
     pub fn current(&self) -> Arc<Config> {
         Arc::clone(&self.config.borrow().0)

@@ -12,6 +12,7 @@ mod documents;
 mod event_stream;
 mod events;
 mod explain;
+mod failover;
 mod forwarding;
 mod history;
 mod http2;

@@ -106,6 +106,7 @@ impl Server {
         let contacts = known_peer_addresses(settings, newest.as_ref());
         let (handshake, store) = build_peer_admission(settings, &disk, config, recovered.boot)?;
         let (publisher, published) = tenure_host::config_channel(config.clone());
+        let published = published.with_dev(settings.is_dev);
         let level = disk.superblock().map_or(Level::LATEST, |block| block.level);
         publisher.set_stored_level(level);
         let mesh = Mesh::start(

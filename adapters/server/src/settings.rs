@@ -88,6 +88,8 @@ pub struct Settings {
     pub names: Vec<String>,
     /// How often the files of certificates and of the token key are read.
     pub poll_interval: Duration,
+    /// Whether it is a development server.
+    pub is_dev: bool,
     /// Where this server posts its readiness.
     pub webhook: Option<Webhook>,
 }
@@ -173,6 +175,7 @@ impl Settings {
             certificates: None,
             names: Vec::new(),
             poll_interval: RELOAD_EVERY,
+            is_dev: false,
             webhook: None,
         }
     }

@@ -51,6 +51,7 @@ impl Machine {
                 self.transfer_grant(zone, key, *fence, *to, events)
             }
             Operation::Cancel { ticket } => self.cancel_ticket(zone, *ticket, from, events),
+            Operation::Withdraw { claim } => self.withdraw_claim(zone, *claim, events),
             Operation::Confirm { ticket } => {
                 self.confirm_offer((zone, *ticket), command.command_id, events)
             }
@@ -155,6 +156,7 @@ impl Machine {
             Operation::Cancel { ticket } => {
                 no_grants_lost(self.require_cancellable_ticket(zone, *ticket, session)?)
             }
+            Operation::Withdraw { claim } => Vec::from_iter(self.plan_withdrawal(zone, *claim)?),
             Operation::OpenSession { identifier, .. } => {
                 no_grants_lost(self.plan_open_session(command, identifier)?)
             }

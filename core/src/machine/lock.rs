@@ -20,3 +20,4 @@ pub(super) mod revoke;
 pub(super) mod sharing;
 pub(super) mod transfer;
 pub(super) mod wait_queue;
+pub(super) mod withdraw;

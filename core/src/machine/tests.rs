@@ -54,6 +54,7 @@ mod undelivered;
 mod users;
 mod wait_queue;
 mod waiter_presence;
+mod withdraw;
 mod witness;
 mod work_queues;
 mod workload;

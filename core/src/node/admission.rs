@@ -151,6 +151,7 @@ impl Node {
                     returns: false,
                     trace: request.trace,
                 };
+                let operation = user_scoped_operation(&user, operation);
                 self.propose_request(caller, user, (operation, rates), arrived)?;
             }
             RequestPlan::Read(query) => self.begin_linearizable_read(tag, by, query)?,
@@ -176,6 +177,7 @@ impl Node {
             return Err(Failure::Invalid(NOT_EXPLAINED).into());
         };
         let client = user_scoped_client(&user, request.client);
+        let operation = user_scoped_operation(&user, operation);
         let command = self.build_command(zone, (user, client), operation)?;
         let query = Query::Explain(Box::new(command));
         if is_stale {
@@ -500,6 +502,16 @@ fn user_scoped_client(user: &[u8], client: RetryIdentity) -> RetryIdentity {
         RetryIdentity::Key(id) if !user.is_empty() => RetryIdentity::Key(id.of_user(user)),
         RetryIdentity::Key(_) | RetryIdentity::Session { .. } | RetryIdentity::None => client,
     }
+}
+
+/// The same for the key that a withdrawal names, so that users withdraw only their own claims.
+fn user_scoped_operation(user: &[u8], mut operation: Operation) -> Operation {
+    if let Operation::Withdraw { claim } = &mut operation
+        && !user.is_empty()
+    {
+        *claim = claim.of_user(user);
+    }
+    operation
 }
 
 impl From<Failure> for RejectReason {

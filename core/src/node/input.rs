@@ -3,8 +3,8 @@
 use super::Secrets;
 use crate::base::feature_level::Level;
 use crate::base::ids::{
-    Ballot, Boot, Fence, ItemId, NodeId, RecordNo, SessionId, Slot, SnapshotId, Tag, TicketId,
-    TraceId, ZoneId,
+    Ballot, Boot, Fence, ItemId, NodeId, RecordNo, RequestId, SessionId, Slot, SnapshotId, Tag,
+    TicketId, TraceId, ZoneId,
 };
 use crate::base::time::{HostTime, TimeOfDay};
 pub use crate::base::token::Token;

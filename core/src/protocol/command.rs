@@ -7,7 +7,8 @@ use super::schema::schema;
 use super::tags::Tags;
 use crate::base::feature_level::Level;
 use crate::base::ids::{
-    Boot, ChangeId, Fence, ItemId, NodeId, RequestSeq, SessionId, TicketId, Version, ZoneId,
+    Boot, ChangeId, Fence, ItemId, NodeId, RequestId, RequestSeq, SessionId, TicketId, Version,
+    ZoneId,
 };
 use crate::base::limits::{
     FIXED_MS_MAX, GRACE_MS_MIN, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX, LOCK_DELAY_MS_MAX,

@@ -93,6 +93,16 @@ macro_rules! schema {
                 native: CANCEL = 0x7012, log: [4], since: FIRST, check: Ok(()),
                 needs: right_for_targets(Verb::Lock, [], [LockOwnerRef::Ticket(*ticket)]), counted: false;
 
+                /// End what the claim with a key has got: its wait, or its grant. The answer is that of
+                /// `Cancel` or `Release`. If the key is unknown, a late copy of the claim is refused.
+                Withdraw {
+                    /// The key of the claim.
+                    claim: RequestId = OTHER_REQUEST,
+                }
+                /// Ends the wait or the grant of the claim with a request id.
+                native: WITHDRAW = 0x7047, log: [43], since: VERSION_0_3, check: Ok(()),
+                needs: RequiredRight::Identity, counted: false;
+
                 /// Open a session.
                 OpenSession {
                     /// How long the session outlives its last keep-alive, in milliseconds of agreed

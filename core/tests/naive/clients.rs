@@ -14,7 +14,9 @@ use callers::Caller;
 use claims::{grace_of, revoke_delay_of, ttl_of};
 use servers::RetryableGrant;
 use tenure_core::base::feature_level::Level;
-use tenure_core::base::ids::{Boot, ChangeId, Fence, NodeId, SessionId, TicketId, Version, ZoneId};
+use tenure_core::base::ids::{
+    Boot, ChangeId, Fence, NodeId, RequestId, SessionId, TicketId, Version, ZoneId,
+};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::config::{Access, Change};
 use tenure_core::protocol::answer::{Answer, Event, Grant};
@@ -242,6 +244,16 @@ impl Clients {
         Some(command)
     }
 
+    fn withdrawal(&mut self, skipped: u8) -> Option<Command> {
+        let keys = self.sent.iter().rev().filter_map(|it| match it.client {
+            RetryIdentity::Key(key) => Some((it.zone, key)),
+            RetryIdentity::None | RetryIdentity::Session { .. } => None,
+        });
+        let (zone, key) = keys.take(usize::from(skipped).max(1)).last()?;
+        let claim = RequestId::new(key.get() + u128::from(skipped == 0));
+        Some(self.command_from(&Sender::Anonymous, zone, Operation::Withdraw { claim }))
+    }
+
     fn request(&mut self, spec: &RequestSpec) -> Option<Command> {
         Some(match spec {
             RequestSpec::Acquire(claim) => self.claim(claim),
@@ -254,6 +266,7 @@ impl Clients {
                 let (zone, ticket) = self.pick_ticket(*ticket)?;
                 self.command_from(sender, zone, Operation::Cancel { ticket })
             }
+            RequestSpec::Withdraw(skipped) => return self.withdrawal(*skipped),
             RequestSpec::Confirm { ticket, .. } => {
                 let (zone, ticket) = self.pick_ticket(*ticket)?;
                 self.command_from(&Sender::Anonymous, zone, Operation::Confirm { ticket })

@@ -124,6 +124,8 @@ pub(crate) enum RequestSpec {
         sender: Sender,
         ticket: u8,
     },
+    /// Withdraws the request with the nth last key. With 0 it is a key that was not used yet.
+    Withdraw(u8),
     Confirm {
         ticket: u8,
         by: Server,
@@ -394,6 +396,7 @@ fn ending_request(mood: Contention) -> impl Strategy<Value = RequestSpec> {
         9 => (sender(mood), 0u8..8, 0u8..8, proptest::option::of(0u8..6))
             .prop_map(|(sender, grant, key, after)| RequestSpec::Force { sender, grant, key, after }),
         3 => (sender(mood), 0u8..6).prop_map(|(sender, ticket)| RequestSpec::Cancel { sender, ticket }),
+        2 => (0u8..6).prop_map(RequestSpec::Withdraw),
         8 => (0u8..6, server(), 0u8..8, any::<bool>())
             .prop_map(|(ticket, by, last, returns)| RequestSpec::Left { ticket, by, last, returns }),
         4 => (0u8..4).prop_map(|answer| RequestSpec::Undelivered { answer }),

@@ -379,7 +379,7 @@ impl LogReplay {
             entered,
         } = *answer
         {
-            let all = matches!(command.operation, Operation::Release { all: true, .. });
+            let all = !matches!(command.operation, Operation::Release { all: false, .. });
             let grant_id = (command.zone, fence);
             self.locks
                 .on_released(grant_id, (already, entered), all, errors);

@@ -44,6 +44,7 @@ fn run_with_restarts(serve: &ServeArgs) -> Result<(), Exit> {
         return dev_cluster::run(serve);
     }
     let (mut settings, mut banner) = build_settings(serve)?;
+    settings.is_dev = serve.dev;
     settings.poll_interval = serve.look_every.unwrap_or(settings.poll_interval);
     let parent = serve.attached.then(ParentProcess::spawn_reader);
     settings.webhook = webhook.or(settings.webhook);

@@ -16,6 +16,7 @@ use crate::request::head::{RequestHead, check_size_and_path};
 use crate::request::path::{is_zone_scoped, resolve_zone_prefix};
 use crate::request::trace_id::TracedRequest;
 use crate::response::json_document::response_with_headers;
+use crate::response::member_list::{add_member_list, changed_member_list};
 use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::{Body, Request, Response};
 use crate::transport::connection_info::Source;
@@ -138,11 +139,14 @@ impl Router {
         let trace = traced.as_ref().map(TracedRequest::id).unwrap_or_default();
         let mut owner = None;
         let mut is_forwarded = false;
+        let mut members = None;
         let answered = match self.route(request, source, trace).await {
             Ok(RouteOutcome::Operation(operation, context, body, groups)) => {
                 let certificate = context.client_certificate();
                 owner = groups.other_owner();
                 is_forwarded = context.is_forwarded();
+                members = changed_member_list(context.headers(), &context.state().config)
+                    .map(|list| (list, context.principal()));
                 select! { biased;
                     answered = groups.answer(operation, context, body) => answered,
                     problem = certificate.wait_until_invalid() => Err(problem),
@@ -166,6 +170,12 @@ impl Router {
                 add_group_header(&mut response, state.config.current().shared());
             }
             _ => {}
+        }
+        // After the request, since this server may have learned of the user meanwhile.
+        if let (Self::Ready(state), Some((list, client))) = (&self, members)
+            && state.config.accepts(client, |_, _| true)
+        {
+            add_member_list(&mut response, list);
         }
         strip_head_response_body(response, is_head)
     }

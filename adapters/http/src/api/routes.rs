@@ -31,7 +31,7 @@ use crate::handlers::server_status::{self, ServersBody, StatusBody};
 use crate::handlers::sessions::{
     self, BelongingsBody, ClosedBody, KeptBody, OpenedBody, SessionsBody,
 };
-use crate::handlers::tickets::{self, CancelledBody, PlaceBody, TicketsBody};
+use crate::handlers::tickets::{self, CancelledBody, PlaceBody, TicketsBody, WithdrawnBody};
 use crate::handlers::users::{self, MeBody, NewKeyBody, UsersBody};
 use crate::handlers::work_queues::{
     self, ChangedItemBody, ChangedItemsBody, FailedAttemptBody, ItemsBody, PushedBody, QueuesBody,
@@ -218,6 +218,10 @@ operations! {
     DELETE "/v1/tickets/{ticket}" cancelTicket, tickets::cancel => Json(schema_for::<CancelledBody>),
         "Cancel a waiting claim", "Removes a waiting claim from the queue.",
         is_basic: true, headers: KEYED, error_codes: &[codes::NO_SUCH_TICKET];
+    POST "/v1/claims:withdraw" withdrawClaim, tickets::withdraw => Json(schema_for::<WithdrawnBody>),
+        "Withdraw a claim",
+        "Ends the wait or the grant of the claim with this `Idempotency-Key`. If no such claim has arrived, a late copy of it is refused.",
+        headers: KEYED, required: KEYED, error_codes: &[codes::MISSING];
     GET "/v1/events" listEvents, stream::list_or_stream => JsonOrEvents(schema_for::<EventsBody>),
         "List events of locks",
         "Grants, waits, releases and operators' interventions, the oldest first. With `wait` the answer comes with the next event. With `Accept: text/event-stream` the answer is a stream of all further events; `heartbeat=true` adds the event `heartbeat` every 15 s.",

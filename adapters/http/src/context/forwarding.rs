@@ -200,7 +200,7 @@ impl Context {
         let answered = upstream.send(request).await;
         if !answered
             .as_ref()
-            .is_ok_and(|it| it.status() != StatusCode::SERVICE_UNAVAILABLE)
+            .is_ok_and(|it| !it.status().is_server_error())
         {
             upstreams.forget(group);
         }

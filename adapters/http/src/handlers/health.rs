@@ -57,11 +57,11 @@ pub(crate) async fn healthz(context: Context, _: Box<IgnoredParams>) -> HandlerR
 pub(crate) async fn readyz(context: Context, _: Box<IgnoredParams>) -> HandlerResult {
     let slot = check_readiness(&context).await?;
     let config = context.config();
-    if config.shared().directory().is_empty() {
-        return Ok(ready_response(slot));
-    }
-    // Clients would name an index in requests to the log of another group.
-    let mut response = json_ok_without_slot(&HealthBody { status: "ready" });
+    let mut response = match config.shared().directory().is_empty() {
+        true => ready_response(slot),
+        // Clients would name an index in requests to the log of another group.
+        false => json_ok_without_slot(&HealthBody { status: "ready" }),
+    };
     add_group_header(&mut response, config.shared());
     Ok(response)
 }

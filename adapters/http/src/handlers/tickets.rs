@@ -1,4 +1,4 @@
-//! Waiting claims: list them, show their positions, and cancel them.
+//! Waiting claims: list them, show their positions, and cancel or withdraw them.
 
 use crate::context::retry_identity::require_sequence_number;
 use crate::context::{Context, reply_to_problem, respond};
@@ -18,6 +18,7 @@ use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::node::input::{ClientRequest, Query, Watch, WatchTarget};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, LimitFull, Refusal};
+use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::encode_path_prefix;
 use tenure_core::query::{
     BlockedView, BlockerView, PositionView, TicketPage, TicketQuery, WaitingView,
@@ -46,6 +47,12 @@ documents! {
     /// A cancelled claim.
     struct CancelledBody of(ticket: TicketId) {
         ticket: String = ticket.to_string(),
+    }
+
+    /// A withdrawn claim.
+    struct WithdrawnBody of(has_ended: bool) {
+        /// Whether the claim waited or held its locks until this request.
+        ended: bool = has_ended,
     }
 
     /// A waiting claim.
@@ -181,6 +188,18 @@ pub(crate) async fn cancel(context: Context, fields: Box<CancelParams>) -> Handl
         .submit_change(client, ClientRequest::Cancel { ticket })
         .await?;
     respond!(decided, Answer::Cancelled { ticket } => CancelledBody::of(ticket))
+}
+
+/// Ends what the claim with the key of this request has got.
+pub(crate) async fn withdraw(context: Context, _: Box<()>) -> HandlerResult {
+    let RetryIdentity::Key(claim) = context.idempotency_identity()? else {
+        let detail = "send the key of the claim to withdraw";
+        return Err(Problem::missing_field("Idempotency-Key", detail));
+    };
+    let request = ClientRequest::Withdraw { claim };
+    let (answer, slot) = context.submit_change(RetryIdentity::None, request).await?;
+    let has_ended = !matches!(answer, Answer::Released { already: true, .. });
+    respond!((answer, slot), Answer::Cancelled { .. } | Answer::Released { .. } => WithdrawnBody::of(has_ended))
 }
 
 fn ticket_in_path(context: &Context) -> Result<TicketId, Problem> {

@@ -15,7 +15,14 @@ pub(crate) fn percent_decode(part: &str) -> Result<String, Problem> {
 /// Whether an address belongs to a zone.
 pub(crate) fn is_zone_scoped(path: &str) -> bool {
     let mut areas = [
-        "locks", "tickets", "events", "history", "sessions", "limits", "queues",
+        "locks",
+        "tickets",
+        "events",
+        "history",
+        "sessions",
+        "limits",
+        "queues",
+        "claims:withdraw",
     ]
     .iter();
     let address = path.strip_prefix("/v1/").unwrap_or_default();

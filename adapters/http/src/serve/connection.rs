@@ -15,8 +15,9 @@ use crate::transport::unsent_answers::{CountedBody, UnsentAnswers};
 use crate::transport::unstarted_requests::UnstartedRequests;
 use crate::transport::upstream::{STREAMS_MAX, Upstreams};
 use hyper::body::{Body as _, Incoming};
+use hyper::header::{CONNECTION, HeaderValue};
 use hyper::service::service_fn;
-use hyper::{Method, Request, Response, Version};
+use hyper::{Method, Request, Response, StatusCode, Version};
 use hyper_util::server::conn::auto;
 use std::convert::Infallible;
 use std::error::Error;
@@ -29,7 +30,7 @@ use tenure_rt::close_monitor::CloseMonitor;
 use tenure_rt::hyper_executor::Executor;
 use tenure_rt::net::Stream;
 use tenure_rt::select;
-use tenure_rt::sync::watch;
+use tenure_rt::sync::{Notify, watch};
 use tenure_rt::tls::{AuthenticatedUser, PeerIdentity};
 
 /// How long a connection may have no open request. A request is open once its head has arrived. Each
@@ -41,6 +42,13 @@ const UNUSED_CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The maximum size of a connection's buffer, and of a head. For a longer head hyper itself
 /// answers, without a document.
 const BUFFER_BYTES_MAX: u32 = 64 << 10;
+
+/// The statuses of a request that another server may be able to serve.
+const CANNOT_SERVE: [StatusCode; 2] = [
+    StatusCode::INTERNAL_SERVER_ERROR,
+    StatusCode::SERVICE_UNAVAILABLE,
+];
+const CLOSE: HeaderValue = HeaderValue::from_static("close");
 
 /// The limits of every connection.
 pub(crate) fn connection_builder() -> auto::Builder<Executor> {
@@ -79,6 +87,8 @@ struct Connection {
     upstreams: Upstreams,
     unsent: UnsentAnswers,
     unstarted: UnstartedRequests,
+    /// Notified when this server could not serve a request of HTTP/2.
+    failed: Arc<Notify>,
 }
 
 impl Connection {
@@ -114,9 +124,17 @@ impl Connection {
             true => self.http2_locks.clone(),
             false => self.waits.clone(),
         });
+        let failed = is_http2.then(|| Arc::clone(&self.failed));
         async move {
             drop(unstarted);
             let mut answer = router.serve(request.map(Body::new), source).await;
+            // A balancer chooses another server only for a new connection.
+            if CANNOT_SERVE.contains(&answer.status()) {
+                match failed {
+                    Some(failed) => failed.notify_one(),
+                    None => drop(answer.headers_mut().insert(CONNECTION, CLOSE)),
+                }
+            }
             // A stream may be silent, and stays open until its body is dropped.
             if answer.body().size_hint().exact().is_some() {
                 open.end();
@@ -145,19 +163,25 @@ impl Connection {
         ));
         // An HTTP/2 client is first asked to close the connection, so that a request which is on its
         // way is still served.
-        for _ in 0..2 {
+        let mut is_closing = false;
+        loop {
             select! { biased;
                 served = served.as_mut() => return Some(served),
                 () = self.socket.wait_for_disconnect(&mut waiting) => {
                     tracing::debug!(from = %self.from, "a client disconnected while it waited for a lock or held one");
                     break;
                 }
-                () = self.open.wait_until_idle(timeout) => served.as_mut().graceful_shutdown(),
+                () = self.open.wait_until_idle(timeout) => if is_closing {
+                    break;
+                },
+                () = self.failed.notified(), if !is_closing => {}
                 slow = too_slow.as_mut() => {
                     slow.log(self.from);
                     break;
                 }
             }
+            served.as_mut().graceful_shutdown();
+            is_closing = true;
             if !self.open.has_seen_request() {
                 timeout = timeout.min(UNUSED_CLOSE_TIMEOUT);
             }
@@ -200,6 +224,7 @@ pub(crate) async fn serve_connection(
         upstreams: Upstreams::default(),
         unsent: UnsentAnswers::default(),
         unstarted,
+        failed: Arc::default(),
     };
     let Some(served) = connection.run(waiting, timeout).await else {
         return true;

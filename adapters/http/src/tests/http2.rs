@@ -15,6 +15,7 @@ use hyper_util::rt::TokioIo;
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::time::Duration;
+use tenure_core::node::output::{Failure, Reply};
 use tenure_rt::backlog::BacklogLimit;
 use tenure_rt::hyper_executor::Executor;
 use tenure_rt::net::{Listener, Stream};
@@ -339,6 +340,25 @@ fn a_connection_without_a_request_is_told_that_it_ends() {
         let written = stream.write_all(&mut BytesMut::from(&*sent)).await;
         written.expect("it is connected");
         assert!(has_goaway(&read_to_end(&mut stream).await));
+    });
+}
+
+#[test]
+fn a_server_that_cannot_serve_ends_the_connection_after_its_open_requests() {
+    test(async {
+        let waits = vec![];
+        let world = World::scripted(vec![waits, vec![Reply::Failed(Failure::NoQuorum)]]).await;
+        let (caller, connection) = Caller::connect(serve_at_free_port(&world).await).await;
+        let request = Request::post(format!("http://localhost{LOCK}")).body(Body::empty());
+        let open = caller
+            .0
+            .clone()
+            .send_request(request.expect("it is a request"));
+        assert_eq!(caller.post(LOCK).await.status(), 503);
+        assert!(!connection.is_finished());
+        drop(open);
+        let ended = clock::timeout(IDLE_TIMEOUT / 3, connection).await;
+        assert!(ended.is_some() && caller.0.is_closed());
     });
 }
 

@@ -157,6 +157,7 @@ pub(super) async fn world_of_examples() -> (World, BTreeMap<&'static str, String
             world.post("/v1/queues/deploys/items").await.str("item"),
         ),
         ("Lock-Token", alice.str("token")),
+        ("Idempotency-Key", "job-1".to_owned()),
         ("fence", alice.json()["fence"].to_string()),
         ("ticket", bob.str("ticket")),
         ("to", bob.str("ticket")),

@@ -39,6 +39,7 @@ const CASES: &[&str] = &[
     "POST queues/q/items; * POST queues/q:drop?state=waiting => POST queues/q/items",
     "POST queues/q/items; POST queues/q/items; * POST queues/q:drop?state=waiting&limit=1 => GET queues",
     "POST locks/a; POST locks/a?wait=1h&async=true; * DELETE tickets/<ticket>; POST locks/a?wait=1h&async=true",
+    "POST locks/a; * POST claims:withdraw; POST locks/b",
     "* POST sessions => DELETE sessions/<session>",
     "POST sessions; * DELETE sessions/<session>; POST sessions",
     "POST sessions; * POST sessions/<session>:kill?hard=true&reason=x; POST sessions",

@@ -264,7 +264,7 @@ fn allowed(operation: &str) -> [bool; 4] {
             [true; 4]
         }
         "showLock" | "listLocks" | "verifyLock" | "listTickets" | "showTicket" | "listEvents"
-        | "listSessions" => [true; 4],
+        | "listSessions" | "withdrawClaim" => [true; 4],
         "acquireLock" | "acquireLocks" | "renewLock" | "transferLock" | "writeOnLock"
         | "passGate" | "resizeLock" | "cancelTicket" | "openSession" | "keepSessionAlive" => {
             [false, true, false, true]

@@ -53,10 +53,7 @@ impl Machine {
     pub(crate) fn is_retried_request(&self, zone: ZoneId, client: RetryIdentity) -> bool {
         match client {
             RetryIdentity::None => false,
-            RetryIdentity::Key(id) => {
-                let known = self.requests.get(zone, &id);
-                known.is_some_and(|known| known.forget_at > self.stamp)
-            }
+            RetryIdentity::Key(id) => self.remembered_outcome(zone, id).is_some(),
             RetryIdentity::Session { id, seq, .. } => {
                 let session = self
                     .find_live_session(zone, id)

@@ -50,6 +50,9 @@ impl RequestSource {
 /// entry per second for it.
 const FORGET_STEP: u64 = 1_000_000_000;
 
+/// Stands for the hash of a request that has not arrived.
+const NO_REQUEST_HASH: u64 = 0;
+
 /// A hash of what makes two requests different. The wait does not count, because a retry may wait
 /// for a shorter time. Neither does the holder's name, since a retry may come from another address.
 ///
@@ -339,10 +342,8 @@ impl Machine {
         if self.is_command_outdated(command) {
             return Answer::Refused(Refusal::Outdated);
         }
-        if self.requests.expiring_count_in(zone) >= self.limits.answers {
-            return Answer::Refused(Refusal::Quota {
-                what: QuotaTable::Answers,
-            });
+        if let Err(refusal) = self.check_room_for_answer(zone) {
+            return Answer::Refused(refusal);
         }
         let at = self.requests.insert(zone, id, hash);
         let (answer, outcome) =
@@ -360,6 +361,37 @@ impl Machine {
         }
         self.record_waiter_presence(Some(&outcome), (command, false), events);
         answer
+    }
+
+    pub(in crate::machine) fn check_room_for_answer(&self, zone: ZoneId) -> Result<(), Refusal> {
+        let what = QuotaTable::Answers;
+        let has_room = self.requests.expiring_count_in(zone) < self.limits.answers;
+        has_room.then_some(()).ok_or(Refusal::Quota { what })
+    }
+
+    /// What a retry with this key would be answered from.
+    pub(in crate::machine) fn remembered_outcome(
+        &self,
+        zone: ZoneId,
+        id: RequestId,
+    ) -> Option<&RequestOutcome> {
+        let known = self.requests.get(zone, &id);
+        let known = known.filter(|known| known.forget_at > self.stamp);
+        known.map(|known| &known.outcome)
+    }
+
+    /// Reserves a key that is unknown, so that a request with it is refused as a reuse.
+    pub(in crate::machine) fn refuse_late_copies(&mut self, zone: ZoneId, id: RequestId) {
+        if self.remembered_outcome(zone, id).is_some() {
+            return;
+        }
+        if let Some(expired) = self.requests.find(zone, &id) {
+            self.requests.remove_expired(expired);
+        }
+        let at = self.requests.insert(zone, id, NO_REQUEST_HASH);
+        *self.requests.outcome_mut(at) =
+            RequestOutcome::from_answer(&Answer::Refused(Refusal::Cancelled));
+        self.start_request_expiry(at);
     }
 
     fn execute_session_request(

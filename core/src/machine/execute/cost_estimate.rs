@@ -4,6 +4,7 @@ use crate::base::ids::{Fence, TicketId, ZoneId};
 use crate::base::limits::{CLAIM_KEYS_MAX, CLAIM_LIMITS_MAX, ENTRY_COST_MAX};
 use crate::collections::fair_queue::Lane;
 use crate::machine::Machine;
+use crate::machine::store::records::RequestOutcome;
 use crate::protocol::command::{Convert, Force, Operation};
 use crate::protocol::log_codec::{self, CommandHeader};
 use bytes::Bytes;
@@ -81,6 +82,11 @@ impl Machine {
             Operation::Cancel { ticket }
             | Operation::Confirm { ticket }
             | Operation::CallerLeft { ticket, .. } => ticket_locks(ticket),
+            Operation::Withdraw { claim } => match self.remembered_outcome(zone, *claim) {
+                Some(RequestOutcome::Granted { fence }) => held(fence),
+                Some(RequestOutcome::Waiting(at)) => self.lock_count_to_serve(*at),
+                Some(_) | None => 0,
+            },
             Operation::SetLimit { .. } | Operation::RemoveLimit { .. }
                 if self.has_search_cache() =>
             {

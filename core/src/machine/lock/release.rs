@@ -45,11 +45,7 @@ impl Machine {
                 (false, self.grants.at(at).entered)
             }
             ReleasePlan::Grant(at) => {
-                self.budget.allow_at_least_one_lock();
-                self.remove_taken_grant_record(at);
-                self.record_grant_event(at, LockEventKind::Released, None);
-                self.end_grant(at, events);
-                self.serve_marked_locks(false, events);
+                self.release_grant(at, events);
                 (false, 0)
             }
         };
@@ -58,6 +54,15 @@ impl Machine {
             already,
             entered: entered.into(),
         })
+    }
+
+    /// Ends a live grant for its holder, and serves the claims that wait for it.
+    pub(in crate::machine) fn release_grant(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
+        self.budget.allow_at_least_one_lock();
+        self.remove_taken_grant_record(at);
+        self.record_grant_event(at, LockEventKind::Released, None);
+        self.end_grant(at, events);
+        self.serve_marked_locks(false, events);
     }
 
     /// What a release would end, without changing anything.

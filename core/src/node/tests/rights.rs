@@ -289,6 +289,7 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
         | ClientRequest::OpenSession { .. }
         | ClientRequest::KeepAlive { .. } => (LOCK, false),
         ClientRequest::Release { .. }
+        | ClientRequest::Withdraw { .. }
         | ClientRequest::Resume { .. }
         | ClientRequest::CloseSession { .. } => (ANY, false),
         ClientRequest::Servers | ClientRequest::Me => (ANY, false),

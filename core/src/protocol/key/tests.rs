@@ -385,3 +385,28 @@ fn a_name_that_looks_like_another_one_is_doubted() {
     assert_eq!(pairs.doubt(), None);
     assert_eq!(Key::from_text(&pairs.in_quotes()), Ok(pairs));
 }
+
+#[test]
+fn a_hash_tag_is_a_path_and_mistyped_pairs_are_none() {
+    for path in [
+        "{tenant}",
+        "{tenant}:7",
+        "{user:1000}:cart",
+        "{id=5}/{x}",
+        "{}x",
+    ] {
+        assert_eq!(Key::from_text(path), Key::from_path(path));
+    }
+    let mistyped = [
+        "{env=prod",
+        "{env=prod},",
+        "{env=prod} x",
+        "{env=prod}}",
+        "{env:prod}",
+        "{env=prod, shard}",
+        "{}",
+    ];
+    for text in mistyped {
+        assert!(Key::from_text(text).is_err(), "{text}");
+    }
+}

@@ -1,6 +1,6 @@
 //! The text form of a key: `deploy/prod`, or `{env="prod", shard=5u8}`.
 //!
-//! A malformed `{…}` is an error and never a path. Otherwise a typing error would name another
+//! Malformed pairs are an error and never a path. Otherwise a typing error would name another
 //! lock, which is free.
 //!
 //! Tenure writes the exact form, in which each value shows its type. It also reads the plain form
@@ -110,7 +110,20 @@ pub(super) fn parse(text: &str) -> Result<Key, KeyError> {
     if !text.starts_with('{') {
         return Key::from_path(text);
     }
-    Key::from_owned_pairs(&parse_pair_list(text, None)?)
+    match parse_pair_list(text, None) {
+        Err(_) if has_hash_tag(text) => Key::from_path(text),
+        pairs => Key::from_owned_pairs(&pairs?),
+    }
+}
+
+/// Whether a text begins with a hash tag of Redis: the name goes on directly after the braces, as in
+/// `{user:1000}:cart`, or they hold no value, as in `{tenant}`.
+fn has_hash_tag(text: &str) -> bool {
+    let Some((tag, rest)) = text.strip_prefix('{').and_then(|it| it.split_once('}')) else {
+        return false;
+    };
+    let goes_on = rest.starts_with(|it: char| !it.is_whitespace() && !",}\"'".contains(it));
+    goes_on || !tag.trim().is_empty() && !tag.contains(['=', ':'])
 }
 
 /// Parses pairs, with or without braces. With `bare`, a name may stand alone and has that value.

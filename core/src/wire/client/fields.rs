@@ -17,7 +17,8 @@
 use super::stream_registers::{RegisterError, Registers, bad_value, missing_register};
 use super::{opcodes as n, put_execute, put_fixed, put_int, put_text, truncate_text};
 use crate::base::ids::{
-    ClusterId, Fence, ItemId, NodeId, RequestSeq, SessionId, Slot, TicketId, Version, ZoneId,
+    ClusterId, Fence, ItemId, NodeId, RequestId, RequestSeq, SessionId, Slot, TicketId, Version,
+    ZoneId,
 };
 use crate::base::time::ClusterTime;
 use crate::base::token::{Bound, PublicKey, Signature, Token};
@@ -428,6 +429,17 @@ impl Field for SessionId {
     fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         let id = from.bytes16(register).map_or(0, u128::from_be_bytes);
         Ok((id != 0).then_some(Self::new(id)))
+    }
+}
+
+impl Field for RequestId {
+    fn put<B: BufMut>(&self, out: &mut B, register: u16) {
+        put_fixed(out, register, &self.get().to_be_bytes());
+    }
+
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+        let bytes = from.bytes16(register);
+        Ok(bytes.map(u128::from_be_bytes).map(Self::new))
     }
 }
 

@@ -222,6 +222,8 @@ schema! { numbers [commands!] {
     TRACE = 0x4005 Register,
     /// Only with groups: the ID of the server's group in `HELLO`, and that of the zone's group before `OWNER_ADDRESSES`.
     GROUP_ID = 0x4006 Register,
+    /// The `REQUEST_ID` of the claim to withdraw.
+    OTHER_REQUEST = 0x4007 Register,
 
     /// Ed25519 key that the token is bound to, or will be.
     UNLOCK_PUBLIC_KEY = 0x5000 Register,

@@ -271,6 +271,7 @@ impl Ledger {
     ) -> Checked {
         let ends_it = |command: &Command| match &command.operation {
             Operation::Cancel { ticket } => *ticket == waiting.id,
+            Operation::Withdraw { .. } => true, // the model knows whose key it is
             Operation::CloseSession { session } => Some(*session) == waiting.session,
             Operation::CallerLeft { ticket, .. } => *ticket == waiting.id,
             _ => false,

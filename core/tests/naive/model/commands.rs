@@ -8,7 +8,7 @@ use super::{Grant, MS, Nanos, Session, Ticket, Zone};
 use crate::event_names::refusal_name;
 use bytes::Bytes;
 use tenure_core::base::feature_level::Level;
-use tenure_core::base::ids::{Fence, RequestSeq, SessionId, TicketId};
+use tenure_core::base::ids::{Fence, RequestId, RequestSeq, SessionId, TicketId};
 use tenure_core::base::limits::{
     FIXED_MS_MAX, GRACE_MS_MIN, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX, KILLED_SESSIONS_MAX,
     LOCK_DELAY_MS_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX,
@@ -50,6 +50,7 @@ impl Zone {
                 self.renew(key, *fence, *ttl_ms, command.validity, now)
             }
             Operation::Cancel { ticket } => self.cancel(client, *ticket, now, emitted),
+            Operation::Withdraw { claim } => self.withdraw(*claim, now, limits, emitted),
             Operation::Confirm { ticket } => {
                 self.on_client_returned(*ticket, command.command_id, now, limits);
                 self.serve(now, limits, seen, emitted);
@@ -202,7 +203,7 @@ impl Zone {
     }
 
     /// Cancels a ticket. Only its own session can cancel a session's ticket.
-    fn cancel(
+    pub(super) fn cancel(
         &mut self,
         client: RetryIdentity,
         ticket: TicketId,
@@ -415,6 +416,7 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
         | Operation::Release { .. }
         | Operation::Transfer { .. }
         | Operation::Cancel { .. }
+        | Operation::Withdraw { .. }
         | Operation::Confirm { .. }
         | Operation::KeepAlive { .. }
         | Operation::CloseSession { .. }
@@ -484,6 +486,7 @@ pub(crate) fn make_non_retry(operation: &mut Operation, keys: &[Key]) -> Option<
         Operation::Cancel { ticket } | Operation::Transfer { to: ticket, .. } => {
             *ticket = TicketId::new(ticket.get() + 1);
         }
+        Operation::Withdraw { claim } => *claim = RequestId::new(claim.get() + 1),
         Operation::OpenSession { ttl_ms, .. } => *ttl_ms += 1,
         Operation::CloseSession { session } => *session = SessionId::new(session.get() + 1),
         Operation::Kill(kill) => kill.cause.reason.push('!'),

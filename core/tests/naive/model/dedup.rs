@@ -5,7 +5,7 @@ use super::machine_choices::MachineChoices;
 use super::{Model, Nanos, RememberedRequest, RequestOutcome, RetryName, Zone, retention_end};
 use bytes::Bytes;
 use std::collections::BTreeSet;
-use tenure_core::base::ids::TicketId;
+use tenure_core::base::ids::{Fence, RequestId, TicketId};
 use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{Answer, Event, Refusal, Table};
 use tenure_core::protocol::command::{Acquire, Command, Mode, Operation, RetryIdentity};
@@ -103,20 +103,62 @@ impl Zone {
         answer
     }
 
+    /// Ends the wait or the grant of the claim with this key. An unknown key is used up.
+    pub(super) fn withdraw(
+        &mut self,
+        claim: RequestId,
+        now: Nanos,
+        limits: &Limits,
+        emitted: &mut Vec<Event>,
+    ) -> Answer {
+        let released = |fence, already| Answer::Released {
+            fence,
+            already,
+            entered: 0,
+        };
+        let name = RetryName::Key(claim);
+        match find(&self.keyed, name).map(|known| &known.outcome) {
+            Some(&RequestOutcome::Waits(ticket)) => {
+                let answer = self.cancel(RetryIdentity::None, ticket, now, emitted);
+                if !matches!(answer, Answer::Refused(_)) {
+                    return answer;
+                }
+            }
+            Some(&RequestOutcome::Holds(fence)) => {
+                if self.grants.iter().any(|grant| grant.fence == fence) {
+                    self.remove_grant(fence, now);
+                    self.forget_taken(fence);
+                    return released(fence, false);
+                }
+            }
+            Some(RequestOutcome::Answered(_)) => {}
+            None if self.is_table_of_answers_full(limits) => {
+                let table = Table::Answers;
+                return Answer::Refused(Refusal::Quota { what: table });
+            }
+            None => self.keyed.push(RememberedRequest {
+                name,
+                // No request with this key has this operation.
+                operation: Operation::Withdraw { claim },
+                outcome: RequestOutcome::Answered(Answer::Refused(Refusal::Cancelled)),
+                until: Some(retention_end(now)),
+            }),
+        }
+        released(Fence::default(), true)
+    }
+
+    fn is_table_of_answers_full(&self, limits: &Limits) -> bool {
+        let expiring = self.keyed.iter().filter(|it| it.until.is_some());
+        expiring.count() >= limits.answers
+    }
+
     /// The answer to a retry, or why this request can't be remembered.
     fn retry_answer(&mut self, command: &Command, now: Nanos, limits: &Limits) -> Option<Answer> {
         match command.client {
             RetryIdentity::None => None,
             RetryIdentity::Key(id) => {
                 let known = find(&self.keyed, RetryName::Key(id));
-                if known.is_none()
-                    && self
-                        .keyed
-                        .iter()
-                        .filter(|remembered| remembered.until.is_some())
-                        .count()
-                        >= limits.answers
-                {
+                if known.is_none() && self.is_table_of_answers_full(limits) {
                     let table = Table::Answers;
                     return Some(Answer::Refused(Refusal::Quota { what: table }));
                 }

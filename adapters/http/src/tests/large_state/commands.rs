@@ -262,6 +262,9 @@ impl Sender<'_> {
             ..request(claim(&format!("keyed/{count}/{n}"), Mode::Exclusive, 0))
         };
         self.request_all("acquire with a key", (0..count).map(keyed).collect());
+        self.request("withdraw", |n| ClientRequest::Withdraw {
+            claim: RequestId::new((count + n) as u128),
+        });
     }
 
     fn waiters(&mut self) {
