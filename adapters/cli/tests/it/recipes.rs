@@ -20,7 +20,10 @@ fn the_page_has_only_the_recipes_that_are_tested() {
 #[test]
 fn a_short_cron_job_runs_once_a_turn_although_clocks_differ() {
     let [recipe] = blocks("A cron job on one machine only");
-    let recipe = &substitute(recipe, "0 3 * * * /usr/local/bin/", "");
+    // `tests/packaging` runs the whole crontab.
+    let (_, recipe) = recipe
+        .split_once("0 3 * * * /usr/bin/")
+        .expect("it has a job");
     let mut site = RecipeRunner::new("report.sh", SHORT);
     // The turn of yesterday ends by itself.
     site.start("old", &substitute(recipe, "10m", "500ms"))

@@ -22,12 +22,17 @@ code=$(cat "end-$WHO"); rm "end-$WHO"; exit "$code""#;
 /// A program that notes its start, and ends.
 pub(super) const SHORT: &str = r#"echo "$WHO" >>started"#;
 
-/// The code blocks of a section, which must have this many.
+/// The code blocks of a section, which must have this many and name its cluster. They lack the line
+/// that exports its address, since each test has a server of its own.
 pub(super) fn blocks<const N: usize>(title: &str) -> [&'static str; N] {
     let mut sections = PAGE.split("\n## ");
     let section = sections.find(|section| section.lines().next() == Some(title));
-    let fenced = section.expect(title).split("```").skip(1).step_by(2);
+    let section = section.expect(title);
+    assert!(section.contains("locks.example"), "{title}: no cluster");
+    let fenced = section.split("```").skip(1).step_by(2);
     let code = fenced.map(|block| block.split_once('\n').expect("it has lines").1);
+    let export = "export TENURE_ENDPOINTS=locks.example:7601\n";
+    let code = code.map(|code| code.trim_start_matches(export));
     code.collect::<Vec<_>>().try_into().expect(title)
 }
 
