@@ -1,7 +1,9 @@
 """The tests that `run` starts. Arguments choose tests by a part of their names."""
 
+import contextlib
 import functools
 import os
+import platform
 import re
 import shlex
 import shutil
@@ -10,14 +12,17 @@ import socket
 import subprocess
 import sys
 import traceback
+from collections.abc import Iterator
 from pathlib import Path
 
 import kubernetes_validate
 import yaml
 
 from containers import PATIENCE_S, Container, Image, Kubernetes, Network, folder, run, until
+from hosts import Host, outcome
 
 MANUAL = Path("docs/INSTALLING.md").read_text()
+[CRONTAB] = re.findall(r"```crontab\n(.*?)```", Path("docs/RECIPES.md").read_text(), re.DOTALL)
 PODS = ["tenure-0", "tenure-1", "tenure-2"]
 ROOT = "--root /etc/tenure/config/tenure-0.toml"
 network = functools.cache(Network)
@@ -42,8 +47,8 @@ def image():
 
 
 @functools.cache
-def unpacked():
-    root, [package] = folder(), results().glob("*.deb")
+def unpacked(name: str) -> Path:
+    root, [package] = folder(), results().glob(f"{name}_*.deb")
     run("dpkg-deb", "--raw-extract", package, root)
     return root
 
@@ -65,24 +70,156 @@ def in_manual(pattern):
 
 def test_packing_again_gives_the_same_bytes():
     first = (results() / "SHA256SUMS").read_text()
-    assert ".deb" in first
+    assert ".deb" in first and ".tar.gz" in first
     assert (pack(umask=0o077, env={"TZ": "Asia/Tokyo"}) / "SHA256SUMS").read_text() == first
 
 
-def test_the_package_has_its_files_and_dependencies():
-    for pattern in ("usr/bin/tenure", "usr/share/man/man1/tenure-serve.1.gz", "usr/share/*/*/tenure.fish"):
-        assert list(unpacked().glob(pattern)), pattern
-    assert "serve" in (unpacked() / "usr/share/bash-completion/completions/tenure").read_text()
-    assert ".symtab" not in run("readelf", "--sections", unpacked() / "usr/bin/tenure")
-    assert (unpacked() / (unpacked() / "DEBIAN/conffiles").read_text().strip()[1:]).is_file()
-    assert re.search(r"Depends: adduser, libc6 \(>= 2\.\d+\)", (unpacked() / "DEBIAN/control").read_text())
+def test_the_packages_have_their_files_and_dependencies():
+    for package, needed in (("tenure", "adduser, "), ("tenure-client", "")):
+        root = unpacked(package)
+        for pattern in ("usr/bin/tenure", "usr/share/man/man1/tenure-lock.1.gz", "usr/share/*/*/tenure.fish"):
+            assert list(root.glob(pattern)), pattern
+        assert (root / "usr/share/doc" / package / "examples/client.toml").is_file()
+        assert "serve" in (root / "usr/share/bash-completion/completions/tenure").read_text()
+        assert ".symtab" not in run("readelf", "--sections", root / "usr/bin/tenure")
+        assert re.search(rf"Depends: {needed}libc6 \(>= 2\.\d+\)", (root / "DEBIAN/control").read_text())
+    server = unpacked("tenure")
+    assert (server / (server / "DEBIAN/conffiles").read_text().strip()[1:]).is_file()
 
 
-def test_the_package_has_the_files_of_the_manual_that_its_pages_link_to() -> None:
-    doc = unpacked() / "usr/share/doc/tenure"
-    links = {link for page in doc.glob("*.md") for link in re.findall(r"\]\((\w[\w/.-]*)[#)]", page.read_text())}
-    assert "prometheus/alerts.yml" in links
-    assert not [link for link in links if Path("docs", link).exists() and not (doc / link).exists()]
+def test_the_packages_have_the_files_of_the_manual_that_its_pages_link_to() -> None:
+    for package in ("tenure", "tenure-client"):
+        doc = unpacked(package) / "usr/share/doc" / package
+        links = {link for page in doc.glob("*.md") for link in re.findall(r"\]\((\w[\w/.-]*)[#)]", page.read_text())}
+        assert "prometheus/alerts.yml" in links
+        assert not [link for link in links if Path("docs", link).exists() and not (doc / link).exists()]
+
+
+def new_host(package: str) -> Host:
+    host = Host(network().attach()[1], results())
+    host.install(package)
+    return host
+
+
+def as_root(pattern: str) -> str:
+    """A line of the manual, without `sudo`."""
+    return in_manual(rf"^\$ ({pattern}.*)$").replace("sudo ", "")
+
+
+@contextlib.contextmanager
+def packaged_server(host: Host, once: str = "") -> Iterator[None]:
+    """Runs the command of the package's unit."""
+    unit = (host.root / "usr/lib/systemd/system/tenure.service").read_text()
+    [command] = re.findall(r"^ExecStart=(.*)$", unit, re.MULTILINE)
+    server = host.start(f"ONCE={once}; exec {command}", "tenure")
+    try:
+        host.execute(f"tenure ls --endpoints 127.0.0.1:7601 --patience {PATIENCE_S}s")
+        yield
+    finally:
+        server.terminate()
+        code, log = outcome(server)
+        assert code == 0, log
+
+
+def test_host_gets_the_program_from_the_archive() -> None:
+    host = Host(network().attach()[1], results())
+    host.execute(as_root("tar -xf").replace("x86_64", platform.machine()))
+    host.execute(as_root(r"sudo install tenure-\*"))
+    assert host.execute("/usr/local/bin/tenure --version", "job") == run(os.environ["TENURE"], "--version")
+    assert host.execute("ls tenure-*").split() == ["COPYRIGHT", "LICENSE-APACHE", "client.toml", "tenure"]
+
+
+def test_host_with_the_client_package_gets_no_server_and_no_user() -> None:
+    host = new_host("tenure-client")
+    assert host.execute("dpkg-query --control-list tenure-client").split() == ["md5sums"], "it runs no script"
+    assert not re.findall(r"^/(?:etc/tenure/|var|usr/lib).*", host.execute("dpkg -L tenure-client"), re.MULTILINE)
+    assert host.execute("stat -c %a /etc/tenure") == "755\n"
+
+
+def test_host_with_the_server_package_is_told_that_its_cluster_is_local() -> None:
+    host, notice = Host(network().attach()[1], results()), "serves only this machine"
+    assert notice in host.install("tenure")
+    upgrade = host.install("tenure")
+    assert notice in upgrade and "install the package tenure-client" in upgrade and "chmod" not in upgrade
+    [advice] = re.findall(r"^ +(echo .*)$", upgrade, re.MULTILINE)
+    assert advice == as_root(r"echo .*127\.0\.0\.1")
+    with packaged_server(host, "--bootstrap"):
+        assert "no cluster is configured" in host.execute("tenure lock first --quiet -- true", "job")
+        host.execute(f"umask 077; {advice}")
+        assert host.execute("tenure lock first --quiet -- true", "job") == ""
+    host.execute("sed -i s/127.0.0.1/10.0.0.1/ /etc/tenure/tenure.toml")
+    assert notice not in host.install("tenure")
+
+
+def test_host_keeps_its_data_and_settings_when_one_package_replaces_the_other() -> None:
+    host = new_host("tenure-client")
+    host.execute(as_root(r"echo .*127\.0\.0\.1"))
+    settings = host.execute("cat /etc/tenure/client.toml")
+
+    def change_to(package: str) -> None:
+        host.install(package)
+        states = host.execute("dpkg-query --show --showformat '${db:Status-Status} ${Package}\\n' 'tenure*'")
+        assert re.findall(r"^installed (.*)", states, re.MULTILINE) == [package]
+        assert host.execute(f"dpkg --verify {package}; cat /etc/tenure/client.toml", "job") == settings
+
+    change_to("tenure")
+    host.execute(f"cd /tmp; tenure token-key token.key; {in_manual(r'`(install -g tenure .*)`')}")
+    with packaged_server(host, "--bootstrap"):
+        token = host.execute("tenure acquire kept --ttl 10m 2>/dev/null", "job").strip()
+    for package in ("tenure", "tenure-client", "tenure"):
+        change_to(package)
+        host.execute("test ! -r /etc/tenure/token.key; test ! -r /var/lib/tenure/token.key", "job")
+    with packaged_server(host):
+        host.execute(f"tenure release kept --token {token}", "job")
+    change_to("tenure-client")
+    host.execute("dpkg --purge tenure")
+    assert host.execute("dpkg --verify tenure-client; dpkg --purge tenure-client >/dev/null 2>&1; cat /etc/tenure/client.toml") == settings
+
+
+def test_host_whose_directory_hides_a_key_is_told_to_open_it() -> None:
+    host = new_host("tenure")
+    host.execute("chmod 750 /etc/tenure")
+    host.write("/etc/tenure/token.key", "secret", "-m 644")
+    assert "chmod o+x /etc/tenure" in host.install("tenure")
+    host.execute("test ! -r /etc/tenure/token.key", "job")
+
+
+def cron_hosts() -> list[Host]:
+    """Two client machines with a job and its key. For them, `locks.example` is a new cluster with TLS."""
+    place, volume = network().attach(), folder() / "volume"
+    run("cp", "-a", image().root / "var/lib/tenure", volume)
+    serve = f"serve --bootstrap --listen {place[0]}:7600 --data /var/lib/tenure".split()
+    server = Container(image(), place, serve, [(volume, "/var/lib/tenure", "rw")], image().user)
+    until("it is ready", lambda: server.status(f"https://{place[0]}:7600/readyz") == 200)
+    key = server.ask("tenure user add cron --allow 'lock cron/*' --root /var/lib/tenure")
+    hosts = [new_host("tenure-client"), new_host("tenure-client")]
+    for host in hosts:
+        host.execute(f"echo {place[0]} locks.example >>/etc/hosts")
+        host.write("/etc/tenure/cron.key", f"{key}\n", "-o job -m 600")
+        host.write("/usr/bin/report.sh", "#!/bin/sh\necho reported\n", "-m 755")
+    return hosts
+
+
+def assert_one_runs(hosts: list[Host], crontab: str) -> None:
+    jobs = [host.start_cron_job(crontab) for host in hosts]
+    outcomes = sorted(map(outcome, jobs))
+    assert outcomes == [(0, "reported\n"), (73, "")], outcomes
+
+
+def test_hosts_run_the_job_of_the_cron_recipe_once() -> None:
+    assert_one_runs(cron_hosts(), CRONTAB)
+
+
+def test_hosts_run_the_cron_job_once_with_client_toml_instead_of_variables() -> None:
+    by_manual, by_example = cron_hosts()
+    by_manual.execute(as_root("sudo install -d"))
+    by_manual.execute(as_root(r"echo .*locks\.example"))
+    by_manual.execute(f"echo '{in_manual(r'`(api_key = .*)`')}' >>/etc/tenure/client.toml")
+    # With all settings switched on. An unknown one would get a warning.
+    by_example.execute(r"sed 's/^#\(\w\)/\1/' /usr/share/doc/tenure-client/examples/client.toml >/etc/tenure/client.toml")
+    for host in (by_manual, by_example):
+        host.execute("mv /etc/tenure/cron.key /etc/tenure/client.key")
+    assert_one_runs([by_manual, by_example], CRONTAB.splitlines()[-1])
 
 
 def test_every_server_has_all_names_of_the_service() -> None:
@@ -396,8 +533,8 @@ def in_results(line):
 def needs(name):
     """The words of TENURE_SKIP for what a test needs, each with what that means and whether it is there."""
     yield "dpkg", "dpkg and binutils", all(map(shutil.which, ("dpkg-deb", "readelf", "strip")))
-    if name.startswith(("test_container", "test_pod")):
-        what = "root, iproute2, procps, and a kernel that allows namespaces and bridges"
+    if name.startswith(("test_container", "test_host", "test_pod")):
+        what = "root, iproute2, procps, and a kernel that allows namespaces, bridges and overlays"
         yield "namespaces", what, bool(os.environ["NAMESPACES"])
 
 
@@ -413,20 +550,21 @@ def run_unless_skipped(name, test):
 
 
 def main():
+    os.umask(0o022)  # other users enter the roots of hosts and containers
     if os.environ["NAMESPACES"]:  # a disk that other programs keep busy would delay the servers
         run("mount", "-t", "tmpfs", "-o", "mode=700", "none", os.environ["SCRATCH"])
     counts = {"ok": 0, "FAILED": 0}
     for name, test in list(globals().items()):
         if not name.startswith("test_") or not all(part in name for part in sys.argv[1:]):
             continue
-        outcome = "ok"
+        result = "ok"
         try:
             run_unless_skipped(name, test)
         except Exception:
             traceback.print_exc()
-            outcome = "FAILED"
-        counts[outcome] += 1
-        print(f"test {name[5:]} ... {outcome}", flush=True)
+            result = "FAILED"
+        counts[result] += 1
+        print(f"test {name[5:]} ... {result}", flush=True)
     verdict = "FAILED" if counts["FAILED"] or not counts["ok"] else "ok"
     print(f"test result: {verdict}. {counts['ok']} passed; {counts['FAILED']} failed")
     return verdict != "ok"

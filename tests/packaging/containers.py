@@ -16,12 +16,13 @@ import time
 import urllib.error
 import urllib.request
 from pathlib import Path
+from typing import Any
 
 PATIENCE_S = 90
 PATH = "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
-def run(*words, **options):
+def run(*words: object, **options: Any) -> str:
     """Runs a command that must succeed, and returns its output."""
     done = subprocess.run([str(word) for word in words], capture_output=True, text=True, **options)
     assert done.returncode == 0, f"{words}: {done.returncode}\n{done.stdout}{done.stderr}"
@@ -37,7 +38,7 @@ def until(what, is_so):
     return found
 
 
-def folder():
+def folder() -> Path:
     made = Path(tempfile.mkdtemp(dir=os.environ["SCRATCH"]))
     made.chmod(0o755)
     return made
