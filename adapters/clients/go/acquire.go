@@ -3,15 +3,16 @@ package tenure
 import (
 	"context"
 	"errors"
-	"fmt"
+	"maps"
 	"slices"
-	"unicode/utf8"
 )
 
 // Lock waits for a lock, and renews it until it is released or lost.
 //
 // The context governs only the wait: if it ends, the claim leaves the queue.
-// The lock outlives it, but [Lock.Context] has its values.
+// After its deadline, the error also matches [ErrNotAcquired] if a server said that
+// the lock is held, or [ErrUnavailable] if none answered. That may take a second more.
+// The lock outlives the context, but [Lock.Context] has its values.
 func (c *Client) Lock(ctx context.Context, name string, options ...Option) (*Lock, error) {
 	return c.LockAll(ctx, []string{name}, options...)
 }
@@ -29,18 +30,29 @@ func (c *Client) TryLock(ctx context.Context, name string, options ...Option) (l
 // LockAll takes up to 64 locks in one claim: all of them or none. Such claims
 // never deadlock each other. The locks have one fencing token, and end together.
 func (c *Client) LockAll(ctx context.Context, names []string, options ...Option) (*Lock, error) {
-	t, err := newTerms(options)
-	if err != nil {
-		return nil, err
-	}
+	return c.lockNames(ctx, names, options)
+}
+
+// LockAny takes one of up to 64 locks: the first free one in the order of their
+// names. [Lock.Name] tells which.
+func (c *Client) LockAny(ctx context.Context, names []string, options ...Option) (*Lock, error) {
+	return c.lockNames(ctx, names, append([]Option{field("any", "first")}, options...))
+}
+
+func (c *Client) lockNames(ctx context.Context, names []string, options []Option) (*Lock, error) {
 	if err := checkNames(names...); err != nil {
 		return nil, err
 	}
-	t.names = slices.Compact(slices.Sorted(slices.Values(names)))
+	t, err := newTerms(options, names...)
+	if err != nil {
+		return nil, err
+	}
 	path := c.lockPath(names[0])
-	if len(t.names) > 1 {
+	if len(t.modes) > 1 || t.fields["any"] != nil {
 		path = c.root + "/locks"
 		t.moveToParts()
+	} else if mode := t.modes[names[0]]; mode != "" {
+		t.fields["mode"] = mode
 	}
 	lock, _, err := c.acquire(ctx, path, t)
 	return lock, err
@@ -48,21 +60,22 @@ func (c *Client) LockAll(ctx context.Context, names []string, options ...Option)
 
 // moveToParts gives each lock of a claim for several its own mode or permits.
 func (t *terms) moveToParts() {
-	own := []string{"mode"}
-	if t.fields["capacity"] != nil { // otherwise the permits are for limits
-		own = append(own, "capacity", "permits")
-	}
 	var parts []map[string]any
-	for _, name := range t.names {
+	for _, name := range slices.Sorted(maps.Keys(t.modes)) {
 		part := map[string]any{"lock": nameText(name)}
-		for _, field := range own {
-			part[field] = t.fields[field]
+		if t.modes[name] != "" {
+			part["mode"] = t.modes[name]
+		}
+		if t.fields["capacity"] != nil { // otherwise the permits are for limits
+			part["capacity"], part["permits"] = t.fields["capacity"], t.fields["permits"]
 		}
 		parts = append(parts, part)
 	}
 	t.fields["all"] = parts
-	for _, field := range own {
-		delete(t.fields, field)
+	delete(t.fields, "mode")
+	if t.fields["capacity"] != nil {
+		delete(t.fields, "capacity")
+		delete(t.fields, "permits")
 	}
 }
 
@@ -79,8 +92,7 @@ func (c *Client) WithLock(ctx context.Context, name string, work func(context.Co
 			err = errors.Join(err, ended)
 		}
 	}()
-	bound := append([]*lease{lock.lease}, boundLeases(ctx)...)
-	both, cancel := context.WithCancelCause(context.WithValue(lock.Context(), boundKey{}, bound))
+	both, cancel := context.WithCancelCause(lock.lease.bindBlock(lock.Context(), ctx))
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() {
 		if ctx.Err() == context.Canceled { // a deadline has its own error
@@ -93,16 +105,4 @@ func (c *Client) WithLock(ctx context.Context, name string, work func(context.Co
 		defer stop()
 	}
 	return work(lockContext{both, lock}, lock)
-}
-
-func checkNames(names ...string) error {
-	if len(names) == 0 {
-		return errors.New("tenure: a claim needs the name of a lock")
-	}
-	for _, name := range names {
-		if name == "" || !utf8.ValidString(name) {
-			return fmt.Errorf("tenure: the name %q must be UTF-8, and not empty", name)
-		}
-	}
-	return nil
 }

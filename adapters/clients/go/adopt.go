@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"tenure.invalid/tenure.git/adapters/clients/go/internal/transport"
 )
 
 // To a client, a lock with ttl=connection looks like a lease with this ttl. Its
@@ -28,14 +30,14 @@ func (c *Client) Adopt(ctx context.Context, name, token string) (*Lock, error) {
 		Mode    string
 		Permits int
 	}
-	verify := &request{method: "POST", path: c.lockPath(name) + ":verify", token: token}
+	verify := &transport.Request{Method: "POST", Path: c.lockPath(name) + ":verify", Token: token}
 	a, err := c.send(ctx, verify, &state)
 	if err != nil {
 		return nil, err
 	}
 	state.Token = token
-	t := &terms{isStatic: true, isExclusive: state.Mode == "exclusive", permits: state.Permits, names: []string{name}}
-	l := newLease(ctx, c, &state.grant, t, a.sent)
+	t := &terms{isStatic: true, isSemaphore: state.Permits > 0, permits: state.Permits, modes: map[string]string{name: state.Mode}}
+	l := newLease(ctx, c, &state.grant, t, a.Sent)
 	l.mayHaveDelay = true
 	if !state.Held {
 		return nil, l.lost(errors.New("it had ended before its adoption"))
@@ -53,12 +55,12 @@ func (c *Client) Adopt(ctx context.Context, name, token string) (*Lock, error) {
 
 // takeOverRenewals renews an adopted lease, and fails if a server renews it too.
 func (l *lease) takeOverRenewals(ctx context.Context) error {
-	if err := l.renew(ctx, l.client.patience); err != nil || l.ttl != connectionTTL {
+	if err := l.renew(ctx, l.client.transport.Patience()); err != nil || l.ttl != connectionTTL {
 		return err
 	}
 	before := l.renewals
-	sleep(ctx, connectionTTL*2/5)
-	if err := l.renew(ctx, l.client.patience); err != nil || l.renewals == before+1 {
+	transport.Sleep(ctx, connectionTTL*2/5)
+	if err := l.renew(ctx, l.client.transport.Patience()); err != nil || l.renewals == before+1 {
 		return err
 	}
 	return fmt.Errorf("tenure: %s cannot be adopted, because another process renews it: "+

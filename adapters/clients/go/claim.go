@@ -1,23 +1,20 @@
 package tenure
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
+
+	"tenure.invalid/tenure.git/adapters/clients/go/internal/transport"
 )
 
 // maxWait is the longest wait that a server accepts.
 const maxWait = 24 * time.Hour
-
-// A claim is a request for a lock, under one key.
-type claim struct {
-	*terms
-	holder       string
-	until        time.Duration // when its wait ends
-	isWithdrawal bool
-}
 
 // A grant is the answer to a claim that has succeeded.
 type grant struct {
@@ -28,26 +25,16 @@ type grant struct {
 	Item      *grantedItem
 }
 
-func (c *claim) waits() bool {
-	return c.wait > 0 && !c.isWithdrawal
-}
-
-// body returns the parameters of an attempt, with the rest of the wait.
-func (c *claim) body(now time.Duration) map[string]any {
-	body := maps.Clone(c.fields)
-	body["holder"], body["ttl"] = c.holder, millis(c.ttl)
-	if c.isStatic {
+// body returns the parameters of a claim, except its wait.
+func (t *terms) body(holder string) map[string]any {
+	body := map[string]any{"holder": holder, "ttl": transport.Millis(t.ttl)}
+	if t.isStatic {
 		body["ttl"] = "none"
 	}
-	if c.lockDelay > 0 {
-		body["lock_delay"] = millis(c.lockDelay)
+	if t.lockDelay > 0 {
+		body["lock_delay"] = transport.Millis(t.lockDelay)
 	}
-	if c.waits() { // without any wait, the refusal would be "held"
-		body["wait"] = millis(max(c.until-now, time.Millisecond))
-	}
-	if c.isWithdrawal {
-		body["async"] = true
-	}
+	maps.Copy(body, t.fields)
 	return body
 }
 
@@ -57,32 +44,54 @@ func (c *Client) acquire(ctx context.Context, path string, t *terms) (*Lock, *gr
 	if err := c.checkNesting(ctx, t); err != nil {
 		return nil, nil, err
 	}
+	withdrawal := "the withdrawal of a claim for " + t.describe(path)
+	defer c.transport.Begin(withdrawal)() // Close ends the wait, and must not return before the withdrawal is queued
 	end := c.now() + t.wait
 	for {
-		cl := &claim{terms: t, holder: c.holder, until: min(end, c.now()+maxWait)}
-		r := &request{method: "POST", path: path, key: c.newKey(), claim: cl}
-		lock, g, err := c.claimOnce(ctx, r)
+		r := &transport.Request{Method: "POST", Path: path, Key: c.transport.NewKey(), Claim: t.body(c.holder)}
+		if t.wait > 0 {
+			r.WaitsUntil = min(end, c.now()+min(maxWait, timeLeft(ctx)))
+		}
+		lock, g, err := c.claimOnce(ctx, r, t)
 		if err == nil {
 			return lock, g, nil
 		}
-		if _, isRefusal := err.(*Error); r.wasSent.Load() && (!isRefusal || g != nil) {
-			c.cleanUp(ctx, func(ctx context.Context) error { return c.withdraw(ctx, r) })
+		if _, isRefusal := err.(*Error); !isRefusal || g != nil {
+			c.transport.Withdraw(ctx, r, c.root+"/claims:withdraw", withdrawal, t.isStatic)
 		}
-		if ctx.Err() != nil {
-			return nil, nil, contextError(ctx)
+		hasWaited := t.wait > 0 && hasCode(err, "wait-timeout", "no-item")
+		isCutShort := hasWaited && r.WaitsUntil < end // by the deadline, or by the longest wait
+		if isCutShort && transport.EndsSoon(ctx) || hasWaited && ctx.Err() != nil {
+			<-ctx.Done() // the server's clock may be ahead
+			return nil, nil, fmt.Errorf("%w: %w", transport.ContextError(ctx), err)
+		}
+		if ctx.Err() != nil && !errors.Is(err, ctx.Err()) {
+			return nil, nil, transport.ContextError(ctx)
 		}
 		// The grant ended before the client could use it.
 		isMissed := hasCode(err, "over", "not-held") || errors.Is(err, ErrLost)
-		isLongWait := cl.until < end && hasCode(err, "wait-timeout", "no-item")
-		if !isLongWait && !(isMissed && c.now() < end+c.patience) {
+		if ctx.Err() != nil || !isCutShort && !(isMissed && c.now() < end+c.transport.Patience()) {
 			return nil, nil, err
 		}
 	}
 }
 
+// describe names what a claim is for.
+func (t *terms) describe(path string) string {
+	return cmp.Or(strings.Join(slices.Sorted(maps.Keys(t.modes)), ", "), path)
+}
+
+// timeLeft returns the time until the deadline of a context.
+func timeLeft(ctx context.Context) time.Duration {
+	if deadline, ok := ctx.Deadline(); ok {
+		return max(time.Until(deadline), 0)
+	}
+	return forever
+}
+
 // claimOnce sends a claim, and starts its lease. It returns the grant if there
 // was one, also with an error.
-func (c *Client) claimOnce(ctx context.Context, r *request) (*Lock, *grant, error) {
+func (c *Client) claimOnce(ctx context.Context, r *transport.Request, t *terms) (*Lock, *grant, error) {
 	g := new(grant)
 	if _, err := c.send(ctx, r, g); err != nil {
 		return nil, nil, err
@@ -90,42 +99,15 @@ func (c *Client) claimOnce(ctx context.Context, r *request) (*Lock, *grant, erro
 	if g.Token == "" {
 		return nil, nil, errors.New("tenure: the answer to the claim is no grant: check the addresses of the servers")
 	}
-	l := newLease(ctx, c, g, r.claim.terms, r.key.created)
-	if strings.HasSuffix(r.path, ":take") && g.Item == nil {
+	l := newLease(ctx, c, g, t, r.Key.Created())
+	if strings.HasSuffix(r.Path, ":take") && g.Item == nil {
 		return nil, g, l.lost(errors.New("the attempt had ended when its answer arrived"))
 	}
-	if l.isOld(r.claim.waits()) {
-		if err := l.renew(ctx, c.patience); err != nil {
+	if l.isOld(t.wait > 0) {
+		if err := l.renew(ctx, c.transport.Patience()); err != nil {
 			return nil, g, err
 		}
 	}
 	lock, err := l.start()
 	return lock, g, err
-}
-
-// withdraw repeats a claim to learn its ticket or grant, and ends that. Closing
-// the connection is not enough: a claim with a key keeps its position and grant.
-func (c *Client) withdraw(ctx context.Context, r *request) error {
-	cl := *r.claim
-	cl.isWithdrawal = true
-	for {
-		var found struct{ Ticket, Lock, Token string }
-		again := &request{method: "POST", path: r.path, key: r.key, claim: &cl, acceptsTicket: true}
-		if _, err := c.send(ctx, again.asCleanup(), &found); err != nil {
-			return err
-		}
-		undo := &request{method: "DELETE", path: c.lockPath(found.Lock), token: found.Token, key: c.newKey()}
-		if found.Ticket != "" {
-			undo.path = c.root + "/tickets/" + escape(found.Ticket)
-		}
-		// A ticket that is gone may have become a grant.
-		if _, err := c.send(ctx, undo.asCleanup(), nil); !hasCode(err, "no-such-ticket") {
-			return err
-		}
-	}
-}
-
-func (r *request) asCleanup() *request {
-	r.outlivesClose, r.patience = true, cleanupPatience
-	return r
 }

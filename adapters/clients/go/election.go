@@ -3,6 +3,7 @@ package tenure
 import (
 	"context"
 	"iter"
+	"net/http"
 )
 
 // A Leadership is the lock of an election's leader. Lead under its
@@ -15,19 +16,29 @@ type Leadership struct {
 type Leader struct {
 	Holder string
 	Fence  uint64
-	Value  string // what this leader has published, or "" until it has
+	Value  string // what this leader has published, or ""
 }
 
-// Campaign waits until this client leads an election, and then publishes a
-// value, such as its address.
+// Campaign waits until this client leads an election. The grant publishes a
+// value, such as the client's address.
 func (c *Client) Campaign(ctx context.Context, name, value string, options ...Option) (*Leadership, error) {
+	if value != "" {
+		lock, err := c.Lock(ctx, name, append([]Option{field("value", value)}, options...)...)
+		if err == nil {
+			return &Leadership{lock}, nil
+		}
+		if refusal, ok := err.(*Error); !ok || refusal.Status != http.StatusBadRequest {
+			return nil, err
+		}
+	}
+	// A claim cannot have an empty value, nor one with limits or at servers of version 0.1.
 	lock, err := c.Lock(ctx, name, options...)
 	if err != nil {
 		return nil, err
 	}
 	l := &Leadership{lock}
 	if err := l.Proclaim(ctx, value); err != nil {
-		c.cleanUp(ctx, l.Resign)
+		c.cleanUp(ctx, l.describeEnd(), l.Resign)
 		return nil, err
 	}
 	return l, nil
@@ -39,7 +50,7 @@ func (l *Leadership) Proclaim(ctx context.Context, value string) error {
 		return err
 	}
 	r := l.lease.request("POST", ":write")
-	r.key, r.body = l.lease.client.newKey(), map[string]string{"value": value}
+	r.Key, r.Body = l.lease.client.transport.NewKey(), map[string]string{"value": value}
 	if _, err := l.lease.client.send(ctx, r, nil); hasCode(err, "not-held") {
 		l.lease.lose(err)
 	} else if err != nil {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"tenure.invalid/tenure.git/adapters/clients/go/internal/transport"
 )
 
 // A verb is a way to end a lease.
@@ -18,7 +20,7 @@ var (
 
 // An ending is what the calls with one verb have in common.
 type ending struct {
-	key          key
+	key          transport.Key
 	body         any  // that of the first call: a key must not be used for another request
 	mayHaveEnded bool // a request with another key may have ended the grant
 	isDecided    bool
@@ -36,7 +38,7 @@ func (l *Lock) end(ctx context.Context, v verb, body any, afterLoss verb) error 
 	select {
 	case l.turn <- struct{}{}:
 	case <-waited:
-		return contextError(ctx)
+		return transport.ContextError(ctx)
 	}
 	if err := l.Err(); errors.Is(err, ErrLost) {
 		defer func() { <-l.turn }()
@@ -44,17 +46,21 @@ func (l *Lock) end(ctx context.Context, v verb, body any, afterLoss verb) error 
 		return err
 	}
 	result := make(chan error, 1)
+	endTask := l.lease.client.transport.Begin(l.describeEnd())
 	go func() {
 		defer func() { <-l.turn }()
+		defer endTask()
 		result <- l.endOnce(context.WithoutCancel(ctx), v, body)
 	}()
 	select {
 	case err := <-result:
 		return err
 	case <-waited:
-		return contextError(ctx)
+		return transport.ContextError(ctx)
 	}
 }
+
+func (l *Lock) describeEnd() string { return "the end of the lock " + l.lease.name }
 
 // stop ends the lease. If that ends ctx, which then derives from the lock's own
 // context, it returns one that has only its values and its deadline.
@@ -82,10 +88,10 @@ func (l *Lock) endOnce(ctx context.Context, v verb, body any) error {
 	case v == done && (l.endings[release] != nil || l.endings[fail] != nil):
 		return fmt.Errorf("%w: an item cannot be done after Release or Fail", ErrReleased)
 	case e == nil:
-		e = &ending{key: c.newKey(), body: body, mayHaveEnded: len(l.endings) > 0}
+		e = &ending{key: c.transport.NewKey(), body: body, mayHaveEnded: len(l.endings) > 0}
 		l.endings[v] = e
-	case c.now()-e.key.created > maxKeyAge:
-		e.key, e.mayHaveEnded = c.newKey(), true
+	case c.transport.IsOld(e.key):
+		e.key, e.mayHaveEnded = c.transport.NewKey(), true
 	}
 	return l.send(ctx, v, e)
 }
@@ -102,10 +108,10 @@ func (l *Lock) hasEnded() bool {
 
 func (l *Lock) send(ctx context.Context, v verb, e *ending) error {
 	r := l.lease.request(v.method, v.suffix)
-	r.key, r.body, r.outlivesClose = e.key, e.body, true
-	if c := l.lease.client; v == release {
+	r.Key, r.Body, r.OutlivesClose = e.key, e.body, true
+	if t := l.lease.client.transport; v == release {
 		// It is of no use after the lease, but a slow network gets time for two attempts.
-		r.patience = min(c.patience, max(l.lease.timeLeft(), firstTimeout, 8*time.Duration(c.latency.Load())))
+		r.Patience = min(t.Patience(), max(l.lease.timeLeft(), transport.FirstTimeout, 8*t.Latency()))
 	}
 	var result struct{ Already bool }
 	_, err := l.lease.client.send(ctx, r, &result)
@@ -128,10 +134,10 @@ func (l *Lock) abandon(ctx context.Context, v verb) {
 		return
 	}
 	c, r := l.lease.client, l.lease.request(v.method, v.suffix)
-	r.key = c.newKey()
-	l.endings[v] = &ending{key: r.key}
-	c.cleanUp(ctx, func(ctx context.Context) error {
-		_, err := c.send(ctx, r.asCleanup(), nil)
+	r.Key, r.Patience, r.OutlivesClose = c.transport.NewKey(), transport.CleanupPatience, true
+	l.endings[v] = &ending{key: r.Key}
+	c.cleanUp(ctx, l.describeEnd(), func(ctx context.Context) error {
+		_, err := c.send(ctx, r, nil)
 		return err
 	})
 }

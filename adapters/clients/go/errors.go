@@ -1,17 +1,19 @@
 package tenure
 
 import (
-	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+
+	"tenure.invalid/tenure.git/adapters/clients/go/internal/transport"
 )
 
 // Test for these errors with [errors.Is].
 var (
 	// ErrNotAcquired means that the lock is held, a limit is full or no item is
-	// ready: at once, or until the wait ended. The error is an [*Error].
+	// ready: at once, or until the wait ended. The error is or wraps an [*Error].
 	ErrNotAcquired = errors.New("tenure: not acquired")
 
 	// ErrLost means that another client may have the lock.
@@ -22,14 +24,14 @@ var (
 
 	// ErrUnavailable means that no trusted server answered within the client's
 	// patience. The request may have taken effect.
-	ErrUnavailable = errors.New("tenure: unavailable")
+	ErrUnavailable = transport.ErrUnavailable
 
 	// ErrDeadlock means that a claim without a [Wait] would wait for a lock under
 	// that lock's own context. Locks are not re-entrant.
 	ErrDeadlock = errors.New("tenure: deadlock")
 
 	// ErrClosed means that the client is closed.
-	ErrClosed = errors.New("tenure: client closed")
+	ErrClosed = transport.ErrClosed
 )
 
 // An Error is a server's refusal of a request. Get it with [errors.As].
@@ -39,6 +41,13 @@ type Error struct {
 	Status  int      `json:"status"`  // the HTTP status
 	Field   string   `json:"field"`   // the parameter that is wrong, if any
 	Holders []Holder `json:"holders"` // those that block a claim
+}
+
+func newError(refusal *transport.Refusal) *Error {
+	e := new(Error)
+	_ = json.Unmarshal(refusal.Body, e) // it is JSON, and a field of another type is left out
+	e.Status, e.Detail = refusal.Status, refusal.Detail
+	return e
 }
 
 func (e *Error) Error() string {
@@ -66,14 +75,4 @@ func (e *Error) Is(target error) bool {
 func hasCode(err error, codes ...string) bool {
 	refusal, ok := err.(*Error)
 	return ok && slices.Contains(codes, refusal.Code)
-}
-
-// contextError returns an error that matches both the error and the cause of a
-// context that has ended.
-func contextError(ctx context.Context) error {
-	err, cause := ctx.Err(), context.Cause(ctx)
-	if cause == err || cause == ErrClosed {
-		return cause
-	}
-	return fmt.Errorf("%w: %w", err, cause)
 }

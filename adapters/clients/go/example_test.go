@@ -48,6 +48,26 @@ func ExampleClient_LockAll() {
 	// Output: account/3
 }
 
+func ExampleModeOf() {
+	lock, err := c.LockAll(ctx, []string{"data", "data/a"}, tenure.ModeOf("data", "cw"))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer lock.Release(ctx)
+	fmt.Println(c.Verify(ctx, "data/a", lock.Fence()))
+	// Output: true <nil>
+}
+
+func ExampleClient_LockAny() {
+	lock, err := c.LockAny(ctx, []string{"gpu/0", "gpu/1"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer lock.Release(ctx)
+	fmt.Println(lock.Name())
+	// Output: gpu/0
+}
+
 func ExampleClient_WithLock() {
 	err := c.WithLock(ctx, "report", func(ctx context.Context, lock *tenure.Lock) error {
 		<-ctx.Done() // work that takes longer than the ttl

@@ -9,7 +9,8 @@ import (
 // as a suspend of the machine does.
 func Suspendable(c *Client) (suspend func(time.Duration)) {
 	var slept atomic.Int64
-	c.now = func() time.Duration { return uptime() + time.Duration(slept.Load()) }
+	now := c.transport.Now
+	c.transport.Now = func() time.Duration { return now() + time.Duration(slept.Load()) }
 	return func(d time.Duration) { slept.Add(int64(d)) }
 }
 
@@ -20,6 +21,3 @@ func Renew(l *Lock, timeout time.Duration) error {
 	l.lease.mu.Unlock()
 	return l.lease.renew(l.Context(), 50*timeout)
 }
-
-// ParseHint returns the addresses of a hint that the client would check.
-var ParseHint = parseHint

@@ -7,6 +7,8 @@ import (
 	"iter"
 	"reflect"
 	"time"
+
+	"tenure.invalid/tenure.git/adapters/clients/go/internal/transport"
 )
 
 // pollTime is how long a watch waits for events. It then reads the lock again,
@@ -41,6 +43,18 @@ func (c *Client) Inspect(ctx context.Context, name string) (State, error) {
 	return state, err
 }
 
+// Verify reports whether the grant with this fencing token holds a lock. The
+// grant may end while the answer is on its way.
+func (c *Client) Verify(ctx context.Context, name string, fence uint64) (bool, error) {
+	if err := checkNames(name); err != nil {
+		return false, err
+	}
+	var verdict struct{ Held bool }
+	r := &transport.Request{Method: "POST", Path: c.lockPath(name) + ":verify", Body: map[string]uint64{"fence": fence}}
+	_, err := c.send(ctx, r, &verdict)
+	return verdict.Held, err
+}
+
 // Watch yields the state of a lock, and then each change. It may skip a brief
 // state. It ends after it has yielded an error, such as that of ctx.
 func (c *Client) Watch(ctx context.Context, name string) iter.Seq2[State, error] {
@@ -60,11 +74,11 @@ func (c *Client) inspect(ctx context.Context, name string) (_ State, index uint6
 			Fence uint64
 		}
 	}
-	a, err := c.send(ctx, &request{method: "GET", path: c.lockPath(name)}, &body)
+	a, err := c.send(ctx, &transport.Request{Method: "GET", Path: c.lockPath(name)}, &body)
 	if err != nil {
 		return State{}, 0, err
 	}
-	return State{body.Holders, body.Waiting, body.State == "delayed", body.Written.Value, body.Written.Fence}, a.index, nil
+	return State{body.Holders, body.Waiting, body.State == "delayed", body.Written.Value, body.Written.Fence}, a.Index, nil
 }
 
 // watch yields a view of a lock's state whenever that view changes.
@@ -93,11 +107,11 @@ func watch[T any](ctx context.Context, c *Client, name string, view func(State) 
 // awaitEvent returns when a lock may have changed since a position in the log.
 // Silence is normal here, so only the next read can tell an outage.
 func (c *Client) awaitEvent(ctx context.Context, name string, index uint64) error {
-	path := fmt.Sprintf("%s/events?lock=%s&since=%d&wait=%s", c.root, escape(nameText(name)), index, millis(pollTime))
-	r := &request{method: "GET", path: path, poll: pollTime, patience: firstTimeout}
+	path := fmt.Sprintf("%s/events?lock=%s&since=%d&wait=%s", c.root, escape(nameText(name)), index, transport.Millis(pollTime))
+	r := &transport.Request{Method: "GET", Path: path, Poll: pollTime, Patience: transport.FirstTimeout}
 	_, err := c.send(ctx, r, nil)
 	if errors.Is(err, ErrUnavailable) {
-		sleep(ctx, maxPause) // a proxy may refuse this request at once, and allow the read
+		transport.Sleep(ctx, transport.MaxPause) // a proxy may refuse this request at once, and allow the read
 		return nil
 	}
 	return err

@@ -5,9 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
+
+	"tenure.invalid/tenure.git/adapters/clients/go/internal/transport"
 )
 
 // maxMargin is the most time that the work gets to stop before a lease ends.
@@ -20,8 +24,6 @@ type lease struct {
 	name, token  string
 	fence        uint64
 	isStatic     bool
-	isExclusive  bool
-	permits      int  // of a semaphore
 	mayHaveDelay bool // a lock delay
 	renews       bool
 	ctx          context.Context // ends with a loss or a release
@@ -38,15 +40,15 @@ type lease struct {
 }
 
 func newLease(ctx context.Context, c *Client, g *grant, t *terms, sent time.Duration) *lease {
-	l := &lease{client: c, name: g.Lock, token: g.Token, fence: g.Fence, permits: t.permits, sent: sent, length: forever}
-	l.isStatic, l.isExclusive, l.mayHaveDelay = t.isStatic, t.isExclusive, t.lockDelay > 0
+	l := &lease{client: c, name: g.Lock, token: g.Token, fence: g.Fence, sent: sent, length: forever}
+	l.isStatic, l.mayHaveDelay = t.isStatic, t.hasLockDelay()
 	if !t.isStatic {
 		l.ttl, l.length, l.renews = t.ttl, t.ttl, t.renews
 	}
 	if g.Remaining != nil {
-		l.length = min(l.length, fromMillis(*g.Remaining))
+		l.length = min(l.length, transport.FromMillis(*g.Remaining))
 	}
-	l.ctx, l.cancel = context.WithCancelCause(l.mark(ctx, t.names))
+	l.ctx, l.cancel = context.WithCancelCause(l.mark(ctx, t))
 	return l
 }
 
@@ -114,7 +116,7 @@ func (l *lease) check() error {
 // isLeftByClose reports whether the client has left the lease to run out, or to
 // be adopted. A static lock needs no client.
 func (l *lease) isLeftByClose() bool {
-	return !l.isStatic && l.client.life.Err() != nil
+	return !l.isStatic && l.client.transport.IsShut()
 }
 
 // tick does what is due, and sets the timer for what is next.
@@ -160,24 +162,24 @@ func (l *lease) renew(ctx context.Context, patience time.Duration) error {
 		Renewal uint32
 	}
 	r := l.request("PATCH", "")
-	r.isRenewal, r.patience, r.timeout = true, patience, l.ttl/6
+	r.IsRenewal, r.Patience, r.Timeout = true, patience, l.ttl/6
 	a, err := l.client.send(ctx, r, &renewed)
 	if err != nil {
 		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.ttl, l.renewals = fromMillis(renewed.TTL), renewed.Renewal
-	l.sent, l.length = a.sent, l.ttl
+	l.ttl, l.renewals = transport.FromMillis(renewed.TTL), renewed.Renewal
+	l.sent, l.length = a.Sent, l.ttl
 	if renewed.Revoked != nil {
-		l.isRevoked, l.length = true, min(l.ttl, fromMillis(*renewed.Revoked))
+		l.isRevoked, l.length = true, min(l.ttl, transport.FromMillis(*renewed.Revoked))
 	}
 	return nil
 }
 
 // request returns a request with the lock token.
-func (l *lease) request(method, suffix string) *request {
-	return &request{method: method, path: l.client.lockPath(l.name) + suffix, token: l.token}
+func (l *lease) request(method, suffix string) *transport.Request {
+	return &transport.Request{Method: method, Path: l.client.lockPath(l.name) + suffix, Token: l.token}
 }
 
 // stop ends the context and the renewals, and reports whether it was the first
@@ -196,9 +198,10 @@ func (l *lease) stop(cause error) bool {
 	return true
 }
 
+// lose warns, unless the program has asked for a lock that runs out.
 func (l *lease) lose(reason error) {
-	if l.stop(l.lost(reason)) {
-		l.client.logAside(l.ctx, slog.LevelWarn, "tenure: lock lost", "lock", l.name, "fence", l.fence, "reason", reason)
+	if l.stop(l.lost(reason)) && l.renews {
+		l.client.transport.LogAside(l.ctx, slog.LevelWarn, "tenure: lock lost", "lock", l.name, "fence", l.fence, "reason", reason)
 	}
 }
 
@@ -211,7 +214,52 @@ func (l *lease) lost(reason error) error {
 // the lock may still be running.
 func (l *lease) warnIfHeld() {
 	if l.renews && l.ctx.Err() == nil {
-		l.client.logAside(l.ctx, slog.LevelWarn, "tenure: the program dropped a lock without releasing it, so it is held until the client is closed",
+		l.client.transport.LogAside(l.ctx, slog.LevelWarn, "tenure: the program dropped a lock without releasing it, so it is held until the client is closed",
 			"lock", l.name, "fence", l.fence)
+	}
+}
+
+// leases are those of a client that have not ended. Their timers stand still
+// while the machine is suspended, so one more timer wakes them every second.
+type leases struct {
+	mu        sync.Mutex
+	set       map[*lease]bool
+	isTicking bool
+}
+
+func (ls *leases) add(l *lease) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	if ls.set == nil {
+		ls.set = map[*lease]bool{}
+	}
+	ls.set[l] = true
+	if !ls.isTicking {
+		ls.isTicking = true
+		time.AfterFunc(time.Second, ls.tick)
+	}
+}
+
+func (ls *leases) remove(l *lease) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	delete(ls.set, l)
+}
+
+func (ls *leases) all() []*lease {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	return slices.Collect(maps.Keys(ls.set))
+}
+
+func (ls *leases) tick() {
+	for _, l := range ls.all() {
+		l.tick()
+		l.client.transport.KeepMembersCurrent()
+	}
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	if ls.isTicking = len(ls.set) > 0; ls.isTicking {
+		time.AfterFunc(time.Second, ls.tick)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"tenure.invalid/tenure.git/adapters/clients/go/internal/transport"
 )
 
 // Unlimited removes the bound in [Client.SetLimit] and [Attempts].
@@ -25,12 +27,12 @@ func (c *Client) Admit(ctx context.Context, pairs Pairs, options ...Option) (*Lo
 // it applies to: `user, kind="build"` allows max builds at once for each user.
 // The name of an override is "LIMIT/OVERRIDE".
 func (c *Client) SetLimit(ctx context.Context, name, group string, max int) error {
-	return c.call(ctx, &request{method: "PUT", path: c.limitPath(name), body: map[string]string{"group": group, "max": count(max)}}, nil)
+	return c.call(ctx, &transport.Request{Method: "PUT", Path: c.limitPath(name), Body: map[string]string{"group": group, "max": count(max)}}, nil)
 }
 
 // RemoveLimit removes a limit or an override.
 func (c *Client) RemoveLimit(ctx context.Context, name string) error {
-	return c.call(ctx, &request{method: "DELETE", path: c.limitPath(name)}, nil)
+	return c.call(ctx, &transport.Request{Method: "DELETE", Path: c.limitPath(name)}, nil)
 }
 
 func (c *Client) limitPath(name string) string {

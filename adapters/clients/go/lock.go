@@ -14,7 +14,7 @@ type Lock struct {
 }
 
 // Name returns the name of the lock. Of several locks it is the one that sorts
-// first.
+// first, or after [Client.LockAny] the one that was granted.
 func (l *Lock) Name() string { return l.lease.name }
 
 // Fence returns the fencing token, which is greater than all earlier ones.
@@ -54,7 +54,8 @@ func (l *Lock) Revoked() bool {
 // lock ends with its ttl.
 //
 // The context limits only how long Release waits, and not below a second: the
-// request goes on in the background. So it can be deferred with any context.
+// request goes on in the background, and [Client.Close] waits for it. So it can be
+// deferred with any context.
 func (l *Lock) Release(ctx context.Context) error {
 	return l.end(ctx, release, nil, release)
 }

@@ -1,8 +1,11 @@
 package tenure
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 )
 
@@ -15,15 +18,16 @@ type terms struct {
 	ttl, wait         time.Duration
 	isStatic          bool
 	renews            bool
-	isExclusive       bool // the claim conflicts with every other one
-	capacity, permits int  // of a semaphore, or 0
+	isSemaphore       bool
+	capacity, permits int // of a semaphore, or 0
 	lockDelay         time.Duration
-	names             []string       // the locks, as the program wrote them
-	fields            map[string]any // further parameters of the request
+	modes             map[string]string // of each lock, by its name as the program wrote it; "" is the default
+	fields            map[string]any    // further parameters of the request
 }
 
-func newTerms(options []Option) (*terms, error) {
-	t := &terms{ttl: 30 * time.Second, wait: forever, renews: true, fields: map[string]any{}}
+// newTerms returns the terms of a claim for these locks, or for none by name.
+func newTerms(options []Option, names ...string) (*terms, error) {
+	t := &terms{ttl: 30 * time.Second, wait: forever, renews: true, modes: map[string]string{}, fields: map[string]any{}}
 	for _, option := range options {
 		option(t)
 	}
@@ -33,14 +37,33 @@ func newTerms(options []Option) (*terms, error) {
 	if t.lockDelay < 0 {
 		return nil, errors.New("tenure: the lock delay must not be negative")
 	}
-	if capacity, ok := t.fields["capacity"].(int); ok {
+	for _, own := range []string{"ttl", "ttl_ms", "wait", "wait_ms", "async"} {
+		if _, ok := t.fields[own]; ok {
+			return nil, fmt.Errorf("tenure: the client controls the field %s: use the options TTL, Static and Wait", own)
+		}
+	}
+	for name := range t.modes {
+		if !slices.Contains(names, name) {
+			return nil, fmt.Errorf("tenure: ModeOf names %q, which is not a lock of the claim", name)
+		}
+	}
+	mode, _ := t.fields["mode"].(string)
+	for _, name := range names {
+		t.modes[name] = cmp.Or(t.modes[name], mode)
+	}
+	if t.fields["capacity"] != nil {
 		if t.fields["permits"] == nil {
 			t.fields["permits"] = 1
 		}
-		t.capacity, t.permits = capacity, t.fields["permits"].(int)
+		t.capacity, _ = t.fields["capacity"].(int)
+		t.permits, _ = t.fields["permits"].(int)
+		t.isSemaphore = true
 	}
-	t.isExclusive = t.fields["mode"] == nil && t.fields["capacity"] == nil
 	return t, nil
+}
+
+func (t *terms) hasLockDelay() bool {
+	return t.lockDelay > 0 || t.fields["lock_delay"] != nil || t.fields["lock_delay_ms"] != nil
 }
 
 func field(name string, value any) Option {
@@ -77,7 +100,28 @@ func LockDelay(d time.Duration) Option {
 }
 
 // Shared shares the lock with other readers.
-func Shared() Option { return field("mode", "shared") }
+func Shared() Option { return Mode("shared") }
+
+// Mode sets the mode of all locks of the claim: "exclusive", which is the default,
+// "shared", or one of "nl", "cr", "cw", "pr", "pw" and "ex".
+func Mode(mode string) Option { return field("mode", mode) }
+
+// ModeOf sets the [Mode] of one of the claim's locks.
+func ModeOf(name, mode string) Option {
+	return func(t *terms) { t.modes[name] = mode }
+}
+
+// WaitPriority lets the claim wait as if it had arrived n minutes earlier, from 0 to 9.
+func WaitPriority(n int) Option { return field("priority", n) }
+
+// Tolerates accepts a lock with these taints, such as `state="draining"`.
+func Tolerates(taints string) Option { return field("tolerates", taints) }
+
+// Fields adds further fields of the HTTP API to the claim, such as "value" or
+// "overlap". The client controls "ttl", "wait" and "async", and refuses them here.
+func Fields(fields map[string]any) Option {
+	return func(t *terms) { maps.Copy(t.fields, fields) }
+}
 
 // Capacity makes the lock a semaphore with n permits. All its holders must
 // name the same capacity.

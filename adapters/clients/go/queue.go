@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"tenure.invalid/tenure.git/adapters/clients/go/internal/transport"
 )
 
 // maxReason is how many bytes of an error's text [Item.Fail] reports.
@@ -43,7 +45,7 @@ func Channel(pairs Pairs) PushOption {
 func Replace() PushOption { return pushField("replace", true) }
 
 // Delay keeps the item from workers for this long.
-func Delay(d time.Duration) PushOption { return pushField("delay", millis(max(d, 0))) }
+func Delay(d time.Duration) PushOption { return pushField("delay", transport.Millis(max(d, 0))) }
 
 // Priority makes workers with the [Order] "priority" get higher items first.
 func Priority(n int) PushOption { return pushField("priority", n) }
@@ -66,7 +68,7 @@ func (c *Client) Push(ctx context.Context, queue string, data []byte, options ..
 		option(fields)
 	}
 	var pushed struct{ Item string }
-	err := c.call(ctx, &request{method: "POST", path: c.queuePath(queue) + "/items", body: fields}, &pushed)
+	err := c.call(ctx, &transport.Request{Method: "POST", Path: c.queuePath(queue) + "/items", Body: fields}, &pushed)
 	return pushed.Item, err
 }
 

@@ -19,18 +19,26 @@ type request struct {
 	ID, Client, Handle, Request int
 	Op                          string
 
-	URLs     []string
-	APIKey   string `json:"api_key"`
-	CA, Zone string
-	Patience int64 `json:"patience_ms"`
+	URLs, Endpoints []string
+	Discovery       *bool
+	APIKey          string `json:"api_key"`
+	CA, Zone        string
+	Patience        int64 `json:"patience_ms"`
 
-	Name, Limits      string
-	Names             []string
-	TTL               int64  `json:"ttl_ms"`
-	Wait              *int64 `json:"wait_ms"`
-	Shared            bool
-	Renew             *bool
-	Permits, Capacity int
+	Name, Limits         string
+	Names                []string
+	TTL                  int64  `json:"ttl_ms"`
+	Wait                 *int64 `json:"wait_ms"`
+	Shared               bool
+	Renew                *bool
+	Permits, Capacity    int
+	Priority             *int
+	Mode, Any, Tolerates string
+	Modes                []string
+	Fields               object
+	Timeout              *int64 `json:"timeout_ms"`
+	Fence                json.Number
+	Reason               *string
 
 	Queue, Data, Channel, Value, Group string
 	Max                                int
@@ -54,9 +62,14 @@ func say(line object) {
 	}
 }
 
+// A settingsError means that no client could be made.
+type settingsError struct{ error }
+
 func codeOf(err error) string {
 	var refusal *tenure.Error
 	switch {
+	case errors.As(err, new(settingsError)):
+		return "settings"
 	case errors.Is(err, tenure.ErrLost):
 		return "lost"
 	case errors.Is(err, tenure.ErrUnavailable):
@@ -65,6 +78,8 @@ func codeOf(err error) string {
 		return "cancelled"
 	case errors.As(err, &refusal):
 		return refusal.Code
+	case errors.Is(err, context.DeadlineExceeded):
+		return "timeout"
 	}
 	return "invalid"
 }

@@ -2,9 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
-	"log/slog"
 	"regexp"
 	"strconv"
 	"time"
@@ -16,12 +16,7 @@ func serve(ctx context.Context, r request) (object, error) {
 	c, h := find[*tenure.Client](&objects, r.Client), find[*handle](&objects, r.Handle)
 	switch r.Op {
 	case "connect":
-		c, err := tenure.New(tenure.Config{
-			URLs: r.URLs, APIKey: r.APIKey, CA: r.CA, Zone: r.Zone, Patience: millis(r.Patience),
-			Logger: slog.New(slog.DiscardHandler),
-		})
-		objects.Store(r.ID, c)
-		return object{}, err
+		return object{}, connect(r)
 	case "lock", "take", "campaign":
 		return claim(ctx, c, r)
 	case "cancel":
@@ -36,7 +31,18 @@ func serve(ctx context.Context, r request) (object, error) {
 	case "done":
 		return object{}, h.item.Done(ctx)
 	case "fail":
-		return object{}, h.item.Fail(ctx, nil)
+		var reason error
+		if r.Reason != nil {
+			reason = errors.New(*r.Reason)
+		}
+		return object{}, h.item.Fail(ctx, reason)
+	case "verify":
+		fence, err := strconv.ParseUint(r.Fence.String(), 10, 64)
+		if err != nil {
+			return nil, err
+		}
+		held, err := c.Verify(ctx, r.Name, fence)
+		return object{"held": held}, err
 	case "resign":
 		return object{}, h.lead.Resign(ctx)
 	case "proclaim":
@@ -58,7 +64,28 @@ func serve(ctx context.Context, r request) (object, error) {
 	return nil, fmt.Errorf("there is no operation %q", r.Op)
 }
 
+func connect(r request) error {
+	config := tenure.Config{URLs: r.URLs, APIKey: r.APIKey, CA: r.CA, Zone: r.Zone, Patience: millis(r.Patience)}
+	if r.URLs == nil {
+		config.URLs = r.Endpoints // either port will do
+	}
+	if r.Discovery != nil {
+		config.Discovery = map[bool]tenure.Switch{true: tenure.On, false: tenure.Off}[*r.Discovery]
+	}
+	c, err := tenure.New(config)
+	if err != nil {
+		return settingsError{err}
+	}
+	objects.Store(r.ID, c)
+	return nil
+}
+
 func claim(ctx context.Context, c *tenure.Client, r request) (ok object, err error) {
+	if r.Timeout != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, millis(*r.Timeout))
+		defer cancel()
+	}
 	h, ok := new(handle), object{}
 	switch {
 	case r.Op == "take":
@@ -70,6 +97,8 @@ func claim(ctx context.Context, c *tenure.Client, r request) (ok object, err err
 		if h.lead, err = c.Campaign(ctx, r.Name, r.Value, options(r)...); err == nil {
 			h.lock = h.lead.Lock
 		}
+	case r.Any != "":
+		h.lock, err = c.LockAny(ctx, r.Names, options(r)...)
 	case r.Names != nil:
 		h.lock, err = c.LockAll(ctx, r.Names, options(r)...)
 	case r.Name != "":
@@ -83,11 +112,12 @@ func claim(ctx context.Context, c *tenure.Client, r request) (ok object, err err
 	objects.Store(r.ID, h)
 	go h.work(r.ID)
 	ok["fence"] = strconv.FormatUint(h.lock.Fence(), 10)
+	ok["lock"] = h.lock.Name()
 	return ok, nil
 }
 
 func options(r request) []tenure.Option {
-	all := []tenure.Option{tenure.TTL(millis(r.TTL))}
+	all := []tenure.Option{tenure.TTL(millis(r.TTL)), tenure.Fields(r.Fields)}
 	if r.Wait != nil {
 		all = append(all, tenure.Wait(millis(*r.Wait)))
 	}
@@ -105,6 +135,18 @@ func options(r request) []tenure.Option {
 	}
 	if r.Limits != "" {
 		all = append(all, tenure.Limits(pairs(r.Limits)))
+	}
+	if r.Priority != nil {
+		all = append(all, tenure.WaitPriority(*r.Priority))
+	}
+	if r.Mode != "" {
+		all = append(all, tenure.Mode(r.Mode))
+	}
+	for at, mode := range r.Modes {
+		all = append(all, tenure.ModeOf(r.Names[at], mode))
+	}
+	if r.Tolerates != "" {
+		all = append(all, tenure.Tolerates(r.Tolerates))
 	}
 	return all
 }

@@ -1,4 +1,4 @@
-package tenure
+package transport
 
 import (
 	"context"
@@ -10,7 +10,10 @@ const (
 	checkInterval = 2 * time.Second
 	firstConnAge  = 5 * time.Second
 	maxConnAge    = 20 * time.Second
-	handoverTime  = 50 * time.Millisecond // for which a claim has both connections
+	// verdictWait is how long a claim waits for its server after the deadline of its
+	// context. With withdrawalWait it makes one second.
+	verdictWait  = 900 * time.Millisecond
+	handoverTime = 50 * time.Millisecond // for which a claim has both connections
 )
 
 // errReplace asks for another attempt at the same server, on a new connection.
@@ -29,12 +32,12 @@ func (c *call) await(ctx context.Context, s *server, e exchange) (res *response,
 		}
 	}()
 	replace := time.After(c.connAge)
-	healthy := c.t.now()
+	healthy := c.t.Now()
 	var check *probe
 	for {
 		// A check is due in time to save the rest of the patience.
 		due := healthy + min(checkInterval, max(min(c.patience/3, (c.deadline-healthy)/2), firstPause))
-		now := c.t.now()
+		now := c.t.Now()
 		if now >= c.deadline {
 			return nil, errTimeout
 		}
@@ -48,8 +51,10 @@ func (c *call) await(ctx context.Context, s *server, e exchange) (res *response,
 		select {
 		case o := <-outcomes:
 			return o.res, o.err
+		case <-ctx.Done():
+			return c.awaitVerdict(ctx, s, outcomes)
 		case <-replace:
-			if check == nil {
+			if check == nil && !EndsSoon(ctx) {
 				c.connAge = min(2*c.connAge, maxConnAge)
 				return nil, errReplace
 			}
@@ -64,16 +69,39 @@ func (c *call) await(ctx context.Context, s *server, e exchange) (res *response,
 		if answered := time.Duration(s.answered.Load()); answered > healthy {
 			healthy = answered
 			c.renewPatience(healthy)
+			c.t.KeepMembersCurrent()
 		}
-		if now := c.t.now(); now > wake+time.Second { // the client was paused, which is no fault of the server
+		if now := c.t.Now(); now > wake+time.Second { // the client was paused, which is no fault of the server
 			c.renewPatience(now)
 		}
 	}
 }
 
+// EndsSoon reports whether the deadline of a context is less than a second away.
+func EndsSoon(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ok && time.Until(deadline) < time.Second
+}
+
+// awaitVerdict follows the end of a waiting claim's context. The wait ends with
+// that context's deadline, so a healthy server is about to say that the lock is held.
+func (c *call) awaitVerdict(ctx context.Context, s *server, outcomes <-chan outcome) (*response, error) {
+	if ctx.Err() != context.DeadlineExceeded || s.isFailing.Load() {
+		return nil, ctx.Err()
+	}
+	select {
+	case o := <-outcomes:
+		return o.res, o.err
+	case <-c.t.life.Done():
+		return nil, ctx.Err()
+	case <-time.After(verdictWait):
+		return nil, errTimeout
+	}
+}
+
 // renewPatience lets the patience of a waiting claim count from a later time.
 func (c *call) renewPatience(from time.Duration) {
-	c.deadline = max(c.deadline, min(from, c.r.claim.until)+c.patience)
+	c.deadline = max(c.deadline, min(from, c.r.WaitsUntil)+c.patience)
 }
 
 type outcome struct {
@@ -91,7 +119,7 @@ func (c *call) open(ctx context.Context, s *server, e exchange) (_ <-chan outcom
 	}
 	onSend := e.onSend
 	e.onSend = func() { onSend(); time.AfterFunc(handoverTime, closeOld) }
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	outcomes, ended := make(chan outcome, 1), make(chan struct{})
 	go func() {
 		defer close(ended)

@@ -1,8 +1,7 @@
-package tenure
+package transport
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
@@ -20,20 +19,24 @@ var (
 	errBroken  = errors.New("the connection was closed")
 )
 
+var plainDialer = &net.Dialer{Timeout: maxTimeout} // a dial outlives its request
+
 // newPool returns a pool of HTTP/1.1 connections, which uses no proxy.
 //
 // It repeats a read or a request with a key if a reused connection breaks. That
 // is safe: the copy has the same Idempotency-Key and Sent-After.
-func newPool(config func() *tls.Config) *http.Transport {
-	plain := &net.Dialer{Timeout: maxTimeout} // a dial outlives its request
+func newPool(s *server, authority string) *http.Transport {
+	dial := func(ctx context.Context, _, hostPort string) (net.Conn, error) {
+		_, port, _ := net.SplitHostPort(hostPort) // the pool has written it
+		target := net.JoinHostPort(s.ip, port)
+		if s.host.Scheme == "http" {
+			return expectHTTP(plainDialer.DialContext(ctx, "tcp", target))
+		}
+		return expectHTTP(s.host.t.trust.dial(ctx, target, s.host.Address, authority))
+	}
 	return &http.Transport{
-		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-			return expectHTTP(plain.DialContext(ctx, network, address))
-		},
-		DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-			secure := &tls.Dialer{NetDialer: plain, Config: config()}
-			return expectHTTP(secure.DialContext(ctx, network, address))
-		},
+		DialContext:         dial,
+		DialTLSContext:      dial,
 		MaxIdleConnsPerHost: maxIdle,
 		IdleConnTimeout:     maxIdleTime,
 		DisableCompression:  true,

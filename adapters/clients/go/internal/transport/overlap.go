@@ -1,14 +1,13 @@
-package tenure
+package transport
 
 import (
-	"cmp"
 	"context"
 	"time"
 )
 
 // A verdict is the outcome of an attempt.
 type verdict struct {
-	answer *answer
+	answer *Answer
 	err    error
 }
 
@@ -17,13 +16,13 @@ type verdict struct {
 // whenever the servers become slower than the timeout.
 type overlap struct {
 	*call
-	first           chan verdict       // the first one that decides the call
-	interrupt       context.CancelFunc // ends all attempts, and the pause between them
-	closeOldest     context.CancelFunc
-	hasLeftForOwner bool
+	first       chan verdict       // the first one that decides the call
+	interrupt   context.CancelFunc // ends all attempts, and the pause between them
+	closeOldest context.CancelFunc
+	hasLeft     bool
 }
 
-func (c *call) runOverlapping(ctx context.Context) (*answer, error) {
+func (c *call) runOverlapping(ctx context.Context) (*Answer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	o := &overlap{call: c, first: make(chan verdict, 1), interrupt: cancel, closeOldest: func() {}}
@@ -36,7 +35,7 @@ func (c *call) runOverlapping(ctx context.Context) (*answer, error) {
 	}
 }
 
-func (o *overlap) attempt(ctx context.Context, s *server, index uint64) (*answer, error) {
+func (o *overlap) attempt(ctx context.Context, s *server, index uint64) (*Answer, error) {
 	ctx, hangUp := context.WithCancel(ctx)
 	own := make(chan verdict, 1)
 	go func() {
@@ -45,6 +44,7 @@ func (o *overlap) attempt(ctx context.Context, s *server, index uint64) (*answer
 		if err == nil || o.isFinal(err) {
 			select {
 			case o.first <- verdict{a, err}:
+				s.isSuspect.Store(false) // it was only slow
 				o.t.noteServed(s)
 				o.interrupt()
 			default:
@@ -52,21 +52,22 @@ func (o *overlap) attempt(ctx context.Context, s *server, index uint64) (*answer
 		}
 		own <- verdict{a, err}
 	}()
-	// After a failure, a renewal goes to the owner as soon as that is found. It does so only
-	// once, since an owner that fails requests would leave a slow server no time to answer.
-	var found <-chan struct{}
-	if !s.isLearned() && !o.hasLeftForOwner && cmp.Or(o.failures...) != nil {
-		found = o.t.owner.nextFound()
+	// After a failure, a renewal goes to a learned server as soon as one is found. It does so
+	// only once, since one that fails requests would leave a slow server no time to answer.
+	var owner, member <-chan struct{}
+	if !s.isLearned() && !o.hasLeft && len(o.failures) > 0 {
+		owner, member = o.t.owner.nextFound(), o.t.members.nextFound()
 	}
 	select {
 	case v := <-own:
 		return v.answer, v.err
-	case <-found:
-		o.hasLeftForOwner = true
-	case <-time.After(min(o.timeout, o.deadline-o.t.now())):
+	case <-owner:
+		o.hasLeft = true
+	case <-member:
+		o.hasLeft = true
+	case <-time.After(min(o.timeout(), o.deadline-o.t.Now())):
 	}
 	o.closeOldest()
 	o.closeOldest = hangUp
-	s.hasFailed.Store(true)
 	return nil, errTimeout
 }

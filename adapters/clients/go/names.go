@@ -1,11 +1,14 @@
 package tenure
 
 import (
+	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 )
 
 // Pairs describe a job for limits, or name a channel or a lock. Their values
@@ -30,7 +33,7 @@ func (p Pairs) object() map[string]string {
 }
 
 // Quote makes text a value for a selector, or a lock name that is taken as it
-// is. Without it, a name that begins with a brace or a double quote is read as
+// is. Without it, a name that begins with a brace or a double quote may be read as
 // pairs or as quoted text.
 func Quote(text string) string {
 	var b strings.Builder
@@ -46,4 +49,35 @@ func Quote(text string) string {
 		}
 	}
 	return b.String() + `"`
+}
+
+func checkNames(names ...string) error {
+	if len(names) == 0 {
+		return errors.New("tenure: a claim needs the name of a lock")
+	}
+	for _, name := range names {
+		if name == "" || !utf8.ValidString(name) {
+			return fmt.Errorf("tenure: the name %q must be UTF-8, and not empty", name)
+		}
+	}
+	return nil
+}
+
+// lockPath returns the address of a lock.
+func (c *Client) lockPath(name string) string {
+	return c.root + "/locks/" + escape(nameText(name))
+}
+
+// nameText returns the name of a lock in Tenure's syntax.
+func nameText(name string) string {
+	if name == "." || name == ".." { // proxies would remove these paths
+		return Quote(name)
+	}
+	return name
+}
+
+// escape encodes text for a path or a query. Unlike [url.PathEscape], it also
+// encodes the colon, which would begin a verb.
+func escape(text string) string {
+	return strings.ReplaceAll(url.QueryEscape(text), "+", "%20")
 }

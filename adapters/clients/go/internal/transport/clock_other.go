@@ -1,6 +1,6 @@
 //go:build !linux
 
-package tenure
+package transport
 
 import (
 	"sync"

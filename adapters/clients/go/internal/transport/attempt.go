@@ -1,0 +1,175 @@
+package transport
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+)
+
+// An Answer comes from Tenure, not from a proxy or another service.
+type Answer struct {
+	Sent  time.Duration // when its attempt was sent
+	Index uint64        // its position in the log
+
+	body       []byte
+	retryAfter time.Duration
+}
+
+// attempt sends the request once. A refusal has both an answer and an error.
+func (c *call) attempt(ctx context.Context, s *server, index uint64) (*Answer, error) {
+	e, err := c.exchange(ctx, index)
+	if err != nil {
+		return nil, invalidRequest{fmt.Errorf("tenure: encoding the request: %w", err)}
+	}
+	if s.isLearned() {
+		e.header.Set("Tenure-Group", s.host.group)
+	}
+	asksForMembers := s.host.list != c.t.owner && strings.HasPrefix(c.r.Path, "/v1/")
+	if asksForMembers {
+		e.header.Set("Tenure-Members", c.t.memberList.knownVersion())
+	}
+	sent := c.t.Now()
+	var res *response
+	if c.r.WaitsUntil != 0 {
+		res, err = c.await(ctx, s, e)
+	} else {
+		res, err = c.roundTrip(ctx, s, e)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !c.r.IsRaw {
+		c.t.followOwner(s, res)
+	}
+	a, err := c.read(ctx, s, res, sent)
+	if asksForMembers && a != nil {
+		c.t.followMembers(s, res)
+		if !isUnauthenticated(err) && (err == nil || c.isFinal(err)) && c.t.memberList.noteAnswer(c.t.Now()) {
+			c.log(ctx, slog.LevelWarn, noCluster)
+		}
+	}
+	if s.isLearned() && isUnauthenticated(err) { // not final: a configured server may need no API key
+		return a, errors.New(err.Error())
+	}
+	return a, err
+}
+
+func (c *call) exchange(ctx context.Context, index uint64) (e exchange, err error) {
+	r := c.r
+	e = exchange{method: r.Method, path: r.Path, header: http.Header{}, withKey: true, onSend: func() { r.unsettled.Add(1) }}
+	set := func(name, value string) {
+		// Such as the line end after a token from a file, which no header may contain.
+		if value = strings.Join(strings.FieldsFunc(value, unicode.IsControl), " "); value != "" {
+			e.header.Set(name, value)
+		}
+	}
+	set("Lock-Token", r.Token)
+	set("Idempotency-Key", r.Key.text)
+	// A late copy of a release or a withdrawal is harmless.
+	if isRelease := r.Method == "DELETE" && r.Token != ""; r.Key.text != "" && !isRelease && !r.isWithdrawal {
+		set("Sent-After", strconv.FormatUint(index, 10))
+	}
+	if traceparent := c.t.options.Traceparent; traceparent != nil && !r.IsRenewal && !r.isForMembers {
+		set("Traceparent", traceparent(ctx))
+	}
+	body := r.Body
+	if r.Claim != nil {
+		claim := maps.Clone(r.Claim)
+		if r.WaitsUntil != 0 { // without any wait, the refusal would be "held"
+			claim["wait"] = Millis(max(r.WaitsUntil-c.t.Now(), time.Millisecond))
+		}
+		body = claim
+	}
+	if body != nil {
+		set("Content-Type", "application/json")
+		e.body, err = json.Marshal(body)
+	}
+	return e, err
+}
+
+// roundTrip is the attempt of a request that does not wait for a lock.
+func (c *call) roundTrip(ctx context.Context, s *server, e exchange) (*response, error) {
+	began := c.t.Now()
+	if !c.r.IsRenewal { // whose attempts outlast their timeout
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, c.r.Poll+min(c.timeout(), c.deadline-began))
+		defer cancel()
+	}
+	res, err := s.roundTrip(ctx, e)
+	if err != nil && ctx.Err() != nil {
+		return nil, errTimeout
+	}
+	if err == nil && c.r.Poll == 0 {
+		c.t.latency.Store(int64(c.t.Now() - began))
+	}
+	return res, err
+}
+
+func (c *call) read(ctx context.Context, s *server, res *response, sent time.Duration) (*Answer, error) {
+	var body struct {
+		Code, Detail, Outcome string
+		Warnings              []string
+		RetryAfter            int64 `json:"retry_after_ms"`
+	}
+	kind := res.header.Get("Content-Type")
+	isRefusal := strings.HasPrefix(kind, "application/problem+json")
+	isSuccess := strings.HasPrefix(kind, "application/json") && res.status/100 == 2
+	var syntax *json.SyntaxError
+	if errors.As(json.Unmarshal(res.body, &body), &syntax) || !isSuccess && !(isRefusal && body.Code != "") {
+		foreign := foreignAnswer{status: res.status}
+		if strings.HasPrefix(kind, "text/plain") {
+			foreign.text = strings.TrimSpace(string(res.body))
+		}
+		return nil, foreign
+	}
+	a := &Answer{Sent: sent, body: res.body, retryAfter: FromMillis(body.RetryAfter)}
+	if !c.r.isForMembers {
+		a.Index = noteIndex(c.index(), res)
+	}
+	for _, warning := range body.Warnings {
+		if c.t.IsNewWarning(warning) {
+			c.log(ctx, slog.LevelWarn, "tenure: the server warns", "warning", warning)
+		}
+	}
+	if isRefusal {
+		if body.Outcome == "not_applied" {
+			c.r.unsettled.Add(-1)
+		}
+		refusal := &Refusal{Code: body.Code, Detail: body.Detail, Status: res.status, Body: res.body}
+		switch { // the server's advice is for the command line
+		case !isUnauthenticated(refusal):
+		case c.t.apiKey() == "":
+			refusal.Detail = "not authenticated: set Config.APIKey or TENURE_API_KEY"
+		case !s.mayGetKey():
+			refusal.Detail = "not authenticated: the API key in client.toml goes to this address only with TLS: use https://, or set TENURE_API_KEY"
+		}
+		return a, refusal
+	}
+	if res.status == http.StatusAccepted && !c.r.IsRaw {
+		return a, errStillWaiting
+	}
+	return a, nil
+}
+
+// isFinal reports whether an attempt at any server would fail in the same way.
+func (c *call) isFinal(err error) bool {
+	if isUnauthenticated(err) && c.t.apiKey() != "" { // a server that lags may not know a new API key
+		return false
+	}
+	switch err := err.(type) {
+	case invalidRequest:
+		return true
+	case *Refusal:
+		isUnsupported := c.r.isWithdrawal && err.Status == http.StatusNotImplemented
+		return isUnsupported || err.Code == "quota" || err.Code != "late" && err.Status != 429 && err.Status < 500
+	}
+	return false
+}

@@ -1,0 +1,150 @@
+package transport
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"tenure.invalid/tenure.git/adapters/clients/go/internal/settings"
+)
+
+// lookupInterval is the least time between two lookups of a name.
+const lookupInterval = time.Second
+
+// A host is an address that the client knows, with a server for each IP address
+// of its name. It keeps these until a lookup finds others.
+type host struct {
+	settings.Address
+	t     *Transport
+	list  *learned // nil if it is configured
+	group string   // if it is learned: the group that it must be in
+
+	mu       sync.Mutex
+	resolved []*server // until a lookup succeeds, one server without an IP address
+	lookup   *probe    // the last one, or nil
+	lookedUp time.Duration
+	isClosed bool
+}
+
+func newHost(t *Transport, a settings.Address, list *learned, group string) *host {
+	h := &host{Address: a, t: t, list: list, group: group}
+	h.resolved = []*server{{host: h}}
+	if h.isIP() {
+		h.resolved[0].ip = a.Host
+	}
+	return h
+}
+
+func lookUp(ctx context.Context, name string) (ips []string, _ error) {
+	found, err := net.DefaultResolver.LookupIPAddr(ctx, name)
+	for _, ip := range found {
+		ips = append(ips, ip.String())
+	}
+	return ips, err
+}
+
+func (h *host) isIP() bool {
+	_, err := netip.ParseAddr(h.Host)
+	return err == nil
+}
+
+func (h *host) servers() []*server {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.resolved
+}
+
+// awaitLookup is for a host whose name has no result yet.
+func (h *host) awaitLookup(ctx context.Context, timeout time.Duration) error {
+	lookup := h.refresh()
+	select {
+	case <-lookup.done:
+		return lookup.err
+	case <-ctx.Done():
+	case <-time.After(timeout):
+	}
+	return &net.DNSError{Name: h.Host, Err: "no answer", IsTimeout: true}
+}
+
+// refresh looks the name up in the background, unless a lookup is running or recent.
+func (h *host) refresh() *probe {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.isIP() && (h.lookup == nil || h.lookup.isDone() && h.t.Now() >= h.lookedUp+lookupInterval) {
+		h.lookup, h.lookedUp = startProbe(h.update), h.t.Now()
+	}
+	return h.lookup
+}
+
+func (h *host) update() error {
+	ctx, cancel := context.WithTimeout(context.Background(), maxTimeout)
+	defer cancel()
+	ips, err := h.t.resolve(ctx, h.Host)
+	if err != nil {
+		return err
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	// Known servers keep their order, also if the resolver rotates its result.
+	var next []*server
+	for _, s := range h.resolved {
+		if slices.Contains(ips, s.ip) {
+			next = append(next, s)
+		} else {
+			s.close()
+		}
+	}
+	for _, ip := range ips {
+		if !slices.ContainsFunc(next, func(s *server) bool { return s.ip == ip }) {
+			next = append(next, &server{host: h, ip: ip, isClosed: h.isClosed})
+		}
+	}
+	h.resolved = next
+	return nil
+}
+
+func (h *host) close() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.isClosed = true
+	for _, s := range h.resolved {
+		s.close()
+	}
+}
+
+// configured returns the servers of all configured hosts, the preferred one first.
+func (t *Transport) configured() []*server {
+	var all []*server
+	for _, h := range t.hosts {
+		all = append(all, h.servers()...)
+	}
+	preferred := t.preferred.Load()
+	at := slices.Index(all, preferred)
+	if at < 0 { // a lookup has replaced it
+		at = max(0, slices.IndexFunc(all, func(s *server) bool { return preferred != nil && s.host == preferred.host }))
+	}
+	return slices.Concat(all[at:], all[:at])
+}
+
+// noteServed takes note of the server that told the outcome of a request.
+func (t *Transport) noteServed(s *server) {
+	t.owner.noteServed(s)
+	t.members.noteServed(s)
+	if !s.isLearned() {
+		t.preferred.Store(s)
+	}
+}
+
+// noteFailure lets later requests begin at another server, and looks for others.
+func (t *Transport) noteFailure(s *server) {
+	s.host.refresh()
+	t.owner.noteFailure(s)
+	t.members.noteFailure(s)
+	preferred := t.preferred.Load()
+	if all := t.configured(); all[0] == s {
+		t.preferred.CompareAndSwap(preferred, all[1%len(all)])
+	}
+}

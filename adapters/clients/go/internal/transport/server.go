@@ -1,0 +1,174 @@
+package transport
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptrace"
+	"sync"
+	"sync/atomic"
+)
+
+const maxBody = 64 << 20
+
+// A server is one IP address of a host.
+type server struct {
+	host      *host
+	ip        string       // or "" if the host's name is not resolved yet
+	httpPort  atomic.Int64 // the port at which Tenure has answered, or 0
+	answered  atomic.Int64 // the time of the last sign of health
+	isFailing atomic.Bool  // an attempt has failed since then
+	isSuspect atomic.Bool  // an attempt has failed since the idle connections were closed
+
+	mu        sync.Mutex
+	pool      *http.Transport
+	authority string // of the API key for which the pool's connections were checked
+	isClosed  bool
+	probe     *probe // the last check, or nil
+}
+
+// An exchange is one HTTP request.
+type exchange struct {
+	method, path string
+	header       http.Header
+	body         []byte
+	withKey      bool // the API key
+	needsNewConn bool
+	onSend       func() // if not nil, called just before the request is written
+}
+
+// A response is a whole HTTP response.
+type response struct {
+	status int
+	header http.Header
+	body   []byte
+}
+
+// isLearned reports whether it comes from an answer, and not from the settings.
+func (s *server) isLearned() bool { return s.host.list != nil }
+
+func (s *server) String() string {
+	text := s.host.Scheme + "://" + s.host.HostPort(cmp.Or(int(s.httpPort.Load()), s.host.Port))
+	if s.ip != "" && s.ip != s.host.Host {
+		text += " at " + s.ip
+	}
+	return text
+}
+
+// mayGetKey reports whether the server may get the API key. With TLS, that is
+// for the handshake to decide.
+func (s *server) mayGetKey() bool {
+	return s.host.Scheme == "https" || !s.host.IsUnlisted
+}
+
+// roundTrip sends a request to the HTTP port, which it finds if necessary.
+func (s *server) roundTrip(ctx context.Context, e exchange) (*response, error) {
+	if port := s.httpPort.Load(); port != 0 {
+		return s.roundTripAt(ctx, int(port), e)
+	}
+	res, err := s.roundTripAt(ctx, s.host.Port, e)
+	isGuess := s.host.Fallback > s.host.Port // the user has not named the first port
+	if s.host.Fallback == 0 || !errors.Is(err, errNotHTTP) && !(isGuess && isRefused(err)) {
+		return res, err
+	}
+	res, second := s.roundTripAt(ctx, s.host.Fallback, e)
+	if errors.Is(second, errNotHTTP) || isRefused(second) {
+		return nil, err
+	}
+	return res, second
+}
+
+// roundTripAt follows no redirect. If ctx ends, it closes the connection.
+func (s *server) roundTripAt(ctx context.Context, port int, e exchange) (res *response, err error) {
+	if e.onSend != nil {
+		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { e.onSend() }})
+	}
+	if s.isLearned() {
+		var cancel context.CancelFunc
+		ctx, cancel = withoutRepetition(ctx)
+		defer cancel()
+	}
+	h := s.host
+	req, err := http.NewRequestWithContext(ctx, e.method, h.Scheme+"://"+h.HostPort(port)+h.Prefix+e.path, bytes.NewReader(e.body))
+	if err != nil {
+		return nil, invalidRequest{err}
+	}
+	maps.Copy(req.Header, e.header)
+	key := h.t.apiKey()
+	if e.withKey && key != "" && s.mayGetKey() {
+		req.Header.Set("Authorization", "Bearer "+string(key))
+	}
+	pool := s.poolFor(key.Authority(), e.needsNewConn)
+	defer s.closeIfDone(pool)
+	res, err = readAll(pool.RoundTrip(req))
+	switch {
+	case err == nil && res.status < 500:
+		s.answered.Store(int64(h.t.Now()))
+		s.isFailing.Store(false)
+	case err == nil || ctx.Err() != context.Canceled || context.Cause(ctx) == errBroken:
+		s.suspect()
+	}
+	if err == nil && res.header.Get("Lock-Index") != "" {
+		s.httpPort.Store(int64(port))
+	}
+	return res, err
+}
+
+func readAll(res *http.Response, err error) (*response, error) {
+	if err != nil {
+		return nil, err
+	}
+	defer res.Body.Close()
+	body, err := io.ReadAll(http.MaxBytesReader(nil, res.Body, maxBody))
+	if err != nil {
+		return nil, err
+	}
+	return &response{res.StatusCode, res.Header, body}, nil
+}
+
+// suspect gives the next request a new connection. What broke one connection has
+// probably broken the idle ones too, and a balancer chooses a server only for a
+// new one. Closing them now would also close one that is only slow, after its answer.
+func (s *server) suspect() {
+	s.isFailing.Store(true)
+	s.isSuspect.Store(true)
+}
+
+// poolFor returns connections that were checked for a key with this authority.
+func (s *server) poolFor(authority string, needsNewConn bool) *http.Transport {
+	if needsNewConn {
+		unpooled := newPool(s, authority)
+		unpooled.DisableKeepAlives = true
+		return unpooled
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if isSuspect := s.isSuspect.Swap(false); s.pool != nil && (isSuspect || authority != s.authority) {
+		s.pool.CloseIdleConnections()
+	}
+	if s.pool == nil || authority != s.authority {
+		s.pool, s.authority = newPool(s, authority), authority
+	}
+	return s.pool
+}
+
+func (s *server) closeIfDone(pool *http.Transport) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isClosed {
+		pool.CloseIdleConnections()
+	}
+}
+
+// close closes the idle connections, and from now on each one after its use.
+func (s *server) close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isClosed = true; s.pool != nil {
+		s.pool.CloseIdleConnections()
+	}
+}
