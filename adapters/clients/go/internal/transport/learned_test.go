@@ -431,3 +431,16 @@ func TestWithoutSettingsTheClientWarnsOnceUnlessTheServerIsForDevelopment(t *tes
 		}
 	}
 }
+
+func TestARequestLeavesASilentServerWhenAMemberIsFound(t *testing.T) {
+	t.Parallel()
+	repeated := make(chan struct{})
+	good := newMember(t, httptest.NewServer, func(w http.ResponseWriter, r *http.Request) {
+		<-repeated
+		ready("Home")(w, r)
+	}, served)
+	home := NewMock(t, listing("1", false, good), Silence, func(w http.ResponseWriter, r *http.Request) { close(repeated); Silence(w, r) })
+	client := newClient(t, settings.Arguments{URLs: []string{home.URL}}, Options{Patience: 6 * time.Second}) // two timeouts
+	Expect(t, client.push(), nil)
+	Expect(t, client.push(), nil)
+}

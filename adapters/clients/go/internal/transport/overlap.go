@@ -19,7 +19,6 @@ type overlap struct {
 	first       chan verdict       // the first one that decides the call
 	interrupt   context.CancelFunc // ends all attempts, and the pause between them
 	closeOldest context.CancelFunc
-	hasLeft     bool
 }
 
 func (c *call) runOverlapping(ctx context.Context) (*Answer, error) {
@@ -52,8 +51,7 @@ func (o *overlap) attempt(ctx context.Context, s *server, index uint64) (*Answer
 		}
 		own <- verdict{a, err}
 	}()
-	// After a failure, a renewal goes to a learned server as soon as one is found. It does so
-	// only once, since one that fails requests would leave a slow server no time to answer.
+	// After a failure, a renewal goes to a learned server as soon as one is found.
 	var owner, member <-chan struct{}
 	if !s.isLearned() && !o.hasLeft && len(o.failures) > 0 {
 		owner, member = o.t.owner.nextFound(), o.t.members.nextFound()

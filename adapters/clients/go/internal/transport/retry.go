@@ -34,6 +34,9 @@ type call struct {
 	pause     time.Duration // after this round
 	round     round
 	failures  map[*server]error // the last one of each configured server
+	// It has left an attempt for a learned server. It does so only once, since one
+	// that fails requests would leave a slow server no time to answer.
+	hasLeft bool
 
 	// For a waiting claim:
 	connAge  time.Duration // at which its connection is replaced
@@ -65,7 +68,30 @@ func (c *call) do(ctx context.Context) (*Answer, error) {
 			c.closeOld()
 		}
 	}()
-	return c.run(ctx, c.attempt)
+	return c.run(ctx, c.attemptUntilFound)
+}
+
+// attemptUntilFound does not wait again for a silent server, once a learned one has passed its check.
+func (c *call) attemptUntilFound(ctx context.Context, s *server, index uint64) (*Answer, error) {
+	if c.failures[s] != errTimeout || c.hasLeft {
+		return c.attempt(ctx, s, index)
+	}
+	owner, member := c.t.owner.nextFound(), c.t.members.nextFound()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() {
+		select {
+		case <-owner:
+		case <-member:
+		case <-ctx.Done():
+		}
+		cancel(errTimeout)
+	}()
+	a, err := c.attempt(ctx, s, index)
+	if a == nil && context.Cause(ctx) == errTimeout {
+		c.hasLeft, err = true, errTimeout
+	}
+	return a, err
 }
 
 func (c *call) firstTimeout() time.Duration {

@@ -23,6 +23,7 @@ var errReplace = errors.New("the connection is old")
 // then, so checks of the server take the place of a timeout. A proxy may also
 // lose the connection without closing it, so that is replaced now and then.
 func (c *call) await(ctx context.Context, s *server, e exchange) (res *response, err error) {
+	now := c.t.Now() // read once in each turn, so that no pause of the client goes unnoticed
 	outcomes, hangUp := c.open(ctx, s, e)
 	defer func() {
 		if err == errReplace {
@@ -32,12 +33,11 @@ func (c *call) await(ctx context.Context, s *server, e exchange) (res *response,
 		}
 	}()
 	replace := time.After(c.connAge)
-	healthy := c.t.Now()
+	healthy := now
 	var check *probe
 	for {
 		// A check is due in time to save the rest of the patience.
 		due := healthy + min(checkInterval, max(min(c.patience/3, (c.deadline-healthy)/2), firstPause))
-		now := c.t.Now()
 		if now >= c.deadline {
 			return nil, errTimeout
 		}
@@ -71,7 +71,7 @@ func (c *call) await(ctx context.Context, s *server, e exchange) (res *response,
 			c.renewPatience(healthy)
 			c.t.KeepMembersCurrent()
 		}
-		if now := c.t.Now(); now > wake+time.Second { // the client was paused, which is no fault of the server
+		if now = c.t.Now(); now > wake+time.Second { // the client was paused, which is no fault of the server
 			c.renewPatience(now)
 		}
 	}
