@@ -10,8 +10,6 @@ import (
 // Lock waits for a lock, and renews it until it is released or lost.
 //
 // The context governs only the wait: if it ends, the claim leaves the queue.
-// After its deadline, the error also matches [ErrNotAcquired] if a server said that
-// the lock is held, or [ErrUnavailable] if none answered. That may take a second more.
 // The lock outlives the context, but [Lock.Context] has its values.
 func (c *Client) Lock(ctx context.Context, name string, options ...Option) (*Lock, error) {
 	return c.LockAll(ctx, []string{name}, options...)

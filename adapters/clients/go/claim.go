@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -50,7 +49,7 @@ func (c *Client) acquire(ctx context.Context, path string, t *terms) (*Lock, *gr
 	for {
 		r := &transport.Request{Method: "POST", Path: path, Key: c.transport.NewKey(), Claim: t.body(c.holder)}
 		if t.wait > 0 {
-			r.WaitsUntil = min(end, c.now()+min(maxWait, timeLeft(ctx)))
+			r.WaitsUntil = min(end, c.now()+maxWait)
 		}
 		lock, g, err := c.claimOnce(ctx, r, t)
 		if err == nil {
@@ -59,18 +58,13 @@ func (c *Client) acquire(ctx context.Context, path string, t *terms) (*Lock, *gr
 		if _, isRefusal := err.(*Error); !isRefusal || g != nil {
 			c.transport.Withdraw(ctx, r, c.root+"/claims:withdraw", withdrawal, t.isStatic)
 		}
-		hasWaited := t.wait > 0 && hasCode(err, "wait-timeout", "no-item")
-		isCutShort := hasWaited && r.WaitsUntil < end // by the deadline, or by the longest wait
-		if isCutShort && transport.EndsSoon(ctx) || hasWaited && ctx.Err() != nil {
-			<-ctx.Done() // the server's clock may be ahead
-			return nil, nil, fmt.Errorf("%w: %w", transport.ContextError(ctx), err)
-		}
-		if ctx.Err() != nil && !errors.Is(err, ctx.Err()) {
+		if ctx.Err() != nil {
 			return nil, nil, transport.ContextError(ctx)
 		}
 		// The grant ended before the client could use it.
 		isMissed := hasCode(err, "over", "not-held") || errors.Is(err, ErrLost)
-		if ctx.Err() != nil || !isCutShort && !(isMissed && c.now() < end+c.transport.Patience()) {
+		isLongWait := t.wait > 0 && r.WaitsUntil < end && hasCode(err, "wait-timeout", "no-item")
+		if !isLongWait && !(isMissed && c.now() < end+c.transport.Patience()) {
 			return nil, nil, err
 		}
 	}
@@ -79,14 +73,6 @@ func (c *Client) acquire(ctx context.Context, path string, t *terms) (*Lock, *gr
 // describe names what a claim is for.
 func (t *terms) describe(path string) string {
 	return cmp.Or(strings.Join(slices.Sorted(maps.Keys(t.modes)), ", "), path)
-}
-
-// timeLeft returns the time until the deadline of a context.
-func timeLeft(ctx context.Context) time.Duration {
-	if deadline, ok := ctx.Deadline(); ok {
-		return max(time.Until(deadline), 0)
-	}
-	return forever
 }
 
 // claimOnce sends a claim, and starts its lease. It returns the grant if there

@@ -506,21 +506,18 @@ func TestCloseReportsWhatIsLeft(t *testing.T) {
 	m.CloseClientConnections()
 }
 
-func TestADeadlineTellsAHeldLockFromAnOutage(t *testing.T) {
+// Programs compare the error with ==.
+func TestADeadlineEndsAClaimWithTheErrorOfItsContext(t *testing.T) {
 	t.Parallel()
-	claim := func(client *tenure.Client) error {
-		short, cancel := context.WithTimeout(ctx, time.Second)
-		defer cancel()
-		_, ok, err := client.TryLock(short, t.Name(), tenure.Wait(time.Hour))
-		Equal(t, ok, false)
-		Expect(t, err, context.DeadlineExceeded)
-		Equal(t, errors.Is(err, tenure.ErrNotAcquired), !errors.Is(err, tenure.ErrUnavailable))
-		return err
-	}
 	defer Must(c.Lock(ctx, t.Name())).Release(ctx)
-	Expect(t, claim(c), tenure.ErrNotAcquired)
-	Expect(t, claim(clientOf(t, 0, NewMock(t, Refuse(503, "no-quorum")))), tenure.ErrUnavailable)
-	Expect(t, claim(clientOf(t, 0, NewMock(t, Silence, OK(`{}`)))), tenure.ErrUnavailable)
+	refusing := clientOf(t, 0, NewMock(t, Refuse(503, "no-quorum")))
+	silent := clientOf(t, 0, NewMock(t, Silence, OK(`{}`)))
+	for _, client := range []*tenure.Client{c, refusing, silent} {
+		short, cancel := context.WithTimeout(ctx, time.Second)
+		_, err := client.Lock(short, t.Name())
+		cancel()
+		Equal(t, err, context.DeadlineExceeded)
+	}
 }
 
 func TestACancelledClaimIsWithdrawnInItsZone(t *testing.T) {

@@ -83,8 +83,11 @@ func connect(r request) error {
 func claim(ctx context.Context, c *tenure.Client, r request) (ok object, err error) {
 	if r.Timeout != nil {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, millis(*r.Timeout))
+		ctx, cancel = context.WithTimeout(ctx, millis(*r.Timeout)+time.Second/2)
 		defer cancel()
+		if r.Wait == nil || *r.Wait > *r.Timeout { // as the README advises
+			r.Wait = r.Timeout
+		}
 	}
 	h, ok := new(handle), object{}
 	switch {

@@ -111,7 +111,7 @@ func (c *call) run(ctx context.Context, attempt attemptFunc) (*Answer, error) {
 		// Before the clock: an index from after a long pause would let a late copy pass.
 		index := c.index().Load()
 		if ctx.Err() != nil {
-			return nil, c.interrupted(ctx)
+			return nil, ContextError(ctx)
 		}
 		if c.isOver() {
 			return nil, c.unavailable()
@@ -244,14 +244,6 @@ func (c *call) tellingFailures() (telling []error) {
 
 func all(failures []error, like func(error) bool) bool {
 	return !slices.ContainsFunc(failures, func(err error) bool { return !like(err) })
-}
-
-// interrupted returns the error of a context. After a deadline, it also tells of an outage.
-func (c *call) interrupted(ctx context.Context) error {
-	if ctx.Err() == context.DeadlineExceeded && len(c.failures) > 0 && c.r.Poll == 0 {
-		return fmt.Errorf("%w: %w", ContextError(ctx), c.unavailable())
-	}
-	return ContextError(ctx)
 }
 
 func (c *call) unavailable() error {

@@ -164,16 +164,6 @@ func TestCallsWithShortDeadlinesLeaveAFrozenServer(t *testing.T) {
 	Equal(t, client.configured()[0].String() == frozen.URL, false)
 }
 
-func TestAClaimExpectsNoVerdictOfAServerThatFails(t *testing.T) {
-	m := NewMock(t, Refuse(503, "no-quorum"), func(w http.ResponseWriter, r *http.Request) {
-		Sleep(r.Context(), time.Second)
-		Refuse(423, "wait-timeout")(w, r)
-	})
-	short, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
-	defer cancel()
-	Expect(t, clientOf(t, 0, m).wait(short), ErrUnavailable)
-}
-
 func TestMistakesAreNamed(t *testing.T) {
 	Mentions(t, clientOf(t, time.Second, NewMock(t, Reply(400, "text/plain", "an HTTPS server\n"), Silence)).push(), "HTTPS server")
 	Mentions(t, clientOf(t, 0, NewMock(t, Refuse(401, "unauthenticated"))).push(), "TENURE_API_KEY")

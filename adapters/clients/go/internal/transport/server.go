@@ -21,7 +21,6 @@ type server struct {
 	ip        string       // or "" if the host's name is not resolved yet
 	httpPort  atomic.Int64 // the port at which Tenure has answered, or 0
 	answered  atomic.Int64 // the time of the last sign of health
-	isFailing atomic.Bool  // an attempt has failed since then
 	isSuspect atomic.Bool  // an attempt has failed since the idle connections were closed
 
 	mu        sync.Mutex
@@ -108,7 +107,6 @@ func (s *server) roundTripAt(ctx context.Context, port int, e exchange) (res *re
 	switch {
 	case err == nil && res.status < 500:
 		s.answered.Store(int64(h.t.Now()))
-		s.isFailing.Store(false)
 	case err == nil || ctx.Err() != context.Canceled || context.Cause(ctx) == errBroken:
 		s.suspect()
 	}
@@ -134,7 +132,6 @@ func readAll(res *http.Response, err error) (*response, error) {
 // probably broken the idle ones too, and a balancer chooses a server only for a
 // new one. Closing them now would also close one that is only slow, after its answer.
 func (s *server) suspect() {
-	s.isFailing.Store(true)
 	s.isSuspect.Store(true)
 }
 

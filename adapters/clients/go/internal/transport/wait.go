@@ -10,10 +10,7 @@ const (
 	checkInterval = 2 * time.Second
 	firstConnAge  = 5 * time.Second
 	maxConnAge    = 20 * time.Second
-	// verdictWait is how long a claim waits for its server after the deadline of its
-	// context. With withdrawalWait it makes one second.
-	verdictWait  = 900 * time.Millisecond
-	handoverTime = 50 * time.Millisecond // for which a claim has both connections
+	handoverTime  = 50 * time.Millisecond // for which a claim has both connections
 )
 
 // errReplace asks for another attempt at the same server, on a new connection.
@@ -52,9 +49,9 @@ func (c *call) await(ctx context.Context, s *server, e exchange) (res *response,
 		case o := <-outcomes:
 			return o.res, o.err
 		case <-ctx.Done():
-			return c.awaitVerdict(ctx, s, outcomes)
+			return nil, ctx.Err()
 		case <-replace:
-			if check == nil && !EndsSoon(ctx) {
+			if check == nil {
 				c.connAge = min(2*c.connAge, maxConnAge)
 				return nil, errReplace
 			}
@@ -74,28 +71,6 @@ func (c *call) await(ctx context.Context, s *server, e exchange) (res *response,
 		if now = c.t.Now(); now > wake+time.Second { // the client was paused, which is no fault of the server
 			c.renewPatience(now)
 		}
-	}
-}
-
-// EndsSoon reports whether the deadline of a context is less than a second away.
-func EndsSoon(ctx context.Context) bool {
-	deadline, ok := ctx.Deadline()
-	return ok && time.Until(deadline) < time.Second
-}
-
-// awaitVerdict follows the end of a waiting claim's context. The wait ends with
-// that context's deadline, so a healthy server is about to say that the lock is held.
-func (c *call) awaitVerdict(ctx context.Context, s *server, outcomes <-chan outcome) (*response, error) {
-	if ctx.Err() != context.DeadlineExceeded || s.isFailing.Load() {
-		return nil, ctx.Err()
-	}
-	select {
-	case o := <-outcomes:
-		return o.res, o.err
-	case <-c.t.life.Done():
-		return nil, ctx.Err()
-	case <-time.After(verdictWait):
-		return nil, errTimeout
 	}
 }
 
