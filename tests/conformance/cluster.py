@@ -16,8 +16,9 @@ from typing import Any, TypeVar
 
 Json = dict[str, Any]
 Found = TypeVar("Found")
-# The programs under test see none of the caller's settings.
+# The programs under test see neither the caller's variables and login, nor the machine's file.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("TENURE_")}
+ENVIRONMENT |= {"XDG_CONFIG_HOME": "/nonexistent", "TENURE_CLIENT_FILE": os.devnull}
 _taken: set[int] = set()
 
 

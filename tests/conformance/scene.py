@@ -211,6 +211,7 @@ class Scene:
         await network.open((self.cluster.ports * 3)[:3])
         urls = [f"{'https' if self.cluster.ca else 'http'}://{at}" for at in network.http]
         usual: Json = {"urls": urls, "endpoints": network.native, "patience_ms": 50_000}
+        usual["discovery"] = False  # or the client would learn a way around its proxies
         if self.cluster.ca:
             usual |= {"ca": str(self.cluster.ca), "api_key": self.cluster.api_key}
         fields = {name: value for name, value in (usual | fields).items() if value is not None}
