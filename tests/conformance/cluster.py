@@ -1,32 +1,20 @@
-"""Real servers, whose leader a case can kill, and the runner's own requests to them."""
+"""Real servers on loopback, which a case can kill."""
 
 import asyncio
 import contextlib
-import json
 import os
 import random
+import shutil
 import signal
 import socket
 import ssl
 import subprocess
-import uuid
-from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import Any, TypeVar
 
-Json = dict[str, Any]
-Found = TypeVar("Found")
-# The programs under test see neither the caller's variables and login, nor the machine's file.
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("TENURE_")}
-ENVIRONMENT |= {"XDG_CONFIG_HOME": "/nonexistent", "TENURE_CLIENT_FILE": os.devnull}
+from api import Api, Json, unchecked_tls, until
+from program import ENVIRONMENT, output_of
+
 _taken: set[int] = set()
-
-
-async def until(look: Callable[[], Awaitable[Found | None]]) -> Found:
-    """Looks until it finds something. The time limit is that of the case."""
-    while not (found := await look()):
-        await asyncio.sleep(0.1)
-    return found
 
 
 def _free_port() -> int:
@@ -41,30 +29,25 @@ def _free_port() -> int:
                 return first
 
 
-async def _tenure(*words: str) -> str:
-    command = [os.environ["TENURE"], *words]
-    return await asyncio.to_thread(subprocess.check_output, command, env=ENVIRONMENT, text=True)
-
-
-class Cluster:
+class Cluster(Api):
     """Development servers. With `tls` the runner acts as an admin, and `api_key` may only lock."""
 
     def __init__(self, folder: Path, size: int, tls: bool = False) -> None:
         first = _free_port()
         self.ports = [first + 10 * server for server in range(size)]
-        self.urls = [f"{'https' if tls else 'http'}://127.0.0.1:{port}" for port in self.ports]
+        super().__init__([f"127.0.0.1:{port}" for port in self.ports])
+        self.urls = [f"{'https' if tls else 'http'}://{address}" for address in self.addresses]
         self.ca = folder / "ca.crt" if tls else None
         self.api_key: str | None = None
-        self.admin_key: str | None = None
         self.kills = 0
         self._folder = folder
         self._servers: dict[int, subprocess.Popen[bytes]] = {}
-        self._tls: ssl.SSLContext | None = None
         self._killing = asyncio.Lock()
         self._begun = 0
         self._groups: list[Cluster] = []
 
-    def _serve(self, server: int) -> None:
+    def serve(self, server: int) -> None:
+        """Starts a server, also again after a kill."""
         words = ["serve", "--dev", "--port", str(self.ports[0]), "--data", str(self._folder / "d")]
         if len(self.ports) > 1:
             words += ["--servers", str(len(self.ports)), "--member", str(server + 1)]
@@ -77,14 +60,16 @@ class Cluster:
                 [os.environ["TENURE"], *words], stdout=log, stderr=log, env=ENVIRONMENT
             )
 
-    async def start(self) -> None:
+    async def start(self, twin: "Cluster | None" = None) -> None:
+        """With a `twin`, this cluster gets the same token key, and so the same authority."""
         (self._folder / "d").mkdir(parents=True)
-        await _tenure("token-key", str(self._folder / "d/token.key"))
-        if self.ca:  # for the one request that fetches the authority
-            self._tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-            self._tls.check_hostname, self._tls.verify_mode = False, ssl.CERT_NONE
+        if twin:
+            shutil.copy(twin._folder / "d/token.key", self._folder / "d")
+        else:
+            await output_of(os.environ["TENURE"], "token-key", self._folder / "d/token.key")
+        self._tls = unchecked_tls() if self.ca else None
         for server in range(len(self.ports)):
-            self._serve(server)
+            self.serve(server)
             await self._answers(server, "/healthz")
         await self.is_ready()
         if self.ca:
@@ -104,7 +89,7 @@ class Cluster:
 
     async def _operate(self, *words: str) -> str:
         place = ["--root", str(self._folder / "d"), "--endpoints", f"127.0.0.1:{self.ports[0] + 1}"]
-        return (await _tenure(*words, *place)).strip()
+        return await output_of(os.environ["TENURE"], *words, *place)
 
     async def add_group(self, name: str) -> "Cluster":
         """Returns a further group of one server, which waits for zones."""
@@ -133,51 +118,30 @@ class Cluster:
         for server in self._servers.values():
             server.send_signal(signal.SIGSTOP)
 
+    def kill(self, server: int) -> None:
+        self._servers[server].kill()
+        self._servers[server].wait()
+
+    def has_refused_a_key(self) -> bool:
+        return any("unknown API key" in self._log(server) for server in self._servers)
+
+    def _log(self, server: int) -> str:
+        return (self._folder / f"{server + 1}.log").read_text()
+
     def stop(self) -> None:
         for group in self._groups:
             group.stop()
-        for server in self._servers.values():
-            server.kill()
-            server.wait()
+        for server in self._servers:
+            self.kill(server)
 
     async def _answers(self, server: int, path: str) -> bytes:
         async def look() -> bytes | None:
             if self._servers[server].poll() is not None:
-                raise RuntimeError((self._folder / f"{server + 1}.log").read_text()[-2000:])
-            status, body = await self._send(self.ports[server], f"GET {path}", {})
+                raise RuntimeError(self._log(server)[-2000:])
+            status, body = await self.send(self.addresses[server], f"GET {path}", {})
             return body if status == 200 else None
 
         return await until(look)
-
-    async def _send(self, port: int, line: str, fields: Json, key: str = "") -> tuple[int, bytes]:
-        fields = dict(fields)
-        token = fields.pop("token", None)
-        body = json.dumps(fields) if fields else ""
-        head = [f"{line} HTTP/1.0", "Host: 127.0.0.1", f"Content-Length: {len(body)}"]
-        head += ["Content-Type: application/json"] if body else []
-        head += [f"Idempotency-Key: {key}"] if key else []
-        head += [f"Lock-Token: {token}"] if token else []
-        head += [f"Authorization: Bearer {self.admin_key}"] if self.admin_key else []
-        try:
-            reader, writer = await asyncio.open_connection("127.0.0.1", port, ssl=self._tls)
-            with contextlib.closing(writer):
-                writer.write("\r\n".join([*head, "", body]).encode())
-                answer, _, content = (await reader.read()).partition(b"\r\n\r\n")
-        except OSError:
-            return 0, b""
-        return int(answer.split()[1]) if content else 0, content
-
-    async def ask(self, line: str, **fields: object) -> Json:
-        """Repeats a request such as `GET /v1/cluster` until a server serves it with success."""
-        key = "" if line.startswith("GET") else uuid.uuid4().hex
-        while True:
-            status, content = await self._send(random.choice(self.ports), line, fields, key)
-            if status in (200, 201):
-                answer: Json = json.loads(content)
-                return answer
-            is_passing = status in (0, 202, 429, 500, 503) or b'"config-moved"' in content
-            assert is_passing, f"{line}: {content.decode()}"
-            await asyncio.sleep(0.02)
 
     async def configure(self, line: str, **fields: object) -> Json:
         """Changes the shared configuration, while no other change or kill disturbs it."""
@@ -191,17 +155,12 @@ class Cluster:
             if self._begun > begun:
                 return
             await self.is_ready()
-
-            async def leader() -> int | None:
-                return (await self.ask("GET /v1/cluster")).get("leader")
-
-            server = await until(leader) - 1
+            server = await self.leader() - 1
             self._begun += 1
-            self._servers[server].kill()
-            self._servers[server].wait()
+            self.kill(server)
             self.kills += 1
             try:
-                await leader()
+                await self.leader()
             finally:
-                self._serve(server)
+                self.serve(server)
             await self._answers(server, "/readyz")

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import socket
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
@@ -25,6 +26,16 @@ def _write(sink: asyncio.StreamWriter, data: bytes) -> None:
         sink.write(data)
 
 
+def _adjacent_ports() -> list[socket.socket]:
+    """Two free ports in a row, since clients derive each port of a server from the other."""
+    while True:
+        with contextlib.suppress(OSError, OverflowError), contextlib.ExitStack() as sockets:
+            first = sockets.enter_context(socket.create_server(("127.0.0.1", 0)))
+            second = socket.create_server(("127.0.0.1", first.getsockname()[1] + 1))
+            sockets.pop_all()
+            return [first, second]
+
+
 class Network:
     """The ways from one client to the HTTP and the native port of each server.
 
@@ -36,6 +47,10 @@ class Network:
         self.native: list[str] = []
         # The servers that sent the last answer, and that got the last request.
         self.last_used = self.last_asked = 0
+        # How many connections the client has opened, and each write of either side.
+        self.accepted = 0
+        self.sent: list[bytes] = []
+        self.answered: list[bytes] = []
         self._listeners: list[asyncio.Server] = []
         self._connections: set[_Connection] = set()
         self._silent: set[int] = set()
@@ -47,15 +62,19 @@ class Network:
 
     async def open(self, ports: list[int]) -> None:
         for server, port in enumerate(ports):
-            self.http.append(await self._listen(server, port))
-            self.native.append(await self._listen(server, port + 1))
+            http, native = _adjacent_ports()
+            self.http.append(await self._listen(http, server, port))
+            self.native.append(await self._listen(native, server, port + 1))
 
-    async def _listen(self, server: int, port: int) -> str:
+    async def _listen(self, listener: socket.socket, server: int, port: int) -> str:
         async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             task = asyncio.current_task()
             assert task
+            # asyncio does this only for sockets that it has made.
+            writer.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             connection = _Connection(server, task, [writer])
             self._connections.add(connection)
+            self.accepted += 1
             with contextlib.suppress(OSError, asyncio.CancelledError):
                 answers, requests = await asyncio.open_connection("127.0.0.1", port)
                 connection.ends.append(requests)
@@ -65,8 +84,8 @@ class Network:
                 )
             self._cut(connection)
 
-        self._listeners.append(await asyncio.start_server(serve, "127.0.0.1", 0))
-        return f"127.0.0.1:{self._listeners[-1].sockets[0].getsockname()[1]}"
+        self._listeners.append(await asyncio.start_server(serve, sock=listener, backlog=4096))
+        return f"127.0.0.1:{listener.getsockname()[1]}"
 
     async def _carry(
         self,
@@ -79,6 +98,8 @@ class Network:
             data = b""
             with contextlib.suppress(OSError):
                 data = await source.read(65536)
+            if data:
+                (self.answered if is_answer else self.sent).append(data)
             if is_answer and connection.kept and data:
                 connection.answer_to_kept += data
                 self._wake()
@@ -128,6 +149,9 @@ class Network:
     def connections(self) -> int:
         """How many connections are open."""
         return len(self._connections)
+
+    def has_sent(self, text: bytes) -> bool:
+        return text in b"".join(self.sent)
 
     def cut(self) -> None:
         """Closes all connections, and drops what they have not delivered."""

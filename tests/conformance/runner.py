@@ -13,13 +13,14 @@ import sys
 import tempfile
 import time
 import traceback
-import zlib
 from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 from pathlib import Path
 
-from cases import CASES, HTTP_ONLY, TIMED, TLS_ONLY, Case, check_loss
-from cluster import ENVIRONMENT, Cluster
+import sites
+from cases import CASES, SLOW, TIMED, Case, check_loss, tls_choices
+from cluster import Cluster
+from program import ENVIRONMENT, installed
 from scene import Clusters, Driver, Refused, Scene, Unsafe
 
 HERE = Path(__file__).resolve().parent
@@ -34,10 +35,9 @@ RELEASES = ROOT / "tests/released/releases.txt"
 CASE_SECONDS = 150
 CHECK_SECONDS = 300
 CASES_AT_ONCE = 40
+SITES_AT_ONCE = 8
 # The factors of the ttls in the rounds of the cases.
 PACES = (1, 2, 5)
-# Neighbours in this list play a case with opposite choices of TLS.
-DRIVERS = ("go", "node", "python-threads", "python-asyncio", "rust")
 # A driver's name, a case, and whether it uses TLS.
 Play = tuple[str, Case, bool]
 # Runs the program of a release, with the folder of a released client or with none.
@@ -46,17 +46,6 @@ RunProgram = Callable[[str, Path | None], Awaitable[None]]
 
 class Again(Exception):
     """A case is played again in the next round."""
-
-
-def tls_choices(driver: str, case: Case) -> list[bool]:
-    """Half of the plays use TLS, chosen by their names alone. `FULL` plays each case both ways."""
-    if case in HTTP_ONLY and driver == "rust":
-        return []
-    if case in TLS_ONLY:
-        return [True]
-    if os.environ.get("FULL"):
-        return [False, True]
-    return [(zlib.crc32(case.__name__.encode()) + DRIVERS.index(driver)) % 2 == 1]
 
 
 def may_be_slowness(case: Case, error: Exception) -> bool:
@@ -109,27 +98,19 @@ class Run:
         self.passed += 1  # as cargo counts it
         return True
 
-    def command(self, driver: str) -> list[str]:
-        if driver == "go":
-            return [str(self.room / "go/driver")]
-        if driver == "node":
-            return ["node", str(self.room / "node/driver.mjs")]
-        if driver == "rust":
-            return [os.environ["TENURE_RUST_DRIVER"]]
-        return [sys.executable, str(HERE / "drivers/python.py"), driver.removeprefix("python-")]
-
-    async def cases(self, names: list[str]) -> None:
-        """Plays all cases, and then, when the machine has less to do, those that were too slow."""
+    async def cases(self, cases: list[Case], names: list[str]) -> None:
+        """Plays the cases, and then, when the machine has less to do, those that were too slow."""
+        clients = installed(self.room)
         async with contextlib.AsyncExitStack() as ending:
             drivers = {}
             for name in names:
-                drivers[name] = await Driver.start(name, self.command(name), self.clusters.calm)
-                ending.push_async_callback(drivers[name].stop)
+                drivers[name] = await Driver.start(clients[name], self.clusters.calm)
+                ending.push_async_callback(self.stop, drivers[name])
             slow: list[Play] = [
                 (name, case, tls)
-                for case in CASES
+                for case in cases
                 for name in names
-                for tls in tls_choices(name, case)
+                for tls in tls_choices(case, clients[name], list(clients).index(name))
             ]
 
             async def play(name: str, case: Case, tls: bool, pace: int) -> None:
@@ -155,6 +136,39 @@ class Run:
                 waiting = iter(slow.copy())
                 slow.clear()
                 await asyncio.gather(*(work(waiting, pace) for _ in range(CASES_AT_ONCE)))
+
+    async def stop(self, driver: Driver) -> None:
+        await driver.program.stop()
+        with open(self.room / f"{driver.name}.log", "a") as log:
+            log.write(driver.program.errors)
+
+    async def sites(self, drivers: list[str]) -> None:
+        """Plays each scenario in namespaces of its own, with all its clients at once."""
+        names = [*drivers, sites.COMMAND_LINE] if "rust" in drivers else drivers
+        seats = asyncio.Semaphore(SITES_AT_ONCE)
+
+        async def play(scenario: str) -> None:
+            chosen = [
+                name
+                for name in sites.clients_of(scenario, names)
+                if re.search(self._only, title := f"{name}::site::{scenario}")
+                and not self.skips("namespaces", title)
+            ]
+            if not chosen:
+                return
+            async with seats:
+                failures = asyncio.create_task(sites.play(scenario, chosen, self.room))
+
+                async def passes(name: str) -> None:
+                    failure = (await failures)[name]
+                    assert not failure, failure
+
+                tests = (
+                    self.test(f"{name}::site::{scenario}", partial(passes, name)) for name in chosen
+                )
+                await asyncio.gather(*tests)
+
+        await asyncio.gather(*map(play, sites.chosen()))
 
     async def output(self, *command: str | Path, input: str = "", **variables: str) -> str:
         """Runs a program, which must succeed, with the address of the calm server."""
@@ -265,6 +279,8 @@ async def main(room: Path, drivers: list[str], data: Path) -> bool:
         calm_secure=Cluster(data / "calm_secure", 1, tls=True),
     )
     run = Run(room, clusters)
+    for log in room.glob("*.log"):
+        log.unlink()
     if "go" in drivers and run.skips("go", "the Go client"):
         drivers.remove("go")
     try:
@@ -274,7 +290,10 @@ async def main(room: Path, drivers: list[str], data: Path) -> bool:
         checks += [run.python_checks()] if any("python" in name for name in drivers) else []
         checks += [run.test("runner::late_holders", a_late_holder_is_never_excused)]
         await asyncio.gather(*checks)  # first, since they need the processor and the cases time
-        await run.cases(drivers)
+        await run.cases([case for case in CASES if case not in SLOW], drivers)
+        for cluster in (clusters.plain, clusters.secure):
+            cluster.stop()  # even idle servers take processor time
+        await asyncio.gather(run.cases(SLOW, drivers), run.sites(drivers))
     finally:
         for name, cluster in vars(clusters).items():
             cluster.stop()

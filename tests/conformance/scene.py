@@ -13,8 +13,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import quote
 
-from cluster import ENVIRONMENT, Cluster, Json, until
+from api import Json, until
+from cluster import Cluster
 from network import Network
+from program import Installed, Program
 
 # A ttl or wait that no case outlasts.
 LONG = 600_000
@@ -55,22 +57,18 @@ async def refused(answer: Awaitable[object], *codes: str) -> Refused:
 class Driver:
     """A driver process."""
 
-    def __init__(self, name: str, command: list[str], process: asyncio.subprocess.Process) -> None:
-        self.name, self.command, self.process = name, command, process
+    def __init__(self, client: Installed, program: Program) -> None:
+        self.client, self.name, self.program = client, client.name, program
         self.events: dict[int, asyncio.Queue[Json]] = defaultdict(asyncio.Queue)
         self._ids = itertools.count(1)
         self._open: dict[int, asyncio.Future[Json]] = {}
         self._reading = asyncio.create_task(self._read())
 
     @classmethod
-    async def start(cls, name: str, command: list[str], cluster: Cluster) -> "Driver":
+    async def start(cls, client: Installed, cluster: Cluster, **variables: str) -> "Driver":
         """Returns when the driver answers. It gets a first client of `cluster` for that."""
-        pipe = asyncio.subprocess.PIPE
         async with _starting:
-            process = await asyncio.create_subprocess_exec(
-                *command, stdin=pipe, stdout=pipe, env=ENVIRONMENT
-            )
-            driver = cls(name, command, process)
+            driver = cls(client, await Program.start(client.driver, variables))
             await driver.send(
                 "connect",
                 urls=cluster.urls,
@@ -80,28 +78,23 @@ class Driver:
         return driver
 
     async def _read(self) -> None:
-        assert self.process.stdout
-        async for text in self.process.stdout:
+        async for text in self.program.output:
             line = json.loads(text)
             if "event" in line:
                 self.events[line["handle"]].put_nowait(line)
             elif (answer := self._open.pop(line["id"], None)) and not answer.done():
                 answer.set_result(line)
+        detail = f"the driver has ended: {self.program.errors[-2000:]}"
         for answer in self._open.values():
             if not answer.done():
-                answer.set_result({"error": "exit", "detail": "the driver has ended"})
+                answer.set_result({"error": "exit", "detail": detail})
 
     def send(self, op: str, **fields: object) -> "Call":
-        assert self.process.stdin and not self._reading.done(), "the driver has ended"
+        assert not self._reading.done(), "the driver has ended"
         id = next(self._ids)
         self._open[id] = asyncio.get_running_loop().create_future()
-        self.process.stdin.write(json.dumps({"id": id, "op": op, **fields}).encode() + b"\n")
+        self.program.input.write(json.dumps({"id": id, "op": op, **fields}).encode() + b"\n")
         return Call(self, id, fields.get("client"), self._open[id])
-
-    async def stop(self) -> None:
-        with contextlib.suppress(ProcessLookupError):
-            self.process.kill()
-        await self.process.wait()
 
 
 class Call:
@@ -184,31 +177,57 @@ class Scene:
         self.short, self.renewed = 3000 * pace, 9000 * pace
         self.clusters = clusters
         self.cluster = clusters.secure if tls else clusters.plain
-        self._driver = driver
+        self.driver = driver
         self._networks: list[Network] = []
-        self._processes: list[Driver] = []
+        self._programs: list[Program] = []
         self._own = contextlib.ExitStack()
 
     def avoid_kills(self) -> None:
         """Moves the case to a single server that is never killed. Clients get three ways to it."""
         self.cluster = self.clusters.calm_secure if self.cluster.ca else self.clusters.calm
 
-    async def own_cluster(self) -> Cluster:
-        """Moves the case to a single server that no other case uses."""
-        folder = self._own.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm"))
-        self.cluster = Cluster(Path(folder), 1, tls=bool(self.cluster.ca))
-        self._own.callback(self.cluster.stop)
-        await self.cluster.start()
+    def folder(self) -> Path:
+        """A new folder, which lasts as long as the case."""
+        return Path(self._own.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm")))
+
+    async def other_cluster(self, size: int = 1, twin: Cluster | None = None) -> Cluster:
+        """Starts a cluster that no other case uses."""
+        cluster = Cluster(self.folder(), size, tls=bool(self.cluster.ca))
+        self._own.callback(cluster.stop)
+        await cluster.start(twin)
+        return cluster
+
+    async def own_cluster(self, size: int = 1) -> Cluster:
+        """Moves the case to a cluster that no other case uses."""
+        self.cluster = await self.other_cluster(size)
         return self.cluster
 
-    async def client(self, own_process: bool = False, **fields: object) -> Client:
-        driver = self._driver
-        if own_process:
-            driver = await Driver.start(driver.name, driver.command, self.clusters.calm)
-            self._processes.append(driver)
+    async def own_driver(self, **variables: str) -> Driver:
+        driver = await Driver.start(self.driver.client, self.clusters.calm, **variables)
+        self._programs.append(driver.program)
+        return driver
+
+    async def program(self, *command: str | Path, **variables: str) -> Program:
+        program = await Program.start(command, variables)
+        self._programs.append(program)
+        return program
+
+    async def network(self, cluster: Cluster | None = None, ways: int = 3) -> Network:
+        """New proxies in front of a cluster, by default that of the case."""
         network = Network()
         self._networks.append(network)
-        await network.open((self.cluster.ports * 3)[:3])
+        await network.open(((cluster or self.cluster).ports * ways)[:ways])
+        return network
+
+    async def advertise(self, network: Network) -> None:
+        """Makes the case's own server name these proxies as its addresses."""
+        await self.cluster.ask(
+            "PATCH /v1/members/1", http=network.http[0], client=network.native[0]
+        )
+
+    async def client(self, own_process: bool = False, **fields: object) -> Client:
+        driver = await self.own_driver() if own_process else self.driver
+        network = await self.network()
         urls = [f"{'https' if self.cluster.ca else 'http'}://{at}" for at in network.http]
         usual: Json = {"urls": urls, "endpoints": network.native, "patience_ms": 50_000}
         usual["discovery"] = False  # or the client would learn a way around its proxies
@@ -236,6 +255,17 @@ class Scene:
 
         return await until(look)
 
+    async def outlasts(self, lock: Call, ttl_ms: int, name: str | None = None) -> None:
+        """Waits until a lock has been held for longer than its ttl."""
+
+        async def is_older() -> bool:
+            holders = (await self.view(name))["holders"]
+            assert [holder["fence"] for holder in holders] == [lock.fence], "it was not renewed"
+            return bool(holders[0]["held_ms"] > ttl_ms)
+
+        await until(is_older)
+        assert await lock.is_held()
+
     async def holders(self) -> list[Json]:
         listed: list[Json] = (await self.view())["holders"]
         return listed
@@ -257,8 +287,8 @@ class Scene:
         self._own.close()
         for network in self._networks:
             network.mend()
-        for driver in self._processes:
-            await driver.stop()
+        for program in self._programs:
+            await program.stop()
 
     def close_ports(self) -> None:
         for network in self._networks:

@@ -6,8 +6,9 @@ the machine's monotonic clock. A slow machine may fail a `timed` case, but never
 
 # Cases start in the order of these imports, so the long ones come first.
 from . import leases, retries, waits  # isort: skip
-from . import groups, locks, queues, security
-from .rules import CASES, HTTP_ONLY, TIMED, TLS_ONLY, Case, check_loss
+from . import claims, groups, locks, members, queues, readmes, security, settings, withdrawals
+from .rules import CASES, SLOW, TIMED, Case, check_loss, tls_choices
 
-__all__ = ["CASES", "HTTP_ONLY", "TIMED", "TLS_ONLY", "Case", "check_loss"]
-__all__ += ["groups", "leases", "locks", "queues", "retries", "security", "waits"]
+__all__ = ["CASES", "SLOW", "TIMED", "Case", "check_loss", "tls_choices"]
+__all__ += ["claims", "groups", "leases", "locks", "members", "queues", "readmes", "retries"]
+__all__ += ["security", "settings", "waits", "withdrawals"]

@@ -1,6 +1,6 @@
 """Zones that belong to another group of servers."""
 
-from cluster import until
+from api import until
 from scene import LONG, Scene
 
 from .rules import http_only, timed

@@ -122,12 +122,12 @@ async def a_late_answer_does_not_prolong_a_lease(s: Scene) -> None:
 async def a_stopped_process_knows_at_its_first_check(s: Scene) -> None:
     client = await s.client(own_process=True)
     lock = await client.lock(s.name, s.short)
-    client.driver.process.send_signal(signal.SIGSTOP)
+    client.driver.program.process.send_signal(signal.SIGSTOP)
     rival = asyncio.create_task(s.rival())
     await rival
     client.network.silence(0, 1, 2)
     check = lock.then("check")
-    client.driver.process.send_signal(signal.SIGCONT)
+    client.driver.program.process.send_signal(signal.SIGCONT)
     safe(not (await check).ok["held"], "it is held after the rival's grant")
     await stops_first(lock, rival, is_paused=True)
 

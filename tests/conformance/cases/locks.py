@@ -80,6 +80,17 @@ async def names_arrive_as_they_are(s: Scene) -> None:
 
 
 @case
+async def a_name_with_a_hash_tag_is_a_path(s: Scene) -> None:
+    client = await s.client()
+    for name in (f"{{{s.name}}}:7", f"{{{s.name}:1000}}:cart", f"{{{s.name}}}", ".", ".."):
+        lock = await client.lock(name, shared=True)  # all drivers use the last two
+        assert lock.fence in [holder["fence"] for holder in (await s.view(f'"{name}"'))["holders"]]
+        assert (await client.send("verify", name=name, fence=str(lock.fence))).ok["held"]
+        await lock.then("release")
+        assert not (await client.send("verify", name=name, fence=str(lock.fence))).ok["held"]
+
+
+@case
 async def a_zone_has_its_own_locks(s: Scene) -> None:
     await s.cluster.configure(f"PUT /v1/zones/{s.name}", locks=10)
     await s.storm()
@@ -96,5 +107,7 @@ async def a_refusal_names_the_host_and_process_of_the_holder(s: Scene) -> None:
     await ann.lock(s.name)
     holder = (await s.holders())[0]["holder"]
     if ann.driver.name != "rust":  # its claims have no name by default, so the servers give one
-        assert socket.gethostname() in holder and str(ann.driver.process.pid) in holder, holder
+        assert socket.gethostname() in holder and str(ann.driver.program.process.pid) in holder, (
+            holder
+        )
     assert holder in (refusal := await refused(bob.lock(s.name), "held")).detail, refusal

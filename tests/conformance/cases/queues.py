@@ -3,7 +3,7 @@
 import itertools
 import time
 
-from cluster import Json
+from api import Json
 from scene import LONG, Call, Scene, refused, safe
 
 from .rules import case, stops_first, timed
@@ -56,6 +56,15 @@ async def an_item_that_has_failed_cannot_be_done(s: Scene) -> None:
     await item.then("fail")
     await refused(item.then("done"))
     assert len(await s.items()) == 1
+
+
+@case
+async def a_failed_item_keeps_its_reason(s: Scene) -> None:
+    client = await s.client()
+    await client.send("push", queue=s.name, data="x")
+    for reason in ("mailbox full", "ü" * 50_000):
+        await (await client.take(s.name)).then("fail", reason=reason)
+        assert reason[:100] in (await s.items())[0]["last_failure"]["reason"]
 
 
 @case
@@ -120,6 +129,25 @@ async def an_election_has_one_leader_that_others_observe(s: Scene) -> None:
     assert all(one != other for one, other in itertools.pairwise(seen))
     await s.rival()  # a leader that publishes nothing does not inherit a value
     assert (await eve.send("leader", name=s.name)).ok["leader"]["value"] is None
+
+
+@case
+async def a_leader_has_its_value_from_its_grant_on(s: Scene) -> None:
+    s.avoid_kills()
+    ann, bob = await s.client(), await s.client()
+    first = await ann.send("campaign", name=s.name, value="ann:1", ttl_ms=LONG)
+    second = bob.send("campaign", name=s.name, value="bob:1", ttl_ms=LONG)
+    await s.sees(lambda view: view["waiting"])
+    await first.then("resign")
+    await second
+    assert (await s.view())["written"]["value"] == "bob:1"
+    events = (await s.cluster.ask(f"GET /v1/events?lock={s.name}"))["events"]
+
+    def log_entries(kind: str) -> list[str]:
+        return [event["at"].split(".")[0] for event in events if event["event"] == kind]
+
+    assert log_entries("written") == log_entries("granted") != [], events
+    await second.then("resign")
 
 
 @case

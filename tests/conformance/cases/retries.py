@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from cluster import until
+from api import until
 from scene import LONG, Call, Client, Scene, refused, safe
 
 from .rules import case, timed

@@ -1,14 +1,20 @@
 """The kinds of cases, and how they judge a loss."""
 
 import asyncio
+import os
+import zlib
 from collections.abc import Awaitable, Callable
 
-from cluster import Json
+from api import Json
+from program import Installed
 from scene import Call, Scene, Unsafe, safe
 
 Case = Callable[[Scene], Awaitable[None]]
 CASES: list[Case] = []
 HTTP_ONLY: list[Case] = []
+OF_README: list[Case] = []
+PLAIN_ONLY: list[Case] = []
+SLOW: list[Case] = []
 TIMED: list[Case] = []
 TLS_ONLY: list[Case] = []
 # A holder that has not reported its loss for so long never will.
@@ -31,10 +37,40 @@ def tls_only(function: Case) -> Case:
     return case(function)
 
 
+def plain_only(function: Case) -> Case:
+    PLAIN_ONLY.append(function)
+    return case(function)
+
+
+def of_readme(function: Case) -> Case:
+    """A case of a README's program. It uses TLS, and is played once for each package."""
+    OF_README.append(function)
+    return tls_only(function)
+
+
+def slow(function: Case) -> Case:
+    """Plays a case after those with short ttls. It needs another mark, and a cluster of its own."""
+    SLOW.append(function)
+    return function
+
+
 def http_only(function: Case) -> Case:
     """Keeps a case, which needs another mark too, from the driver of the native protocol."""
     HTTP_ONLY.append(function)
     return function
+
+
+def tls_choices(case: Case, client: Installed, turn: int) -> list[bool]:
+    """Half of the plays use TLS, by the case's name and the client's turn. `FULL` plays both."""
+    if case in HTTP_ONLY and client.name == "rust":
+        return []
+    if case in OF_README and not client.programs:
+        return []
+    if case in TLS_ONLY or case in PLAIN_ONLY:
+        return [case in TLS_ONLY]
+    if os.environ.get("FULL"):
+        return [False, True]
+    return [(zlib.crc32(case.__name__.encode()) + turn) % 2 == 1]
 
 
 async def loss_of(lock: Call) -> Json:

@@ -1,6 +1,6 @@
 """API keys and certificates."""
 
-from scene import Scene, refused
+from scene import Scene, refused, safe
 
 from .rules import tls_only
 
@@ -35,3 +35,41 @@ async def servers_of_another_authority_are_refused(s: Scene) -> None:
     client = await s.client(api_key=user["api_key"], ca=str(foreign.ca), patience_ms=2000)
     # A client that sent its key to these servers would get `unauthenticated`.
     await refused(client.lock(s.name), "unavailable")
+
+
+@tls_only
+async def an_address_and_an_api_key_are_enough(s: Scene) -> None:
+    network = await s.network()
+    for host in ("127.0.0.1", "localhost"):
+        ways = {"urls": network.http, "endpoints": network.native}
+        named = {kind: [at.replace("127.0.0.1", host) for at in ways[kind]] for kind in ways}
+        lock = await (await s.client(False, ca=None, **named)).lock(s.name)
+        await s.storm()
+        await lock.then("release")
+    safe(not network.has_sent(b"tnr_"), "it sent the key without TLS")
+
+
+@tls_only
+async def the_key_of_another_cluster_is_never_sent(s: Scene) -> None:
+    key = s.cluster.api_key
+    foreign = await s.own_cluster()
+    client = await s.client(own_process=True, api_key=key, ca=None, patience_ms=s.short)
+    error = await refused(client.lock(s.name))
+    safe(not foreign.has_refused_a_key(), "the other cluster got the key")
+    assert client.network.answered and error.code == "unavailable", error
+    # The log does show a key that arrives.
+    assert foreign.api_key
+    wrong = f"tnr_{'0' * 32}_{foreign.api_key.rpartition('_')[2]}"
+    await refused((await s.client(api_key=wrong, ca=None)).lock(s.name), "unauthenticated")
+    assert foreign.has_refused_a_key()
+
+
+@tls_only
+async def a_key_of_a_secure_cluster_is_not_sent_to_a_port_without_tls(s: Scene) -> None:
+    plain = await s.network(s.clusters.calm)
+    client = await s.client(
+        own_process=True, urls=plain.http, endpoints=plain.native, ca=None, patience_ms=s.short
+    )
+    error = await refused(client.lock(s.name))
+    safe(not plain.has_sent(b"tnr_"), "it sent the key without TLS")
+    assert plain.sent and error.code == "unavailable", error

@@ -125,7 +125,7 @@ async def a_killed_waiting_client_blocks_no_other(s: Scene) -> None:
     doomed = await s.client(own_process=True)
     doomed.lock(s.name, 500, LONG)
     await s.sees(lambda view: view["waiting"])
-    await doomed.driver.stop()
+    await doomed.driver.program.stop()
     await s.storm()
     await first.then("release")
     released = time.monotonic()

@@ -1,0 +1,93 @@
+"""HAProxy in front of the servers, set up as docs/DEPLOYING.md says."""
+
+import asyncio
+import contextlib
+import csv
+from pathlib import Path
+
+from api import until
+from program import Program, output_of
+
+from .machines import Machine
+from .servers import CA, NAME, Server
+
+CERTIFICATE = "/run/balancer.crt"
+# Makes the balancer's certificate one of the system's authorities, as a public one would be.
+TRUST = {"SSL_CERT_FILE": CERTIFICATE, "NODE_EXTRA_CA_CERTS": CERTIFICATE}
+SOCKET = "/run/balancer.socket"
+PORTS = {"http": 7600, "native": 7601}
+COMMON = f"""
+global
+    maxconn 200
+    nbthread 1
+    stats socket {SOCKET} level admin
+defaults
+    mode tcp
+    balance first
+    timeout connect 5s
+    timeout client 24h
+    timeout server 24h
+    option httpchk GET /readyz
+    default-server check port 7600 inter 2s fall 2 rise 1
+"""
+
+
+class Balancer:
+    """It sends everything to the first server that is ready."""
+
+    def __init__(self, machine: Machine, program: Program) -> None:
+        self.machine, self.program = machine, program
+
+    @classmethod
+    async def start(cls, servers: list[Server], reads_http: bool) -> "Balancer":
+        """With `reads_http` it ends TLS at the HTTP port, and chooses a server for each request."""
+        text = COMMON
+        for name, port in PORTS.items():
+            bind, to_server = f"bind :{port}", ""
+            if reads_http and name == "http":
+                await _make_certificate()
+                bind += f" ssl crt {CERTIFICATE}\n    mode http"
+                to_server = f" ssl ca-file {CA} verifyhost {NAME}"
+            text += f"listen {name}\n    {bind}\n"
+            for server in servers:
+                text += f"    server {server.name} {server.machine.address}:{port}{to_server}\n"
+        Path("/run/balancer.cfg").write_text(text)
+        machine = await Machine.add(100)
+        program = await machine.start("haproxy", "-db", "-f", "/run/balancer.cfg", variables={})
+
+        async def listens() -> bool:
+            assert program.process.returncode is None, program.errors
+            with contextlib.suppress(OSError):
+                return bool(await _command("show stat"))
+            return False
+
+        await until(listens)
+        return cls(machine, program)
+
+    async def set_refusal(self, servers: list[Server], is_refused: bool) -> None:
+        """Keeps new work from these servers, or allows it again. Their health checks go on."""
+        state = "drain" if is_refused else "ready"
+        for name in PORTS:
+            for server in servers:
+                said = await _command(f"set server {name}/{server.name} state {state}")
+                assert not said.strip(), said
+
+    async def used(self) -> set[str]:
+        """The names of the servers that have got a connection or a request of a client."""
+        rows = csv.DictReader((await _command("show stat -1 4 -1")).splitlines())
+        return {row["svname"] for row in rows if int(row["stot"])}
+
+
+async def _make_certificate() -> None:
+    await output_of(
+        *("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"),
+        *("-nodes", "-subj", f"/CN={NAME}", "-addext", f"subjectAltName=DNS:{NAME}"),
+        *("-out", CERTIFICATE, "-keyout", f"{CERTIFICATE}.key"),
+    )
+
+
+async def _command(line: str) -> str:
+    reader, writer = await asyncio.open_unix_connection(SOCKET)
+    with contextlib.closing(writer):
+        writer.write(f"{line}\n".encode())
+        return (await reader.read()).decode()

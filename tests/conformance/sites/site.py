@@ -1,0 +1,125 @@
+"""What a scenario works with: a cluster, and a machine for each client."""
+
+import asyncio
+import traceback
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+
+from api import Json, until
+from program import Program, installed
+
+from .balancer import Balancer
+from .holders import COMMAND_LINE, TTL_MS, CommandLine, Holder, Library
+from .machines import Machine, NameServer
+from .servers import NAME, Servers
+
+# This only ends a step that hangs.
+STEP_SECONDS = 90
+
+
+class Client:
+    """A client on its machine. Its lock has its name."""
+
+    holder: Holder
+
+    def __init__(self, name: str, machine: Machine, site: "Site") -> None:
+        self.name, self.machine, self._site = name, machine, site
+        self._fence = 0
+
+    async def start(self, **variables: str) -> None:
+        """Starts a new program."""
+        if self.name == COMMAND_LINE:
+            self.holder = await CommandLine.start(self.machine, variables)
+        else:
+            client = installed(self._site.room)[self.name]
+            self.holder = await Library.start(client, self.machine, variables)
+        self._site.logged.append((self.name, self.holder.program))
+
+    async def lock(self) -> None:
+        self._fence = await self.holder.lock(self.name)
+
+    async def _holders(self) -> list[Json]:
+        view = await self._site.servers.ask(f"GET /v1/locks/{self.name}")
+        return list(view["holders"])
+
+    async def lease(self) -> Json:
+        """Its grant at the servers, with the times of its last renewal and its end as ages."""
+        assert await self.holder.is_held(), "it reports the loss of its lock"
+        holders = await self._holders()
+        assert [holder["fence"] for holder in holders] == [self._fence], "its lock has ended"
+        ends_ms = holders[0]["held_ms"] + holders[0]["remaining_ms"]
+        return holders[0] | {"ends_ms": ends_ms, "renewed_ms": ends_ms - TTL_MS}
+
+    async def sees(self, wanted: Callable[[Json], bool]) -> Json:
+        """Waits until its lease is as wanted."""
+
+        async def look() -> Json | None:
+            lease = await self.lease()
+            return lease if wanted(lease) else None
+
+        return await until(look, pause=1)
+
+    async def renews(self) -> None:
+        """Waits until the servers have got a further renewal."""
+        now = (await self.lease())["held_ms"]
+        await self.sees(lambda lease: lease["renewed_ms"] > now)
+
+    async def outlasts(self, before: Json) -> None:
+        """It renews its lock, still relies on it when the lease `before` is over, and frees it."""
+        await self.renews()
+        await self.sees(lambda lease: lease["held_ms"] > before["ends_ms"])
+        assert await self.holder.is_held(), "it reports the loss of its lock"
+        await self.finish()
+
+    async def finish(self) -> None:
+        await self.holder.finish()
+        assert not await self._holders(), "it has not released its lock"
+
+
+class Site:
+    """The clients take each step together. One that fails a step takes no further ones."""
+
+    def __init__(self, room: Path) -> None:
+        self.room = room
+        self.names = NameServer()
+        self.servers = Servers(self.names)
+        self.clients: list[Client] = []
+        self.failures: dict[str, str] = {}
+        # Programs other than the servers, each with the name of its log.
+        self.logged: list[tuple[str, Program]] = []
+
+    async def add_clients(self, names: list[str]) -> None:
+        for number, name in enumerate(names, 101):
+            self.clients.append(Client(name, await Machine.add(number), self))
+
+    async def add_balancer(self, reads_http: bool) -> Balancer:
+        balancer = await Balancer.start(self.servers.working, reads_http)
+        self.names.names[NAME] = [balancer.machine]
+        self.logged.append(("balancer", balancer.program))
+        return balancer
+
+    async def each(self, step: Callable[[Client], Awaitable[object]]) -> None:
+        async def take(client: Client) -> None:
+            try:
+                async with asyncio.timeout(STEP_SECONDS):
+                    await step(client)
+            except Exception:
+                self.failures[client.name] = traceback.format_exc()
+                self.clients.remove(client)
+
+        await asyncio.gather(*map(take, self.clients.copy()))
+
+    async def lock(self, address: str, **variables: str) -> None:
+        """Each client gets this address and the API key, and takes its lock."""
+        variables |= {"TENURE_ENDPOINTS": address, "TENURE_API_KEY": self.servers.api_key}
+        await self.each(lambda client: client.start(**variables))
+        await self.each(Client.lock)
+
+    async def leases(self) -> dict[str, Json]:
+        leases = {}
+
+        async def read(client: Client) -> None:
+            leases[client.name] = await client.lease()
+
+        await self.each(read)
+        return leases
