@@ -5,7 +5,7 @@ import sys
 from typing import Any
 
 # The answers that the client reads. The types that they refer to follow.
-ANSWERS = ["Grant", "Lock", "Problem", "Pushed", "Released", "Renewed", "Ticket"]
+ANSWERS = ["Grant", "Lock", "Problem", "Pushed", "Renewed", "Verified"]
 SIMPLE = {"string": "str", "integer": "int", "number": "float", "boolean": "bool", "null": "None"}
 HEAD = '''"""Answers of the server. generate.py writes this file from /openapi.json."""
 

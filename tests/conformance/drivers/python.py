@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-import logging
 import os
 import sys
 import threading
@@ -17,6 +16,10 @@ Json = dict[str, Any]
 STEP = 0.02
 CLAIMS = ("lock", "take", "campaign")
 ENDINGS = ("release", "resign", "done", "fail")
+LOCK_OPTIONS = (
+    *("shared", "mode", "any", "permits", "capacity", "limits"),
+    *("renew", "priority", "tolerates", "fields"),
+)
 writing = threading.Lock()
 # By the id of the request that made them.
 clients: dict[int, Any] = {}
@@ -33,8 +36,8 @@ def say(line: Json) -> None:
         print(json.dumps(line), flush=True)
 
 
-def refuse(id: int, error: BaseException) -> None:
-    code = "cancelled" if isinstance(error, asyncio.CancelledError) else "driver"
+def refuse(id: int, error: BaseException, code: str = "driver") -> None:
+    code = "cancelled" if isinstance(error, asyncio.CancelledError) else code
     say({"id": id, "error": getattr(error, "code", code), "detail": f"{error!r}: {error}"})
 
 
@@ -43,8 +46,15 @@ def shown(leader: tenure.Leader | None) -> Json:
 
 
 def connect(kind: Callable[..., Any], ask: Json) -> None:
-    named = {name: ask.get(name) for name in ("api_key", "ca", "zone")}
-    clients[ask["id"]] = kind(ask["urls"], patience=ask["patience_ms"] / 1000, **named)
+    named = {name: ask.get(name) for name in ("api_key", "ca", "zone", "discovery")}
+    if "patience_ms" in ask:
+        named["patience"] = ask["patience_ms"] / 1000
+    try:
+        clients[ask["id"]] = kind(ask.get("urls"), **named)
+    except (ValueError, OSError) as error:
+        refuse(ask["id"], error, "settings")
+    else:
+        say({"id": ask["id"], "ok": {}})
 
 
 def claim(ask: Json) -> Any:
@@ -53,8 +63,11 @@ def claim(ask: Json) -> Any:
         return client.campaign(ask["name"], ask["value"], ttl=ttl)
     if ask["op"] == "take":
         return client.take(ask["queue"], ttl=ttl, wait=ask["wait_ms"] / 1000)
-    options = ("shared", "permits", "capacity", "limits", "renew")
-    named = {name: ask[name] for name in options if name in ask}
+    named = {name: ask[name] for name in LOCK_OPTIONS if name in ask}
+    if "modes" in ask:
+        named["mode"] = ask["modes"]
+    if "timeout_ms" in ask:
+        named["timeout"] = ask["timeout_ms"] / 1000
     name = ask.get("names", ask.get("name"))
     if name is None:
         return client.limits(named.pop("limits"), ttl=ttl, wait=ask["wait_ms"] / 1000, **named)
@@ -73,13 +86,27 @@ def call(ask: Json) -> Any:
             return client.remove_limit(ask["name"])
         case "leader":
             return client.leader(ask["name"])
+        case "verify":
+            return client.verify(ask["name"], int(ask["fence"]))
         case "proclaim":
             return works[ask["handle"]].lock.proclaim(ask["value"])
     raise ValueError(ask["op"])
 
 
 def result(ask: Json, value: Any) -> Json:
-    return {"item": value} if ask["op"] == "push" else shown(value) if ask["op"] == "leader" else {}
+    match ask["op"]:
+        case "push":
+            return {"item": value}
+        case "verify":
+            return {"held": value}
+        case "leader":
+            return shown(value)
+    return {}
+
+
+def ending(lock: Any, ask: Json) -> Any:
+    """Calls the method that `ask` names."""
+    return getattr(lock, ask["op"])(*([ask["reason"]] if "reason" in ask else []))
 
 
 class Work:
@@ -88,27 +115,27 @@ class Work:
     def __init__(self, id: int, lock: Any) -> None:
         self.id, self.lock = id, lock
         self.untold = self.trusted = 0.0
-        self.ending: Future[str] = Future()
+        self.ending: Future[Json] = Future()
         self.ended: Future[BaseException | None] = Future()
         works[id] = self
-        ok: Json = {"fence": str(lock.fence)}
+        ok: Json = {"fence": str(lock.fence), "lock": lock.name}
         if isinstance(lock, tenure.Item | tenure.AsyncItem):
             ok |= {"item": lock.id, "data": lock.data.decode(), "attempt": lock.attempt}
         say({"id": id, "ok": ok})
 
-    def end(self, op: str) -> bool:
-        """Ends the block with `op`. Returns false if an earlier request has ended it."""
+    def end(self, ask: Json) -> bool:
+        """Ends the block as `ask` says. Returns false if an earlier request has ended it."""
         try:
-            self.ending.set_result(op)
+            self.ending.set_result(ask)
         except InvalidStateError:
             return False
         return True
 
-    def last_call(self, op: str) -> Any:
-        """The method with which the block ends. An item that is held is ended by the block."""
-        if op not in ("done", "fail") or not self.lock.held:
-            return getattr(self.lock, op)
-        if op == "fail":
+    def last_call(self, ask: Json) -> Any:
+        """The call with which the block ends. An item that is held is ended by the block."""
+        if ask["op"] not in ("done", "fail") or "reason" in ask or not self.lock.held:
+            return lambda: ending(self.lock, ask)
+        if ask["op"] == "fail":
             raise Failed
         return None
 
@@ -179,10 +206,10 @@ def serve_in_thread(ask: Json) -> None:
             ok = works[ask["handle"]].check(ask)
         elif ask["op"] in ENDINGS:
             work = works[ask["handle"]]
-            is_first = work.end(ask["op"])
+            is_first = work.end(ask)
             error = work.ended.result()
             if not is_first:
-                getattr(work.lock, ask["op"])()
+                ending(work.lock, ask)
             elif error:
                 raise error
         elif ask["op"] == "observe":
@@ -203,10 +230,10 @@ async def serve_in_task(ask: Json) -> None:
             ok = works[ask["handle"]].check(ask)
         elif ask["op"] in ENDINGS:
             work = works[ask["handle"]]
-            is_first = work.end(ask["op"])
+            is_first = work.end(ask)
             error = await asyncio.wrap_future(work.ended)
             if not is_first:
-                await getattr(work.lock, ask["op"])()
+                await ending(work.lock, ask)
             elif error:
                 raise error
         elif ask["op"] == "observe":
@@ -226,16 +253,20 @@ def at_once(kind: Callable[..., Any], ask: Json) -> bool:
         connect(kind, ask)
     elif ask["op"] == "cancel":
         cancels.get(ask["request"], lambda: None)()
+        say({"id": ask["id"], "ok": {}})
     else:
         return False
-    say({"id": ask["id"], "ok": {}})
     return True
 
 
 def with_threads() -> None:
     for ask in map(json.loads, sys.stdin):
         if ask["op"] in CLAIMS:
-            wanted = claim(ask)
+            try:
+                wanted = claim(ask)
+            except ValueError as error:
+                refuse(ask["id"], error)
+                continue
             cancels[ask["id"]] = wanted.cancel
             threading.Thread(target=hold_in_thread, args=(ask, wanted), daemon=True).start()
         elif not at_once(tenure.Client, ask):
@@ -254,7 +285,6 @@ async def with_asyncio() -> None:
     os._exit(0)
 
 
-logging.getLogger("tenure").setLevel(logging.ERROR)  # the cases cause many losses
 if sys.argv[1] == "threads":
     with_threads()
 else:

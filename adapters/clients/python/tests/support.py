@@ -15,10 +15,18 @@ from typing import Any
 from unittest import mock
 
 import tenure
-from tenure._thread_runtime import current
+from tenure._runtime.threads import current
 
 URL = os.environ["TENURE_URLS"]
+# Variables with which a client sees neither a login nor the machine's file.
+NO_FILES = {"XDG_CONFIG_HOME": os.devnull, "TENURE_CLIENT_FILE": os.devnull}
+os.environ.update(NO_FILES)
 PEM = "-----BEGIN CERTIFICATE-----\nMII\n-----END CERTIFICATE-----\n"
+
+
+def only(**variables: str) -> contextlib.AbstractContextManager[object]:
+    """Replaces all variables."""
+    return mock.patch.dict(os.environ, NO_FILES | variables, clear=True)
 
 
 def ask(path: str, method: str | None = None, **fields: object) -> Any:

@@ -103,6 +103,15 @@ class OneObject(WithClient):
                 claim.cancel()
                 self.assertRaisesRegex(tenure.NotAcquired, "cancelled", waiting.result, 25)
 
+    def test_another_thread_ends_a_watch(self) -> None:
+        states = self.client.watch(self.name)
+        next(states)
+        with ThreadPoolExecutor() as threads:
+            rest = threads.submit(list, states)
+            until(lambda: states._cancellation._wakers)
+            states.close()
+            self.assertEqual(rest.result(25), [])
+
     def test_a_block_that_ends_in_another_thread_ends_its_own_item(self) -> None:
         claim = self.client.take(self.name)
 
@@ -215,6 +224,27 @@ class Nesting(WithClient):
             more = self.client.lock([self.name, f"{self.name}2"], reentrant=True)
             self.assertRaises(tenure.Deadlock, more.acquire)
 
+    def test_only_a_mode_that_the_outer_one_excludes_is_a_deadlock(self) -> None:
+        with self.client.lock(self.name, mode="cw") as outer:
+            self.client.lock(self.name, mode="cr").acquire().release()
+            with self.client.lock(self.name, mode="cr", reentrant=True) as inner:
+                self.assertEqual(inner.fence, outer.fence)
+            reader = self.client.lock(self.name, shared=True, reentrant=True)
+            self.assertRaises(tenure.Deadlock, reader.acquire)
+
+    def test_a_claim_for_any_lock_holds_only_the_one_that_it_got(self) -> None:
+        names = [self.name, f"{self.name}2"]
+        claim = self.client.lock(names, any=True)
+        with claim as first:
+            with self.client.lock(names[1], reentrant=True) as other:
+                self.assertNotEqual(other.fence, first.fence)
+            with claim:
+                self.assertRaises(tenure.Deadlock, claim.acquire)
+
+    def test_a_mode_from_further_fields_is_not_re_entered_as_exclusive(self) -> None:
+        with self.client.lock(self.name, fields={"mode": "shared"}):
+            self.assertFalse(self.client.lock(self.name, reentrant=True).acquire(blocking=False))
+
     def test_permits_are_taken_again_while_there_is_room(self) -> None:
         claim = self.client.lock(self.name, capacity=2)
         with claim, claim:
@@ -236,7 +266,7 @@ class Options(WithClient):
         texts = ['ann", x="1', "a\\b\n", '"q"', "q", "{q=1}", "{q}", "any", "1f32", ".."]
         names: list[tenure.Name] = [{self.name: text} for text in texts]
         names += [tenure.path(text) for text in texts]
-        with self.client.lock([*names, "{tenant}:7", "{tenant}"]) as lock:
+        with self.client.lock([*names, "{tenant}:7", "{user:1000}:cart"]) as lock:
             self.assertEqual(len(lock._lease.grant["all"]), len(names) + 2)
             self.assertTrue(self.client.inspect("{q=1}").state == "free")
             self.assertTrue(all(self.client.inspect(name).locked for name in names))
@@ -246,6 +276,30 @@ class Options(WithClient):
         names = [self.name, f"{self.name}2"]
         with self.client.lock(names, capacity=2), self.client.lock(names, capacity=2, wait=0):
             self.assertEqual(len(self.client.inspect(names[1]).holders), 2)
+
+    def test_a_wrong_mix_of_options_is_named(self) -> None:
+        mistakes: dict[str, dict[str, Any]] = {
+            "not a mode": {"mode": "read"},
+            "2 locks, but 1 modes": {"mode": ["ex"]},
+            "two modes": {"mode": ["ex", "pr"]},
+            "either `shared` or `mode`": {"mode": "ex", "shared": True},
+            "never re-entrant": {"any": True, "reentrant": True},
+            "cannot have wait_ms": {"fields": {"wait_ms": 1}},
+        }
+        for text, options in mistakes.items():
+            self.assertRaisesRegex(ValueError, text, self.client.lock, ["a", "a"], **options)
+
+    def test_each_kind_of_claim_passes_its_options_on(self) -> None:
+        self.client.push(self.name, "a")
+        more: dict[str, Any] = {"fields": {"holder": "eve"}, "timeout": "25s"}
+        for claim in (
+            self.client.lock(self.name, priority=1, tolerates={"a": 1}, **more),
+            self.client.limits({"a": 1}, priority=1, **more),
+            self.client.take(self.name, tolerates={"a": 1}, **more),
+            self.client.campaign(self.name, "a", priority=1, tolerates={"a": 1}, **more),
+        ):
+            with claim as lock:
+                self.assertEqual(lock._lease.grant["holder"], "eve")
 
     def test_mappings_select_channels_and_limits(self) -> None:
         odd = {f"k{self.name}": 'o"hara'}

@@ -6,6 +6,7 @@ import gc
 import http.server
 import importlib.metadata
 import importlib.resources
+import inspect
 import os
 import socket
 import ssl
@@ -24,12 +25,13 @@ from unittest import mock
 
 import tenure
 import tenure.testing
-from support import PEM, URL, WithClient, ask, force, suspended, until
-from tenure import _settings, _steps, _time
+from support import PEM, URL, WithClient, ask, force, only, suspended, until
+from tenure import _steps, _time
+from tenure._settings import credentials
 
 
 def urls(*given: str, **variables: str) -> tuple[str, ...]:
-    with mock.patch.dict(os.environ, variables, clear=True):
+    with only(**variables):
         return tenure.Client(given or None).urls
 
 
@@ -66,9 +68,9 @@ class Settings(unittest.TestCase):
         text = "\ufeff# Főtanúsítvány\n" + PEM
         file = Path(self.enterContext(tempfile.TemporaryDirectory()), "ca.crt")
         file.write_text(text, "utf-8")
-        with mock.patch.object(_settings, "tls_context"):
+        with mock.patch.object(credentials, "tls_context"):
             for ca in (file, text):
-                found = _settings.read_authorities(ca)
+                found = credentials.Ca(ca).trust.authorities
                 self.assertEqual(found, "# Ftanstvny\n" + PEM)
 
     def test_a_file_in_utf_16_or_a_truncated_one_is_refused(self) -> None:
@@ -85,7 +87,7 @@ class Settings(unittest.TestCase):
     def test_a_certificate_for_another_host_does_not_blame_the_ca(self) -> None:
         error = ssl.SSLCertVerificationError("mismatch")
         error.verify_code = 62
-        self.assertNotIn("TENURE_CA", str(_steps.untrusted(error)))
+        self.assertNotIn("TENURE_CA", str(_steps.untrusted(error, None)))
 
     def test_durations(self) -> None:
         for duration in ("90s", " 1m 30 S\n", "1.5 MIN", "90000MS", 90, timedelta(seconds=90)):
@@ -108,6 +110,13 @@ class Settings(unittest.TestCase):
         self.assertRaisesRegex(TypeError, "name of a lock", lock, 7)
         self.assertRaisesRegex(TypeError, "ttl=", lock, "a", ttl=[1])
         self.assertRaisesRegex(TypeError, "limits has 'a': None", lock, "a", limits={"a": None})
+        self.assertRaisesRegex(TypeError, "text or bytes", tenure.Client().push, "q", {"a": 1})
+
+    def test_a_request_has_its_own_signature(self) -> None:
+        for client in (tenure.Client(), tenure.AsyncClient()):
+            found = inspect.signature(client.push)
+            self.assertEqual([*found.parameters][:3], ["queue", "data", "channel"])
+            self.assertIs(found.return_annotation, str)
 
     def test_a_temporary_server_replaces_the_settings_while_it_runs(self) -> None:
         with mock.patch.dict(os.environ, TENURE_ZONE="prod"):
@@ -129,7 +138,7 @@ class Ports(unittest.TestCase):
             for form in forms:
                 with (
                     self.subTest(name=name, form=form),
-                    mock.patch.dict(os.environ, {name: form}, clear=True),
+                    only(**{name: form}),
                     tenure.Client(patience="5s").lock(uuid.uuid4().hex) as lock,
                 ):
                     self.assertGreater(lock.fence, 0)
@@ -185,6 +194,18 @@ class Threads(WithClient):
             self.assertEqual((item.data, item.attempt), (b"\xff\0", 1))
             raise KeyError
         self.assertEqual(ask(f"queues/{self.name}/items")["items"][0]["state"], "failed")
+
+    def test_a_failed_item_keeps_its_reason(self) -> None:
+        def reason() -> object:
+            return ask(f"queues/{self.name}/items")["items"][-1]["last_failure"]["reason"]
+
+        self.client.push(self.name, "a", attempts=1, channel={"n": 1})
+        with self.assertRaises(ValueError), self.client.take(self.name):
+            raise ValueError("\udc80\n" + "ü" * 70_000)
+        self.assertEqual(reason(), "ValueError: ?\n" + "ü" * 120)
+        self.client.push(self.name, "b", attempts=1, channel={"n": 2})
+        self.client.take(self.name).acquire().fail("mailbox full")
+        self.assertEqual(reason(), "mailbox full")
 
     def test_the_options_of_a_queue_reach_the_server(self) -> None:
         self.client.push(self.name, "late", channel='to="a"', priority=9, delay="1h")
@@ -348,6 +369,32 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
         await self.client.close()
         await lock.release()
         self.assertEqual(ask(f"locks/{self.name}")["state"], "free")
+
+    async def test_close_ends_waits_watches_and_renewals(self) -> None:
+        async def follow() -> None:
+            async for state in self.client.watch(self.name):
+                if state.waiting:
+                    queued.set()
+
+        queued, lock = asyncio.Event(), await self.client.lock(self.name, ttl="1h").acquire()
+        watching = asyncio.create_task(follow())
+        waiting = asyncio.create_task(self.client.lock(self.name).acquire())
+        await queued.wait()
+        await self.client.close()
+        self.assertTrue(watching.done())
+        self.assertRaisesRegex(tenure.NotAcquired, "closed", waiting.result)
+        self.assertEqual(ask(f"locks/{self.name}")["waiting"], 0)
+        with suspended(1800):
+            self.assertFalse(lock._lease.on_alarm())
+            self.assertTrue(lock.held)
+
+    async def test_a_full_executor_delays_no_request(self) -> None:
+        loop, free = asyncio.get_running_loop(), threading.Event()
+        loop.set_default_executor(ThreadPoolExecutor(1))
+        self.addCleanup(free.set)
+        loop.run_in_executor(None, free.wait)
+        async with tenure.AsyncClient(URL.replace("127.0.0.1", "localhost")) as client:
+            self.assertFalse((await client.inspect(self.name, timeout="25s")).locked)
 
     async def test_a_cancelled_release_goes_on(self) -> None:
         lock = await self.client.lock(self.name, ttl="1h").acquire()

@@ -18,11 +18,15 @@ from unittest import mock
 import tenure
 from support import PEM
 from tenure import _requests
+from tenure._cluster.servers import Servers
+from tenure._cluster.withdrawals import Withdrawals
 from tenure._endings import Ending
 from tenure._grants import adopt, obtain
 from tenure._lease import Lease
+from tenure._runtime.threads import Flag
+from tenure._runtime.timer import Timer
 from tenure._steps import Failed, Receive, Response, Result, Send, Sleep, Step, Steps, untrusted
-from tenure._timer import Timer
+from tenure._transport.tls import Trust
 
 Outcome = Response | BaseException | None
 GRANT = {"lock": "a", "token": "t", "fence": 1, "ttl_ms": 600_000, "holder": "h", "item": "1"}
@@ -53,24 +57,46 @@ class Core(unittest.TestCase):
         self.attempts: list[Attempt] = []
         self.jobs: list[Steps[None]] = []
         self.serve: Callable[[Send], Outcome] = lambda send: answer()
-        self.client = tenure.Client(["http://a", "http://b"])
-        self.timer = Timer()
+        self.client = tenure.Client(["http://a", "http://b"], discovery=False)
+        self.timer, self.queue = Timer(), Withdrawals()
+        # The IP addresses of names. Any other name has one, and lookups need no thread.
+        self.names: dict[str, list[str] | OSError] = {}
+        self.lookups: list[str] = []
+        self.enterContext(mock.patch("socket.getaddrinfo", self.look_up))
+        self.enterContext(mock.patch("tenure._transport.background.start_thread", self.start))
         clock, thread = mock.patch("time.clock_gettime"), threading.current_thread()
         real = clock.get_original()[0]
         self.enterContext(clock).side_effect = lambda kind: (
             self.time if threading.current_thread() is thread else real(kind)
         )
 
+    def look_up(self, name: str, *_: object, **__: object) -> list[tuple[object, ...]]:
+        self.lookups.append(name)
+        if isinstance(found := self.names.get(name, ["192.0.2.1"]), OSError):
+            raise found
+        return [(0, 0, 0, "", (ip, 0)) for ip in found]
+
+    def start(self, work: Callable[[], object], name: str) -> bool:
+        work()
+        return True
+
+    def new_signal(self) -> Flag:
+        return Flag()
+
+    def withdrawals(self, servers: Servers) -> Withdrawals:
+        return self.queue
+
     def spawn(
         self, steps: Steps[None], *, is_cleanup: bool = False, is_optional: bool = False
-    ) -> None:
+    ) -> Flag:
         """Runs a check at once, but not in the time of its caller. Other jobs are only noted."""
-        if "check" in repr(steps):
+        if "._check" in repr(steps) or " _check " in repr(steps):
             began = self.time
             self.perform(steps)
             self.time = began
         else:
             self.jobs.append(steps)
+        return Flag()
 
     def watch(self, lease: Lease) -> None:
         self.timer.add(lease)
@@ -113,7 +139,7 @@ class Core(unittest.TestCase):
 
     def lease(self, **options: Any) -> Lease:
         spec = self.client.lock("a", **options)._spec
-        return self.perform(obtain(spec, self, spec.wait))
+        return self.perform(obtain(spec, self, spec.wait, math.inf))
 
     def headers(self, name: str) -> list[str | None]:
         return [attempt.send.headers.get(name) for attempt in self.attempts]
@@ -135,10 +161,11 @@ class Rules(Core):
         self.assertEqual(self.route(), [(0, "a"), (0, "a"), (0, "b"), (0, "b")])
         self.assertEqual(set(self.headers("traceparent")), {"00-1"})
 
-    def test_the_timeout_doubles_until_the_patience_ends(self) -> None:
+    def test_the_timeout_doubles_with_each_round_until_the_patience_ends(self) -> None:
         self.script(None)
         self.assertRaises(tenure.Unavailable, self.push)
-        self.assertEqual(self.route(), [(0, "a"), (2, "b"), (6, "a"), (14, "b")])
+        starts = [0, 2, 4, 8, 12, 20, 28]
+        self.assertEqual(self.route(), list(zip(starts, "abababa", strict=True)))
         self.assertAlmostEqual(self.time, 30, 3)
         self.assertFalse(any(attempt.is_open for attempt in self.attempts))
 
@@ -178,7 +205,7 @@ class Rules(Core):
             self.assertEqual(len({url for _, url in self.route()}), 2)
         self.assertFalse(lease.loss())
         self.script(unknown)
-        self.assertRaisesRegex(tenure.TenureError, r"KEY \(unauthenticated", self.push)
+        self.assertRaisesRegex(tenure.TenureError, r"login` \(unauthenticated", self.push)
         self.perform(lease.renew())
         self.assertTrue(lease.loss())
         self.assertEqual((len(self.attempts), self.time), (4, 0))
@@ -196,15 +223,19 @@ class Rules(Core):
 
     def test_the_ca_is_read_again_after_an_untrusted_certificate(self) -> None:
         file = Path(self.enterContext(tempfile.TemporaryDirectory()), "ca.crt")
-        self.enterContext(mock.patch("tenure._settings.tls_context"))
+        self.enterContext(mock.patch("tenure._settings.credentials.tls_context"))
         file.write_text(PEM)
         self.client, new = tenure.Client("https://a", ca=file), PEM.replace("MII", "new")
-        self.serve = lambda send: answer() if send.authorities == new else untrusted(OSError())
+        self.serve = lambda send: (
+            answer() if send.trust == Trust(new) else untrusted(OSError(), send.trust)
+        )
         file.write_text(new[:30])
         self.assertRaises(tenure.Unavailable, self.push)
         file.write_text(new)
         self.push()
-        self.assertEqual([each.send.authorities for each in self.attempts], [PEM, PEM, new])
+        self.assertEqual(
+            [each.send.trust for each in self.attempts], [*map(Trust, (PEM, PEM, new))]
+        )
 
     def test_adoption_refuses_a_lock_that_its_server_renews(self) -> None:
         spec = self.client.adopt("a", "t")._spec
@@ -213,7 +244,7 @@ class Rules(Core):
             self.script(answer(held=True, mode="exclusive"), *renewed)
             refusal = self.assertRaisesRegex(tenure.TenureError, "ttl=connection")
             with refusal if is_refused else contextlib.nullcontext():
-                self.perform(adopt(spec, self, "t"))
+                self.perform(adopt(spec, self, math.inf))
             self.assertGreater(self.attempts[2].at - self.attempts[1].at, 10 / 3)
 
     def test_done_after_a_loss_reports_what_the_servers_did(self) -> None:
@@ -307,16 +338,32 @@ class Rules(Core):
         ending, self.time = Ending(self.lease()), 600
         with self.assertLogs("tenure"):
             self.perform(ending.call("release"))
-        self.perform(ending.leave(False, None))
+        self.perform(ending.leave(False, None, math.inf))
         self.assertEqual(self.time, 601)
 
     def test_a_block_waits_for_its_release_only_while_the_lease_lasts(self) -> None:
         self.script(answer(ttl_ms=8000), None)
         with self.assertLogs("tenure"):
-            self.perform(Ending(self.lease()).leave(False, None))
+            self.perform(Ending(self.lease()).leave(False, None, math.inf))
         self.assertAlmostEqual(self.time, 6, 1)
         self.script(answer(ttl_ms=None), None)
-        self.assertRaises(tenure.Unavailable, self.perform, Ending(self.lease()).leave(False, None))
+        self.assertRaises(
+            tenure.Unavailable, self.perform, Ending(self.lease()).leave(False, None, math.inf)
+        )
+
+    def test_a_lock_that_expires_as_planned_is_not_logged(self) -> None:
+        lease = self.lease(renew=False)
+        lease.start(None)
+        self.time = 600
+        self.timer.tick(self)
+        self.assertEqual((bool(lease.loss()), self.jobs), (True, []))
+
+    def test_a_leader_writes_its_value_separately_only_at_old_servers(self) -> None:
+        claim = self.client.campaign("a", "ann:1")
+        for refusals, has_value in (([], [True]), (["unknown-field"], [True, False, True])):
+            self.script(*(answer(400, code=code) for code in refusals), answer())
+            self.perform(claim._acquire(self, True, None))
+            self.assertEqual([b"ann:1" in (it.send.body or b"") for it in self.attempts], has_value)
 
     def test_a_renewal_ignores_the_patience(self) -> None:
         lease = self.lease()

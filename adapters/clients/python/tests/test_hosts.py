@@ -45,10 +45,10 @@ class Hosts(WithClient):
     def test_tls_follows_a_late_patch_of_gevent(self) -> None:
         self.ends_silently("""
             import warnings; warnings.simplefilter("ignore")
-            from tenure._settings import tls_context
-            tls_context(None)
+            from tenure._transport.tls import Trust, tls_context
+            tls_context(Trust())
             from gevent import monkey, ssl; monkey.patch_all()
-            assert isinstance(tls_context(None), ssl.SSLContext)
+            assert isinstance(tls_context(Trust()), ssl.SSLContext)
         """)
 
     def test_an_interrupted_wait_leaves_the_queue(self) -> None:
@@ -58,6 +58,35 @@ class Hosts(WithClient):
             program.send_signal(signal.SIGINT)
             self.assertTrue(program.communicate()[1].endswith("KeyboardInterrupt\n"))
             until(lambda: not self.view()["waiting"])
+
+    def test_the_end_of_an_event_loop_withdraws_its_claims(self) -> None:
+        with self.client.lock(self.name):
+            self.ends_silently("""
+                import asyncio
+                from tenure import _grants
+                _grants._WITHDRAWAL_WAIT = 0
+                async def main():
+                    client = tenure.AsyncClient()
+                    waiting = asyncio.create_task(client.lock(name).acquire())
+                    async for state in client.watch(name):
+                        if state.waiting: break
+                    waiting.cancel()
+                    await asyncio.wait([waiting])
+                asyncio.run(main())
+            """)
+            self.assertEqual(self.view()["waiting"], 0)
+
+    def test_the_exit_reports_a_withdrawal_that_no_server_has_confirmed(self) -> None:
+        silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        claim = f"('127.0.0.1:{silent.getsockname()[1]}').lock(name).acquire(timeout=0)"
+        for call in (f"tenure.Client{claim}", f"asyncio.run(tenure.AsyncClient{claim})"):
+            program = self.program(f"""
+                import asyncio, contextlib
+                from tenure._runtime import loops, threads
+                loops.CLOSE_WAIT = threads.CLOSE_WAIT = 0.1
+                with contextlib.suppress(tenure.Unavailable): {call}
+            """)
+            self.assertRegex(program.communicate(timeout=25)[1], "^no server has confirmed 1 .*\n$")
 
     def test_the_os_error_of_a_signal_handler_is_not_retried(self) -> None:
         with self.client.lock(self.name):

@@ -7,9 +7,10 @@ with tenure.Client().lock("deploy/prod", ttl="30s") as lock:
 from typing import TYPE_CHECKING
 
 from ._errors import Deadlock, LockLost, NotAcquired, TenureError, Unavailable
+from ._modes import Mode
 from ._names import Name, Pairs, path
 from ._requests import Holder, Leader, LockState
-from ._threads import Claim, Client, Item, Leadership, Lock
+from ._threads import Changes, Claim, Client, Item, Leadership, Lock
 from ._time import Duration
 
 if TYPE_CHECKING:
@@ -34,6 +35,7 @@ __all__ = [
     "AsyncItem",
     "AsyncLeadership",
     "AsyncLock",
+    "Changes",
     "Claim",
     "Client",
     "Deadlock",
@@ -45,6 +47,7 @@ __all__ = [
     "Lock",
     "LockLost",
     "LockState",
+    "Mode",
     "Name",
     "NotAcquired",
     "Pairs",

@@ -10,18 +10,18 @@ from typing import Any, Concatenate, Literal, ParamSpec, Self, TypeVar, overload
 from . import _requests
 from ._claims import BaseClaim, Block
 from ._client import BaseClient
-from ._errors import LockLost
+from ._cluster.messages import WAIT_MAX
+from ._cluster.servers import Servers
+from ._errors import LockLost, NotAcquired
 from ._frames import place
 from ._grants import ClaimSpec
 from ._held import Held, HeldItem
 from ._lease import Lease
-from ._loop_runtime import Loop, Loops
-from ._messages import WAIT_MAX
 from ._names import Name
 from ._requests import Leader, LockState, Watch
-from ._servers import Servers
-from ._steps import Result, Spawner, Steps
-from ._time import Duration
+from ._runtime.loops import Loop, Loops
+from ._steps import Cancelled, Result, Spawner, Steps
+from ._time import Duration, end_of
 
 Arguments = ParamSpec("Arguments")
 
@@ -41,9 +41,9 @@ class AsyncLock(Held):
             self._lease.unlisten(over.set)
         return self._lease.loss() is not None
 
-    async def release(self) -> None:
+    async def release(self, *, timeout: Duration | None = None) -> None:
         """Releases the lock. An item goes back to its queue, and counts no attempt."""
-        await self._run(self._end("release"))
+        await self._run(self._end("release", timeout))
 
     async def _run(self, steps: Steps[None]) -> None:
         runtime = self._lease.runtime
@@ -57,25 +57,27 @@ class AsyncLock(Held):
 class AsyncItem(AsyncLock, HeldItem):
     """An item that this program works on, with the lock of its channel."""
 
-    async def done(self) -> None:
+    async def done(self, *, timeout: Duration | None = None) -> None:
         """Removes the item. Raises `LockLost` if a worker will get it again."""
-        await self._run(self._end("done"))
+        await self._run(self._end("done", timeout))
 
-    async def fail(self) -> None:
-        """Reports a failed attempt."""
-        await self._run(self._end("fail"))
+    async def fail(
+        self, reason: str | Exception | None = None, *, timeout: Duration | None = None
+    ) -> None:
+        """Reports a failed attempt. The item keeps the first 255 bytes of `reason`."""
+        await self._run(self._end("fail", timeout, reason))
 
 
 class AsyncLeadership(AsyncLock):
     """The lead of an election."""
 
-    async def proclaim(self, value: str) -> None:
+    async def proclaim(self, value: str, *, timeout: Duration | None = None) -> None:
         """Publishes another value."""
-        await self._run(self._lease.write(value))
+        await self._run(self._lease.write(value, end_of(timeout)))
 
-    async def resign(self) -> None:
+    async def resign(self, *, timeout: Duration | None = None) -> None:
         """Gives up the lead."""
-        await self.release()
+        await self.release(timeout=timeout)
 
 
 Granted = TypeVar("Granted", bound=AsyncLock)
@@ -129,9 +131,10 @@ class AsyncClaim(BaseClaim[Granted]):
         """Waits for the grant, which the caller must release. A loss cancels nothing.
 
         With `blocking=False` or a `timeout`, it returns `False` instead of raising `NotAcquired`.
+        It raises `Unavailable` if no server has answered a second after the `timeout`.
         """
         runtime = self._loops.current()
-        return await runtime.run(self._acquire(runtime, blocking, timeout))
+        return await _until_closed(runtime, self._acquire(runtime, blocking, timeout))
 
     async def release(self) -> None:
         """Releases the last grant that this task got from `acquire`."""
@@ -149,7 +152,7 @@ class AsyncClaim(BaseClaim[Granted]):
 
     async def __aenter__(self) -> Granted:
         runtime, where = self._loops.current(), place()
-        lock = await runtime.run(self._obtain(runtime, self._spec.wait, where))
+        lock = await _until_closed(runtime, self._enter(runtime, where))
         self._blocks[Block(lock, where, runtime.caller(), _Body(lock._lease).close)] = None
         return lock
 
@@ -158,10 +161,10 @@ class AsyncClaim(BaseClaim[Granted]):
         # A cancellation from elsewhere stays a cancellation.
         if block.close and block.close() and isinstance(error, asyncio.CancelledError):
             try:
-                await block.lock._run(block.lock._leave(None))
+                await block.lock._run(block.lock._leave(None, self._spec.timeout))
             except LockLost as loss:
                 raise loss from error
-        await block.lock._run(block.lock._leave(error))
+        await block.lock._run(block.lock._leave(error, self._spec.timeout))
 
     def __call__(
         self, function: Callable[Arguments, Awaitable[Result]]
@@ -178,6 +181,13 @@ class AsyncClaim(BaseClaim[Granted]):
         return locked
 
 
+async def _until_closed(runtime: Loop, claim: Steps[Result]) -> Result:
+    try:
+        return await runtime.run(claim, runtime.closing)
+    except Cancelled:
+        raise NotAcquired("cancelled", "the client was closed") from None
+
+
 def _awaitable(
     operation: Callable[Concatenate[Servers, Spawner, Arguments], Steps[Result]],
 ) -> Callable[Concatenate["AsyncClient", Arguments], Coroutine[Any, Any, Result]]:
@@ -187,8 +197,7 @@ def _awaitable(
         runtime = self._loops.current()
         return await runtime.run(operation(self._servers, runtime, *args, **named))
 
-    method.__name__, method.__doc__ = operation.__name__, operation.__doc__
-    return method
+    return _requests.describe(method, operation)
 
 
 class AsyncClient(
@@ -201,6 +210,7 @@ class AsyncClient(
     remove_limit = _awaitable(_requests.remove_limit)
     leader = _awaitable(_requests.leader)
     inspect = _awaitable(_requests.inspect)
+    verify = _awaitable(_requests.verify)
     request = _awaitable(_requests.request)
 
     def observe(self, name: Name) -> AsyncGenerator[Leader | None, None]:
@@ -212,12 +222,21 @@ class AsyncClient(
         return self._follow(Watch(self._servers, name, _requests.state_of))
 
     async def _follow(self, watch: Watch[Result]) -> AsyncGenerator[Result, None]:
-        while True:
+        closing = self._loops.current().closing
+        while not closing.done():
             runtime = self._loops.current()
-            yield await runtime.run(watch.next(runtime))
+            closing = runtime.closing
+            try:
+                view = await runtime.run(watch.next(runtime), closing)
+            except Cancelled:
+                return
+            yield view
 
     async def close(self) -> None:
-        """Finishes releases that are under way, for at most 5 s, and closes the connections."""
+        """Ends the waits, watches and renewals of this event loop, and closes its connections.
+
+        It finishes releases and withdrawals that are under way, for at most 5 s.
+        """
         await self._loops.current().close()
 
     async def __aenter__(self) -> Self:

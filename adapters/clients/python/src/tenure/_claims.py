@@ -2,20 +2,22 @@
 
 import weakref
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Generic, Literal, TypeVar
 
 from . import _nesting
-from ._errors import Deadlock, NotAcquired
+from ._errors import Deadlock, NotAcquired, TenureError
 from ._frames import Place
 from ._grants import ClaimSpec, adopt, obtain
 from ._held import Held, HeldItem
-from ._lease import Runtime
+from ._lease import Lease, Runtime
 from ._requests import inspect
 from ._steps import Steps
-from ._time import Duration, timeout_seconds
+from ._time import Duration, now, timeout_seconds
 
 Granted = TypeVar("Granted", bound=Held)
+# How long after its `timeout` a claim waits for the server's verdict.
+_VERDICT_WAIT = 1.0
 
 
 @dataclass(slots=True, eq=False)
@@ -39,40 +41,63 @@ class BaseClaim(Generic[Granted]):
         self._acquired: dict[Granted, object] = {}
         self._acquirers: weakref.WeakSet[object] = weakref.WeakSet()
 
-    def _obtain(self, runtime: Runtime, wait: float, block: Place | None) -> Steps[Granted]:
-        spec = self._spec
+    def _obtain(
+        self, runtime: Runtime, wait: float, timeout: float, block: Place | None
+    ) -> Steps[Granted]:
+        spec, ends = self._spec, now() + timeout + _VERDICT_WAIT
         if outer := _nesting.enclosing(spec, wait, runtime.caller(), block):
             lock = self._kind(outer._lease, outer._first or outer)
+        elif spec.token is not None:
+            spec, lease = yield from adopt(spec, runtime, ends)
+            lock = self._start(lease)
+            lock.check()
         else:
-            if spec.token is None:
-                lease = yield from obtain(spec, runtime, wait)
-            else:
-                spec, lease = yield from adopt(spec, runtime, spec.token)
-            lock = self._kind(lease)
-            lease.start(lock if spec.renew else None)
-            try:
-                if spec.value is not None:
-                    yield from lease.write(spec.value)
-                lock.check()
-            except GeneratorExit:
-                raise
-            except BaseException:
-                if spec.token is None:
-                    yield from lock._ending.abandon()
-                raise
+            lock = yield from self._claim(runtime, wait, ends)
         # Another thread may release the result of `acquire`, so a wait for it is no mistake.
         if block or spec.reentrant:
             _nesting.record(spec, lock, runtime, block)
         return lock
+
+    def _start(self, lease: Lease) -> Granted:
+        lock = self._kind(lease)
+        lease.start(lock if self._spec.renew else None)
+        return lock
+
+    def _claim(self, runtime: Runtime, wait: float, ends: float) -> Steps[Granted]:
+        spec, unwritten = self._spec, None
+        try:
+            lease = yield from obtain(spec, runtime, wait, ends)
+        except TenureError as error:
+            # While a server runs version 0.1, a claim can have no value.
+            if not spec.value or error.code not in ("invalid", "unknown-field"):
+                raise
+            unwritten = spec.value
+            lease = yield from obtain(replace(spec, value=None), runtime, wait, ends)
+        lock = self._start(lease)
+        try:
+            if unwritten:
+                yield from lease.write(unwritten, ends)
+            lock.check()
+        except GeneratorExit:
+            raise
+        except BaseException:
+            yield from lock._ending.abandon()
+            raise
+        return lock
+
+    def _enter(self, runtime: Runtime, block: Place) -> Steps[Granted]:
+        return self._obtain(runtime, self._spec.wait, self._spec.timeout, block)
 
     def _acquire(
         self, runtime: Runtime, blocking: bool, timeout: Duration | None
     ) -> Steps[Granted | Literal[False]]:
         if not blocking and timeout is not None:
             raise ValueError("blocking=False tries once, and takes no timeout")
-        wait = self._spec.wait if timeout is None else timeout_seconds("timeout", timeout)
+        wait, lasts = self._spec.wait, self._spec.timeout
+        if timeout is not None:
+            wait = lasts = timeout_seconds("timeout", timeout)
         try:
-            lock = yield from self._obtain(runtime, wait if blocking else 0, None)
+            lock = yield from self._obtain(runtime, wait if blocking else 0, lasts, None)
         except NotAcquired as error:
             is_try = not blocking or timeout is not None
             if not is_try or isinstance(error, Deadlock) or error.code == "cancelled":
@@ -123,8 +148,9 @@ class BaseClaim(Generic[Granted]):
     def _holder(self, runtime: Runtime) -> Steps[str | None]:
         if not self._spec.names:
             raise TypeError("only a claim for named locks has a holder")
+        timeout = self._spec.timeout + _VERDICT_WAIT
         for name in self._spec.names:
-            state = yield from inspect(self._spec.servers, runtime, name)
+            state = yield from inspect(self._spec.servers, runtime, name, timeout=timeout)
             if state.holders:
                 return state.holder
         return None

@@ -2,22 +2,34 @@
 
 import os
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Sequence
-from typing import Generic, Literal, TypeVar
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, Generic, Literal, TypeVar
 
 from . import _names
+from ._cluster.servers import Servers
 from ._grants import ClaimSpec
+from ._modes import Mode, short_name
 from ._names import Name, Pairs, lock_name, segment
-from ._servers import Servers
+from ._settings.sources import Settings
 from ._time import Duration, millis, seconds, timeout_seconds
 
 ForLock = TypeVar("ForLock")
 ForItem = TypeVar("ForItem")
 ForLead = TypeVar("ForLead")
+Fields = Mapping[str, object]
+
+# The renewals and the retries depend on these fields of a claim.
+_OWN_FIELDS = {"ttl", "ttl_ms", "wait", "wait_ms", "async"}
+# With one of these in `fields`, the client cannot tell what the claim holds.
+_SHAPING_FIELDS = {"mode", "permits", "capacity", "all", "any"}
 
 
 class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
-    """The methods that make claims send nothing by themselves."""
+    """The methods that make claims send nothing by themselves.
+
+    A claim's `timeout` ends its wait, and a second later also its attempts to reach a server.
+    `fields` are further fields of the claim in the HTTP API.
+    """
 
     def __init__(
         self,
@@ -26,14 +38,16 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         api_key: str | None = None,
         ca: str | os.PathLike[str] | None = None,
         zone: str | None = None,
+        discovery: bool | None = None,
         holder: str | None = None,
         patience: Duration = "30s",
         traceparent: Callable[[], str | None] | None = None,
     ) -> None:
         """Connects at the first request.
 
-        `urls` are the servers' HTTP addresses, `api_key` is a key or `@FILE`, and `ca` the file
-        with the cluster's certificate, or its text. They and `zone` default to `TENURE_` variables.
+        `urls` are the servers' addresses, `api_key` is a key or `@FILE`, and `ca` the file with the
+        cluster's certificate, or its text. With `discovery=False` the client does not use the other
+        members of the cluster. These and `zone` default to `TENURE_` variables and `client.toml`.
         `holder` names this client for people. A request fails after `patience` without an answer.
         `traceparent` is called for each request, and returns the value of that header.
         """
@@ -42,12 +56,12 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
             raise ValueError("patience must be more than 0")
         if traceparent is not None and not callable(traceparent):
             raise TypeError("traceparent must be a function that returns the header's value")
-        self._servers = Servers(urls, api_key, ca, zone, lasts, traceparent)
+        self._servers = Servers(Settings(urls, api_key, ca, zone, discovery), lasts, traceparent)
         self._holder = holder
 
     @property
     def urls(self) -> tuple[str, ...]:
-        """The addresses of the servers."""
+        """The configured addresses of the servers."""
         return self._servers.urls
 
     def lock(
@@ -56,41 +70,54 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         *,
         ttl: Duration | None = "30s",
         wait: Duration | None = None,
+        timeout: Duration | None = None,
         shared: bool = False,
+        mode: Mode | Sequence[Mode] | None = None,
+        any: bool | Literal["first", "random", "round-robin"] = False,
         permits: int | None = None,
         capacity: int | None = None,
         limits: Pairs | None = None,
+        priority: int | None = None,
+        tolerates: Pairs | None = None,
         renew: bool = True,
         lock_delay: Duration = 0,
         reentrant: bool = False,
+        fields: Fields | None = None,
     ) -> ForLock:
         """A claim for a lock, or for all locks of a list. It waits without an end, or for `wait`.
 
-        With `ttl=None` the lock lasts until it is released. With `capacity` it is a semaphore, of
-        which the claim takes `permits`, by default 1. `limits` are pairs whose limits must have
-        room, too. After a loss the next holder waits for `lock_delay`. With `reentrant`, a thread
-        or task that holds the lock gets it again.
+        With `ttl=None` the lock lasts until it is released. `mode` is that of all locks, or a list
+        with one for each. With `any` the claim takes one lock of its list. With `capacity` it is a
+        semaphore, of which the claim takes `permits`, by default 1. `limits` are pairs whose limits
+        must have room, too. After a loss the next holder waits for `lock_delay`. With `reentrant`,
+        a thread or task that holds the lock gets it again.
         """
-        if reentrant and (capacity is not None or limits is not None):
-            raise ValueError("permits and limits are never re-entrant")
-        servers = self._servers
-        mode: dict[str, object] = {"mode": "shared"} if shared else {}
-        fields: dict[str, object] = {"limits": _names.pairs("limits", limits), "permits": permits}
-        if capacity is not None:
-            permits = 1 if permits is None else permits
-            mode |= {"permits": permits, "capacity": capacity}
-            del fields["permits"]
-        if isinstance(name, str | bytes | bytearray) or not isinstance(name, Sequence):
-            names: tuple[str, ...] = (lock_name(name),)
-            path, fields = servers.lock_path(names[0]), fields | mode
-        elif names := tuple(dict.fromkeys(map(lock_name, name))):
-            path, fields["all"] = f"{servers.root}/locks", [{"lock": one, **mode} for one in names]
+        if reentrant and (capacity is not None or limits is not None or any):
+            raise ValueError("claims with permits, limits or `any` are never re-entrant")
+        if shared and mode is not None:
+            raise ValueError("give either `shared` or `mode`")
+        is_list = isinstance(name, Sequence) and not isinstance(name, str | bytes | bytearray)
+        modes = _modes(name if is_list else [name], "shared" if shared else mode)
+        own = _queueing(priority, tolerates) | {"limits": _names.pairs("limits", limits)}
+        each: dict[str, object] = {}
+        if capacity is None:
+            own["permits"] = permits
         else:
-            raise ValueError("the list of locks is empty")
+            permits = 1 if permits is None else permits
+            each = {"permits": permits, "capacity": capacity}
+        parts = {one: each if how == "ex" else each | {"mode": how} for one, how in modes.items()}
+        if is_list or any:
+            path = f"{self._servers.root}/locks"
+            own["all"] = [{"lock": one, **part} for one, part in parts.items()]
+            own["any"] = "first" if any is True else any or None
+        else:
+            ((one, part),) = parts.items()
+            path, own = self._servers.lock_path(one), own | part
         if delay := seconds("lock_delay", lock_delay):
-            fields["lock_delay"] = millis(delay)
-        spec = self._spec(path, fields, ttl, wait, renew)
-        spec.names, spec.shared, spec.reentrant = names, shared, reentrant
+            own["lock_delay"] = millis(delay)
+        spec = self._spec(path, own, ttl, wait, timeout, fields)
+        spec.renew, spec.reentrant, spec.names = renew, reentrant, tuple(modes)
+        spec.modes = modes if _SHAPING_FIELDS.isdisjoint(fields or ()) else {}
         if capacity is not None:
             spec.permits, spec.capacity = permits or 0, capacity
         return self._for_lock(spec)
@@ -101,8 +128,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
             raise ValueError("adopt() needs the token of a lock")
         names = (lock_name(name),)
         path = self._servers.lock_path(names[0])
-        spec = ClaimSpec(self._servers, path, {}, 0, renew, names)
-        spec.token = token.strip()
+        spec = ClaimSpec(self._servers, path, {}, 0, renew=renew, names=names, token=token.strip())
         return self._for_lock(spec)
 
     def limits(
@@ -112,11 +138,16 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         permits: int = 1,
         ttl: Duration | None = "30s",
         wait: Duration | None = None,
+        timeout: Duration | None = None,
+        priority: int | None = None,
         renew: bool = True,
+        fields: Fields | None = None,
     ) -> ForLock:
         """A claim for permits of all limits that apply to `pairs`, such as `{"repo": "web"}`."""
-        fields: dict[str, object] = {"limits": _names.pairs("pairs", pairs), "permits": permits}
-        return self._for_lock(self._spec(f"{self._servers.root}/locks", fields, ttl, wait, renew))
+        own = {"limits": _names.pairs("pairs", pairs), "permits": permits, "priority": priority}
+        spec = self._spec(f"{self._servers.root}/locks", own, ttl, wait, timeout, fields)
+        spec.renew = renew
+        return self._for_lock(spec)
 
     def take(
         self,
@@ -124,38 +155,57 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         *,
         ttl: Duration = "30s",
         wait: Duration | None = None,
+        timeout: Duration | None = None,
         selector: Pairs | None = None,
         order: Literal["oldest", "round-robin", "random", "priority"] | None = None,
+        tolerates: Pairs | None = None,
+        fields: Fields | None = None,
     ) -> ForItem:
         """A claim for the next item of a queue, of a channel that matches `selector`.
 
         If its block ends, the item is done. If the block raises, the attempt has failed.
         """
         path = f"{self._servers.root}/queues/{segment(queue)}:take"
-        fields: dict[str, object] = {"selector": _names.pairs("selector", selector), "order": order}
-        return self._for_item(self._spec(path, fields, seconds("ttl", ttl), wait, True))
+        own = _queueing(None, tolerates)
+        own |= {"selector": _names.pairs("selector", selector), "order": order}
+        return self._for_item(self._spec(path, own, seconds("ttl", ttl), wait, timeout, fields))
 
     def campaign(
-        self, name: Name, value: str, *, ttl: Duration = "30s", wait: Duration | None = None
+        self,
+        name: Name,
+        value: str,
+        *,
+        ttl: Duration = "30s",
+        wait: Duration | None = None,
+        timeout: Duration | None = None,
+        priority: int | None = None,
+        tolerates: Pairs | None = None,
+        fields: Fields | None = None,
     ) -> ForLead:
-        """A claim to lead the election `name`. The winner publishes `value`."""
-        names = (lock_name(name),)
-        spec = self._spec(self._servers.lock_path(names[0]), {}, seconds("ttl", ttl), wait, True)
-        spec.names, spec.value = names, value
+        """A claim to lead the election `name`. Its grant publishes `value`."""
+        election = lock_name(name)
+        path, own = self._servers.lock_path(election), _queueing(priority, tolerates)
+        spec = self._spec(path, own, seconds("ttl", ttl), wait, timeout, fields)
+        spec.names, spec.value = (election,), value
+        spec.modes = {election: "ex"} if _SHAPING_FIELDS.isdisjoint(fields or ()) else {}
         return self._for_lead(spec)
 
     def _spec(
         self,
         path: str,
-        fields: dict[str, object],
+        own: Fields,
         ttl: Duration | None,
         wait: Duration | None,
-        renew: bool,
+        timeout: Duration | None,
+        further: Fields | None,
     ) -> ClaimSpec:
+        if taken := _OWN_FIELDS.intersection(further or ()):
+            raise ValueError(f"`fields` cannot have {min(taken)}: use the options `ttl` and `wait`")
         is_static = ttl is None or (isinstance(ttl, str) and ttl.strip().lower() == "none")
+        fields = {**own, "holder": self._holder, **(further or {})}
         fields["ttl"] = "none" if ttl is None or is_static else millis(seconds("ttl", ttl))
-        fields["holder"] = self._holder
-        return ClaimSpec(self._servers, path, fields, timeout_seconds("wait", wait), renew)
+        waits, lasts = timeout_seconds("wait", wait), timeout_seconds("timeout", timeout)
+        return ClaimSpec(self._servers, path, fields, min(waits, lasts), lasts)
 
     @abstractmethod
     def _for_lock(self, spec: ClaimSpec) -> ForLock: ...
@@ -165,3 +215,22 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
 
     @abstractmethod
     def _for_lead(self, spec: ClaimSpec) -> ForLead: ...
+
+
+def _queueing(priority: int | None, tolerates: Pairs | None) -> dict[str, object]:
+    return {"priority": priority, "tolerates": _names.pairs("tolerates", tolerates)}
+
+
+def _modes(names: Iterable[Any], mode: Mode | Sequence[Mode] | None) -> dict[str, str]:
+    """The mode of each lock, by its name as the servers read it."""
+    locks = list(map(lock_name, names))
+    if not locks:
+        raise ValueError("the list of locks is empty")
+    given = [mode or "ex"] * len(locks) if mode is None or isinstance(mode, str) else mode
+    if len(given) != len(locks):
+        raise ValueError(f"there are {len(locks)} locks, but {len(given)} modes")
+    modes: dict[str, str] = {}
+    for lock, short in zip(locks, map(short_name, given), strict=True):
+        if modes.setdefault(lock, short) != short:
+            raise ValueError(f"the list has the lock {lock} in two modes")
+    return modes

@@ -1,19 +1,21 @@
 """Releases a lock, or reports on its item. This is "End a lease" of docs/RETRIES.md."""
 
 import math
+import traceback
 from dataclasses import dataclass
 from typing import Literal
 
-from ._errors import LockLost, TenureError
+from ._cluster.messages import KEY_LIFETIME, Request, new_key
+from ._cluster.retries import ask
+from ._errors import LockLost, TenureError, Unavailable
 from ._lease import Lease
-from ._messages import KEY_LIFETIME, Request, new_key
-from ._retries import ask
-from ._steps import Join, Steps, log
+from ._steps import Join, Signal, Steps, log
 from ._time import now
 
 Verb = Literal["release", "done", "fail"]
 # How long a program that is interrupted or has lost its lock waits for the servers.
 CLEANUP_WAIT = 1.0
+_REASON_BYTES_MAX = 255
 
 
 @dataclass(slots=True)
@@ -22,6 +24,7 @@ class _Call:
 
     key: str
     began: float
+    reason: str | None
     has_succeeded: bool = False
 
 
@@ -31,7 +34,7 @@ class Ending:
     def __init__(self, lease: Lease) -> None:
         self._lease = lease
         self._calls: dict[Verb, _Call] = {}
-        self.is_detached = False
+        self._has_sent = self.is_detached = False
         # Whether nothing is left to send.
         self.is_settled = False
 
@@ -40,7 +43,7 @@ class Ending:
         self.is_detached = self.is_settled = True
         self._lease.stop()
 
-    def call(self, verb: Verb) -> Steps[None]:
+    def call(self, verb: Verb, ends: float = math.inf, reason: str | None = None) -> Steps[None]:
         """Ends the lease at the holder's call. Only `done` fails if the grant has ended."""
         lease, calls = self._lease, self._calls
         lease.refuse_in_child()
@@ -55,16 +58,20 @@ class Ending:
             if others:
                 raise loss or self._too_late(verb, next(iter(others)))
             # Also after a loss: the servers may still accept it, and only their answer tells.
-            yield from self._in_foreground(verb)
+            yield from self._in_foreground(verb, ends)
         elif not any(call.has_succeeded for call in others.values()):
-            yield from self._in_background(verb) if loss else self._in_foreground(verb)
+            self._current(verb, reason)
+            yield from self._in_background(verb, ends) if loss else self._in_foreground(verb, ends)
 
     def _too_late(self, verb: Verb, earlier: str) -> TenureError:
         name = self._lease.grant["lock"]
         return TenureError("ended", f"{verb}() cannot follow {earlier}() on the lock {name}")
 
-    def leave(self, is_item: bool, error: BaseException | None) -> Steps[None]:
-        """Ends the lease after its block, or repeats a call that got no answer in the block."""
+    def leave(self, is_item: bool, error: BaseException | None, timeout: float) -> Steps[None]:
+        """Ends the lease after its block, or repeats a call that got no answer in the block.
+
+        After `timeout` the request goes on in the background.
+        """
         lease = self._lease
         lease.stop()
         if self.is_settled or lease.is_inherited():
@@ -75,39 +82,53 @@ class Ending:
             verb = list(self._calls)[-1]
         elif is_item and (is_lost or not is_interrupted):
             verb = "fail" if is_lost or error else "done"
-        if self._calls and (is_lost or error):  # the program has waited for this call before
-            lease.runtime.spawn(self._send_and_log(verb), is_cleanup=True)
+        is_repeated, cause = bool(self._calls), is_lost or error
+        self._current(verb, _describe(cause) if verb == "fail" and cause else None)
+        if is_repeated and cause:  # the program has waited for this call before
+            self._spawn(verb)
         elif is_lost or is_interrupted:
-            yield from self._in_background(verb)
-        elif verb == "done" or (error is None and lease.left() == math.inf):
-            yield from self._in_foreground(verb)  # no ttl makes up for a failure of these
+            yield from self._in_background(verb, math.inf)
         else:
+            # No ttl makes up for a failure of these.
+            must_succeed = verb == "done" or (error is None and lease.left() == math.inf)
+            useful = now() + (math.inf if must_succeed else max(lease.left(), CLEANUP_WAIT))
+            ends = now() + max(timeout, CLEANUP_WAIT)
             try:
-                yield from self._in_foreground(verb, now() + max(lease.left(), CLEANUP_WAIT))
+                yield from self._in_foreground(verb, min(useful, ends))
             except TenureError as failure:
-                self._warn(verb, failure)
+                goes_on = isinstance(failure, Unavailable) and ends <= min(now(), useful)
+                if goes_on:
+                    self._spawn(verb)
+                if must_succeed:
+                    raise
+                if not goes_on:
+                    self._warn(verb, failure)
 
     def abandon(self) -> Steps[None]:
         """Releases a lease that the program never got."""
         self._lease.stop()
-        yield from self._in_background("release")
+        yield from self._in_background("release", math.inf)
 
-    def _in_foreground(self, verb: Verb, deadline: float = math.inf) -> Steps[None]:
+    def _in_foreground(self, verb: Verb, ends: float) -> Steps[None]:
         try:
-            yield from self._send(verb, deadline)
+            yield from self._send(verb, ends)
         except TenureError:
             raise
         except BaseException:  # a signal handler has raised, or the task is cancelled
-            self._lease.runtime.spawn(self._send_and_log(verb), is_cleanup=True)
+            self._spawn(verb)
             raise
 
-    def _in_background(self, verb: Verb) -> Steps[None]:
+    def _in_background(self, verb: Verb, ends: float) -> Steps[None]:
         lease = self._lease
         self._current(verb)
         if lease.may_have_lock_delay and lease.loss():
             self.is_settled = True  # a release would skip the delay, which is meant for this case
         else:
-            yield Join(lease.runtime.spawn(self._send_and_log(verb), is_cleanup=True), CLEANUP_WAIT)
+            self._has_sent = True  # no one waits to learn whether it had ended before
+            yield Join(self._spawn(verb), min(CLEANUP_WAIT, ends - now()))
+
+    def _spawn(self, verb: Verb) -> Signal:
+        return self._lease.runtime.spawn(self._send_and_log(verb), is_cleanup=True)
 
     def _send_and_log(self, verb: Verb) -> Steps[None]:
         try:
@@ -119,20 +140,21 @@ class Ending:
     def _warn(self, verb: Verb, error: TenureError) -> None:
         log.warning("%s() of %s failed: %s", verb, self._lease.grant["lock"], error)
 
-    def _current(self, verb: Verb) -> _Call:
-        call = self._calls.get(verb) or self._calls.setdefault(verb, _Call(new_key(), now()))
+    def _current(self, verb: Verb, reason: str | None = None) -> _Call:
+        """The first call's reason stays, since one key cannot have two requests."""
+        calls = self._calls
+        call = calls.get(verb) or calls.setdefault(verb, _Call(new_key(), now(), _cut(reason)))
         if now() >= call.began + KEY_LIFETIME:
             call.key, call.began = new_key(), now()
         return call
 
-    def _send(self, verb: Verb, deadline: float) -> Steps[None]:
-        lease, is_first = self._lease, not self._calls
-        call = self._current(verb)
+    def _send(self, verb: Verb, ends: float) -> Steps[None]:
+        lease, call = self._lease, self._current(verb)
+        is_first, self._has_sent = not self._has_sent, True
         method, suffix = ("DELETE", "") if verb == "release" else ("POST", f":{verb}")
-        request = Request(method, lease.path + suffix, {}, lease.grant["token"], call.key)
-        request.last_attempt = call.began + KEY_LIFETIME
-        if deadline < now() + lease.servers.patience:
-            request.deadline = lambda: deadline
+        fields = {"reason": call.reason}
+        request = Request(method, lease.path + suffix, fields, lease.grant["token"], call.key)
+        request.last_attempt, request.ends = call.began + KEY_LIFETIME, ends
         try:
             answer = yield from ask(lease.servers, request, lease.runtime)
         except LockLost:
@@ -143,3 +165,12 @@ class Ending:
             call.has_succeeded = self.is_settled = True
             if is_first and answer.body.get("already") and verb == "release" and lease.left() > 0:
                 lease.record_loss("it had ended before its release")
+
+
+def _describe(error: BaseException) -> str:
+    return "".join(traceback.format_exception_only(error)).strip()
+
+
+def _cut(reason: str | None) -> str | None:
+    data = (reason or "").encode(errors="replace")
+    return data[:_REASON_BYTES_MAX].decode(errors="ignore") or None

@@ -50,6 +50,6 @@ def refusal(problem: ProblemBody) -> TenureError:
     if code == "not-held":
         return LockLost("lost", detail)
     if code == "unauthenticated":
-        detail = f"{detail}; this client takes its API key only from `api_key` or TENURE_API_KEY"
+        detail = f"{detail}; set `api_key` or TENURE_API_KEY, or run `tenure login`"
     field = problem.get("field")
     return TenureError(code, f"{field}: {detail}" if field else detail)

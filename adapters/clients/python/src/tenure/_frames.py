@@ -1,14 +1,14 @@
-"""Identifies a `with` statement that is running.
+"""Tells which run of which function has entered a block.
 
 Its thread would not do: frameworks resume a generator on any thread of a pool, and that thread
-then serves others. Nothing here keeps a frame, which would keep the function's variables alive.
+then serves others, which must not re-enter its lock. Nothing here keeps a frame, which would keep
+the function's variables alive.
 """
 
 import inspect
 import sys
 import weakref
 from dataclasses import dataclass, field
-from opcode import opname
 from types import CodeType, FrameType
 
 # One run of a function.
@@ -16,9 +16,6 @@ Run = tuple[int, CodeType]
 _DELEGATES = ("__enter__", "__exit__", "__aenter__", "__aexit__")
 _STACK_ENTRIES = ("enter_context", "enter_async_context")
 _GENERATORS = inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
-# The instruction with which a `with` statement begins, and those that lead from it to the call.
-_WITH = ("BEFORE_WITH", "BEFORE_ASYNC_WITH", "LOAD_SPECIAL")
-_CALLING = ("CACHE", "CALL", "GET_AWAITABLE", "LOAD_CONST", "EXTENDED_ARG", "SEND", "YIELD_VALUE")
 
 
 @dataclass(slots=True)
@@ -27,9 +24,9 @@ class Place:
 
     run: Run | None = None
     call: tuple[CodeType, int] | None = None
-    """The instruction. A pool calls both `__enter__` and `__exit__` from the same one."""
+    """The position. A pool calls both `__enter__` and `__exit__` from the same one."""
     scope: dict[Run, int] = field(default_factory=dict)
-    """That run, and if it is a generator, its user, each with its instruction."""
+    """That run, and if it is a generator, its user, each with its position."""
     statements: list[Run] = field(default_factory=list)
     """The runs that cannot go on beyond their `with` statement while the block is open."""
     stack: weakref.ref[object] | None = None
@@ -39,8 +36,8 @@ class Place:
 def place() -> Place:
     """The place of the block that the caller enters or leaves."""
     found, is_statement = Place(), True
-    frame: FrameType | None = sys._getframe(1)
-    while frame:
+    callee = sys._getframe(1)
+    while frame := callee.f_back:
         code = frame.f_code
         if frame.f_globals.get("__name__") == "contextlib":
             if code.co_name in _STACK_ENTRIES:
@@ -51,19 +48,12 @@ def place() -> Place:
             if not found.run:
                 found.run, found.call = run, (code, frame.f_lasti)
             found.scope[run] = frame.f_lasti
-            if is_statement := is_statement and _begins_with_statement(frame):
+            if is_statement := is_statement and callee.f_code.co_name in _DELEGATES:
                 found.statements.append(run)
             if not code.co_flags & _GENERATORS:
                 break
-        frame = frame.f_back
+        callee = frame
     return found
-
-
-def _begins_with_statement(frame: FrameType) -> bool:
-    code, at = frame.f_code.co_code, frame.f_lasti
-    while at > 0 and opname[code[at]] in _CALLING:
-        at -= 2
-    return opname[code[at]] in _WITH
 
 
 def _running() -> dict[Run, int]:

@@ -1,20 +1,25 @@
-"""Gets the grant for a claim, and withdraws a claim that the program has given up."""
+"""Gets the grant for a claim, or adopts one."""
 
+import functools
+import math
+import os
+import socket
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from ._endings import CLEANUP_WAIT, Ending
+from ._cluster.messages import WAIT_MAX, Answer, Request, new_key
+from ._cluster.retries import ask
+from ._cluster.servers import Servers
 from ._errors import LockLost, TenureError, Unavailable
 from ._lease import Lease, Runtime
-from ._messages import WAIT_MAX, Answer, Request, change, new_key
+from ._modes import short_name
 from ._names import lock_name
-from ._retries import ask
-from ._schema import GrantBody, TicketBody
-from ._servers import Servers
-from ._settings import default_holder
-from ._steps import Join, Sleep, Steps, log
+from ._schema import GrantBody
+from ._steps import Join, Sleep, Steps
 from ._time import now
 
+# How long an interrupted claim waits for its withdrawal.
+_WITHDRAWAL_WAIT = 0.1
 # How often a claim begins again after its wait, if its grants end before they arrive.
 _MISSES_MAX = 2
 # A lock with ttl=connection looks like a lease with this ttl, which its server renews every 3.3 s.
@@ -30,9 +35,11 @@ class ClaimSpec:
     path: str
     fields: Mapping[str, object]
     wait: float
+    timeout: float = math.inf
     renew: bool = True
     names: tuple[str, ...] = ()
-    shared: bool = False
+    modes: Mapping[str, str] = field(default_factory=dict)
+    """The mode of each of `names`, if the client knows it."""
     permits: int = 0
     """The permits that it takes of each of `names`, if these are semaphores."""
     capacity: int | None = None
@@ -43,13 +50,15 @@ class ClaimSpec:
     """The token of the grant to adopt."""
 
 
-def obtain(spec: ClaimSpec, runtime: Runtime, wait: float) -> Steps[Lease]:
+def obtain(spec: ClaimSpec, runtime: Runtime, wait: float, ends: float) -> Steps[Lease]:
     """Waits for the grant. If it is interrupted, it leaves neither ticket nor grant."""
-    fields = {**spec.fields, "holder": spec.fields["holder"] or default_holder()}
+    fields = {**spec.fields, "holder": spec.fields["holder"] or f"{_host()}:{os.getpid()}"}
+    if spec.value:
+        fields["value"] = spec.value
     until, misses = now() + wait, 0
     while True:
         is_capped = until - now() > WAIT_MAX
-        request = Request("POST", spec.path, fields, key=new_key())
+        request = Request("POST", spec.path, fields, key=new_key(), ends=ends)
         request.waits_until = until if wait else None
         try:
             return (yield from _claim(spec, runtime, request))
@@ -61,6 +70,12 @@ def obtain(spec: ClaimSpec, runtime: Runtime, wait: float) -> Steps[Lease]:
                 raise
 
 
+@functools.cache
+def _host() -> str:
+    """With the process, it is within the servers' limit of 128 bytes for a holder."""
+    return socket.gethostname().encode(errors="replace")[:110].decode(errors="ignore")
+
+
 def _claim(spec: ClaimSpec, runtime: Runtime, request: Request) -> Steps[Lease]:
     sent, lease = now(), None
     try:
@@ -69,14 +84,16 @@ def _claim(spec: ClaimSpec, runtime: Runtime, request: Request) -> Steps[Lease]:
             raise LockLost("lost", "the attempt had ended when its answer arrived")
         lease = _lease(spec, runtime, grant, sent)
         if spec.renew or request.waits_until or lease.left() <= 0:
-            yield from lease.confirm()
+            yield from lease.confirm(request.ends)
         return lease
     except BaseException as error:
         is_refused = isinstance(error, TenureError) and not isinstance(error, Unavailable)
-        if not is_refused or (lease and not isinstance(error, LockLost)):
-            job = runtime.spawn(_withdraw(spec, runtime, request), is_cleanup=True)
+        may_remain = not is_refused or (lease and not isinstance(error, LockLost))
+        if may_remain and request.uncertain_attempts and request.key:
+            servers, is_static = spec.servers, spec.fields["ttl"] == "none"
+            withdrawn = runtime.withdrawals(servers).add(servers, runtime, request.key, is_static)
             if not isinstance(error, GeneratorExit | Unavailable):
-                yield Join(job, CLEANUP_WAIT)
+                yield Join(withdrawn, _WITHDRAWAL_WAIT)
         raise
 
 
@@ -89,45 +106,26 @@ def _lease(spec: ClaimSpec, runtime: Runtime, grant: GrantBody, sent: float) -> 
     return lease
 
 
-def _withdraw(spec: ClaimSpec, runtime: Runtime, claim: Request) -> Steps[None]:
-    """Repeats a claim to learn its ticket or grant, and ends that.
-
-    Closing the connection is not enough: a claim with a key keeps its position, and its grant.
-    """
-    servers = spec.servers
-    fields = {**claim.fields, "async": True, "wait": "1ms" if claim.waits_until else None}
-    request = replace(claim, fields=fields, waits_until=None)
-    try:
-        while (answer := (yield from ask(servers, request, runtime))).status == 202:
-            waiting: TicketBody = answer.body
-            path = f"{servers.root}/tickets/{waiting['ticket']}"
-            try:
-                yield from ask(servers, change("DELETE", path, {}), runtime)
-                return
-            except TenureError as error:
-                if error.code != "no-such-ticket":
-                    raise
-        yield from Ending(_lease(spec, runtime, answer.body, answer.sent)).call("release")
-    except TenureError as error:
-        log.info("the withdrawal of a claim at %s ended with: %s", spec.path, error)
-
-
-def adopt(spec: ClaimSpec, runtime: Runtime, token: str) -> Steps[tuple[ClaimSpec, Lease]]:
+def adopt(spec: ClaimSpec, runtime: Runtime, ends: float) -> Steps[tuple[ClaimSpec, Lease]]:
     """Verifies a grant to learn its mode, and renews it to learn its deadline, if it has one."""
-    servers = spec.servers
-    answer = yield from ask(servers, Request("POST", f"{spec.path}:verify", token=token), runtime)
+    servers, token = spec.servers, spec.token or ""
+    verify = Request("POST", f"{spec.path}:verify", token=token, ends=ends)
+    answer = yield from ask(servers, verify, runtime)
     found = answer.body
     if not found["held"]:
         raise LockLost("lost", f"the grant of {spec.names[0]} has ended")
-    spec = replace(spec, shared=found["mode"] == "shared", permits=found.get("permits") or 0)
+    modes = dict.fromkeys(spec.names, "ex" if found.get("permits") else short_name(found["mode"]))
+    spec = replace(spec, modes=modes, permits=found.get("permits") or 0)
     spec.capacity = found.get("capacity")
+    renewal = Request("PATCH", spec.path, token=token, ends=ends)
     try:
-        answer = yield from ask(servers, Request("PATCH", spec.path, token=token), runtime)
+        answer = yield from ask(servers, renewal, runtime)
     except TenureError as error:
         if error.code != "not-leased":
             raise
     if answer.body.get("ttl_ms") == _CONNECTION_TTL_MS:
-        answer = yield from _refuse_if_connected(spec, runtime, answer)
+        renewal.ends += _CONNECTION_PROBE
+        answer = yield from _refuse_if_connected(spec, runtime, renewal, answer)
     body = answer.body
     grant = GrantBody(
         lock=body["lock"], token=token, fence=body["fence"], ttl_ms=body.get("ttl_ms"), holder=""
@@ -136,14 +134,16 @@ def adopt(spec: ClaimSpec, runtime: Runtime, token: str) -> Steps[tuple[ClaimSpe
     lease = _lease(spec, runtime, grant, answer.sent)
     if grant["ttl_ms"]:
         lease.extend(answer)
-    yield from lease.confirm()
+    yield from lease.confirm(renewal.ends)
     return spec, lease
 
 
-def _refuse_if_connected(spec: ClaimSpec, runtime: Runtime, first: Answer) -> Steps[Answer]:
+def _refuse_if_connected(
+    spec: ClaimSpec, runtime: Runtime, renewal: Request, first: Answer
+) -> Steps[Answer]:
     """Renews again after a pause. Only its server's renewals reveal a lock with ttl=connection."""
     yield Sleep(_CONNECTION_PROBE)
-    second = yield from ask(spec.servers, Request("PATCH", spec.path, token=spec.token), runtime)
+    second = yield from ask(spec.servers, renewal, runtime)
     if (second.body.get("renewal") or 0) > (first.body.get("renewal") or 0) + 1:
         raise TenureError(
             "not-leased",

@@ -2,11 +2,12 @@
 
 from typing import Self
 
+from ._cluster.messages import content
 from ._endings import Ending, Verb
 from ._errors import LockLost, TenureError
 from ._lease import Lease
-from ._messages import content
 from ._steps import Steps
+from ._time import Duration, end_of
 
 
 class Held:
@@ -27,7 +28,7 @@ class Held:
 
     @property
     def name(self) -> str:
-        """The name of the lock. Of several locks, it is the one that `adopt` needs."""
+        """The name of the lock. Of several, it is the one that `any` got, or that `adopt` needs."""
         return self._lease.grant["lock"]
 
     @property
@@ -68,16 +69,17 @@ class Held:
         """Whether a release has something to do."""
         return not self._ending.is_settled and (not self._entries or self._entry in self._entries)
 
-    def _end(self, verb: Verb) -> Steps[None]:
+    def _end(self, verb: Verb, timeout: Duration | None, reason: object = None) -> Steps[None]:
+        ends = end_of(timeout)
         self._entries.discard(self._entry)
         if not self._entries:
-            yield from self._ending.call(verb)
+            yield from self._ending.call(verb, ends, None if reason is None else str(reason))
 
-    def _leave(self, error: BaseException | None) -> Steps[None]:
+    def _leave(self, error: BaseException | None, timeout: float) -> Steps[None]:
         """Ends a block. A loss takes the place of an `Exception`, which becomes its cause."""
         self._entries.discard(self._entry)
         if not self._entries:
-            yield from self._ending.leave(isinstance(self, HeldItem), error)
+            yield from self._ending.leave(isinstance(self, HeldItem), error, timeout)
         is_replaced = isinstance(error, Exception | None) and not isinstance(error, LockLost)
         if is_replaced and (loss := self._lease.loss()):
             raise loss from error

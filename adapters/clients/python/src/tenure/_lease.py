@@ -11,11 +11,12 @@ import weakref
 from collections.abc import Callable
 from typing import Protocol
 
+from ._cluster.messages import FIRST_TIMEOUT, Answer, Request, change
+from ._cluster.retries import ask
+from ._cluster.servers import Servers
+from ._cluster.withdrawals import Withdrawals
 from ._errors import LockLost, TenureError, Unavailable
-from ._messages import FIRST_TIMEOUT, Answer, Request, change
-from ._retries import ask
 from ._schema import GrantBody, RenewedBody
-from ._servers import Servers
 from ._steps import Spawner, Steps, log
 from ._time import now
 
@@ -23,6 +24,7 @@ from ._time import now
 _TRUSTED = 0.999
 _TIME_TO_STOP_MAX = 4.0
 _CONFIRMATIONS_MAX = 3
+_EXPIRED = "it was not renewed"
 
 
 class Runtime(Spawner, Protocol):
@@ -38,6 +40,9 @@ class Runtime(Spawner, Protocol):
 
     def caller(self) -> object:
         """The running thread, greenlet or task."""
+
+    def withdrawals(self, servers: Servers) -> Withdrawals:
+        """The queue of this client."""
 
 
 class Lease:
@@ -59,7 +64,7 @@ class Lease:
         self._until = self._deadline(sent, grant.get("remaining_ms"))
         self._loss: str | None = None
         self._owner: weakref.ref[object] | None = None
-        self._is_started = self._has_notified = self._is_renewing = False
+        self._is_started = self._has_notified = self._is_renewing = self._is_to_expire = False
         self._listeners: list[Callable[[], object]] = []
 
     def _deadline(self, sent: float, *limits_ms: int | None) -> float:
@@ -80,7 +85,7 @@ class Lease:
         if self.is_inherited():
             self._loss = "after a fork only the parent holds it"
         elif self._loss is None and self.left() <= 0 and not self.is_ended:
-            self._loss = "an operator revoked it" if self.revoked else "it was not renewed"
+            self._loss = "an operator revoked it" if self.revoked else _EXPIRED
         if self._loss is None:
             return None
         return LockLost("lost", f"lost the lock {self.grant['lock']}: {self._loss}")
@@ -106,18 +111,26 @@ class Lease:
                 return
             listener()
 
-    def confirm(self) -> Steps[None]:
+    def confirm(self, ends: float) -> Steps[None]:
         """Renews a grant that may be old, as after a wait, before the holder gets it."""
         for _ in range(_CONFIRMATIONS_MAX):
             if now() - self._sent <= self._ttl / 3:
                 return
-            self.extend((yield from self._ask_renewal(None)))
+            self.extend((yield from self._ask_renewal(None, ends)))
 
     def start(self, owner: object | None) -> None:
         """Begins to watch the deadline, and to renew as long as `owner` exists."""
         self._owner = None if owner is None else weakref.ref(owner)
-        self._is_started = True
+        self._is_started, self._is_to_expire = True, owner is None
         self._set_alarm()
+
+    def is_renewed(self) -> bool:
+        """Whether the client will renew it."""
+        return self._owner is not None and not self._has_notified
+
+    def let_expire(self) -> None:
+        """Ends the renewals. The holder learns of the loss at its usual time."""
+        self._owner = None
 
     def _set_alarm(self) -> None:
         is_planned = self._owner is not None and not self._is_renewing
@@ -128,7 +141,7 @@ class Lease:
     def on_alarm(self) -> bool:
         """Reports a loss that is due. Returns whether the caller must run `renew`."""
         if self.is_ended or self.loss():
-            self.lose("it was not renewed", self._warn_in_background)
+            self.lose(_EXPIRED, self._warn_in_background)
             return False
         if self._is_renewing or self._owner is None or now() < self._sent + self._ttl / 3:
             return False
@@ -154,7 +167,7 @@ class Lease:
     def renew(self) -> Steps[None]:
         """Repeats a renewal until it is answered, or the lease is lost or ended."""
         try:
-            self.extend((yield from self._ask_renewal(self._renewal_deadline)))
+            self.extend((yield from self._ask_renewal(self._renewal_deadline, math.inf)))
         except Unavailable as error:
             if not self.is_ended and not self.is_inherited():
                 log.warning("could not renew the lock %s: %s", self.grant["lock"], error.detail)
@@ -167,10 +180,10 @@ class Lease:
     def _renewal_deadline(self) -> float:
         return -math.inf if self.is_ended or self.loss() else self._until
 
-    def _ask_renewal(self, deadline: Callable[[], float] | None) -> Steps[Answer]:
+    def _ask_renewal(self, deadline: Callable[[], float] | None, ends: float) -> Steps[Answer]:
         timeout, token = min(self._ttl / 6, FIRST_TIMEOUT), self.grant["token"]
         request = Request("PATCH", self.path, token=token, timeout=timeout, deadline=deadline)
-        request.overlaps = True
+        request.overlaps, request.ends = True, ends
         return ask(self.servers, request, self.runtime)
 
     def extend(self, answer: Answer) -> None:
@@ -190,7 +203,7 @@ class Lease:
         if not self.is_ended:
             self.record_loss(why)
         self._notify()
-        if is_news:
+        if is_news and not (self._is_to_expire and self._loss == _EXPIRED):
             warn(f"lost the lock {self.grant['lock']}: {self._loss}")
 
     def record_loss(self, why: str) -> None:
@@ -200,14 +213,14 @@ class Lease:
     def stop(self) -> None:
         """Ends the renewals. A lease that is not lost by now is not lost later."""
         if self.loss():
-            self.lose("it was not renewed")
+            self.lose(_EXPIRED)
         self.is_ended = True
         self._notify()
 
-    def write(self, value: str) -> Steps[None]:
+    def write(self, value: str, ends: float) -> Steps[None]:
         """Writes on the lock, if this grant still holds it."""
         self.refuse_in_child()
-        request = change("POST", f"{self.path}:write", {"value": value}, self.grant["token"])
+        request = change("POST", f"{self.path}:write", {"value": value}, ends, self.grant["token"])
         try:
             yield from ask(self.servers, request, self.runtime)
         except LockLost as error:

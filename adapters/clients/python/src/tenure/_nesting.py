@@ -15,8 +15,9 @@ from ._frames import Place, is_in_scope, is_in_statement
 from ._grants import ClaimSpec
 from ._held import Held
 from ._lease import Runtime
-from ._messages import log_once
+from ._modes import covers, excludes
 from ._names import lock_name
+from ._steps import log_once
 
 
 @dataclass(slots=True)
@@ -24,6 +25,8 @@ class _Entry:
     """The references are weak, so that a context keeps no lock renewed."""
 
     spec: ClaimSpec
+    modes: dict[str, str]
+    """The mode of each lock that it holds."""
     lock: weakref.ref[Held]
     caller: weakref.ref[object]
     place: Place | None
@@ -35,10 +38,21 @@ _entries: ContextVar[tuple[_Entry, ...]] = ContextVar("tenure", default=())
 
 def record(spec: ClaimSpec, lock: Held, runtime: Runtime, place: Place | None) -> None:
     """Notes that the caller's further claims are nested in this lock, as long as it is held."""
-    if spec.names:
+    if spec.modes:
         kept = (old for old in _entries.get() if (held := old.lock()) and held.held)
-        caller = weakref.ref(runtime.caller())
-        _entries.set((*kept, _Entry(spec, weakref.ref(lock), caller, place, runtime.has_threads)))
+        caller, modes = weakref.ref(runtime.caller()), _held_modes(spec, lock_name(lock.name))
+        entry = _Entry(spec, modes, weakref.ref(lock), caller, place, runtime.has_threads)
+        _entries.set((*kept, entry))
+
+
+def _held_modes(spec: ClaimSpec, granted: str) -> dict[str, str]:
+    """The servers may spell the name of the granted lock in another way than the claim."""
+    modes = {} if spec.fields.get("any") else dict(spec.modes)
+    if granted in spec.modes:
+        modes[granted] = spec.modes[granted]
+    elif len(kinds := set(spec.modes.values())) == 1:
+        modes[granted] = kinds.pop()
+    return modes
 
 
 def enclosing(spec: ClaimSpec, wait: float, caller: object, place: Place | None) -> Held | None:
@@ -48,13 +62,13 @@ def enclosing(spec: ClaimSpec, wait: float, caller: object, place: Place | None)
         lock, outer = entry.lock(), entry.spec
         if not lock or entry.caller() is not caller or not lock.held:
             continue
-        common = {*outer.names, lock_name(lock.name)}.intersection(spec.names)
+        common = entry.modes.keys() & spec.modes.keys()
         if not common or outer.servers.scope != spec.servers.scope:
             continue
         if entry.in_thread and entry.place and not is_in_scope(entry.place, place):
             continue
-        has_mode = not outer.permits and (spec.shared or not outer.shared)
-        if spec.reentrant and has_mode and len(common) == len(spec.names):
+        has_mode = all(covers(entry.modes[name], spec.modes[name]) for name in common)
+        if spec.reentrant and has_mode and not outer.permits and len(common) == len(spec.names):
             return lock
         outers.append((entry, common))
     if wait and spec.token is None and (blocked := _blocked(spec, outers)):
@@ -81,15 +95,14 @@ def _report(
 
 def _blocked(spec: ClaimSpec, outers: list[tuple[_Entry, set[str]]]) -> str | None:
     """A lock that the claim cannot get while these entries last."""
+    blocked: set[str] = set()
     permits: Counter[str] = Counter()
     for entry, common in outers:
         outer = entry.spec
         if not spec.permits and not outer.permits:
-            if not (spec.shared and outer.shared):
-                return min(common)
+            blocked.update(name for name in common if excludes(entry.modes[name], spec.modes[name]))
         elif spec.capacity == outer.capacity:  # the servers refuse any other mix at once
-            for name in common:
-                permits[name] += outer.permits
-                if permits[name] + spec.permits > (spec.capacity or 0):
-                    return name
-    return None
+            permits.update(dict.fromkeys(common, outer.permits))
+    blocked.update(name for name in permits if permits[name] + spec.permits > (spec.capacity or 0))
+    has_choice = spec.fields.get("any") and len(blocked) < len(spec.names)
+    return None if has_choice else min(blocked, default=None)

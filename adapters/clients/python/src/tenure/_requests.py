@@ -2,19 +2,21 @@
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from inspect import signature
 from typing import Any, Generic, Literal, TypeVar
 from urllib.parse import quote
 
-from ._messages import WAIT_MAX, Answer, Request, change, content
+from ._cluster.messages import WAIT_MAX, Answer, Request, change, content
+from ._cluster.retries import ask
+from ._cluster.servers import Servers
 from ._names import Name, Pairs, lock_name, pairs, segment
-from ._retries import ask
-from ._schema import LockBody, PushedBody
-from ._servers import Servers
+from ._schema import LockBody, PushedBody, VerifiedBody
 from ._steps import Spawner, Steps
-from ._time import Duration, millis, seconds, timeout_seconds
+from ._time import Duration, end_of, millis, seconds, timeout_seconds
 
 _POLL = 5.0
 View = TypeVar("View")
+Method = TypeVar("Method", bound=Callable[..., object])
 
 
 @dataclass(frozen=True)
@@ -55,6 +57,17 @@ class LockState:
         return self.holders[0].name if self.holders else None
 
 
+def describe(method: Method, operation: Callable[..., Steps[Any]]) -> Method:
+    """Gives a client's method the name, the text and the signature of its operation."""
+    known = signature(operation)
+    first, _, *others = known.parameters.values()
+    parameters = [first.replace(name="self", annotation=first.empty), *others]
+    result = known.return_annotation.__args__[-1]
+    method.__name__, method.__doc__ = operation.__name__, operation.__doc__
+    vars(method)["__signature__"] = known.replace(parameters=parameters, return_annotation=result)
+    return method
+
+
 def push(
     servers: Servers,
     spawner: Spawner,
@@ -67,8 +80,11 @@ def push(
     priority: int | None = None,
     retry: Literal["front", "back"] | None = None,
     attempts: int | Literal["none"] | None = None,
+    timeout: Duration | None = None,
 ) -> Steps[str]:
     """Adds an item to the channel with the pairs `channel`, and returns its number."""
+    if not isinstance(data, str | bytes | bytearray | memoryview):
+        raise TypeError(f"data must be text or bytes, not {type(data).__name__}: use json.dumps")
     fields = {
         "data_hex": (data.encode() if isinstance(data, str) else data).hex(),
         "channel": pairs("channel", channel),
@@ -79,31 +95,58 @@ def push(
         "attempts": attempts,
     }
     path = f"{servers.root}/queues/{segment(queue)}/items"
-    pushed: PushedBody = (yield from ask(servers, change("POST", path, fields), spawner)).body
+    pushing = change("POST", path, fields, end_of(timeout))
+    pushed: PushedBody = (yield from ask(servers, pushing, spawner)).body
     return pushed["item"]
 
 
 def set_limit(
-    servers: Servers, spawner: Spawner, name: str, *, group: Pairs, max: int | None
+    servers: Servers,
+    spawner: Spawner,
+    name: str,
+    *,
+    group: Pairs,
+    max: int | None,
+    timeout: Duration | None = None,
 ) -> Steps[None]:
     """Adds a limit of `max` claims for each value of `group`, or changes it. `None` counts."""
     fields = {"group": pairs("group", group), "max": "none" if max is None else max}
-    yield from ask(servers, change("PUT", _limit_path(servers, name), fields), spawner)
+    yield from ask(
+        servers, change("PUT", _limit_path(servers, name), fields, end_of(timeout)), spawner
+    )
 
 
-def remove_limit(servers: Servers, spawner: Spawner, name: str) -> Steps[None]:
+def remove_limit(
+    servers: Servers, spawner: Spawner, name: str, *, timeout: Duration | None = None
+) -> Steps[None]:
     """Removes a limit."""
-    yield from ask(servers, change("DELETE", _limit_path(servers, name), {}), spawner)
+    yield from ask(
+        servers, change("DELETE", _limit_path(servers, name), {}, end_of(timeout)), spawner
+    )
 
 
-def leader(servers: Servers, spawner: Spawner, name: Name) -> Steps[Leader | None]:
+def leader(
+    servers: Servers, spawner: Spawner, name: Name, *, timeout: Duration | None = None
+) -> Steps[Leader | None]:
     """The present leader of an election."""
-    return leader_of((yield from _read(servers, spawner, lock_name(name))).body)
+    return leader_of((yield from _read(servers, spawner, lock_name(name), timeout)).body)
 
 
-def inspect(servers: Servers, spawner: Spawner, name: Name) -> Steps[LockState]:
+def inspect(
+    servers: Servers, spawner: Spawner, name: Name, *, timeout: Duration | None = None
+) -> Steps[LockState]:
     """The holders of a lock, and how many claims wait for it."""
-    return state_of((yield from _read(servers, spawner, lock_name(name))).body)
+    return state_of((yield from _read(servers, spawner, lock_name(name), timeout)).body)
+
+
+def verify(
+    servers: Servers, spawner: Spawner, name: Name, fence: int, *, timeout: Duration | None = None
+) -> Steps[bool]:
+    """Whether the grant with this fencing token still holds the lock."""
+    path = f"{servers.lock_path(lock_name(name))}:verify"
+    asking = Request("POST", path, {"fence": fence}, ends=end_of(timeout))
+    verified: VerifiedBody = (yield from ask(servers, asking, spawner)).body
+    return verified["held"]
 
 
 def request(
@@ -115,6 +158,7 @@ def request(
     *,
     token: str | None = None,
     headers: Mapping[str, str] | None = None,
+    timeout: Duration | None = None,
 ) -> Steps[dict[str, Any]]:
     """Sends any request of the HTTP API that has a JSON answer, with the usual retries.
 
@@ -123,9 +167,9 @@ def request(
     if not path.startswith("/") or "?" in path:
         raise ValueError(f"{path!r} must begin with /, and its parameters belong in `fields`")
     method, path, fields = method.upper(), quote(path, safe="/%:"), fields or {}
-    raw = Request(method, path, fields, token)
+    raw = Request(method, path, fields, token, ends=end_of(timeout))
     if method != "GET":
-        raw = change(method, path, fields, token)
+        raw = change(method, path, fields, raw.ends, token)
     if fields.get("seq") is not None:  # in a session, that number takes the place of the key
         raw.key = None
     raw.headers, raw.is_raw = headers or {}, True
@@ -157,15 +201,15 @@ class Watch(Generic[View]):
                 fields = {"lock": self._name, "since": self._index, "wait": millis(_POLL)}
                 events = Request("GET", f"{servers.root}/events", fields, poll=_POLL)
                 yield from ask(servers, events, spawner)
-            answer = yield from _read(servers, spawner, self._name)
+            answer = yield from _read(servers, spawner, self._name, None)
             self._index, view = answer.index, self._view(answer.body)
             if self._known != [view]:
                 self._known = [view]
                 return view
 
 
-def _read(servers: Servers, spawner: Spawner, name: str) -> Steps[Answer]:
-    return ask(servers, Request("GET", servers.lock_path(name)), spawner)
+def _read(servers: Servers, spawner: Spawner, name: str, timeout: Duration | None) -> Steps[Answer]:
+    return ask(servers, Request("GET", servers.lock_path(name), ends=end_of(timeout)), spawner)
 
 
 def _limit_path(servers: Servers, name: str) -> str:

@@ -60,13 +60,6 @@ class PushedBody(TypedDict):
     warnings: NotRequired[list[str]]
 
 
-class ReleasedBody(TypedDict):
-    lock: str
-    fence: int
-    already: bool
-    entered: NotRequired[int | None]
-
-
 class RenewedBody(TypedDict):
     lock: str
     fence: int
@@ -77,10 +70,17 @@ class RenewedBody(TypedDict):
     warnings: NotRequired[list[str]]
 
 
-class TicketBody(TypedDict):
-    ticket: str
-    position: NotRequired[int | None]
-    kept: bool
+class VerifiedBody(TypedDict):
+    lock: str
+    fence: int
+    held: bool
+    holder: NotRequired[str]
+    mode: NotRequired[str]
+    permits: NotRequired[int | None]
+    capacity: NotRequired[int | None]
+    remaining_ms: NotRequired[int | None]
+    highest_fence: int | None
+    receipt: NotRequired[str | None]
 
 
 class PartBody(TypedDict):

@@ -4,12 +4,15 @@ The core decides, and does no I/O. Its operations are generators that yield thes
 performs each step, and sends its result or throws its exception into the generator.
 """
 
+import errno
 import logging
+import math
 from collections.abc import Callable, Generator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Literal, Protocol, TypeVar
 
 from ._schema import ProblemBody
+from ._transport.tls import Trust
 
 log = logging.getLogger("tenure")
 
@@ -19,6 +22,40 @@ IDLE_MAX = 50.0
 CLOSE_WAIT = 5.0
 # OpenSSL's codes for a certificate that has another name, or another IP address.
 _OTHER_HOST = (62, 64)
+# A machine without IPv6 gives one of the last three for an address such as ::1.
+_REFUSED = (errno.ECONNREFUSED, errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT, errno.ENETUNREACH)
+_WARNINGS_REMEMBERED = 1000
+_logged: set[str] = set()
+
+
+def log_once(warning: str, lock: str | None = None) -> None:
+    """Logs a warning, unless its text was logged before."""
+    if warning not in _logged:
+        if len(_logged) >= _WARNINGS_REMEMBERED:
+            _logged.clear()
+        _logged.add(warning)
+        log.warning("%s%s", f"{lock}: " if lock else "", warning)
+
+
+def log_unfinished(count: int) -> None:
+    """Reports the work in the background that `CLOSE_WAIT` did not suffice for."""
+    if count:
+        log.warning(
+            "no server has confirmed %d releases or withdrawals of claims: their locks end with "
+            "their ttl, and a static one needs `tenure force-unlock`",
+            count,
+        )
+
+
+class Cancelled(BaseException):
+    """Interrupts an operation that the program has cancelled, or whose client it has closed."""
+
+
+class Signal(Protocol):
+    """Ends a `Join`."""
+
+    def set(self) -> None:
+        """Any thread may call it."""
 
 
 class Exchange(Protocol):
@@ -33,13 +70,17 @@ class Send:
     """Starts a request. The result is an `Exchange`."""
 
     url: str
-    authorities: str | None
+    ip: str
+    trust: Trust | None
+    """`None` without TLS."""
     method: str
     target: str
-    headers: dict[str, str]
+    headers: dict[str, str] = field(repr=False)
     body: bytes | None
     timeout: float
-    needs_new_connection: bool
+    failed_at: float = -math.inf
+    """No connection from before this time is used."""
+    needs_new_connection: bool = False
 
 
 @dataclass(slots=True)
@@ -59,9 +100,9 @@ class Sleep:
 
 @dataclass(slots=True)
 class Join:
-    """Waits until a job of `Runtime.spawn` has ended, at most for `seconds`."""
+    """Waits until a `Signal` of the runtime is set, at most for `seconds`."""
 
-    job: Any
+    signal: Any
     seconds: float
 
 
@@ -76,12 +117,17 @@ class Response:
     """The header `Tenure-Owner`."""
     group: str | None = None
     """The header `Tenure-Group`."""
+    members: str | None = None
+    """The header `Tenure-Members`."""
 
     @classmethod
     def of(cls, status: int, header: Callable[[str], str | None], content: bytes) -> "Response":
         """`header` returns the value of the header with a given name."""
         owner, group = header("Tenure-Owner"), header("Tenure-Group")
-        return cls(status, header("Lock-Index"), content, owner, group)
+        return cls(status, header("Lock-Index"), content, owner, group, header("Tenure-Members"))
+
+
+Kind = Literal["refused", "not-http", "untrusted", "rejected", "late", "timeout", "other"]
 
 
 class Failed(Exception):
@@ -90,26 +136,43 @@ class Failed(Exception):
     def __init__(
         self,
         why: str,
-        kind: Literal["refused", "not-http", "rejected", "late", "timeout", "other"] = "other",
+        kind: Kind = "other",
+        *,
+        is_unapplied: bool = False,
         retry_after: float = 0,
         problem: ProblemBody | None = None,
+        trust: Trust | None = None,
     ) -> None:
-        """`rejected` is a failure that every retry at this server would meet again.
+        """`untrusted` and `rejected` are failures that every retry at this server would meet again.
 
-        `problem` is a refusal that counts only if all servers give one.
+        `is_unapplied` says that the attempt can have no effect. `problem` is a refusal that counts
+        only if all servers give one. `trust` is what an untrusted certificate did not pass.
         """
         super().__init__(why)
-        self.kind = kind
-        self.retry_after = retry_after
-        self.problem = problem
+        self.kind, self.is_unapplied, self.retry_after = kind, is_unapplied, retry_after
+        self.problem, self.trust = problem, trust
+
+    def forget_frames(self) -> None:
+        """A traceback forms cycles with its frames, and these would keep a dropped lock renewed."""
+        self.__traceback__ = self.__context__ = None
 
 
-def untrusted(error: Exception) -> Failed:
+def untrusted(error: Exception, trust: Trust | None) -> Failed:
     """The failure for a certificate that could not be verified."""
-    advice = "`ca` or TENURE_CA names the cluster's ca.crt"
-    if getattr(error, "verify_code", None) in _OTHER_HOST:
+    advice = "give an API key of this cluster, or its ca.crt as `ca` or TENURE_CA"
+    if trust and trust.is_from_key:
+        advice = "the server does not prove the authority that the API key names"
+    elif getattr(error, "verify_code", None) in _OTHER_HOST:
         advice = "use an address that the server's certificate names"
-    return Failed(f"{error}; {advice}", "rejected")
+    elif trust and trust.authorities:
+        advice = "`ca` or TENURE_CA must name the ca.crt of this cluster"
+    return Failed(f"{error}; {advice}", "untrusted", is_unapplied=True, trust=trust)
+
+
+def broken(error: Exception, is_unapplied: bool) -> Failed:
+    """The failure for a connection that could not be made, or has ended."""
+    kind: Kind = "refused" if getattr(error, "errno", None) in _REFUSED else "other"
+    return Failed(str(error) or type(error).__name__, kind, is_unapplied=is_unapplied)
 
 
 def not_http() -> Failed:
@@ -127,8 +190,23 @@ class Spawner(Protocol):
 
     def spawn(
         self, steps: Steps[None], *, is_cleanup: bool = False, is_optional: bool = False
-    ) -> object:
-        """Starts a job. A client that closes waits for one that `is_cleanup`.
+    ) -> Signal:
+        """Starts a job, whose end sets the result. A closing client waits if it `is_cleanup`.
 
         One that `is_optional` is dropped if it cannot run in the background.
         """
+
+    def new_signal(self) -> Signal:
+        """A signal that is not set."""
+
+
+def exchange_once(send: Send) -> Steps[Response]:
+    """Sends a request, and raises `Failed` unless it is answered within its timeout."""
+    exchange: Exchange = yield send
+    try:
+        response: Response | None = yield Receive(exchange, send.timeout)
+    finally:
+        exchange.close()
+    if not response:
+        raise Failed("no answer", "timeout")
+    return response

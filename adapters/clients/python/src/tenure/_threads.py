@@ -8,17 +8,18 @@ from typing import Concatenate, Literal, ParamSpec, TypeVar, overload
 from . import _requests
 from ._claims import BaseClaim, Block
 from ._client import BaseClient
+from ._cluster.servers import Servers
 from ._errors import NotAcquired
 from ._frames import place
 from ._grants import ClaimSpec
 from ._held import Held, HeldItem
 from ._names import Name
 from ._requests import Leader, LockState, Watch
-from ._servers import Servers
-from ._steps import Result, Spawner, Steps
-from ._thread_runtime import Cancellation, Cancelled, Flag, current, start_thread
-from ._time import Duration, now, timeout_seconds
-from ._timer import TICK
+from ._runtime.threads import Cancellation, Flag, current
+from ._runtime.timer import TICK
+from ._steps import Cancelled, Result, Spawner, Steps
+from ._time import Duration, end_of, now, timeout_seconds
+from ._transport.background import start_thread
 
 Arguments = ParamSpec("Arguments")
 
@@ -50,33 +51,35 @@ class Lock(Held):
         else:
             lease.listen(on_end)
 
-    def release(self) -> None:
+    def release(self, *, timeout: Duration | None = None) -> None:
         """Releases the lock. An item goes back to its queue, and counts no attempt."""
-        current().finish(self._end("release"))
+        current().finish(self._end("release", timeout))
 
 
 class Item(Lock, HeldItem):
     """An item that this program works on, with the lock of its channel."""
 
-    def done(self) -> None:
+    def done(self, *, timeout: Duration | None = None) -> None:
         """Removes the item. Raises `LockLost` if a worker will get it again."""
-        current().finish(self._end("done"))
+        current().finish(self._end("done", timeout))
 
-    def fail(self) -> None:
-        """Reports a failed attempt."""
-        current().finish(self._end("fail"))
+    def fail(
+        self, reason: str | Exception | None = None, *, timeout: Duration | None = None
+    ) -> None:
+        """Reports a failed attempt. The item keeps the first 255 bytes of `reason`."""
+        current().finish(self._end("fail", timeout, reason))
 
 
 class Leadership(Lock):
     """The lead of an election."""
 
-    def proclaim(self, value: str) -> None:
+    def proclaim(self, value: str, *, timeout: Duration | None = None) -> None:
         """Publishes another value."""
-        current().run(self._lease.write(value))
+        current().run(self._lease.write(value, end_of(timeout)))
 
-    def resign(self) -> None:
+    def resign(self, *, timeout: Duration | None = None) -> None:
         """Gives up the lead."""
-        self.release()
+        self.release(timeout=timeout)
 
 
 Granted = TypeVar("Granted", bound=Lock)
@@ -106,6 +109,7 @@ class Claim(BaseClaim[Granted]):
         """Waits for the grant, which the caller must release.
 
         With `blocking=False` or a `timeout`, it returns `False` instead of raising `NotAcquired`.
+        It raises `Unavailable` if no server has answered a second after the `timeout`.
         """
         return self._cancellable(self._acquire(current(), blocking, timeout))
 
@@ -136,13 +140,14 @@ class Claim(BaseClaim[Granted]):
 
     def __enter__(self) -> Granted:
         runtime, where = current(), place()
-        lock = self._cancellable(self._obtain(runtime, self._spec.wait, where))
+        lock = self._cancellable(self._enter(runtime, where))
         self._blocks[Block(lock, where, runtime.caller())] = None
         return lock
 
     def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
         runtime = current()
-        runtime.finish(self._take_block(place(), runtime.caller()).lock._leave(error))
+        block = self._take_block(place(), runtime.caller())
+        runtime.finish(block.lock._leave(error, self._spec.timeout))
 
     def __call__(self, function: Callable[Arguments, Result]) -> Callable[Arguments, Result]:
         """Makes each call of `function` a block of this claim."""
@@ -169,8 +174,24 @@ def _blocking(
         runtime = current()
         return runtime.run(operation(self._servers, runtime, *args, **named))
 
-    method.__name__, method.__doc__ = operation.__name__, operation.__doc__
-    return method
+    return _requests.describe(method, operation)
+
+
+class Changes(Iterator[Result]):
+    """An iterator over what is seen of a lock."""
+
+    def __init__(self, watch: Watch[Result]) -> None:
+        self._watch, self._cancellation = watch, Cancellation()
+
+    def __next__(self) -> Result:
+        try:
+            return current().run(self._watch.next(current()), self._cancellation)
+        except Cancelled:
+            raise StopIteration from None
+
+    def close(self) -> None:
+        """Ends the iteration, also from another thread or a signal handler."""
+        self._cancellation.set()
 
 
 class Client(BaseClient[Claim[Lock], Claim[Item], Claim[Leadership]]):
@@ -181,15 +202,16 @@ class Client(BaseClient[Claim[Lock], Claim[Item], Claim[Leadership]]):
     remove_limit = _blocking(_requests.remove_limit)
     leader = _blocking(_requests.leader)
     inspect = _blocking(_requests.inspect)
+    verify = _blocking(_requests.verify)
     request = _blocking(_requests.request)
 
-    def observe(self, name: Name) -> Iterator[Leader | None]:
+    def observe(self, name: Name) -> Changes[Leader | None]:
         """Yields the present leader, and then each change. It may skip a short one."""
-        return _follow(Watch(self._servers, name, _requests.leader_of))
+        return Changes(Watch(self._servers, name, _requests.leader_of))
 
-    def watch(self, name: Name) -> Iterator[LockState]:
+    def watch(self, name: Name) -> Changes[LockState]:
         """Yields the present state of a lock, and then each change. It may skip a short one."""
-        return _follow(Watch(self._servers, name, _requests.state_of))
+        return Changes(Watch(self._servers, name, _requests.state_of))
 
     def _for_lock(self, spec: ClaimSpec) -> Claim[Lock]:
         return Claim(spec, Lock)
@@ -199,8 +221,3 @@ class Client(BaseClient[Claim[Lock], Claim[Item], Claim[Leadership]]):
 
     def _for_lead(self, spec: ClaimSpec) -> Claim[Leadership]:
         return Claim(spec, Leadership)
-
-
-def _follow(watch: Watch[Result]) -> Iterator[Result]:
-    while True:
-        yield current().run(watch.next(current()))

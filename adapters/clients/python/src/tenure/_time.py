@@ -61,6 +61,13 @@ def timeout_seconds(name: str, duration: Duration | None) -> float:
     return seconds(name, duration)
 
 
+def end_of(timeout: Duration | None) -> float:
+    """The time at which a call with this `timeout` fails."""
+    if not (lasts := timeout_seconds("timeout", timeout)):
+        raise ValueError("timeout must be more than 0")
+    return now() + lasts
+
+
 def millis(value: float) -> str:
     """Writes seconds as a duration for the server."""
     return f"{round(value * 1000)}ms"

@@ -23,8 +23,8 @@ _START_SECONDS = 60.0
 def server(program: str | os.PathLike[str] | None = None) -> Iterator[str]:
     """Runs `tenure serve --dev` on a free port, with data of its own. Yields its URL.
 
-    The program is `program`, the variable `TENURE`, or `tenure` in the PATH. Meanwhile
-    `TENURE_URLS` is the only `TENURE_` variable, so each new client uses this server.
+    The program is `program`, the variable `TENURE`, or `tenure` in the PATH. Meanwhile each
+    new client uses this server, and no other settings.
     """
     wanted = os.fspath(program or os.environ.get("TENURE") or "tenure")
     found = shutil.which(wanted)
@@ -50,6 +50,7 @@ def _without_settings() -> Iterator[None]:
         return {name: os.environ.pop(name) for name in names}
 
     saved = remove()
+    os.environ["TENURE_CLIENT_FILE"] = os.devnull  # clients skip a login for other addresses
     try:
         yield
     finally:

@@ -4,10 +4,11 @@ import math
 from collections import deque
 from dataclasses import dataclass, field
 
-from ._lease import Lease
-from ._servers import Servers
-from ._steps import Spawner, Steps
-from ._time import now
+from .._cluster.retries import refresh_members
+from .._cluster.servers import Servers
+from .._lease import Lease
+from .._steps import Spawner, Steps
+from .._time import now
 
 # Timers stand still while the machine is suspended, so no wait for a deadline is longer.
 TICK = 1.0
@@ -42,6 +43,13 @@ class Timer:
         """Forgets a lease."""
         self._leases.discard(lease)
 
+    def let_expire(self) -> None:
+        """Ends the renewals of all leases. Their losses are still reported."""
+        for lease in self._leases.copy():
+            lease.let_expire()
+        for renewals in self._renewals.values():
+            renewals.due.clear()
+
     def tick(self, spawner: Spawner) -> None:
         """Reports losses and starts renewals. It waits for neither."""
         self.next_tick = math.inf  # so that a lease that is added meanwhile causes another tick
@@ -54,6 +62,8 @@ class Timer:
                 self._renewals.setdefault(lease.servers, _Renewals()).due.append(lease)
             if lease.alarm < earliest and lease in self._leases:
                 earliest = lease.alarm
+        for servers in {lease.servers for lease in leases if lease.is_renewed()}:
+            refresh_members(servers, spawner)
         for servers, renewals in list(self._renewals.items()):
             if not renewals.due and not renewals.jobs:
                 del self._renewals[servers]

@@ -1,18 +1,18 @@
-"""How a client finds and leaves the servers of the group that owns its zone."""
+"""How a client finds and leaves the members, and the group that owns its zone."""
 
 import contextlib
 import dataclasses
+import json
 import unittest
 from unittest import mock
 
 import tenure
-from support import WithClient
-from tenure import _requests
-from tenure._connections import _plain
+from support import WithClient, only
+from tenure import _requests, _steps
 from tenure._lease import Lease
-from tenure._servers import Server
-from tenure._settings import Address
 from tenure._steps import Failed, Response, Send, Step
+from tenure._transport.connections import _plain
+from tenure._transport.tls import Trust
 from test_core import Core, Outcome, answer
 
 HOME, ONE, TWO = "https://home", "https://10.8.0.1:7600", "https://[fd00::2]:7600"
@@ -29,7 +29,7 @@ def ready(group: str | None = "Perth", status: int = 200) -> Response:
     return Response(status, None, b"{}", group=group)
 
 
-class Hints(Core):
+class Learning(Core):
     """`answers` and `checks` have each server's outcome of a request and of `GET /readyz`."""
 
     def setUp(self) -> None:
@@ -67,18 +67,19 @@ class Hints(Core):
                 self.perform(job)
         return self.sent(is_check=True).count(ONE)
 
+
+class Hints(Learning):
     def test_without_a_hint_there_is_no_check(self) -> None:
         self.answers[HOME] = answer()
         self.assertEqual((self.pushed(), self.sent(is_check=True)), ([HOME], []))
 
     def test_the_owner_gets_the_key_only_after_its_check(self) -> None:
-        self.client._servers.authorities = "the authorities"
         self.push()
         self.push()
         self.assertEqual([each.send.url for each in self.attempts], [HOME, ONE, TWO, ONE])
         key = "Bearer tnr_key"
         self.assertEqual(self.headers("Authorization"), [key, None, None, key])
-        self.assertEqual({each.send.authorities for each in self.attempts}, {"the authorities"})
+        self.assertEqual({each.send.trust for each in self.attempts}, {Trust()})
         self.assertEqual(self.client.urls, (HOME,))
         self.assertEqual(self.headers("Tenure-Group"), [None, None, None, "Perth"])
 
@@ -145,7 +146,7 @@ class Hints(Core):
     def test_a_server_that_failed_is_checked_before_its_next_request(self) -> None:
         for outcome in (REFUSED, None, answer(503, code="not-ready"), answer(401, code="x")):
             self.connect()
-            self.client._servers.api_key = None
+            self.client._servers.settings.api_key = None
             self.assertEqual([self.pushed(), self.pushed()], [[HOME], [ONE]])
             self.time += 1
             self.answers[ONE], self.checks[ONE] = outcome, ready("Another")
@@ -185,7 +186,7 @@ class Hints(Core):
             if owner and self.time > at:
                 at += 1
                 self.answers[ONE] = reply
-                owner.server = owner.server or Server(Address(ONE), group="Perth")
+                owner.server = owner.server or owner.hosts[0].servers[0]
             return step(each)
 
         self.attempts.clear()
@@ -196,7 +197,7 @@ class Hints(Core):
     def test_a_renewal_leaves_a_hanging_server_when_the_owner_is_found(self) -> None:
         self.client = tenure.Client([HOME, OTHER])
         lease = self.renew_with_recovery(11, answer(ttl_ms=18000))
-        self.assertEqual((self.sent(), lease.loss()), ([ONE, HOME, OTHER, ONE], None))
+        self.assertEqual((self.sent(), lease.loss()), ([ONE, HOME, OTHER, HOME, ONE], None))
         self.assertLess(self.time, 12)
 
     def test_a_renewal_leaves_for_the_owner_only_once(self) -> None:
@@ -224,25 +225,119 @@ class Hints(Core):
         self.assertEqual([self.sent(), self.pushed()], [[HOME], [ONE]])
 
 
+def naming(*addresses: str, **changes: object) -> Response:
+    members = {"version": "7", "group": "Perth", "addresses": addresses, **changes}
+    return dataclasses.replace(answer(), members=json.dumps(members))
+
+
+class Members(Learning):
+    def setUp(self) -> None:
+        super().setUp()
+        self.answers[HOME] = naming(*BOTH.split(", "))
+
+    def test_members_are_checked_after_a_failure_and_kept_while_they_work(self) -> None:
+        self.push()
+        self.push()
+        self.assertEqual(self.headers("Tenure-Members"), ["0", "7"])
+        self.answers[HOME], self.checks[ONE] = REFUSED, ready("Another")
+        self.assertEqual(self.pushed(), [HOME, TWO])
+        self.assertEqual(self.sent(is_check=True), [ONE, TWO])
+        key = "Bearer tnr_key"
+        self.assertEqual(self.headers("Authorization"), [key, None, None, key])
+        self.assertEqual(self.headers("Tenure-Group")[-1], "Perth")
+        self.assertEqual(self.headers("Tenure-Members")[-1], "7")
+        self.answers[HOME] = answer()
+        self.perform(_requests.request(self.client._servers, self, "GET", "/v1/config"))
+        self.assertEqual([self.sent()[-1], *self.pushed()], [TWO, TWO])
+
+    def test_a_configured_server_that_has_answered_stays_in_use(self) -> None:
+        self.client = tenure.Client([HOME, OTHER])
+        self.push()
+        self.answers, self.checks = {OTHER: answer()}, {}
+        self.assertEqual(self.pushed(), [HOME, OTHER])
+        self.checks = {ONE: ready()}
+        self.rounds_in_background(1)
+        self.assertEqual(self.pushed(), [OTHER])
+
+    def test_configured_addresses_get_every_second_attempt(self) -> None:
+        self.push()
+        self.answers = {HOME: None, ONE: None}
+        self.assertRaises(tenure.Unavailable, self.pushed)
+        self.assertEqual(self.sent()[:5], [HOME, ONE, HOME, ONE, HOME])
+
+    def test_a_client_outlives_all_servers_that_it_knew_at_first(self) -> None:
+        self.answers[HOME] = naming("10.8.0.1:7600")
+        self.push()
+        self.answers[HOME] = _steps.untrusted(OSError(), Trust())  # another cluster has the address
+        self.client._servers.settings.api_key = None
+        self.answers[ONE] = naming("[fd00::2]:7600", version="8")
+        self.assertEqual(self.pushed(), [HOME, ONE])
+        self.answers[ONE], self.time = REFUSED, 5
+        self.assertEqual(self.pushed(), [ONE, HOME, TWO])
+
+    def test_without_discovery_the_members_are_not_used(self) -> None:
+        self.client = tenure.Client(HOME, discovery=False)
+        self.push()
+        self.answers[HOME] = REFUSED
+        self.assertRaises(tenure.Unavailable, self.push)
+        self.assertEqual({each.send.url for each in self.attempts}, {HOME})
+
+    def test_the_owner_is_not_asked_for_members(self) -> None:
+        self.answers[HOME] = forwarded()
+        self.push()
+        self.assertEqual((self.pushed(), self.headers("Tenure-Members")), ([ONE], [None]))
+
+    def test_a_malformed_list_is_ignored(self) -> None:
+        texts = ["[]", "{", "7", '{"version":"7"}', "[" * 5000]
+        lists = [dataclasses.replace(answer(), members=text) for text in texts]
+        lists += [naming("a"), naming(*["a:1"] * 65), naming(addresses=[1]), naming(addresses=None)]
+        for self.answers[HOME] in (*lists, naming(version="7\n"), naming(group=None)):
+            self.push()
+            self.assertIsNone(self.client._servers.members)
+
+    def test_a_holder_asks_for_the_members_after_a_quiet_minute(self) -> None:
+        self.lease().start(self)
+        self.attempts.clear()
+        for self.time in (59, 61, 62):
+            self.timer.tick(self)
+        self.assertEqual(len(self.jobs), 1)
+        self.perform(self.jobs.pop())
+        self.assertEqual([each.send.target for each in self.attempts], ["/v1/me"])
+
+    def test_a_waiting_claim_asks_for_the_members_too(self) -> None:
+        self.serve = lambda send: None if send.method == "POST" and self.time < 90 else answer()
+        self.lease()
+        self.assertEqual(len(self.jobs), 1)
+
+    def test_without_an_address_only_a_development_server_causes_no_warning(self) -> None:
+        for reply, count in ((naming(dev=True), 0), (naming(), 1), (answer(), 1)):
+            with only(), mock.patch("tenure._cluster.servers.log_once") as warn:
+                self.client = tenure.Client(discovery=False)
+                self.script(answer(503, code="not-ready"), reply, answer())
+                self.push()
+                self.push()
+            self.assertEqual(warn.call_count, count)
+        self.assertIn("set TENURE_ENDPOINTS", warn.call_args.args[0])
+
+
 class Reading(unittest.TestCase):
     def test_the_fast_reader_leaves_a_hint_to_the_full_one(self) -> None:
         head = b"HTTP/1.1 200 OK\r\nLock-Index: 1\r\nContent-Length: 2\r\n"
         self.assertIsNotNone(_plain(head + b"\r\n{}"))
         self.assertIsNone(_plain(head + b"Tenure-Group: Perth\r\n\r\n{}"))
+        self.assertIsNone(_plain(head + b"Tenure-Members: {}\r\n\r\n{}"))
 
 
 class Checks(WithClient):
     def test_a_check_delays_neither_a_request_nor_the_exit(self) -> None:
         self.ends_silently("""
-            import asyncio, dataclasses, select, socket
+            import asyncio, select, socket
             from unittest import mock
-            from tenure import _owner, _retries
+            from tenure._cluster import hints, learned, servers
             silent = socket.create_server(("127.0.0.1", 0))
-            hint = {"owner": f"127.0.0.1:{silent.getsockname()[1]}", "group": "Perth"}
-            _owner._CHECK_TIMEOUT = 3600
-            _retries.follow_hint = lambda servers, url, response, spawner: _owner.follow_hint(
-                servers, url, dataclasses.replace(response, **hint), spawner
-            )
+            hint = hints.Hint("Perth", [f"127.0.0.1:{silent.getsockname()[1]}"])
+            learned._CHECK_TIMEOUT = 3600
+            servers.owner_in = lambda response: hint
             with mock.patch("threading.Thread.start", side_effect=RuntimeError):
                 tenure.Client().inspect(name)
             assert not select.select([silent], [], [], 0)[0], "it checked without a thread"

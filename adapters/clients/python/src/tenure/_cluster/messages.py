@@ -8,19 +8,19 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ._names import segment
-from ._steps import Failed, Response, log
-from ._time import millis, now
+from .._names import segment
+from .._steps import Failed, Response, log_once
+from .._time import millis, now
 
 FIRST_TIMEOUT = 2.0
+TIMEOUT_MAX = 20.0
 WAIT_MAX = 24 * 3600.0
 # The servers remember a key for 60 s, and an attempt takes effect within 10 s.
 KEY_LIFETIME = 49.0
+WITHDRAW = "/claims:withdraw"
 # A proxy would refuse the same credentials or the same size again.
 _PROXY_REFUSALS = (401, 403, 413)
 _SHORT_TEXT = re.compile(rb"[A-Za-z][ -~]{0,99}")
-_WARNINGS_REMEMBERED = 1000
-_logged: set[str] = set()
 
 
 def new_key() -> str:
@@ -43,6 +43,8 @@ class Request:
     """No attempt starts after this time."""
     deadline: Callable[[], float] | None = None
     """The time at which it fails, in place of the client's patience."""
+    ends: float = math.inf
+    """The end of the program's `timeout`. It fails then at the latest."""
     waits_until: float | None = None
     """For a claim that waits: the end of its wait."""
     poll: float = 0
@@ -51,6 +53,12 @@ class Request:
     """For a renewal: an attempt that has timed out stays open beside the next."""
     is_raw: bool = False
     """The program wrote it. It may concern another zone, or the group that the client names."""
+    uncertain_attempts: int = 0
+    """How many of its attempts may have had an effect."""
+
+    def is_harmless_if_late(self) -> bool:
+        """Whether it is a release or a withdrawal, whose late copy finds nothing to end."""
+        return (self.method == "DELETE" and bool(self.token)) or self.path.endswith(WITHDRAW)
 
     def encode(self) -> tuple[str, bytes | None]:
         """The target and the body of the next attempt."""
@@ -70,10 +78,12 @@ class Request:
 
 
 def change(
-    method: str, path: str, fields: Mapping[str, object], token: str | None = None
+    method: str, path: str, fields: Mapping[str, object], ends: float, token: str | None = None
 ) -> Request:
     """A request that takes effect once, and is no claim."""
-    return Request(method, path, fields, token, new_key(), last_attempt=now() + KEY_LIFETIME)
+    return Request(
+        method, path, fields, token, new_key(), last_attempt=now() + KEY_LIFETIME, ends=ends
+    )
 
 
 @dataclass(slots=True)
@@ -97,27 +107,20 @@ def decode(request: Request, response: Response) -> Any:
         why = f"HTTP {status}, not from a Tenure server"
         if _SHORT_TEXT.fullmatch(text := response.content.strip()):  # a TLS port says so
             why = f"HTTP {status}, {text.decode()!r}"
-        raise Failed(why, "rejected" if status in _PROXY_REFUSALS else "other")
+        is_rejected = status in _PROXY_REFUSALS
+        raise Failed(why, "rejected" if is_rejected else "other", is_unapplied=is_rejected)
+    is_unapplied = body.get("outcome") == "not_applied"
     if status == 202 and not request.fields.get("async"):
         raise Failed("no majority has decided")
     if status == 412 and body["code"] == "late":
-        raise Failed("the request arrived too late", "late")
-    # A retry with the same key would get `quota` again.
-    if status >= 500 or (status == 429 and body["code"] != "quota"):
-        retry_after = (body.get("retry_after_ms") or 0) / 1000
-        raise Failed(f"{body['detail']} ({body['code']})", retry_after=retry_after)
+        raise Failed("the request arrived too late", "late", is_unapplied=is_unapplied)
+    # A retry with the same key would get `quota` or `unsupported` again.
+    if (status >= 500 or status == 429) and body["code"] not in ("quota", "unsupported"):
+        why, pause = f"{body['detail']} ({body['code']})", (body.get("retry_after_ms") or 0) / 1000
+        raise Failed(why, is_unapplied=is_unapplied, retry_after=pause)
     for warning in body.get("warnings", ()):
         log_once(warning, body.get("lock"))
     return body
-
-
-def log_once(warning: str, lock: str | None = None) -> None:
-    """Logs a warning, unless its text was logged before."""
-    if warning not in _logged:
-        if len(_logged) >= _WARNINGS_REMEMBERED:
-            _logged.clear()
-        _logged.add(warning)
-        log.warning("%s%s", f"{lock}: " if lock else "", warning)
 
 
 def content(text: str | None, digits: str | None) -> bytes:

@@ -10,14 +10,30 @@ import math
 import os
 import sys
 import threading
+import weakref
 from collections.abc import Callable
 
-from ._connections import Pool, patched_gevent
-from ._endings import CLEANUP_WAIT
-from ._lease import Lease
-from ._steps import CLOSE_WAIT, Join, Receive, Result, Send, Sleep, Step, Steps, log
-from ._time import now
-from ._timer import TICK, Timer
+from .._cluster.servers import Servers
+from .._cluster.withdrawals import Withdrawals
+from .._endings import CLEANUP_WAIT
+from .._lease import Lease
+from .._steps import (
+    CLOSE_WAIT,
+    Cancelled,
+    Join,
+    Receive,
+    Result,
+    Send,
+    Sleep,
+    Step,
+    Steps,
+    log,
+    log_unfinished,
+)
+from .._time import now
+from .._transport.background import start_thread
+from .._transport.connections import Pool, patched_gevent
+from .timer import TICK, Timer
 
 
 class Flag:
@@ -35,10 +51,6 @@ class Flag:
     def wait(self, seconds: float) -> bool:
         """Returns whether the flag was set, and clears it."""
         return self._lock.acquire(timeout=-1 if seconds == math.inf else max(seconds, 0))
-
-
-class Cancelled(BaseException):
-    """Interrupts an operation whose `Cancellation` is set."""
 
 
 class Cancellation:
@@ -84,6 +96,7 @@ class Threads:
         self._timer_thread: dict[None, threading.Thread] = {}
         self._tick_now = Flag()
         self._cleanups: set[Flag] = set()
+        self._withdrawals = weakref.WeakKeyDictionary[Servers, Withdrawals]()
 
     def run(
         self,
@@ -121,7 +134,7 @@ class Threads:
         if isinstance(step, Sleep):
             flag = Flag()
             return (cancellation or Cancellation()).during(flag.wait, step.seconds, flag.set)
-        return step.job.wait(step.seconds)
+        return step.signal.wait(step.seconds)
 
     def finish(self, steps: Steps[None]) -> None:
         """Runs the end of a lease, which in a finalizer must delay neither timer nor exit."""
@@ -158,6 +171,14 @@ class Threads:
             work(now() + CLEANUP_WAIT)
         return ended
 
+    def new_signal(self) -> Flag:
+        """A signal that is not set."""
+        return Flag()
+
+    def withdrawals(self, servers: Servers) -> Withdrawals:
+        """The queue of this client."""
+        return self._withdrawals.setdefault(servers, Withdrawals())
+
     def caller(self) -> object:
         """The running thread or greenlet."""
         if sys.is_finalizing():
@@ -190,8 +211,9 @@ class Threads:
     def wait_for_cleanups(self) -> None:
         """Gives the releases and withdrawals in the background a moment."""
         deadline = now() + CLOSE_WAIT
-        for ended in self._cleanups.copy():
-            ended.wait(deadline - now())
+        while (cleanups := self._cleanups.copy()) and now() < deadline:
+            cleanups.pop().wait(deadline - now())
+        log_unfinished(len(self._cleanups) + sum(map(len, self._withdrawals.copy().values())))
 
 
 def _shorten(step: Step, left: float) -> bool:
@@ -201,17 +223,6 @@ def _shorten(step: Step, left: float) -> bool:
     else:
         step.seconds = min(step.seconds, left)
     return left > 0
-
-
-def start_thread(work: Callable[[], object], name: str) -> bool:
-    """Starts a daemon thread, unless the interpreter exits or the system has none left."""
-    if sys.is_finalizing():
-        return False
-    try:
-        threading.Thread(target=work, name=name, daemon=True).start()
-    except RuntimeError:
-        return False
-    return True
 
 
 _runtimes: dict[int, Threads] = {}

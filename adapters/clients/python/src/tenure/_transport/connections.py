@@ -6,8 +6,6 @@ waiting claim must. gevent patches the sockets, so this module looks them up at 
 """
 
 import contextlib
-import errno
-import functools
 import http.client
 import io
 import re
@@ -16,21 +14,21 @@ import ssl
 import sys
 from collections import deque
 from typing import Any
-from urllib.parse import urlsplit
 
-from ._settings import tls_context
-from ._sockets import close_on_fork, new_socket
-from ._steps import IDLE_MAX, Failed, Response, Send, not_http, untrusted
-from ._time import now
+from .._settings.addresses import split
+from .._steps import IDLE_MAX, Failed, Response, Send, broken, not_http, untrusted
+from .._time import now
+from .sockets import close_on_fork, new_socket
+from .tls import INTERNAL_NAME, Trust, shown_chain, tls_context, unverified_context
 
 _IDLE_CONNECTIONS_MAX = 64
 # Each change of a socket's timeout is a system call, so it may be off by so much.
 _TIMEOUT_SLACK = 0.01
-_NETWORK_ERRORS = (ConnectionError, socket.gaierror, ssl.SSLError)
+_NETWORK_ERRORS = (ConnectionError, ssl.SSLError)
 _SOCKET_MODULES = ("socket", "ssl", "gevent", "eventlet")
 _TIMED_OUT = re.compile(r"(.*The \w+ operation )?timed out")
 _HEADERS = re.compile(
-    rb"\r\n(lock-index|content-length|transfer-encoding|connection|tenure-group): *([^\r]*)"
+    rb"\r\n(lock-index|content-length|transfer-encoding|connection|tenure-\w+): *([^\r]*)"
 )
 
 
@@ -80,13 +78,6 @@ def _plain(data: bytes) -> Response | None:
     return Response(200, index.decode("latin-1"), content)
 
 
-@functools.lru_cache(maxsize=64)
-def _parts(url: str) -> tuple[bool, str, int, str]:
-    parts = urlsplit(url)
-    is_tls = parts.scheme == "https"
-    return is_tls, parts.hostname or "", parts.port or (443 if is_tls else 80), parts.path
-
-
 def patched_gevent() -> Any:
     """The module `gevent`, if it has patched the sockets."""
     return sys.modules["gevent"] if socket.socket.__module__.startswith("gevent") else None
@@ -97,21 +88,38 @@ def _hub() -> object:
     return (gevent := patched_gevent()) and gevent.get_hub()
 
 
-def _connect(host: str, port: int, seconds: float) -> socket.socket:
+def _connect(
+    ip: str, port: int, seconds: float, context: ssl.SSLContext | None, name: str | None
+) -> socket.socket:
     """Unlike `socket.create_connection`, it covers a fork while the socket connects."""
-    addresses = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
-    while True:
-        address = addresses.pop(0)
-        try:
-            with contextlib.ExitStack() as on_failure:
-                sock = on_failure.enter_context(new_socket(address))
-                sock.settimeout(seconds)
-                sock.connect(address[4])
-                on_failure.pop_all()
-                return sock
-        except OSError:
-            if not addresses:
-                raise
+    deadline, family = now() + seconds, socket.AF_INET6 if ":" in ip else socket.AF_INET
+    with contextlib.ExitStack() as on_failure:
+        sock = on_failure.enter_context(new_socket((family, socket.SOCK_STREAM, 0)))
+        sock.settimeout(seconds)
+        # Only `getaddrinfo` knows the interface of a link-local address.
+        sock.connect(socket.getaddrinfo(ip, port)[0][4] if "%" in ip else (ip, port))
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if context:
+            tls = context.wrap_socket(sock, server_hostname=name, do_handshake_on_connect=False)
+            sock = on_failure.enter_context(close_on_fork(tls))
+            tls.settimeout(max(deadline - now(), 0.001))
+            tls.do_handshake()
+            tls.settimeout(seconds)
+        on_failure.pop_all()
+        return sock
+
+
+def fetch_chain(ip: str, port: int, seconds: float) -> list[bytes]:
+    """The cluster's own certificates, as a server shows them. Nothing is sent or verified."""
+    try:
+        with _connect(ip, port, seconds, unverified_context(), INTERNAL_NAME) as connection:
+            return shown_chain(connection)
+    except ssl.SSLEOFError as error:  # a balancer has no server at the moment
+        raise _failure(error, is_unapplied=True) from None
+    except ssl.SSLError:  # a proxy does not serve that name
+        return []
+    except OSError as error:
+        raise _failure(error, is_unapplied=True) from None
 
 
 class _Connection:
@@ -119,16 +127,15 @@ class _Connection:
 
     def __init__(self, send: Send) -> None:
         self.socket: socket.socket | None = None
-        is_tls, host, port, _ = _parts(send.url)
-        self.socket = _connect(host, port, send.timeout)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        if is_tls:
-            context = tls_context(send.authorities)
-            tls = context.wrap_socket(
-                self.socket, server_hostname=host, do_handshake_on_connect=False
-            )
-            self.socket = close_on_fork(tls)
-            tls.do_handshake()
+        self.opened, url, trust = now(), split(send.url), send.trust
+        context = tls_context(trust) if trust else None
+        name = trust.server_name(url.host) if trust else None
+        try:
+            self.socket = _connect(send.ip, url.port, send.timeout, context, name)
+        except ssl.SSLCertVerificationError as error:
+            raise untrusted(error, trust) from None
+        except OSError as error:
+            raise _failure(error, is_unapplied=True) from None
         self._timeout = self.answer_timeout = send.timeout
         self.idle_since, self.hub = 0.0, _hub()
 
@@ -212,24 +219,24 @@ class Pool:
     """The idle connections of a process. It needs no mutex, since deques are atomic."""
 
     def __init__(self) -> None:
-        self._idle: dict[tuple[str, object], deque[_Connection]] = {}
+        self._idle: dict[tuple[str, str, Trust | None], deque[_Connection]] = {}
 
     def send(self, send: Send) -> Exchange:
         """Connects if necessary, and sends the request."""
-        is_tls, host, port, prefix = _parts(send.url)
-        writer = _Writer(host, port)
-        writer.default_port = 443 if is_tls else 80
-        writer.putrequest(send.method, prefix + send.target)
+        url = split(send.url)
+        writer = _Writer(url.host, url.port)
+        writer.default_port = 443 if url.is_tls else 80
+        writer.putrequest(send.method, url.path + send.target)
         for name, value in send.headers.items():
             writer.putheader(name, value)
         if send.body or send.method not in ("GET", "DELETE"):
             writer.putheader("Content-Length", str(len(send.body or b"")))
         writer.endheaders(send.body)
-        key = (send.url, send.authorities)
+        key = (send.url, send.ip, send.trust)
         if (idle := self._idle.get(key)) is None:
             idle = self._idle.setdefault(key, deque(maxlen=_IDLE_CONNECTIONS_MAX))
+        connection = _reusable(idle, send) or _Connection(send)
         try:
-            connection = _reusable(idle, send) or _Connection(send)
             connection.send(writer.written, send.timeout)
         except OSError as error:
             raise _failure(error) from None
@@ -241,7 +248,8 @@ def _reusable(idle: deque[_Connection], send: Send) -> _Connection | None:
         connection = idle.pop()
     except IndexError:
         return None
-    if send.needs_new_connection or now() - connection.idle_since > IDLE_MAX:
+    is_stale = connection.opened < send.failed_at or now() - connection.idle_since > IDLE_MAX
+    if is_stale or send.needs_new_connection:
         idle.clear()
         return None
     return connection if connection.hub is _hub() else None
@@ -264,10 +272,7 @@ def _is_timeout(error: Exception) -> bool:
     return is_timeout
 
 
-def _failure(error: Exception) -> Exception:
-    if isinstance(error, ssl.SSLCertVerificationError):
-        return untrusted(error)
+def _failure(error: Exception, is_unapplied: bool = False) -> Failed:
     if _is_timeout(error):
-        return Failed("no answer", "timeout")
-    is_refused = isinstance(error, OSError) and error.errno == errno.ECONNREFUSED
-    return Failed(str(error) or type(error).__name__, "refused" if is_refused else "other")
+        return Failed("no answer", "timeout", is_unapplied=is_unapplied)
+    return broken(error, is_unapplied)

@@ -1,0 +1,1 @@
+"""Gets a request to a server that knows its outcome."""

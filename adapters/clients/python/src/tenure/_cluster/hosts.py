@@ -1,0 +1,73 @@
+"""The addresses of a client, and the servers that their names resolve to."""
+
+import math
+import socket
+from dataclasses import dataclass, field
+
+from .._settings.addresses import Address, as_ip, split
+from .._steps import Failed, Spawner, Steps
+from .._time import now
+from .._transport.background import Background
+
+_RESOLVE_INTERVAL = 1.0
+
+
+@dataclass(slots=True)
+class Check:
+    """A `GET /readyz`, which all claims that wait at the server share."""
+
+    deadline: float
+    has_passed: bool | None = None
+
+
+@dataclass(slots=True, eq=False)
+class Server:
+    """One IP address of a host. The `ip` is empty while the host's name is not resolved."""
+
+    host: "Host"
+    ip: str
+    answered: float = -math.inf
+    """The time of its last answer with a status below 500."""
+    failed: float = -math.inf
+    """The time of its last failure."""
+    check: Check = field(default_factory=lambda: Check(-math.inf, True))
+    chain_fetch: Background | None = None
+
+    def __str__(self) -> str:
+        url = self.host.address.url
+        return url if self.ip in ("", split(url).host) else f"{url} at {self.ip}"
+
+
+class Host:
+    """An address from the settings or from an answer. It keeps the last result of the resolver."""
+
+    def __init__(self, address: Address, is_meant_for_key: bool, group: str | None = None) -> None:
+        """`group` is the group that it must be in, if it comes from an answer."""
+        self.address, self.is_meant_for_key, self.group = address, is_meant_for_key, group
+        name = split(address.url).host
+        self._name = None if as_ip(name) else name
+        self.servers = [Server(self, "" if self._name else name)]
+        self._lookup: Background | None = None
+
+    def resolve(self, spawner: Spawner, seconds: float) -> Steps[None]:
+        """Waits for the resolver, unless it has answered before."""
+        if not self.servers[0].ip:
+            self.resolve_again()
+            assert self._lookup, "only a name has no IP address"
+            yield from self._lookup.wait(spawner, seconds, "the resolver")
+
+    def resolve_again(self) -> None:
+        """Asks the resolver in the background, unless that has just been done."""
+        last = self._lookup
+        is_recent = last and (last.is_running() or now() < last.began + _RESOLVE_INTERVAL)
+        if self._name and not is_recent:
+            self._lookup = Background(self._look_up)
+
+    def _look_up(self) -> None:
+        try:
+            found = socket.getaddrinfo(self._name, None, type=socket.SOCK_STREAM)
+        except (OSError, UnicodeError) as error:
+            raise Failed(f"cannot resolve {self._name}: {error}", is_unapplied=True) from None
+        known = {server.ip: server for server in self.servers}
+        ips = dict.fromkeys(str(entry[4][0]) for entry in found)
+        self.servers = [known.get(ip) or Server(self, ip) for ip in ips]

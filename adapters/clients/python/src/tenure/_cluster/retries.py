@@ -1,0 +1,135 @@
+"""Sends a request to one server after another until one knows the outcome.
+
+This is "Send a request" of docs/RETRIES.md.
+"""
+
+import random
+
+from .._errors import TenureError, Unavailable, refusal
+from .._steps import Failed, Spawner, Steps, log
+from .._time import now
+from .attempts import Attempts
+from .hosts import Host, Server
+from .messages import Answer, Request
+from .servers import Servers
+
+_PAUSE_MIN, _PAUSE_MAX = 0.05, 0.5
+_MEMBERS_INTERVAL, _MEMBERS_PATIENCE = 60.0, 10.0
+_NO_SERVER = "no server listens (set `urls` or TENURE_ENDPOINTS, or run `tenure serve --dev`)"
+
+
+def ask(servers: Servers, request: Request, spawner: Spawner) -> Steps[Answer]:
+    """Returns a successful answer, or raises the server's refusal or `Unavailable`."""
+    attempts = Attempts(servers, request, spawner, refresh_members)
+    try:
+        return (yield from _Rounds(servers, request, spawner, attempts).run())
+    finally:
+        attempts.close()
+
+
+def refresh_members(servers: Servers, spawner: Spawner) -> None:
+    """Keeps the list of members current for a client that holds a lease or waits."""
+
+    def refresh(request: Request) -> Steps[None]:
+        try:
+            yield from ask(servers, request, spawner)
+        except TenureError as error:
+            log.info("the list of members may be outdated: %s", error)
+
+    if servers.settings.has_discovery and now() >= servers.members_confirmed + _MEMBERS_INTERVAL:
+        servers.members_confirmed = now()
+        request = Request("GET", "/v1/me", ends=now() + _MEMBERS_PATIENCE, is_raw=True)
+        spawner.spawn(refresh(request), is_optional=True)
+
+
+class _Rounds:
+    """Chooses the server of each attempt. A round ends when each configured one has had one."""
+
+    def __init__(
+        self, servers: Servers, request: Request, spawner: Spawner, attempts: Attempts
+    ) -> None:
+        self._servers, self._request, self._spawner = servers, request, spawner
+        self._attempts = attempts
+        self._pause = _PAUSE_MIN
+        # The last failure of each configured server, and those of this round.
+        self._failures: dict[Server, Failed] = {}
+        self._round: dict[Server, Failed] = {}
+
+    def run(self) -> Steps[Answer]:
+        attempts = self._attempts
+        learned = attempts.learned_server()
+        # The index is read before the clock: one from after a long pause would let a copy pass.
+        while (index := attempts.index()) and attempts.may_begin():
+            server = learned or next(iter(self._untried() or self._servers.configured()))
+            try:
+                if not server.ip:
+                    yield from server.host.resolve(self._spawner, attempts.timeout())
+                    continue
+                return (yield from attempts.make(server, index))
+            except Failed as failure:
+                failure.forget_frames()
+                if failure.kind == "late" and attempts.index() != index:
+                    continue
+                self._on_failure(server, failure)
+            if learned:  # the configured servers get at least every second attempt
+                learned = None
+                continue
+            if self._is_hopeless():
+                break
+            if not self._untried() and (answer := (yield from self._end_round())):
+                return answer
+            learned = attempts.learned_server()
+        raise self._unavailable()
+
+    def _untried(self) -> list[Server]:
+        return [server for server in self._servers.configured() if server not in self._round]
+
+    def _on_failure(self, server: Server, failure: Failed) -> None:
+        log.info(
+            "%s %s at %s failed: %s", self._request.method, self._request.path, server, failure
+        )
+        self._servers.note_failure(server, self._spawner)
+        if self._attempts.note_failure():
+            self._failures.clear()  # the other servers have had time to recover
+            self._round.clear()
+        if server.host.group:  # only the configured servers decide how a request fails
+            return
+        self._round[server] = failure
+        # An attempt that the end of the patience cuts short says less than the one before it.
+        if failure.kind != "timeout" or self._attempts.left() > 0 or server not in self._failures:
+            self._failures[server] = failure
+
+    def _is_hopeless(self) -> bool:
+        """Whether a further round would fail in the same way. Raises a refusal that all repeat."""
+        servers = self._servers
+        problems = [each.problem for each in self._failures.values() if each.problem]
+        if problems and all(server in self._failures for server in servers.configured()):
+            raise refusal(problems[-1])
+        return not self._request.deadline and all(map(self._has_rejected, servers.hosts))
+
+    def _has_rejected(self, host: Host) -> bool:
+        # A configured address may have passed to another cluster, while the members go on.
+        final = {"rejected"} if self._servers.has_learned() else {"rejected", "untrusted"}
+        kinds = self._kinds(host.servers) - {"refused"}  # such as ::1 for localhost
+        return bool(kinds) and kinds <= final
+
+    def _kinds(self, servers: list[Server]) -> set[str | None]:
+        return {self._failures[each].kind if each in self._failures else None for each in servers}
+
+    def _end_round(self) -> Steps[Answer | None]:
+        """Pauses. An attempt that has timed out may be answered meanwhile."""
+        attempts, failures = self._attempts, list(self._round.values())
+        self._round.clear()
+        if any(failure.kind == "timeout" for failure in failures):
+            attempts.double_timeout()
+        asked = max((failure.retry_after for failure in failures), default=0)
+        seconds = max(self._pause * random.uniform(0.5, 1), min(asked, attempts.timeout()))
+        self._pause = min(2 * self._pause, _PAUSE_MAX)
+        return (yield from attempts.pause(max(min(seconds, attempts.left()), 0)))
+
+    def _unavailable(self) -> Unavailable:
+        configured = [server for host in self._servers.hosts for server in host.servers]
+        is_absent = self._kinds(configured) == {"refused"}
+        what = _NO_SERVER if is_absent else "no server served the request"
+        why = (f"{each}: {self._failures.get(each, 'not asked')}" for each in configured)
+        return Unavailable("unavailable", f"{what}: {'; '.join(why)}")

@@ -1,0 +1,141 @@
+"""What a client knows of its servers."""
+
+import math
+from collections import deque
+from collections.abc import Callable
+
+from .._names import segment
+from .._settings.sources import Settings
+from .._steps import Response, Spawner, log, log_once
+from .._time import now
+from .hints import members_in, owner_in
+from .hosts import Host, Server
+from .learned import LearnedGroup
+
+# How many waiting claims of a client may have two connections at a time.
+_RECONNECTS_MAX = 64
+_NO_CLUSTER = (
+    "no cluster is configured, so this client uses the server on 127.0.0.1, whose locks may "
+    "exclude no other machine: set TENURE_ENDPOINTS, or `endpoints` in /etc/tenure/client.toml"
+)
+
+
+class Servers:
+    """The servers of a cluster. Threads share it without a mutex: any mix of values is safe."""
+
+    def __init__(
+        self, settings: Settings, patience: float, traceparent: Callable[[], str | None] | None
+    ) -> None:
+        self.settings, self.patience, self.traceparent = settings, patience, traceparent
+        self.hosts = [Host(each, settings.is_meant_for_key(each)) for each in settings.addresses]
+        self.urls = tuple(address.url for address in settings.addresses)
+        self.root = f"/v1/zones/{segment(settings.zone)}" if settings.zone else "/v1"
+        # Clients with the same scope mean the same lock by a name.
+        self.scope = (frozenset(self.urls), settings.zone or "default")
+        # The group that owns the client's zone, if answers are forwarded.
+        self.owner: LearnedGroup | None = None
+        # The group of the configured servers, the version of its list, and when that was current.
+        self.members: LearnedGroup | None = None
+        self.members_version, self.members_confirmed = "0", now()
+        self._needs_warning = not settings.has_addresses
+        # The configured server or member that answered last, unless it has failed since.
+        self._preferred: Server | None = None
+        # The time of the last failed attempt. The connections from before it may be broken too.
+        self.failed_at = -math.inf
+        # The `Lock-Index` of the last answer, by which the servers refuse a late copy.
+        self.index = "0"
+        # The same for raw requests, which may concern a group with another log.
+        self.raw_index = "0"
+        # How long the last answered attempt took, waits apart.
+        self.round_trip = 0.0
+        # When waiting claims last began to replace their connections.
+        self.reconnects = deque([-math.inf] * _RECONNECTS_MAX, maxlen=_RECONNECTS_MAX)
+
+    def configured(self) -> list[Server]:
+        """The servers from the settings: the preferred one first, and the last to fail last."""
+        found = [server for host in self.hosts for server in host.servers]
+        return sorted(found, key=lambda server: (server is not self._preferred, server.failed))
+
+    def learned(self, is_raw: bool, has_failed: bool) -> Server | None:
+        """A server that has passed its check, if the next attempt of a request should go there."""
+        if self.owner and not is_raw and (server := self.owner.server):
+            return server
+        member = self.members.server if self.members else None
+        return member if has_failed or self._preferred in (None, member) else None
+
+    def has_choice(self) -> bool:
+        """Whether there is another server to try if one fails."""
+        return len(self.configured()) > 1 or self.has_learned()
+
+    def has_learned(self) -> bool:
+        """Whether answers have named further addresses."""
+        return any(group and group.hosts for group in (self.owner, self.members))
+
+    def is_owner(self, server: Server) -> bool:
+        """Whether it is known as a server of the zone's owner, and not as a member."""
+        return server.host.group not in (None, self.members and self.members.group)
+
+    def note_served(self, server: Server) -> None:
+        """Takes note of the server that told the outcome of a request."""
+        if not self.is_owner(server):
+            self._preferred = server
+        for group in filter(None, (self.owner, self.members)):
+            group.note_served(server)
+
+    def note_failure(self, server: Server, spawner: Spawner) -> None:
+        """Turns away from a server, and looks for others."""
+        server.failed = self.failed_at = now()
+        if self._preferred is server:
+            self._preferred = None
+        server.host.resolve_again()
+        for group in filter(None, (self.owner, self.members)):
+            group.note_failure(server, spawner)
+
+    def follow_owner(self, server: Server, response: Response, spawner: Spawner) -> None:
+        """Takes note of the owner that a response names, if any."""
+        if hint := owner_in(response):
+            known = self.owner
+            if not known or known.group != hint.group:
+                if known:
+                    known.retire()
+                self.owner = known = LearnedGroup(self.settings, hint.group)
+            if known.is_check_due():
+                known.set_addresses(hint.addresses, server.host, ())
+                known.check_all(spawner)
+
+    def follow_members(self, server: Server, response: Response) -> None:
+        """Takes note of the members that a response names, if any."""
+        if not (hint := members_in(response)):
+            return
+        self._needs_warning &= not hint.is_dev
+        if self.settings.has_discovery:
+            known = self.members
+            if not known or known.group != hint.group:
+                if known:
+                    known.retire()
+                known = LearnedGroup(self.settings, hint.group)
+            known.set_addresses(hint.addresses, server.host, self.hosts)
+            self.members = known
+        self.members_version = hint.version
+
+    def note_members_confirmed(self) -> None:
+        """Takes note of an answer that would have named other members, or a development server."""
+        self.members_confirmed = now()
+        if self._needs_warning:
+            self._needs_warning = False
+            log_once(_NO_CLUSTER)
+
+    def lock_path(self, name: str) -> str:
+        """The path of a lock, for a result of `lock_name`."""
+        return f"{self.root}/locks/{segment(name)}"
+
+    def trace(self) -> str | None:
+        """The header `traceparent`. Its function may fail outside a request of the program."""
+        try:
+            value = self.traceparent() if self.traceparent else None
+            if value is None or (value.isascii() and value.isprintable()):
+                return value
+            log.info("traceparent returned %r, which cannot be a header", value)
+        except Exception as error:
+            log.info("traceparent failed: %r", error)
+        return None

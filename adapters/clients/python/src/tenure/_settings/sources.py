@@ -1,0 +1,94 @@
+"""Takes each setting from the first source that has it: arguments, variables, files."""
+
+import os
+from collections.abc import Sequence
+
+from .addresses import Address, AddressList, is_loopback, split
+from .credentials import ApiKey, Ca, authority_of
+from .files import SettingsFile, settings_files, switch
+from .text import bare, variable
+
+_DEV_SERVERS = AddressList("127.0.0.1:7600,127.0.0.1:7610,127.0.0.1:7620")
+
+
+class Settings:
+    """Where the cluster is, and how the client proves itself."""
+
+    def __init__(
+        self,
+        urls: str | Sequence[str] | None,
+        api_key: str | None,
+        ca: str | os.PathLike[str] | None,
+        zone: str | None,
+        discovery: bool | None,
+    ) -> None:
+        self._addresses = _addresses_in_variables() if urls is None else AddressList(urls)
+        api_key = api_key or variable("TENURE_API_KEY")
+        self.api_key = ApiKey(api_key) if api_key else None
+        self.zone = bare(zone or "") or variable("TENURE_ZONE")
+        if discovery is None:
+            discovery = switch("TENURE_DISCOVERY", variable("TENURE_DISCOVERY"))
+        self._discovery = discovery
+        self._file_of_key: SettingsFile | None = None
+        for file in settings_files():
+            if self._lacks_something_of(file) and not self._is_about_another_cluster(file):
+                self._complete_from(file)
+        ca = ca or variable("TENURE_CA")
+        self._needs_tls = bool(ca or (self.api_key and self.api_key.needs_tls()))
+        self.addresses = (self._addresses or _DEV_SERVERS).parse(self._needs_tls)
+        for address in self.addresses:
+            if ca and not split(address.url).is_tls:
+                raise ValueError(f"{address.url!r} has no TLS, but a `ca` is given: write https://")
+        self.ca = Ca(ca) if ca else None
+
+    @property
+    def has_addresses(self) -> bool:
+        """Whether any source names a cluster."""
+        return self._addresses is not None
+
+    @property
+    def has_discovery(self) -> bool:
+        """Whether the client may use the members that the servers name."""
+        return self._discovery is not False
+
+    def is_meant_for_key(self, address: Address) -> bool:
+        """False if the API key is from a file that does not list this address with its scheme."""
+        if not self._file_of_key or not self._addresses:
+            return True
+        return any(
+            address.is_same_server(listed) and split(address.url).is_tls >= split(listed.url).is_tls
+            for listed in self._file_of_key.listed(self._needs_tls)
+        )
+
+    def _lacks_something_of(self, file: SettingsFile) -> bool:
+        return bool(
+            (file.addresses and not self._addresses)
+            or (file.has_api_key and not self.api_key)
+            or (file.zone and not self.zone)
+            or (file.discovery is not None and self._discovery is None)
+        )
+
+    def _is_about_another_cluster(self, file: SettingsFile) -> bool:
+        listed = file.listed(needs_tls=False)
+        for address in self._addresses.parse(needs_tls=False) if self._addresses else ():
+            is_local = is_loopback(split(address.url).host)
+            if is_local and not any(map(address.is_same_server, listed)):
+                return True
+        if not self.api_key or not file.has_api_key:
+            return False
+        return authority_of(self.api_key.current()) != authority_of(file.read_api_key().current())
+
+    def _complete_from(self, file: SettingsFile) -> None:
+        self._addresses = self._addresses or file.addresses
+        self.zone = self.zone or file.zone
+        if self._discovery is None:
+            self._discovery = file.discovery
+        if file.has_api_key and not self.api_key:
+            self.api_key, self._file_of_key = file.read_api_key(), file
+
+
+def _addresses_in_variables() -> AddressList | None:
+    if urls := variable("TENURE_URLS"):
+        return AddressList(urls)
+    endpoints = variable("TENURE_ENDPOINTS")
+    return AddressList(endpoints, is_native=True) if endpoints else None
