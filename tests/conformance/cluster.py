@@ -85,9 +85,9 @@ class Cluster(Api):
             await self._answers(server, "/readyz")
 
     async def _add_user(self, *words: str) -> str:
-        return await self._operate("user", "add", *words)
+        return await self.operate("user", "add", *words)
 
-    async def _operate(self, *words: str) -> str:
+    async def operate(self, *words: str) -> str:
         place = ["--root", str(self._folder / "d"), "--endpoints", f"127.0.0.1:{self.ports[0] + 1}"]
         return await output_of(os.environ["TENURE"], *words, *place)
 
@@ -100,7 +100,7 @@ class Cluster(Api):
         listen = f"127.0.0.1:{group.ports[0]}"
         blanks = {"DIR": str(group._folder / "d"), "FILE": str(self._folder / "d/token.key")}
         blanks |= {"127.0.0.1:PORT": listen, "HOST:7600": listen}
-        line = await self._operate("group", "invite", name, "--count", "1")
+        line = await self.operate("group", "invite", name, "--count", "1")
         group._run(0, [blanks.get(word, word) for word in line.split()[1:]])
 
         async def is_waiting() -> bool:
@@ -111,7 +111,7 @@ class Cluster(Api):
         return group
 
     async def move(self, zone: str, group: str) -> None:
-        await self._operate("group", "move", zone, "--to", group)
+        await self.operate("group", "move", zone, "--to", group)
 
     def freeze(self) -> None:
         """Pauses the servers of this group for good."""

@@ -2,6 +2,7 @@
 
 import time
 
+from api import until
 from scene import LONG, Refused, Scene, refused, safe
 
 from .rules import case, http_only, timed
@@ -19,10 +20,14 @@ async def a_claim_with_a_priority_goes_first(s: Scene) -> None:
     urgent = (await s.client()).lock(s.name, wait_ms=LONG, priority=9)
     await s.sees(lambda view: view["waiting"] == 2)
     await first.then("release")
-    await urgent
+
+    async def has_next_holder() -> bool:
+        return usual.is_answered or urgent.is_answered
+
+    await until(has_next_holder)
     assert not usual.is_answered
-    await urgent.then("release")
-    await (await usual).then("release")
+    for claim in (urgent, usual):
+        await (await claim).then("release")
 
 
 @case

@@ -45,13 +45,9 @@ async def members_that_cannot_be_reached_cost_no_lock(s: Scene) -> None:
     nowhere.silence(*range(9))
     await s.advertise(nowhere)
     for way in range(1, 9, 2):
-        await s.cluster.ask(
-            "POST /v1/members",
-            role="observer",
-            http=nowhere.http[way],
-            client=nowhere.native[way],
-            peer=nowhere.native[way + 1],
-        )
+        ports = [f"http={nowhere.http[way]}", f"client={nowhere.native[way]}"]
+        ports += [f"peer={nowhere.native[way + 1]}"]
+        await s.cluster.operate("member", "add", "role=observer", *ports)
     client = await s.client(discovery=None)
     lock = await client.lock(s.name, s.renewed)
     client.network.silence(client.network.last_used)
