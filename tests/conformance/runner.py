@@ -48,6 +48,15 @@ class Again(Exception):
     """A case is played again in the next round."""
 
 
+def title_of(driver: str, case: Case, tls: bool) -> str:
+    return f"{driver}::{case.__name__}{'::tls' if tls else ''}"
+
+
+async def start(*clusters: Cluster) -> None:
+    async with asyncio.timeout(CASE_SECONDS):
+        await asyncio.gather(*(cluster.start() for cluster in clusters))
+
+
 def may_be_slowness(case: Case, error: Exception) -> bool:
     if isinstance(error, Refused) and error.code == "unavailable":
         return True
@@ -98,20 +107,26 @@ class Run:
         self.passed += 1  # as cargo counts it
         return True
 
-    async def cases(self, cases: list[Case], names: list[str]) -> None:
+    def plays(self, cases: list[Case], names: list[str]) -> list[Play]:
+        """Those that `ONLY` chooses."""
+        clients = installed(self.room)
+        plays = [
+            (name, case, tls)
+            for case in cases
+            for name in names
+            for tls in tls_choices(case, clients[name], list(clients).index(name))
+        ]
+        return [play for play in plays if re.search(self._only, title_of(*play))]
+
+    async def cases(self, plays: list[Play]) -> None:
         """Plays the cases, and then, when the machine has less to do, those that were too slow."""
         clients = installed(self.room)
         async with contextlib.AsyncExitStack() as ending:
             drivers = {}
-            for name in names:
+            for name in dict.fromkeys(name for name, _, _ in plays):
                 drivers[name] = await Driver.start(clients[name], self.clusters.calm)
                 ending.push_async_callback(self.stop, drivers[name])
-            slow: list[Play] = [
-                (name, case, tls)
-                for case in cases
-                for name in names
-                for tls in tls_choices(case, clients[name], list(clients).index(name))
-            ]
+            left = plays.copy()
 
             async def play(name: str, case: Case, tls: bool, pace: int) -> None:
                 scene = Scene(self.clusters, drivers[name], tls, pace)
@@ -122,19 +137,18 @@ class Run:
                 except Exception as error:
                     if pace == PACES[-1] or not may_be_slowness(case, error):
                         raise
-                    slow.append((name, case, tls))
+                    left.append((name, case, tls))
                     raise Again from error
                 finally:
                     await scene.close()
 
             async def work(waiting: Iterator[Play], pace: int) -> None:
                 for name, case, tls in waiting:
-                    title = f"{name}::{case.__name__}{'::tls' if tls else ''}"
-                    await self.test(title, partial(play, name, case, tls, pace))
+                    await self.test(title_of(name, case, tls), partial(play, name, case, tls, pace))
 
             for pace in PACES:
-                waiting = iter(slow.copy())
-                slow.clear()
+                waiting = iter(left.copy())
+                left.clear()
                 await asyncio.gather(*(work(waiting, pace) for _ in range(CASES_AT_ONCE)))
 
     async def stop(self, driver: Driver) -> None:
@@ -284,16 +298,17 @@ async def main(room: Path, drivers: list[str], data: Path) -> bool:
     if "go" in drivers and run.skips("go", "the Go client"):
         drivers.remove("go")
     try:
-        async with asyncio.timeout(CASE_SECONDS):
-            await asyncio.gather(*(cluster.start() for cluster in vars(clusters).values()))
+        await start(clusters.calm, clusters.calm_secure)
         checks = [run.node_checks()] if "node" in drivers else []
         checks += [run.python_checks()] if any("python" in name for name in drivers) else []
         checks += [run.test("runner::late_holders", a_late_holder_is_never_excused)]
         await asyncio.gather(*checks)  # first, since they need the processor and the cases time
-        await run.cases([case for case in CASES if case not in SLOW], drivers)
-        for cluster in (clusters.plain, clusters.secure):
-            cluster.stop()  # even idle servers take processor time
-        await asyncio.gather(run.cases(SLOW, drivers), run.sites(drivers))
+        if plays := run.plays([case for case in CASES if case not in SLOW], drivers):
+            await start(clusters.plain, clusters.secure)
+            await run.cases(plays)
+            for cluster in (clusters.plain, clusters.secure):
+                cluster.stop()  # even idle servers take processor time
+        await asyncio.gather(run.cases(run.plays(SLOW, drivers)), run.sites(drivers))
     finally:
         for name, cluster in vars(clusters).items():
             cluster.stop()

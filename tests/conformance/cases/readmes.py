@@ -71,7 +71,9 @@ class Shop:
         """Takes the one lock that is held from its holder."""
         [lock] = await self.held()
         path = f"{ZONE}/locks/{quote(lock['lock'], safe='')}:force-unlock"
-        await self._s.cluster.ask(f"POST {path}", fence=lock["holders"][0]["fence"], hard=True)
+        await self._s.cluster.ask(
+            f"POST {path}", fence=lock["holders"][0]["fence"], hard=True, reason="a test"
+        )
 
     async def outage(self) -> None:
         self._s.cluster.kill(0)
