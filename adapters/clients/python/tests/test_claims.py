@@ -266,8 +266,8 @@ class Options(WithClient):
         texts = ['ann", x="1', "a\\b\n", '"q"', "q", "{q=1}", "{q}", "any", "1f32", ".."]
         names: list[tenure.Name] = [{self.name: text} for text in texts]
         names += [tenure.path(text) for text in texts]
-        with self.client.lock([*names, "{tenant}:7", "{user:1000}:cart"]) as lock:
-            self.assertEqual(len(lock._lease.grant["all"]), len(names) + 2)
+        with self.client.lock([*names, "{tenant}:7", "{user:1000}:cart", "{a"]) as lock:
+            self.assertEqual(len(lock._lease.grant["all"]), len(names) + 3)
             self.assertTrue(self.client.inspect("{q=1}").state == "free")
             self.assertTrue(all(self.client.inspect(name).locked for name in names))
         self.assertFalse(self.client.inspect("{tenant}:7").locked)

@@ -78,7 +78,7 @@ class Files(WithFiles, Core):
 
     def test_a_key_file_is_read_only_if_it_matters(self) -> None:
         self.machine.write_text('urls = ["m"]\napi_key = "@missing.key"')
-        self.assertEqual(settings("a", api_key=KEY)[1], KEY)
+        self.assertEqual(settings(api_key=KEY)[:2], ("https://m:7600", KEY))
         self.assertEqual(settings("localhost")[1], None)
         self.assertRaisesRegex(ValueError, "etc.toml: `api_key`.*missing.key", settings)
 

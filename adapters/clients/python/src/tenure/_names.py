@@ -11,6 +11,10 @@ Pairs = str | Mapping[str, str | int]
 Name = Pairs
 """The name of a lock: a path, pairs in braces, or a mapping of pairs."""
 
+# Text that begins with a brace but cannot be pairs, such as `{tenant}:7`. In quotes it is the same
+# lock. Servers of version 0.2 refuse all such text without them, and later ones some, like `{a`.
+_NOT_PAIRS = re.compile(r"\{(.*[^}\s]\s*|[^=:]*[^=:}\s][^=:]*)", re.DOTALL)
+
 
 def path(text: str) -> str:
     """The name of the lock whose path is exactly `text`, even if it begins with `{` or `"`."""
@@ -31,7 +35,7 @@ def lock_name(name: Name) -> str:
     if not isinstance(name, str):
         return json.dumps(pairs("name", name), ensure_ascii=False, sort_keys=True)
     # The segments `.` and `..` need quotes to survive in an address.
-    return path(name) if name in (".", "..") else name
+    return path(name) if name in (".", "..") or _NOT_PAIRS.fullmatch(name) else name
 
 
 def pairs(argument: str, given: Pairs | None) -> str | dict[str, str] | None:

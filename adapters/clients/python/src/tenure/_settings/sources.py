@@ -3,6 +3,7 @@
 import os
 from collections.abc import Sequence
 
+from .._transport.tls import Trust, tls_context
 from .addresses import Address, AddressList, is_loopback, split
 from .credentials import ApiKey, Ca, authority_of
 from .files import SettingsFile, settings_files, switch
@@ -40,6 +41,8 @@ class Settings:
             if ca and not split(address.url).is_tls:
                 raise ValueError(f"{address.url!r} has no TLS, but a `ca` is given: write https://")
         self.ca = Ca(ca) if ca else None
+        if not ca and any(split(address.url).is_tls for address in self.addresses):
+            tls_context(Trust())  # reading the system's authorities must not use up an attempt
 
     @property
     def has_addresses(self) -> bool:
@@ -76,7 +79,11 @@ class Settings:
                 return True
         if not self.api_key or not file.has_api_key:
             return False
-        return authority_of(self.api_key.current()) != authority_of(file.read_api_key().current())
+        try:
+            theirs = file.read_api_key().current()
+        except ValueError:  # the key of a service, which this account does not need
+            return False
+        return authority_of(theirs) != authority_of(self.api_key.current())
 
     def _complete_from(self, file: SettingsFile) -> None:
         self._addresses = self._addresses or file.addresses
