@@ -65,7 +65,7 @@ class Servers:
 
     def has_choice(self) -> bool:
         """Whether there is another server to try if one fails."""
-        return len(self.configured()) > 1 or self.has_learned()
+        return len(self.hosts) > 1 or len(self.hosts[0].servers) > 1 or self.has_learned()
 
     def has_learned(self) -> bool:
         """Whether answers have named further addresses."""
