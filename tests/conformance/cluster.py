@@ -44,7 +44,7 @@ class Cluster(Api):
         self._servers: dict[int, subprocess.Popen[bytes]] = {}
         self._killing = asyncio.Lock()
         self._begun = 0
-        self._groups: list[Cluster] = []
+        self._others: list[Cluster] = []
 
     def serve(self, server: int) -> None:
         """Starts a server, also again after a kill."""
@@ -60,13 +60,9 @@ class Cluster(Api):
                 [os.environ["TENURE"], *words], stdout=log, stderr=log, env=ENVIRONMENT
             )
 
-    async def start(self, twin: "Cluster | None" = None) -> None:
-        """With a `twin`, this cluster gets the same token key, and so the same authority."""
+    async def start(self) -> None:
         (self._folder / "d").mkdir(parents=True)
-        if twin:
-            shutil.copy(twin._folder / "d/token.key", self._folder / "d")
-        else:
-            await output_of(os.environ["TENURE"], "token-key", self._folder / "d/token.key")
+        await output_of(os.environ["TENURE"], "token-key", self._folder / "d/token.key")
         self._tls = unchecked_tls() if self.ca else None
         for server in range(len(self.ports)):
             self.serve(server)
@@ -91,12 +87,30 @@ class Cluster(Api):
         place = ["--root", str(self._folder / "d"), "--endpoints", f"127.0.0.1:{self.ports[0] + 1}"]
         return await output_of(os.environ["TENURE"], *words, *place)
 
+    def _beside(self, name: str) -> "Cluster":
+        """A further server, yet to be started, which stops with this cluster."""
+        other = Cluster(self._folder / name, 1, tls=bool(self.ca))
+        other.ca, other._tls = self.ca, self._tls
+        other._folder.mkdir()
+        self._others.append(other)
+        return other
+
+    async def add_twin(self) -> "Cluster":
+        """Returns a cluster with the same authority, but another ID: all with `--dev` have one."""
+        twin = self._beside("twin")
+        (twin._folder / "d").mkdir()
+        shutil.copy(self._folder / "d/token.key", twin._folder / "d")
+        words = ["serve", "--bootstrap", "--listen", twin.addresses[0]]
+        words += ["--data", str(twin._folder / "d"), *(["--require-keys"] if self.ca else [])]
+        twin._run(0, words)
+        await twin.is_ready()
+        twin.admin_key = await twin._add_user("runner", "--allow", "admin")
+        return twin
+
     async def add_group(self, name: str) -> "Cluster":
         """Returns a further group of one server, which waits for zones."""
-        group = Cluster(self._folder / name, 1, tls=bool(self.ca))
-        group.ca, group._tls, group.admin_key = self.ca, self._tls, self.admin_key
-        group._folder.mkdir()
-        self._groups.append(group)
+        group = self._beside(name)
+        group.admin_key = self.admin_key
         listen = f"127.0.0.1:{group.ports[0]}"
         blanks = {"DIR": str(group._folder / "d"), "FILE": str(self._folder / "d/token.key")}
         blanks |= {"127.0.0.1:PORT": listen, "HOST:7600": listen}
@@ -129,8 +143,8 @@ class Cluster(Api):
         return (self._folder / f"{server + 1}.log").read_text()
 
     def stop(self) -> None:
-        for group in self._groups:
-            group.stop()
+        for other in self._others:
+            other.stop()
         for server in self._servers:
             self.kill(server)
 

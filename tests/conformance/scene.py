@@ -190,16 +190,11 @@ class Scene:
         """A new folder, which lasts as long as the case."""
         return Path(self._own.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm")))
 
-    async def other_cluster(self, size: int = 1, twin: Cluster | None = None) -> Cluster:
-        """Starts a cluster that no other case uses."""
-        cluster = Cluster(self.folder(), size, tls=bool(self.cluster.ca))
-        self._own.callback(cluster.stop)
-        await cluster.start(twin)
-        return cluster
-
     async def own_cluster(self, size: int = 1) -> Cluster:
         """Moves the case to a cluster that no other case uses."""
-        self.cluster = await self.other_cluster(size)
+        self.cluster = Cluster(self.folder(), size, tls=bool(self.cluster.ca))
+        self._own.callback(self.cluster.stop)
+        await self.cluster.start()
         return self.cluster
 
     async def own_driver(self, **variables: str) -> Driver:

@@ -11,8 +11,9 @@ from .rules import case, http_only, timed
 MODES = {"nl": "nl", "cr": "cr", "cw": "cw", "pr": "shared", "pw": "pw", "ex": "exclusive"}
 
 
-@case
+@timed
 async def a_claim_with_a_priority_goes_first(s: Scene) -> None:
+    s.avoid_kills()  # since others pass a claim while its client is away
     client = await s.client()
     first = await (await s.client()).lock(s.name)
     usual = client.lock(s.name, wait_ms=LONG)

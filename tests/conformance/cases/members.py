@@ -58,8 +58,7 @@ async def members_that_cannot_be_reached_cost_no_lock(s: Scene) -> None:
 @timed
 async def an_address_that_leads_to_another_cluster_gets_no_key_and_no_claim(s: Scene) -> None:
     home = await s.own_cluster()
-    # With the same authority, so that only the cluster's ID tells them apart.
-    foreign = await s.other_cluster(twin=home)
+    foreign = await home.add_twin()
     astray = await s.network(foreign)
     await s.advertise(astray)
     user = await home.ask("POST /v1/users", user=s.name, right="lock *")
