@@ -43,10 +43,15 @@ async def own_zones(s: Scene, *zones: str) -> None:
 
 async def uses(s: Scene, driver: Driver, network: Network, where: str, **arguments: object) -> None:
     """A client with these arguments takes a lock through `network`, in the zone `where`."""
-    name, before = uuid.uuid4().hex, network.accepted
+
+    def use() -> int:
+        # Earlier Rust clients go on writing, and HTTP clients may share their connections.
+        return network.accepted if driver.name == "rust" else len(network.sent)
+
+    name, before = uuid.uuid4().hex, use()
     client = await driver.send("connect", **arguments)
     lock = await driver.send("lock", client=client.id, name=name, ttl_ms=LONG, wait_ms=0)
-    assert network.accepted > before, "it used other addresses"
+    assert use() > before, "it used other addresses"
     view = await s.cluster.ask(f"GET /v1/zones/{where}/locks/{name}")
     assert view["holders"], f"it did not use the zone {where}"
     await lock.then("release")
