@@ -1,31 +1,20 @@
-"""Real servers, whose leader a case can kill, and the runner's own requests to them."""
+"""Real servers on loopback, which a case can kill."""
 
 import asyncio
 import contextlib
-import json
 import os
 import random
+import shutil
 import signal
 import socket
 import ssl
 import subprocess
-import uuid
-from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import Any, TypeVar
 
-Json = dict[str, Any]
-Found = TypeVar("Found")
-# The programs under test see none of the caller's settings.
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("TENURE_")}
+from api import Api, Json, unchecked_tls, until
+from program import ENVIRONMENT, output_of
+
 _taken: set[int] = set()
-
-
-async def until(look: Callable[[], Awaitable[Found | None]]) -> Found:
-    """Looks until it finds something. The time limit is that of the case."""
-    while not (found := await look()):
-        await asyncio.sleep(0.1)
-    return found
 
 
 def _free_port() -> int:
@@ -40,30 +29,25 @@ def _free_port() -> int:
                 return first
 
 
-async def _tenure(*words: str) -> str:
-    command = [os.environ["TENURE"], *words]
-    return await asyncio.to_thread(subprocess.check_output, command, env=ENVIRONMENT, text=True)
-
-
-class Cluster:
+class Cluster(Api):
     """Development servers. With `tls` the runner acts as an admin, and `api_key` may only lock."""
 
     def __init__(self, folder: Path, size: int, tls: bool = False) -> None:
         first = _free_port()
         self.ports = [first + 10 * server for server in range(size)]
-        self.urls = [f"{'https' if tls else 'http'}://127.0.0.1:{port}" for port in self.ports]
+        super().__init__([f"127.0.0.1:{port}" for port in self.ports])
+        self.urls = [f"{'https' if tls else 'http'}://{address}" for address in self.addresses]
         self.ca = folder / "ca.crt" if tls else None
         self.api_key: str | None = None
-        self.admin_key: str | None = None
         self.kills = 0
         self._folder = folder
         self._servers: dict[int, subprocess.Popen[bytes]] = {}
-        self._tls: ssl.SSLContext | None = None
         self._killing = asyncio.Lock()
         self._begun = 0
-        self._groups: list[Cluster] = []
+        self._others: list[Cluster] = []
 
-    def _serve(self, server: int) -> None:
+    def serve(self, server: int) -> None:
+        """Starts a server, also again after a kill."""
         words = ["serve", "--dev", "--port", str(self.ports[0]), "--data", str(self._folder / "d")]
         if len(self.ports) > 1:
             words += ["--servers", str(len(self.ports)), "--member", str(server + 1)]
@@ -78,12 +62,10 @@ class Cluster:
 
     async def start(self) -> None:
         (self._folder / "d").mkdir(parents=True)
-        await _tenure("token-key", str(self._folder / "d/token.key"))
-        if self.ca:  # for the one request that fetches the authority
-            self._tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-            self._tls.check_hostname, self._tls.verify_mode = False, ssl.CERT_NONE
+        await output_of(os.environ["TENURE"], "token-key", self._folder / "d/token.key")
+        self._tls = unchecked_tls() if self.ca else None
         for server in range(len(self.ports)):
-            self._serve(server)
+            self.serve(server)
             await self._answers(server, "/healthz")
         await self.is_ready()
         if self.ca:
@@ -99,22 +81,40 @@ class Cluster:
             await self._answers(server, "/readyz")
 
     async def _add_user(self, *words: str) -> str:
-        return await self._operate("user", "add", *words)
+        return await self.operate("user", "add", *words)
 
-    async def _operate(self, *words: str) -> str:
+    async def operate(self, *words: str) -> str:
         place = ["--root", str(self._folder / "d"), "--endpoints", f"127.0.0.1:{self.ports[0] + 1}"]
-        return (await _tenure(*words, *place)).strip()
+        return await output_of(os.environ["TENURE"], *words, *place)
+
+    def _beside(self, name: str) -> "Cluster":
+        """A further server, yet to be started, which stops with this cluster."""
+        other = Cluster(self._folder / name, 1, tls=bool(self.ca))
+        other.ca, other._tls = self.ca, self._tls
+        other._folder.mkdir()
+        self._others.append(other)
+        return other
+
+    async def add_twin(self) -> "Cluster":
+        """Returns a cluster with the same authority, but another ID: all with `--dev` have one."""
+        twin = self._beside("twin")
+        (twin._folder / "d").mkdir()
+        shutil.copy(self._folder / "d/token.key", twin._folder / "d")
+        words = ["serve", "--bootstrap", "--listen", twin.addresses[0]]
+        words += ["--data", str(twin._folder / "d"), *(["--require-keys"] if self.ca else [])]
+        twin._run(0, words)
+        await twin.is_ready()
+        twin.admin_key = await twin._add_user("runner", "--allow", "admin")
+        return twin
 
     async def add_group(self, name: str) -> "Cluster":
         """Returns a further group of one server, which waits for zones."""
-        group = Cluster(self._folder / name, 1, tls=bool(self.ca))
-        group.ca, group._tls, group.admin_key = self.ca, self._tls, self.admin_key
-        group._folder.mkdir()
-        self._groups.append(group)
+        group = self._beside(name)
+        group.admin_key = self.admin_key
         listen = f"127.0.0.1:{group.ports[0]}"
         blanks = {"DIR": str(group._folder / "d"), "FILE": str(self._folder / "d/token.key")}
         blanks |= {"127.0.0.1:PORT": listen, "HOST:7600": listen}
-        line = await self._operate("group", "invite", name, "--count", "1")
+        line = await self.operate("group", "invite", name, "--count", "1")
         group._run(0, [blanks.get(word, word) for word in line.split()[1:]])
 
         async def is_waiting() -> bool:
@@ -125,58 +125,37 @@ class Cluster:
         return group
 
     async def move(self, zone: str, group: str) -> None:
-        await self._operate("group", "move", zone, "--to", group)
+        await self.operate("group", "move", zone, "--to", group)
 
     def freeze(self) -> None:
         """Pauses the servers of this group for good."""
         for server in self._servers.values():
             server.send_signal(signal.SIGSTOP)
 
+    def kill(self, server: int) -> None:
+        self._servers[server].kill()
+        self._servers[server].wait()
+
+    def has_refused_a_key(self) -> bool:
+        return any("unknown API key" in self._log(server) for server in self._servers)
+
+    def _log(self, server: int) -> str:
+        return (self._folder / f"{server + 1}.log").read_text()
+
     def stop(self) -> None:
-        for group in self._groups:
-            group.stop()
-        for server in self._servers.values():
-            server.kill()
-            server.wait()
+        for other in self._others:
+            other.stop()
+        for server in self._servers:
+            self.kill(server)
 
     async def _answers(self, server: int, path: str) -> bytes:
         async def look() -> bytes | None:
             if self._servers[server].poll() is not None:
-                raise RuntimeError((self._folder / f"{server + 1}.log").read_text()[-2000:])
-            status, body = await self._send(self.ports[server], f"GET {path}", {})
+                raise RuntimeError(self._log(server)[-2000:])
+            status, body = await self.send(self.addresses[server], f"GET {path}", {})
             return body if status == 200 else None
 
         return await until(look)
-
-    async def _send(self, port: int, line: str, fields: Json, key: str = "") -> tuple[int, bytes]:
-        fields = dict(fields)
-        token = fields.pop("token", None)
-        body = json.dumps(fields) if fields else ""
-        head = [f"{line} HTTP/1.0", "Host: 127.0.0.1", f"Content-Length: {len(body)}"]
-        head += ["Content-Type: application/json"] if body else []
-        head += [f"Idempotency-Key: {key}"] if key else []
-        head += [f"Lock-Token: {token}"] if token else []
-        head += [f"Authorization: Bearer {self.admin_key}"] if self.admin_key else []
-        try:
-            reader, writer = await asyncio.open_connection("127.0.0.1", port, ssl=self._tls)
-            with contextlib.closing(writer):
-                writer.write("\r\n".join([*head, "", body]).encode())
-                answer, _, content = (await reader.read()).partition(b"\r\n\r\n")
-        except OSError:
-            return 0, b""
-        return int(answer.split()[1]) if content else 0, content
-
-    async def ask(self, line: str, **fields: object) -> Json:
-        """Repeats a request such as `GET /v1/cluster` until a server serves it with success."""
-        key = "" if line.startswith("GET") else uuid.uuid4().hex
-        while True:
-            status, content = await self._send(random.choice(self.ports), line, fields, key)
-            if status in (200, 201):
-                answer: Json = json.loads(content)
-                return answer
-            is_passing = status in (0, 202, 429, 500, 503) or b'"config-moved"' in content
-            assert is_passing, f"{line}: {content.decode()}"
-            await asyncio.sleep(0.02)
 
     async def configure(self, line: str, **fields: object) -> Json:
         """Changes the shared configuration, while no other change or kill disturbs it."""
@@ -190,17 +169,12 @@ class Cluster:
             if self._begun > begun:
                 return
             await self.is_ready()
-
-            async def leader() -> int | None:
-                return (await self.ask("GET /v1/cluster")).get("leader")
-
-            server = await until(leader) - 1
+            server = await self.leader() - 1
             self._begun += 1
-            self._servers[server].kill()
-            self._servers[server].wait()
+            self.kill(server)
             self.kills += 1
             try:
-                await leader()
+                await self.leader()
             finally:
-                self._serve(server)
+                self.serve(server)
             await self._answers(server, "/readyz")

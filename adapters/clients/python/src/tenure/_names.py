@@ -11,7 +11,8 @@ Pairs = str | Mapping[str, str | int]
 Name = Pairs
 """The name of a lock: a path, pairs in braces, or a mapping of pairs."""
 
-# Text that begins with a brace but cannot be pairs, such as `{tenant}:7`.
+# Text that begins with a brace but cannot be pairs, such as `{tenant}:7`. In quotes it is the same
+# lock. Servers of version 0.2 refuse all such text without them, and later ones some, like `{a`.
 _NOT_PAIRS = re.compile(r"\{(.*[^}\s]\s*|[^=:]*[^=:}\s][^=:]*)", re.DOTALL)
 
 
