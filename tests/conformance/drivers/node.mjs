@@ -2,23 +2,23 @@
 import assert from "node:assert";
 import { createInterface } from "node:readline";
 import { setImmediate } from "node:timers/promises";
-import { Client } from "tenure";
+import { Client, LockLost } from "tenure";
 
-/** @import { ClaimOptions, Item, Leader, Leadership, Lock } from "tenure" */
+/** @import { ClaimOptions, Item, Leader, Leadership, Lock, Mode } from "tenure" */
 
 /**
  * The fields of all requests. Each operation reads those that it has.
- * @typedef {Record<"op" | "name" | "queue" | "value" | "data" | "group" | "limits", string>
+ * @typedef {Record<"op" | "name" | "queue" | "value" | "data" | "group" | "limits" | "fence", string>
  *     & Record<"id" | "client" | "handle" | "request" | "max", number>
- *     & Partial<Record<"api_key" | "ca" | "zone" | "channel", string>
- *         & Record<"patience_ms" | "ttl_ms" | "wait_ms" | "block_ms" | "permits" | "capacity", number>
- *         & Record<"shared" | "renew", boolean>
- *         & Record<"urls" | "names", string[]>>} Request
+ *     & Partial<Record<"api_key" | "ca" | "zone" | "channel" | "tolerates" | "reason", string>
+ *         & Record<"patience_ms" | "ttl_ms" | "wait_ms" | "timeout_ms" | "block_ms", number>
+ *         & Record<"permits" | "capacity" | "priority", number>
+ *         & Record<"shared" | "renew" | "discovery", boolean>
+ *         & Record<"urls" | "endpoints" | "names", string[]>
+ *         & { mode: Mode, modes: Mode[], any: "first", fields: Record<string, unknown> }>} Request
  */
 
 const STEP_MS = 20;
-/** The cases lose locks on purpose. */
-const logger = { warn() {} };
 
 // Each by the `id` of its request.
 /** @type {Map<number, Client>} */
@@ -53,7 +53,10 @@ function work(handle, lock) {
         untold = at;
         if (lock.held) trusted = at;
     }, STEP_MS);
-    lock.signal.addEventListener("abort", () => queueMicrotask(() => say({ event: "lost", handle, untold, trusted })));
+    lock.signal.addEventListener("abort", () => {
+        if (lock.signal.reason instanceof LockLost)
+            queueMicrotask(() => say({ event: "lost", handle, untold, trusted }));
+    });
     return () => clearInterval(steps);
 }
 
@@ -61,12 +64,13 @@ function work(handle, lock) {
  * @param {Request} request
  * @param {(options: ClaimOptions) => Promise<Lock & Partial<Pick<Item, "id" | "data" | "attempt">>>} take
  */
-async function claim({ id, ttl_ms, wait_ms, renew }, take) {
+async function claim({ id, ttl_ms, wait_ms, timeout_ms, renew, tolerates, fields }, take) {
     const cancel = new AbortController();
     cancels.set(id, cancel);
-    const lock = await take({ ttl: ttl_ms, wait: wait_ms, renew, signal: cancel.signal });
+    const times = { ttl: ttl_ms, wait: wait_ms, timeout: timeout_ms };
+    const lock = await take({ ...times, renew, tolerates, fields, signal: cancel.signal });
     handles.set(id, { lock, stop: work(id, lock) });
-    return { fence: String(lock.fence), item: lock.id, data: lock.data, attempt: lock.attempt };
+    return { lock: lock.name, fence: String(lock.fence), item: lock.id, data: lock.data, attempt: lock.attempt };
 }
 
 /**
@@ -81,17 +85,25 @@ function stopped({ handle }) {
 
 /** @type {Record<string, (request: Request) => object | void | Promise<object | void>>} */
 const operations = {
-    connect({ id, urls, api_key, ca, zone, patience_ms }) {
-        clients.set(id, new Client({ urls, apiKey: api_key, ca, zone, patience: patience_ms, logger }));
+    connect({ id, urls, endpoints, api_key, ca, zone, discovery, patience_ms }) {
+        try {
+            clients.set(
+                id,
+                new Client({ urls, endpoints, apiKey: api_key, ca, zone, discovery, patience: patience_ms }),
+            );
+        } catch (error) {
+            throw Object.assign(/** @type {Error} */ (error), { code: "settings" });
+        }
     },
     lock(request) {
-        const { name, names = name, limits, shared, permits, capacity } = request;
+        const { name, names = name, limits, shared, permits, capacity, priority, any, modes, mode = modes } = request;
         return claim(request, (options) =>
             names === undefined
-                ? clientOf(request).limits(limits, { ...options, permits })
-                : clientOf(request).lock(names, { ...options, limits, shared, permits, capacity }),
+                ? clientOf(request).limits(limits, { ...options, permits, priority })
+                : clientOf(request).lock(names, { ...options, limits, shared, permits, capacity, priority, any, mode }),
         );
     },
+    verify: async (request) => ({ held: await clientOf(request).verify(request.name, Number(request.fence)) }),
     take: (request) => claim(request, (options) => clientOf(request).take(request.queue, options)),
     campaign: (request) =>
         claim(request, (options) => clientOf(request).campaign(request.name, request.value, options)),
@@ -102,7 +114,7 @@ const operations = {
     },
     release: (request) => stopped(request).release({ confirm: true }),
     done: (request) => /** @type {Item} */ (stopped(request)).done(),
-    fail: (request) => /** @type {Item} */ (stopped(request)).fail(),
+    fail: (request) => /** @type {Item} */ (stopped(request)).fail(request.reason),
     resign: (request) => /** @type {Leadership} */ (stopped(request)).resign({ confirm: true }),
     proclaim: ({ handle, value }) => /** @type {Leadership} */ (find(handles, handle).lock).proclaim(value),
     async push(request) {

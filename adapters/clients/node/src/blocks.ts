@@ -2,18 +2,31 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate } from "node:timers/promises";
 import { TenureError } from "./errors.js";
+import type { Grant } from "./lease.js";
 import type { Lock } from "./lock.js";
 import type { Log } from "./log.js";
+import { covers, excludes } from "./modes.js";
 
 /** What a claim for named locks asks for. */
 export interface Wanted {
     /** The servers, the zone and the holder. Clients that agree in them count as one. */
     scope: string;
-    names: string[];
-    shared: boolean;
+    /** The mode of each lock, by its name. */
+    modes: ReadonlyMap<string, string>;
+    /** One of the locks is enough. */
+    isAny: boolean;
     semaphore: { permits: number; capacity: number } | undefined;
     /** The pairs for limits, as JSON. */
     limits: string | undefined;
+}
+
+/** What a grant gives. A nested claim may use the servers' spelling of a name too. */
+export function granted(wanted: Wanted, { lock, all = [] }: Grant): Wanted {
+    const modes = new Set(wanted.modes.values());
+    const parts = all.map((part) => [part.lock, part.mode] as const);
+    // For `any` with several modes, the name may not show which one was granted.
+    const mode = wanted.modes.get(lock) ?? (modes.size === 1 ? [...modes][0]! : "nl");
+    return { ...wanted, modes: new Map([[lock, mode], ...(wanted.isAny ? [] : wanted.modes), ...parts]), isAny: false };
 }
 
 interface Block {
@@ -80,22 +93,22 @@ function ownLocks({ scope }: Wanted): OwnLock[] {
 /** A lock of the caller's blocks that gives all that is wanted. Permits are never re-entered. */
 export function coveringLock(wanted: Wanted): Lock | undefined {
     if (wanted.semaphore) return undefined;
-    const covers = (has: Wanted) =>
+    const isEnough = (has: Wanted) =>
         !has.semaphore &&
-        (wanted.shared || !has.shared) &&
         (wanted.limits === undefined || wanted.limits === has.limits) &&
-        wanted.names.every((name) => has.names.includes(name));
-    return ownLocks(wanted).find(({ has }) => covers(has))?.lock;
+        [...wanted.modes][wanted.isAny ? "some" : "every"](([name, mode]) => covers(has.modes.get(name) ?? "", mode));
+    return ownLocks(wanted).find(({ has }) => isEnough(has))?.lock;
 }
 
-/** The name of a lock that cannot be granted while these locks are held. */
-function blockedName(wanted: Wanted, own: OwnLock[]): string | undefined {
-    return wanted.names.find((name) => {
-        const held = own.filter(({ has }) => has.names.includes(name)).map(({ has }) => has);
-        if (!wanted.semaphore) return held.some((has) => !has.semaphore && !(has.shared && wanted.shared));
+/** The name of a lock because of which the claim cannot be granted while these locks are held. */
+function blockedName({ modes, isAny, semaphore }: Wanted, own: OwnLock[]): string | undefined {
+    const blocked = [...modes].filter(([name, mode]) => {
+        const held = own.filter(({ has }) => has.modes.has(name)).map(({ has }) => has);
+        if (!semaphore) return held.some((has) => !has.semaphore && excludes(has.modes.get(name)!, mode));
         const permits = held.reduce((sum, has) => sum + (has.semaphore?.permits ?? 0), 0);
-        return permits > 0 && permits + wanted.semaphore.permits > wanted.semaphore.capacity;
+        return permits > 0 && permits + semaphore.permits > semaphore.capacity;
     });
+    return isAny && blocked.length < modes.size ? undefined : blocked[0]?.[0];
 }
 
 /** Refuses a claim that its own block awaits. Listeners and timers inherit the context too, and get a warning. */

@@ -1,17 +1,20 @@
 // "Wait for a lock" of docs/RETRIES.md, and the adoption of a lock by its token.
-import { waitForCleanup, within } from "./abort.js";
+import { CLEANUP_MS, within } from "./abort.js";
 import { LockLost, TenureError, hasCode } from "./errors.js";
 import { Lease, type LeaseTerms } from "./lease.js";
-import { lockPath } from "./names.js";
-import type { AcquireLocksRequest, GrantBody, RenewedBody, TakeItemRequest, TicketBody } from "./openapi.js";
-import type { Answer } from "./outcome.js";
+import type { AcquireLocksRequest, GrantBody, RenewedBody, TakeItemRequest } from "./openapi.js";
+import type { Answer } from "./net/outcome.js";
 import { now, span } from "./time.js";
-import { type Key, type Transport, newKey } from "./transport.js";
+import { type Key, newKey } from "./net/request.js";
+import type { Transport } from "./net/transport.js";
+import type { Withdrawals } from "./withdrawals.js";
 
 /** The longest wait that the servers accept. */
 const WAIT_MS_MAX = 86_400_000;
-/** How long the client tries to withdraw a claim. */
-const WITHDRAW_MS = 60_000;
+/** How long a call that has failed waits for its withdrawal. */
+const WITHDRAWAL_MS = 100;
+/** How long after a `timeout` the servers may end the wait. With the withdrawal it stays below a second. */
+const VERDICT_MS = 850;
 /** A lock with `ttl=connection` looks like a lease with this ttl. Its server renews it within `renewal`. */
 const CONNECTION_MS = { ttl: 10_000, renewal: 4000 };
 
@@ -19,12 +22,17 @@ export interface Claim extends LeaseTerms {
     path: string;
     fields: AcquireLocksRequest | TakeItemRequest;
     wait: number;
+    timeout: number;
     signal: AbortSignal | undefined;
 }
 
 /** Claims until the client has a lease. After a failure no ticket and no grant stays behind. */
-export async function acquire(transport: Transport, claim: Claim): Promise<Lease> {
-    const end = now() + claim.wait;
+export async function acquire(transport: Transport, withdrawals: Withdrawals, given: Claim): Promise<Lease> {
+    const { timeout } = given;
+    const wait = Math.min(given.wait, timeout);
+    const verdict = wait > 0 || timeout === 0 ? VERDICT_MS : 0;
+    const claim = { ...given, wait, deadline: now() + Math.max(timeout, wait + verdict) };
+    const end = now() + wait;
     for (;;) {
         claim.signal?.throwIfAborted();
         transport.closed.throwIfAborted();
@@ -33,9 +41,11 @@ export async function acquire(transport: Transport, claim: Claim): Promise<Lease
         try {
             return await claimWithKey(transport, claim, key, until);
         } catch (error) {
-            if (!isRefusal(error)) await waitForCleanup(withdraw(transport, claim, key));
             const hasMissedGrant = hasCode(error, "over", "not-held", "lost") && now() < end + transport.patience;
             const mayWaitLonger = hasCode(error, "wait-timeout", "no-item") && until < end;
+            // The next claim must not find the missed grant in its way.
+            const patience = hasMissedGrant ? Math.min(CLEANUP_MS, claim.deadline - now()) : WITHDRAWAL_MS;
+            if (!isRefusal(error)) await within(patience, [withdrawals.add(key, claim.ttl === Infinity)]);
             if (!hasMissedGrant && !mayWaitLonger) throw error;
         }
     }
@@ -46,18 +56,24 @@ function isRefusal(error: unknown): boolean {
     return error instanceof TenureError && error.problem !== undefined;
 }
 
-async function claimWithKey(transport: Transport, claim: Claim, key: Key, until: number): Promise<Lease> {
-    const { path, ttl, renews, mayHaveDelay, signal } = claim;
+async function claimWithKey(
+    transport: Transport,
+    claim: Claim & { deadline: number },
+    key: Key,
+    until: number,
+): Promise<Lease> {
+    const { path, ttl, renews, mayHaveDelay, timeout, signal, deadline } = claim;
     const sent = now();
     // A wait of 0 would end with `held` instead of `wait-timeout`.
     const rest = () => (claim.wait > 0 ? Math.max(1, until - now()) : 0);
     const body = () => fieldsOf(claim, rest());
-    const { body: grant } = await transport.send<GrantBody>({ method: "POST", path, body, key, wait: rest(), signal });
+    const request = { method: "POST", path, body, key, wait: rest(), signal, deadline } as const;
+    const { body: grant } = await transport.send<GrantBody>(request);
     if (path.endsWith(":take") && !grant.item) throw new LockLost("the attempt had ended when its answer arrived");
-    const lease = new Lease(transport, grant, { ttl, renews, mayHaveDelay }, sent);
+    const lease = new Lease(transport, grant, { ttl, renews, mayHaveDelay, timeout }, sent);
     // Without renewals too, the time in the queue must not count against the ttl.
     const mayRenew = renews || claim.wait > 0 || lease.untilLoss <= 0;
-    if (mayRenew && lease.untilRenewal <= 0) await lease.renew({ signal });
+    if (mayRenew && lease.untilRenewal <= 0) await lease.renew({ signal, deadline });
     return started(lease);
 }
 
@@ -67,32 +83,11 @@ function started(lease: Lease): Lease {
     return lease;
 }
 
-/**
- * Repeats a claim to learn its ticket or grant, and ends that. Hanging up is not enough: a claim with
- * a key keeps its position, and its grant.
- */
-async function withdraw(transport: Transport, claim: Claim, key: Key): Promise<void> {
-    const cleanup = { isCleanup: true, background: true, patience: WITHDRAW_MS };
-    const fields = { ...fieldsOf(claim, 0), async: true };
-    const again = { method: "POST", path: claim.path, body: fields, key, acceptsTicket: true } as const;
-    for (;;) {
-        const { body } = await transport.send<GrantBody | TicketBody>({ ...again, ...cleanup });
-        const target =
-            "ticket" in body ? { path: `tickets/${body.ticket}` } : { path: lockPath(body.lock), token: body.token };
-        try {
-            await transport.send({ method: "DELETE", key: newKey(), ...target, ...cleanup });
-            return;
-        } catch (error) {
-            if (!hasCode(error, "no-such-ticket")) throw error; // else it may have become a grant
-        }
-    }
-}
-
 function fieldsOf({ fields, ttl }: Claim, wait: number): Claim["fields"] {
     return { ...fields, ttl: ttl === Infinity ? "none" : span(ttl), wait: span(wait) };
 }
 
-interface Verified {
+export interface Verified {
     lock: string;
     fence: number;
     held: boolean;

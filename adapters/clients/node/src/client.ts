@@ -1,17 +1,24 @@
-import { waitForCleanup } from "./abort.js";
 import { type Wanted, coveringLock, refuseDeadlock } from "./blocks.js";
-import { acquire, adopt } from "./claim.js";
+import { type Verified, acquire, adopt } from "./claim.js";
 import { NotAcquired } from "./errors.js";
 import type { Lease } from "./lease.js";
 import { Item, Leadership, Lock } from "./lock.js";
+import type { Mode } from "./modes.js";
 import { type Name, type Pairs, type Value, lockPath, nameText, pairsJson } from "./names.js";
 import type * as api from "./openapi.js";
 import type { AdoptOptions, CampaignOptions, Cancellable, LimitsOptions, LockOptions } from "./options.js";
 import type { PushOptions, RequestOptions, TakeOptions } from "./options.js";
-import { type ClientOptions, settingsOf } from "./settings.js";
+import { type ClientOptions, settingsOf } from "./settings/settings.js";
 import { type Holder, type Leader, type LockState, follow, leaderOf, read, stateOf } from "./state.js";
 import { millis, span, timeoutMillis, ttlMillis } from "./time.js";
-import { type Request, Transport, newKey } from "./transport.js";
+import { type Request, newKey } from "./net/request.js";
+import { Transport } from "./net/transport.js";
+import { Withdrawals } from "./withdrawals.js";
+
+/** The fields of a claim on which the client's leases and retries depend. */
+const OWN_FIELDS = ["ttl", "ttl_ms", "wait", "wait_ms", "async"];
+/** With these among its `fields`, the client does not know what a claim gets. */
+const SHAPING_FIELDS = ["mode", "all", "any", "permits", "capacity"];
 
 /** One lock, or several that are granted together. */
 export type Names = Name | readonly Name[];
@@ -28,6 +35,7 @@ export class Client implements AsyncDisposable {
     /** The addresses of the servers. */
     readonly urls: readonly string[];
     readonly #transport: Transport;
+    readonly #withdrawals: Withdrawals;
     readonly #holder: string;
     readonly #scope: string;
     /** The claims that are under way. */
@@ -35,36 +43,44 @@ export class Client implements AsyncDisposable {
 
     constructor(options?: ClientOptions);
     /** @internal */
-    constructor(options: ClientOptions, env: NodeJS.ProcessEnv);
-    constructor(options: ClientOptions = {}, env = process.env) {
+    constructor(options: ClientOptions, env: null);
+    constructor(options: ClientOptions = {}, env: NodeJS.ProcessEnv | null = process.env) {
         const settings = settingsOf(options, env);
         this.urls = settings.urls.map((url) => url.href);
         this.#transport = new Transport(settings);
+        this.#withdrawals = new Withdrawals(this.#transport);
         this.#holder = settings.holder;
         this.#scope = JSON.stringify([this.urls.toSorted(), settings.zone ?? "default", settings.holder]);
     }
 
-    /** Takes a lock, or several at once. Release it by `await using` or `release()`. */
+    /** Takes a lock, several at once, or `any` of several. Release it by `await using` or `release()`. */
     async lock(names: Names, options: LockOptions = {}): Promise<Lock> {
-        const { shared, capacity, permits = capacity === undefined ? undefined : 1, reentrant, ...rest } = options;
-        const wanted = this.#wanted(names, { ...options, permits });
+        const {
+            shared,
+            mode,
+            capacity,
+            permits = capacity === undefined ? undefined : 1,
+            reentrant,
+            ...rest
+        } = options;
+        if (shared && mode !== undefined) throw new TypeError("shared and mode are both given: leave one out");
+        const modes = modesOf(names, shared ? "shared" : mode);
+        const wanted = this.#wanted(modes, { ...options, permits });
         options.signal?.throwIfAborted();
-        const covering = reentrant ? coveringLock(wanted) : undefined;
+        const covering = reentrant && wanted ? coveringLock(wanted) : undefined;
         if (covering) return covering.enter();
-        if (options.wait === undefined) await refuseDeadlock(wanted, this.#transport.log);
+        await this.#refuseDeadlock(wanted, options);
         // Without a capacity, `permits` is for the limits.
-        const each = {
-            ...(shared && { mode: "shared" as const }),
-            ...(capacity !== undefined && { permits, capacity }),
-        };
-        const fields = {
+        const semaphore = capacity === undefined ? {} : { permits, capacity };
+        const all = [...modes].map(([lock, mode]) => ({ lock, mode, ...semaphore }));
+        const common = {
             ...rest,
             limits: pairsJson(rest.limits),
             permits: capacity === undefined ? permits : undefined,
         };
         const claim = isList(names)
-            ? this.#claim("locks", { ...fields, all: wanted.names.map((lock) => ({ lock, ...each })) })
-            : this.#claim(lockPath(names), { ...fields, ...each });
+            ? this.#claim("locks", { ...common, all })
+            : this.#claim(lockPath(names), { ...common, mode: all[0]!.mode, ...semaphore });
         return new Lock(await claim, wanted);
     }
 
@@ -104,6 +120,12 @@ export class Client implements AsyncDisposable {
     /** Takes over a lock by the `name` and `token` of its grant. Rejects with a `LockLost` if that has ended. */
     async adopt(name: Name, token: string, { renew = true, signal }: AdoptOptions = {}): Promise<Lock> {
         return new Lock(await adopt(this.#transport, { path: lockPath(name), token, signal }, renew));
+    }
+
+    /** Whether the grant with this fencing token still holds the lock. */
+    async verify(name: Name, fence: number, { signal }: Cancellable = {}): Promise<boolean> {
+        const request = { method: "POST", path: `${lockPath(name)}:verify`, body: { fence }, signal } as const;
+        return (await this.#transport.send<Verified>(request)).body.held;
     }
 
     /** The holder of a lock (the first, if it has several), or `null`. */
@@ -170,19 +192,11 @@ export class Client implements AsyncDisposable {
         return (await this.take(queue, options)).run(work);
     }
 
-    /** Waits until this client leads, and publishes the value. */
+    /** Waits until this client leads. The grant publishes the value. */
     async campaign(name: Name, value: string, options: CampaignOptions = {}): Promise<Leadership> {
-        const wanted = this.#wanted(name, {});
-        if (options.wait === undefined) await refuseDeadlock(wanted, this.#transport.log);
-        const leadership = new Leadership(await this.#claim(lockPath(name), options), wanted);
-        try {
-            await leadership.proclaim(value, options);
-            leadership.check();
-            return leadership;
-        } catch (error) {
-            await waitForCleanup(leadership.resign());
-            throw error;
-        }
+        const wanted = this.#wanted(modesOf(name, undefined), options);
+        await this.#refuseDeadlock(wanted, options);
+        return new Leadership(await this.#claim(lockPath(name), { ...options, value }), wanted);
     }
 
     /** The present leader of an election, if there is one. */
@@ -215,12 +229,14 @@ export class Client implements AsyncDisposable {
     }
 
     /**
-     * Cancels waits and watches, and closes idle connections. Locks that are still being renewed are lost.
+     * Cancels waits and watches, waits up to 5 s for withdrawals and releases, and closes idle connections.
+     * Locks that are still being renewed are lost.
      * It does not release them, because their work may still run: `release()` and the end of a block do.
      */
     async close(): Promise<void> {
         this.#transport.close();
-        await Promise.allSettled(this.#claims); // each leaves its queue, or gives up after a second
+        await Promise.allSettled(this.#claims);
+        await this.#transport.cleanups.settle();
         this.#transport.closeIdleConnections();
     }
 
@@ -228,29 +244,39 @@ export class Client implements AsyncDisposable {
         await this.close();
     }
 
-    #wanted(names: Names, { shared = false, permits, capacity, limits }: LockOptions): Wanted {
-        if (isList(names) && names.length === 0) throw new TypeError("the list of locks is empty");
+    #wanted(modes: Modes, { any, permits, capacity, limits, fields }: LockOptions): Wanted | undefined {
+        if (SHAPING_FIELDS.some((name) => fields?.[name] !== undefined)) return undefined;
         return {
             scope: this.#scope,
-            names: [...new Set((isList(names) ? names : [names]).map(nameText))],
-            shared,
+            modes: new Map([...modes].map(([name, mode]) => [name, mode ?? "exclusive"])),
+            isAny: any !== undefined,
             semaphore: permits !== undefined && capacity !== undefined ? { permits, capacity } : undefined,
             limits: limits === undefined ? undefined : JSON.stringify(pairsJson(limits)),
         };
     }
 
+    /** A claim with a limit on its time cannot wait forever. */
+    async #refuseDeadlock(wanted: Wanted | undefined, { wait, timeout }: CampaignOptions): Promise<void> {
+        if (wanted && (wait ?? timeout) === undefined) await refuseDeadlock(wanted, this.#transport.log);
+    }
+
     /** The servers get all other options as they are, and so refuse a misspelt one. */
     async #claim<Options extends CampaignOptions>(path: string, options: Options): Promise<Lease> {
-        const { ttl: givenTtl = "30s", wait = Infinity, renew = true, lockDelay, signal, ...rest } = options;
+        const { ttl: givenTtl = "30s", wait = Infinity, timeout = Infinity, renew = true, ...others } = options;
+        const { lockDelay, fields = {}, signal, ...rest } = others;
+        const own = OWN_FIELDS.find((name) => name in fields);
+        if (own) throw new TypeError(`fields has ${own}, which the client controls: use the options ttl and wait`);
         const ttl = ttlMillis(givenTtl);
         const delay = lockDelay === undefined ? 0 : millis("lockDelay", lockDelay);
-        const claim = acquire(this.#transport, {
+        const given = Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined));
+        const claim = acquire(this.#transport, this.#withdrawals, {
             path,
-            fields: { holder: this.#holder, ...rest, ...(delay > 0 && { lock_delay: span(delay) }) },
+            fields: { holder: this.#holder, ...fields, ...given, ...(delay > 0 && { lock_delay: span(delay) }) },
             ttl,
             wait: timeoutMillis("wait", wait),
+            timeout: timeoutMillis("timeout", timeout),
             renews: renew && ttl < Infinity,
-            mayHaveDelay: delay > 0,
+            mayHaveDelay: delay > 0 || "lock_delay" in fields || "lock_delay_ms" in fields,
             signal,
         });
         this.#claims.add(claim);
@@ -263,6 +289,20 @@ type NoInferred<T> = [T][T extends unknown ? 0 : never];
 
 function isList(names: Names): names is readonly Name[] {
     return Array.isArray(names);
+}
+
+/** The mode that the program has given for each lock, by its name. */
+type Modes = Map<string, Mode | undefined>;
+
+function modesOf(names: Names, given: LockOptions["mode"]): Modes {
+    const texts = (isList(names) ? names : [names]).map(nameText);
+    if (texts.length === 0) throw new TypeError("the list of locks is empty");
+    const list = Array.isArray(given) ? (given as Mode[]) : texts.map(() => given as Mode | undefined);
+    if (list.length !== texts.length) throw new TypeError("mode is a list, so it needs one entry for each lock");
+    const modes = new Map(texts.map((text, index) => [text, list[index]]));
+    const doubled = texts.find((text, index) => modes.get(text) !== list[index]);
+    if (doubled) throw new TypeError(`the lock ${doubled} is named with two modes: name it once`);
+    return modes;
 }
 
 function split<Options, Work>(block: WithOptions<Options, Work>): [Options | undefined, Work] {

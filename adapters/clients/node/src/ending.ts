@@ -1,18 +1,36 @@
 // "End a lease" of docs/RETRIES.md.
+import { inspect, types } from "node:util";
 import { CLEANUP_MS, waitForCleanup } from "./abort.js";
 import { TenureError } from "./errors.js";
 import type { Lease } from "./lease.js";
 import type { ReleasedBody } from "./openapi.js";
 import { now } from "./time.js";
-import { type Key, newKey } from "./transport.js";
+import { type Key, newKey } from "./net/request.js";
 
 export type Verb = "release" | "done" | "fail";
+
+/** The servers keep so much of the reason for a failed item. */
+const REASON_BYTES = 255;
+
+/** The text of a reason or an exception, cut to what the servers keep. */
+function reasonText(reason: unknown): string | undefined {
+    if (reason === undefined || reason === null) return undefined;
+    const text = typeof reason === "string" || types.isNativeError(reason) ? String(reason) : inspect(reason);
+    const bytes = Buffer.alloc(REASON_BYTES);
+    return bytes.toString("utf8", 0, new TextEncoder().encodeInto(text, bytes).written) || undefined;
+}
+
+/** A call that ends a lease. Its repetition has the same key, and therefore the same reason. */
+interface Call {
+    verb: Verb;
+    key: Key;
+    reason: string | undefined;
+}
 
 /** Ends one lease. A call can be repeated after an error. */
 export class Ending {
     readonly #lease: Lease;
-    /** The last call, and the key of its requests. */
-    #last: { verb: Verb; key: Key } | undefined;
+    #last: Call | undefined;
     #hasSucceeded = false;
     /** Calls run one after the other, so that each knows the outcome of the earlier ones. */
     #pending: { verb: Verb; result: Promise<void> } | undefined;
@@ -28,17 +46,17 @@ export class Ending {
         return this.#pending?.verb ?? this.#last?.verb;
     }
 
-    async end(verb: Verb): Promise<void> {
+    async end(verb: Verb, reason?: unknown): Promise<void> {
         while (this.#pending) {
             if (this.#pending.verb === verb) return this.#pending.result;
             await this.#pending.result.catch(() => {});
         }
-        const result = this.#end(verb).finally(() => (this.#pending = undefined));
+        const result = this.#end(verb, reasonText(reason)).finally(() => (this.#pending = undefined));
         this.#pending = { verb, result };
         return result;
     }
 
-    async #end(verb: Verb): Promise<void> {
+    async #end(verb: Verb, reason: string | undefined): Promise<void> {
         const lease = this.#lease;
         const earlier = this.#last?.verb;
         if (verb === "done" && earlier && earlier !== verb)
@@ -47,14 +65,14 @@ export class Ending {
         lease.holds();
         lease.stop();
         if (lease.signal.aborted && !(verb === "release" && lease.isIntact)) {
-            await waitForCleanup(this.#abandon());
+            await waitForCleanup(this.#abandon(reason));
             if (verb === "done") throw lease.signal.reason;
             return;
         }
         const last = this.#last;
-        const key = last?.verb === verb && now() < last.key.expires ? last.key : newKey();
-        this.#last = { verb, key };
-        await (verb === "release" ? this.#release(key, last === undefined) : this.#report(verb, key));
+        const call = last?.verb === verb && now() < last.key.expires ? last : { verb, key: newKey(), reason };
+        this.#last = call;
+        await (verb === "release" ? this.#release(call.key, last === undefined) : this.#report(call));
         this.#hasSucceeded = true;
     }
 
@@ -66,19 +84,24 @@ export class Ending {
         if (body.already && isFirstCall && lease.left > 0) lease.lose("it had ended before its release");
     }
 
-    async #report(verb: Verb, key: Key): Promise<void> {
+    async #report({ verb, key, reason }: Call): Promise<void> {
         try {
-            await this.#lease.send(`:${verb}`, { method: "POST", key, isCleanup: true });
+            await this.#lease.send(`:${verb}`, {
+                method: "POST",
+                body: reason ? { reason } : undefined,
+                key,
+                isCleanup: true,
+            });
         } catch (error) {
             throw this.#lease.explain(error);
         }
     }
 
     /** Gives back what may be left of a lost lock. A release would skip a lock delay, so such a lock expires. */
-    async #abandon(): Promise<void> {
+    async #abandon(reason: string | undefined): Promise<void> {
         const lease = this.#lease;
         const cleanup = { key: newKey(), isCleanup: true, background: true };
-        if (lease.grant.item) await lease.send(":fail", { method: "POST", ...cleanup });
+        if (lease.grant.item) await lease.send(":fail", { method: "POST", body: { reason }, ...cleanup });
         else if (!lease.terms.mayHaveDelay) await lease.send("", { method: "DELETE", ...cleanup });
     }
 }

@@ -1,7 +1,7 @@
 import type { ProblemBody } from "./openapi.js";
 
 /** The servers' codes, and those that the client adds. */
-export type Code = ProblemBody["code"] | "lost" | "unavailable" | "closed";
+export type Code = ProblemBody["code"] | "lost" | "unavailable" | "closed" | "released";
 
 /** A request failed. `problem` is the server's whole answer, if there is one. */
 export class TenureError extends Error {
@@ -46,7 +46,7 @@ export class Unavailable extends TenureError {
 
 /** The most holders in a message. */
 const NAMED_HOLDERS = 3;
-const API_KEY_ADVICE = "this client takes its key from apiKey or TENURE_API_KEY, not from `tenure login`";
+const API_KEY_ADVICE = "give the client a key of this cluster, by apiKey, TENURE_API_KEY or `tenure login`";
 
 function holdersOf(problem: ProblemBody | undefined): string[] {
     return [...new Set(problem?.holders?.map(({ holder }) => holder))];

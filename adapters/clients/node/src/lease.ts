@@ -1,12 +1,13 @@
 // "Renew a lease" of docs/RETRIES.md.
 import { onAbort } from "./abort.js";
-import { LockLost, hasCode } from "./errors.js";
+import { LockLost, TenureError, hasCode } from "./errors.js";
 import type { Log } from "./log.js";
 import { lockPath } from "./names.js";
 import type { GrantBody, RenewedBody } from "./openapi.js";
-import type { Answer } from "./outcome.js";
+import type { Answer } from "./net/outcome.js";
 import { now, onResume, timerMillis } from "./time.js";
-import type { Request, Transport } from "./transport.js";
+import type { Request } from "./net/request.js";
+import type { Transport } from "./net/transport.js";
 
 /** The cluster's clock may run fast by 0.05 %, and the client's slow by as much. */
 const TRUSTED = 0.999;
@@ -21,6 +22,8 @@ export interface LeaseTerms {
     renews: boolean;
     /** Whether the grant may have a lock delay. */
     mayHaveDelay: boolean;
+    /** The `timeout` of its claim. */
+    timeout?: number;
 }
 
 /** Renews one grant, and decides how long its holder may rely on it. */
@@ -29,6 +32,7 @@ export class Lease {
     readonly terms: LeaseTerms;
     readonly #transport: Transport;
     readonly #lost = new AbortController();
+    readonly #work = new AbortController();
     readonly #stopped = new AbortController();
     /** When the client sent the request from which the lease counts. */
     #sent: number;
@@ -59,6 +63,11 @@ export class Lease {
     /** Aborts at the loss. */
     get signal(): AbortSignal {
         return this.#lost.signal;
+    }
+
+    /** Aborts at the loss, or when the program gives the lock up. */
+    get workSignal(): AbortSignal {
+        return this.#work.signal;
     }
 
     get isRevoked(): boolean {
@@ -96,7 +105,7 @@ export class Lease {
         const { closed } = this.#transport;
         closed.throwIfAborted();
         if (this.#length === Infinity) return;
-        this.#registrations = [onResume(() => this.#tick())];
+        this.#registrations = [onResume(() => this.#tick()), this.#transport.followMembers()];
         if (this.terms.renews) this.#registrations.push(onAbort(closed, () => this.#onClosed()));
         this.#tick();
     }
@@ -108,18 +117,29 @@ export class Lease {
         this.#stopped.abort("stopped"); // the default reason would cost a stack trace
     }
 
+    /** Stops the work under the lock, before a release lets another client have it. */
+    giveUp(): void {
+        this.holds();
+        this.stop();
+        this.#work.abort(new TenureError("released", `the lock ${this.grant.lock} was released`));
+    }
+
     lose(why: string, cause?: unknown): void {
         if (this.signal.aborted) return;
         this.stop();
         const loss = new LockLost(`the lock ${this.grant.lock} is lost: ${why}`, cause ? { cause } : {});
         const isExpected = !this.terms.renews && this.untilLoss <= 0;
-        this.#lost.abort(loss); // first, since a logger may block
+        this.#lost.abort(loss);
+        this.#work.abort(loss); // first, since a logger may block
         this.log.write(isExpected ? "debug" : "warn", loss.message);
     }
 
     /** Sends a request with the grant's token. `verb` follows the lock's path. */
     send<Body>(verb: string, request: Omit<Request, "path" | "token">): Promise<Answer<Body>> {
-        return this.#transport.send({ ...request, path: lockPath(this.grant.lock) + verb, token: this.grant.token });
+        const { lock, token } = this.grant;
+        const answer = this.#transport.send<Body>({ ...request, path: lockPath(lock) + verb, token });
+        if (request.isCleanup) this.#transport.cleanups.add(answer);
+        return answer;
     }
 
     /** Takes a refusal that says that the grant has ended for a loss. Returns the error to throw. */
@@ -129,7 +149,7 @@ export class Lease {
         return this.signal.reason;
     }
 
-    async renew(options: Pick<Request, "signal" | "patience" | "background">): Promise<void> {
+    async renew(options: Pick<Request, "signal" | "patience" | "deadline" | "background">): Promise<void> {
         const timeout = this.terms.ttl / 6;
         this.onRenewed(await this.send("", { method: "PATCH", isRenewal: true, timeout, ...options }));
     }

@@ -1,10 +1,11 @@
-import { type Wanted, runBlock } from "./blocks.js";
+import { CLEANUP_MS, within } from "./abort.js";
+import { type Wanted, granted, runBlock } from "./blocks.js";
 import { Ending, type Verb } from "./ending.js";
-import { LockLost, hasCode } from "./errors.js";
+import { LockLost, Unavailable, hasCode } from "./errors.js";
 import type { Lease } from "./lease.js";
 import type { ItemBody, WriteOnLockRequest } from "./openapi.js";
 import type { ReleaseOptions } from "./options.js";
-import { newKey } from "./transport.js";
+import { newKey } from "./net/request.js";
 
 /**
  * Warns about a lock that the program cannot release any more. The renewals go on, because the work may:
@@ -27,14 +28,13 @@ export class Lock implements AsyncDisposable {
     /** @internal */
     constructor(lease: Lease, wanted?: Wanted, ending = new Ending(lease)) {
         this.#lease = lease;
-        // A nested claim may use the servers' spelling, from `name`.
-        this.#wanted = wanted && { ...wanted, names: [...wanted.names, lease.grant.lock] };
+        this.#wanted = wanted && granted(wanted, lease.grant);
         this.#ending = ending;
         ending.entries += 1;
         if (lease.terms.renews) forgotten.register(this, lease, this);
     }
 
-    /** The name as the servers write it. Of several locks, it is the one that sorts first. */
+    /** The name as the servers write it. Of several locks, it is the one that sorts first; with `any`, the one that was granted. */
     get name(): string {
         return this.#lease.grant.lock;
     }
@@ -49,10 +49,10 @@ export class Lock implements AsyncDisposable {
         return this.#lease.grant.token;
     }
 
-    /** Aborts with a `LockLost` when the work must stop. A release does not abort it. */
+    /** Aborts with a `LockLost` when the work must stop, and with the code `released` at `release()` or `resign()`. */
     get signal(): AbortSignal {
         this.#lease.holds();
-        return this.#lease.signal;
+        return this.#lease.workSignal;
     }
 
     /** Whether the program may rely on the lock. It reads the clock, so it is right in a blocked event loop. */
@@ -67,25 +67,21 @@ export class Lock implements AsyncDisposable {
 
     /** Throws a `LockLost` unless the lock is held. */
     check(): void {
-        this.signal.throwIfAborted();
-        if (!this.held) throw new LockLost(`the lock ${this.name} was released`);
+        if (this.held) return;
+        this.#lease.signal.throwIfAborted();
+        throw new LockLost(`the lock ${this.name} was released`);
     }
 
     /** With `confirm`, it rejects with an `Unavailable` if no server answers. */
     release(options: ReleaseOptions | undefined): Promise<void>;
     /**
-     * Stops the renewals, and releases the lock. If no server answers, it logs a warning, and the lock ends with
+     * Aborts the signal, and releases the lock. If no server answers, it logs a warning, and the lock ends with
      * its ttl; for a static lock it rejects. A later call sends the release again.
      */
     release(): Promise<void>; // the last overload is the type of `release` as a callback
     async release(options?: ReleaseOptions): Promise<void> {
-        const confirm = options?.confirm ?? this.#lease.left === Infinity;
-        try {
-            await this.end("release");
-        } catch (error) {
-            if (confirm || !hasCode(error, "unavailable")) throw error;
-            this.#warnOfFailedEnd(error);
-        }
+        if (!this.#hasLeft && this.#ending.entries === 1) this.#lease.giveUp();
+        await this.#release(options);
     }
 
     /** Calls `work`, and then gives the lock back. Rejects with a `LockLost` if it was lost meanwhile. */
@@ -96,19 +92,20 @@ export class Lock implements AsyncDisposable {
             this.check();
             result = await runBlock(this, this.#wanted, () => work(this));
         } catch (cause) {
-            const loss: unknown = this.signal.reason;
-            await this.#leave(false).catch((error: unknown) => this.#warnOfFailedEnd(error));
+            this.#lease.holds();
+            const loss: unknown = this.#lease.signal.reason;
+            await this.#leave(false, cause).catch((error: unknown) => this.#warnOfFailedEnd(error));
             throw loss instanceof LockLost && loss !== cause ? new LockLost(loss.message, { cause }) : cause;
         }
         await this.#leave(true);
-        this.signal.throwIfAborted();
+        this.#lease.signal.throwIfAborted();
         return result;
     }
 
     /** Rejects with a `LockLost` if the lock was lost. If the block threw too, both are in a `SuppressedError`. */
     async [Symbol.asyncDispose](): Promise<void> {
         await this.#leave(false);
-        this.signal.throwIfAborted();
+        this.#lease.signal.throwIfAborted();
     }
 
     /** @internal Another entry of the same grant, which is released with its last entry. */
@@ -117,18 +114,34 @@ export class Lock implements AsyncDisposable {
     }
 
     /** @internal */
-    protected async end(verb: Verb): Promise<void> {
+    protected async end(verb: Verb, reason?: unknown): Promise<void> {
         forgotten.unregister(this);
         if (this.#hasLeft) return;
-        if (this.#ending.entries === 1) return this.#ending.end(verb);
+        if (this.#ending.entries === 1) return this.#ending.end(verb, reason);
         this.#ending.entries -= 1;
         this.#hasLeft = true;
     }
 
     /** Ends a block, which is known to have succeeded or not. A call that the block has made itself counts. */
-    async #leave(hasSucceeded: boolean): Promise<void> {
+    async #leave(hasSucceeded: boolean, cause?: unknown): Promise<void> {
         const verb = this.#ending.verb ?? (this.#lease.grant.item ? (hasSucceeded ? "done" : "fail") : "release");
-        await (verb === "release" ? this.release() : this.end(verb));
+        await (verb === "release" ? this.#release() : this.end(verb, verb === "fail" ? cause : undefined));
+    }
+
+    async #release(options?: ReleaseOptions): Promise<void> {
+        const { left, terms } = this.#lease;
+        const confirm = options?.confirm ?? left === Infinity;
+        // A release that needs no confirmation holds the program up no longer than its claim could.
+        const timeout = confirm ? Infinity : Math.max(terms.timeout ?? Infinity, CLEANUP_MS);
+        const ended = this.end("release").then(() => true);
+        ended.catch(() => {}); // the wait may end first
+        try {
+            if (await within(timeout, [ended], { signals: options?.signal ? [options.signal] : [] })) return;
+            throw new Unavailable("no server has answered within the timeout of its claim");
+        } catch (error) {
+            if (confirm || !hasCode(error, "unavailable")) throw error;
+            this.#warnOfFailedEnd(error);
+        }
     }
 
     #warnOfFailedEnd(error: unknown): void {
@@ -179,9 +192,9 @@ export class Item extends Lock {
         await this.end("done");
     }
 
-    /** Reports a failed attempt. So does the end of `await using` without `done()`. */
-    async fail(): Promise<void> {
-        await this.end("fail");
+    /** Reports a failed attempt, with a text or an error as its reason. So does `await using` without `done()`. */
+    async fail(reason?: unknown): Promise<void> {
+        await this.end("fail", reason);
     }
 }
 
@@ -190,7 +203,7 @@ export class Leadership extends Lock {
     readonly #lease: Lease;
 
     /** @internal */
-    constructor(lease: Lease, wanted: Wanted) {
+    constructor(lease: Lease, wanted: Wanted | undefined) {
         super(lease, wanted);
         this.#lease = lease;
     }

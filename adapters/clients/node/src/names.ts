@@ -7,7 +7,7 @@ export type Value = string | number | boolean;
 /** Pairs as an object or a `Map`, or as text in Tenure's syntax: `repo="web", user="ann"`. */
 export type Pairs = NonNullable<AcquireLocksRequest["limits"]> | ReadonlyMap<string, Value>;
 
-/** The name of a lock: a path, or pairs. Text that begins with `{` or `"` is read in Tenure's syntax. */
+/** The name of a lock: a path, or pairs. Text in braces or quotes is read in Tenure's syntax. */
 export type Name = string | Readonly<Record<string, Value>> | ReadonlyMap<string, Value>;
 
 /** Puts any text in quotes, for use as a lock name, or as a value in a selector. */
@@ -25,12 +25,9 @@ export function pairsJson<Given>(pairs: Given): Exclude<Given, ReadonlyMap<strin
     return json as Exclude<Given, ReadonlyMap<string, unknown>>;
 }
 
-/** Paths that need quotes: `.` and `..`, and those with a Redis hash tag, such as `{tenant}:7`. */
-const NEEDS_QUOTES = /^(\.\.?$|\{[^=:"'}\s]+\})/;
-
-/** The name in Tenure's syntax. */
+/** The name in Tenure's syntax. `.` and `..` need quotes to survive in an address. */
 export function nameText(name: Name): string {
-    if (typeof name === "string" && name !== "") return NEEDS_QUOTES.test(name) ? quote(name) : name;
+    if (typeof name === "string" && name !== "") return /^\.\.?$/.test(name) ? quote(name) : name;
     const pairs = typeof name === "object" && name && !Array.isArray(name) ? Object.entries(pairsJson(name)) : [];
     if (pairs.length === 0) throw new TypeError("the name of a lock must be a string or pairs, and not empty");
     const texts = pairs.map(([key, value]) => {

@@ -2,9 +2,9 @@
 import { hasCode } from "./errors.js";
 import { type Name, lockPath, nameText } from "./names.js";
 import type { HolderBody, LockBody } from "./openapi.js";
-import { TIMEOUT_MS } from "./schedule.js";
+import { TIMEOUT_MS } from "./net/schedule.js";
 import { span } from "./time.js";
-import type { Transport } from "./transport.js";
+import type { Transport } from "./net/transport.js";
 
 /** A watch reads the lock again after this time, since its server may be cut off. */
 const WATCH_MS = 5000;

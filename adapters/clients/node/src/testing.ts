@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { within } from "./abort.js";
 import { Client } from "./client.js";
-import type { ClientOptions } from "./settings.js";
+import type { ClientOptions } from "./settings/settings.js";
 
 const START_MS = 30_000;
 /** How often the server is started if its ports are in use. */
@@ -24,7 +24,7 @@ export interface TestServerOptions {
 export interface TestServer extends AsyncDisposable {
     /** The value for `urls` or `TENURE_URLS`. */
     readonly url: string;
-    /** Makes a client of this server, which ignores the `TENURE_` variables. */
+    /** Makes a client of this server, which ignores the `TENURE_` variables and client.toml. */
     client(options?: ClientOptions): Client;
     /** Closes these clients, ends the server, and removes its data. */
     stop(): Promise<void>;
@@ -106,7 +106,7 @@ class DevServer implements TestServer {
     }
 
     client(options: ClientOptions = {}): Client {
-        const client = new Client({ urls: this.url, ...options }, {});
+        const client = new Client({ urls: this.url, ...options }, null);
         this.#clients.push(client);
         return client;
     }

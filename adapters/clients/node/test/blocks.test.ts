@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { test } from "node:test";
 import { Client, LockLost, NotAcquired } from "tenure";
-import { PEM } from "./mock.js";
+import { PEM, variablesOf } from "./mock.js";
 
 assert(process.env["TENURE_URLS"], "TENURE_URLS names the server of these tests");
 const client = new Client();
@@ -83,7 +83,7 @@ test("a mistake in the options is named", async () => {
     await assert.rejects(client.lock("a", { ttl: "30" }), /ttl is "30".*units/);
     await assert.rejects(client.lock("a", { wait: -1 }), /wait is "-1"/);
     await assert.rejects(client.lock("a", { ttl: 30 }), /ttl.*500/);
-    await assert.rejects(client.lock("a", { timeout: 1 } as object), /timeout/);
+    await assert.rejects(client.lock("a", { tiemout: 1 } as object), /tiemout/);
     await assert.rejects(client.lock(""), /name/);
     assert.throws(() => new Client({ url: "a" } as object), /no option "url"/);
     assert.throws(() => new Client({ urls: "ftp://a" }), /not the address/);
@@ -93,10 +93,9 @@ test("a mistake in the options is named", async () => {
 });
 
 test("addresses come from the options, the environment, or the development servers", (t) => {
-    const { env } = process;
-    t.after(() => (process.env = env));
+    const setVariables = variablesOf(t);
     const urls = (variables: Record<string, string>, options = {}) => {
-        process.env = variables;
+        setVariables(variables);
         return new Client(options).urls.join(" ");
     };
     assert.equal(urls({}, { ca: "" }), "http://127.0.0.1:7600/ http://127.0.0.1:7610/ http://127.0.0.1:7620/");

@@ -33,10 +33,7 @@ test("a repeated call has the same key until that is too old, and then `done` ma
 test("a release that no server answers only warns, unless the lock is static, and is sent again", async (t) => {
     const { client, server, logger, ends } = await scene(t);
     const [lock, fixed] = [await client.lock("a"), await client.lock("a", { ttl: "none" })];
-    const answer = server.reply;
-    server.reply = [200, {}];
     const lead = await client.campaign("a", "value");
-    server.reply = answer;
     await Promise.all([
         Promise.resolve(7).then(lock.release.bind(lock)),
         Promise.resolve(null).then(lead.resign.bind(lead)),
@@ -56,7 +53,8 @@ test("a release that finds its own earlier effect is no loss", async (t) => {
     await assert.rejects(lock.release({ confirm: true }), Unavailable);
     server.reply = [200, { already: true }];
     await lock.release();
-    assert(!lock.signal.aborted);
+    assert(!(lock.signal.reason instanceof LockLost));
+    assert.throws(() => lock.check(), /was released/);
 });
 
 test("after an ending `fail` and `release` do nothing, and `done` never reports another's outcome", async (t) => {
@@ -115,4 +113,50 @@ test("after `close`, a lock with a delay is released while its lease lasts", asy
     suspend(30_000);
     await late.release();
     assert.equal(ends().length, 1);
+});
+
+test("`release` and `resign` stop the work before a server hears of them", async (t) => {
+    const { client, server, logger, ends } = await scene(t);
+    server.reply = [200, {}];
+    const [lock, lead] = [await client.lock("a"), await client.campaign("a", "value")];
+    const ended = [lock.release(), lead.resign()];
+    for (const { signal } of [lock, lead]) assert.throws(() => signal.throwIfAborted(), { code: "released" });
+    assert.deepEqual(ends(), []);
+    await Promise.all(ended);
+    assert.equal(await client.withLock("a", async (own) => (await own.release(), 5)), 5);
+    assert.deepEqual(logger.warnings, []);
+});
+
+test("the release of an entry leaves the signal to the others", async (t) => {
+    const { client, server } = await scene(t);
+    server.reply = [200, {}];
+    await client.withLock("a", async ({ signal }) => {
+        await (await client.lock("a", { reentrant: true })).release();
+        assert(!signal.aborted);
+    });
+});
+
+test("a reason is cut between characters, and stays the same while its key does", async (t) => {
+    const { client, server, ends } = await scene(t);
+    const item = await client.take("q");
+    await assert.rejects(item.fail(`\ud800${"😀".repeat(50_000)}`), Unavailable);
+    server.reply = [200, {}];
+    await item.fail("another");
+    assert.deepEqual([...new Set(ends().map(({ body }) => body["reason"]))], [`\ufffd${"😀".repeat(63)}`]);
+});
+
+test("a signal, or the timeout of the claim, ends the wait for a release, and `close` awaits that", async (t) => {
+    const outage = new AbortController();
+    const { urls, seen } = await mock(t, ({ method }) =>
+        method === "POST" || outage.signal.aborted ? GRANT : problem(503, "no-quorum"),
+    );
+    const logger = recorder();
+    const client = new Client({ urls, logger, patience: "1h" });
+    const lock = await client.lock("a", { ttl: "1h" });
+    await assert.rejects(lock.release({ signal: AbortSignal.timeout(50) }), { name: "TimeoutError" });
+    assert.equal(await client.withLock("a", { ttl: "1h", timeout: 1000 }, () => 5), 5);
+    assert.match(logger.warnings.join(), /not confirmed: no server has answered within the timeout/);
+    outage.abort();
+    await client.close();
+    assert.equal(seen.filter(({ method, response }) => method === "DELETE" && response.statusCode === 200).length, 2);
 });

@@ -1,9 +1,7 @@
 // Answers and clocks that real servers and machines give too rarely.
 import assert from "node:assert/strict";
-import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import type { ClientRequest } from "node:http";
 import { Agent, type RequestOptions } from "node:https";
 import { type AddressInfo, type Socket, connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
@@ -163,7 +161,7 @@ test("a path may begin with ~, and a file in UTF-16 or a truncated one is refuse
         assert.throws(() => client(text, { ca: "~/file" }), /truncated/);
 });
 
-test("locks without renewals and the withdrawal of a claim keep no program alive", async (t) => {
+test("locks without renewals keep no program alive, and the withdrawal of a claim only for a while", async (t) => {
     const { urls } = await mock(t, ({ body }) => (body["mode"] ? GRANT : undefined));
     const program = `
     const client = new tenure.Client({ urls: "${urls}" });
@@ -226,19 +224,6 @@ test("a request without TLS or without an API key is told what it lacks", async 
     const client = new Client({ urls, patience: 400 });
     await assert.rejects(client.locked("a"), /TENURE_API_KEY/);
     await assert.rejects(client.push("q", "x"), /status 400: this port uses TLS: use https:\/\/$/);
-});
-
-test("a certificate for another host is not blamed on its authority", async (t) => {
-    // Node.js marks the socket and fails the request in this way.
-    const { urls } = await mock(t, () => {});
-    const onRequest = (message: unknown) => {
-        const { request } = message as { request: ClientRequest };
-        Object.assign(request.socket!, { authorizationError: "ERR_TLS_CERT_ALTNAME_INVALID" });
-        request.destroy(new Error("it names one.example"));
-    };
-    subscribe("http.client.request.start", onRequest);
-    t.after(() => unsubscribe("http.client.request.start", onRequest));
-    await assert.rejects(new Client({ urls }).locked("a"), /use a host that it names. it names one.example$/);
 });
 
 test("a lock is lost for its API key only if all servers refuse that", async (t) => {

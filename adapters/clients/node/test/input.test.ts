@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { type TestContext, test } from "node:test";
 import { Client } from "tenure";
-import { GRANT, mock } from "./mock.js";
+import { GRANT, mock, variablesOf } from "./mock.js";
 
 /** An HTTP port, with another protocol on the port above it and nothing on the port below it. */
 async function ports(t: TestContext) {
@@ -38,8 +38,7 @@ async function ports(t: TestContext) {
 
 test("either port serves in either variable, and the client remembers the right one", async (t) => {
     const server = await ports(t);
-    const { env } = process;
-    t.after(() => void (process.env = env));
+    const setVariables = variablesOf(t);
     for (const [name, scheme, above, strays] of [
         ["TENURE_URLS", "", 0, 0],
         ["TENURE_URLS", "", 1, 1],
@@ -49,7 +48,7 @@ test("either port serves in either variable, and the client remembers the right 
         ["TENURE_ENDPOINTS", "http://", 0, 0],
         ["TENURE_ENDPOINTS", "http://", 1, 1],
     ] as const) {
-        process.env = { [name]: `${scheme}127.0.0.1:${server.http + above}` };
+        setVariables({ [name]: `${scheme}127.0.0.1:${server.http + above}` });
         server.strays = 0;
         const client = new Client({ patience: "5s" });
         assert.deepEqual([await client.push("q", "a"), await client.push("q", "b")], ["1", "1"]);

@@ -1,10 +1,31 @@
 import { execFile } from "node:child_process";
 import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
 import { type IncomingHttpHeaders, type IncomingMessage, type ServerResponse, createServer } from "node:http";
+import { type ServerOptions, createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 import { promisify } from "node:util";
+
+/** The variables that hide the developer's login and the machine's file. */
+export const NO_FILES = { XDG_CONFIG_HOME: "/dev/null", TENURE_CLIENT_FILE: "/dev/null" };
+Object.assign(process.env, NO_FILES);
+
+/** Replaces all variables until the test ends. */
+export function variablesOf(t: TestContext): (variables: NodeJS.ProcessEnv) => void {
+    const { env } = process;
+    t.after(() => void (process.env = env));
+    return (variables) => (process.env = { ...NO_FILES, ...variables });
+}
+
+export function folderOf(t: TestContext): string {
+    const folder = mkdtempSync(join(tmpdir(), "tenure-"));
+    t.after(() => rmSync(folder, { recursive: true }));
+    return folder;
+}
 
 export interface Seen {
     method: string;
@@ -19,14 +40,15 @@ export type Reply = [status: number, body: object];
 export const PEM = "-----BEGIN CERTIFICATE-----\nMII\n-----END CERTIFICATE-----";
 export const GRANT: Reply = [200, { lock: "a", token: "t", fence: 7, ttl_ms: 30_000, holder: "h", already: false }];
 
-export function problem(status: number, code: string): Reply {
-    return [status, { status, code, detail: code }];
+export function problem(status: number, code: string, outcome?: string): Reply {
+    return [status, { status, code, detail: code, outcome }];
 }
 
 /** A server that answers as `reply` says, and stays silent if that returns nothing. */
 export async function mock(
     t: TestContext,
     reply: (request: Seen, count: number) => Reply | void | Promise<Reply | void>,
+    { ip = "127.0.0.1", port = 0, tls }: { ip?: string; port?: number; tls?: ServerOptions } = {},
 ) {
     const seen: Seen[] = [];
     const serve = async (request: IncomingMessage, response: ServerResponse) => {
@@ -37,13 +59,15 @@ export async function mock(
         response.writeHead(status, { "content-type": status < 400 ? "application/json" : "application/problem+json" });
         response.end(JSON.stringify(answer));
     };
-    const server = createServer((request, response) => void serve(request, response));
-    await once(server.listen(0, "127.0.0.1"), "listening");
+    const listener = (request: IncomingMessage, response: ServerResponse) => void serve(request, response);
+    const server = tls ? createTlsServer(tls, listener) : createServer(listener);
+    await once(server.listen(port, ip), "listening");
     t.after(() => {
         server.close();
         server.closeAllConnections();
     });
-    return { urls: `127.0.0.1:${(server.address() as AddressInfo).port}`, seen, server };
+    const address = server.address() as AddressInfo;
+    return { urls: `${ip}:${address.port}`, port: address.port, seen, server };
 }
 
 /** Returns a function that suspends the machine: only its wall clock advances. */

@@ -137,3 +137,25 @@ test("a wrapped function keeps its arguments and `this`, and finds its lock", as
     assert.equal(await account.add(7, 2), `${prefix}/7: 7`);
     assert.deepEqual([account.add.name, currentLock(), await client.locked(`${prefix}/7`)], ["add", undefined, null]);
 });
+
+test("a nested claim is judged by the mode of each lock", async () => {
+    const [folder, file, free] = [randomUUID(), randomUUID(), randomUUID()];
+    await client.withLock([folder, file], { mode: ["cw", "pw"] }, async ({ fence }) => {
+        const fenceOf = (lock: Lock) => lock.fence;
+        assert((await client.withLock([folder, file], { mode: ["cw", "cr"] }, fenceOf)) > fence);
+        await assert.rejects(client.lock(folder, { shared: true, reentrant: true }), DEADLOCK);
+        assert.equal(await client.withLock(file, { shared: true, reentrant: true }, fenceOf), fence);
+        await assert.rejects(client.lock([folder, file], { any: "first" }), DEADLOCK);
+        assert.equal(await client.withLock([folder, free], { any: "first" }, (lock) => lock.name), free);
+    });
+});
+
+test("a block does not enter a lock that `any` has passed over, or whose mode `fields` chose", async () => {
+    const [first, second] = [`a${randomUUID()}`, `b${randomUUID()}`];
+    await client.withLock([first, second], { any: "first" }, async ({ fence }) => {
+        assert((await client.withLock(second, { reentrant: true }, (lock) => lock.fence)) > fence);
+    });
+    await client.withLock(first, { fields: { mode: "shared" } }, async () => {
+        assert.equal(await client.tryLock(first, { reentrant: true }), null);
+    });
+});

@@ -38,6 +38,7 @@ test("any text can be a name or the value of a pair", async () => {
     const id = `n${randomUUID()}`;
     const nameOf = (name: Name) => client.withLock(name, (lock) => lock.name);
     assert.equal(await nameOf(`{${id}}:7`), `"{${id}}:7"`);
+    assert.equal(await nameOf(`{user:${id}}:cart`), `"{user:${id}}:cart"`);
     assert.equal(await nameOf(`{n=${id}}`), `{n="${id}"}`);
     assert.notEqual(await nameOf(quote(`"${id}"`)), await nameOf(id));
     assert.equal(await nameOf({ "a b": id, n: 5 }), await nameOf(`{n=5, "a b"=${id}}`));
@@ -109,4 +110,33 @@ test("closing cancels waits and reports locks as lost, but leaves their release 
     await assert.rejects(closing.locked(name), { code: "closed" });
     await lock.release();
     for await (const { state } of client.watch(name)) if (state === "free") break;
+});
+
+test("modes and fields that contradict the claim are refused", async () => {
+    await assert.rejects(client.lock(["a", "b"], { mode: ["cr"] }), /one entry for each lock/);
+    await assert.rejects(client.lock(["a", "a"], { mode: ["cr", "ex"] }), /a is named with two modes/);
+    await assert.rejects(client.lock("a", { mode: "ex", shared: true }), /leave one out/);
+    for (const name of ["ttl", "ttl_ms", "wait", "wait_ms", "async"])
+        await assert.rejects(client.take("q", { fields: { [name]: 1 } }), RegExp(`fields has ${name},`));
+});
+
+test("the grant of a leader has its value, even an empty one", async () => {
+    const name = randomUUID();
+    for (const value of ["10.0.0.8:9000", ""]) {
+        await using lead = await client.campaign(name, value, { priority: 1, fields: { holder: "ann" } });
+        assert.deepEqual(await client.leader(name), { fence: lead.fence, holder: "ann", value: value || undefined });
+    }
+});
+
+test("a failed item keeps what its block threw", async () => {
+    const queue = randomUUID();
+    for (const thrown of [new RangeError("mailbox\nfull"), { status: 550 }] as Error[]) {
+        await client.push(queue, "x", { attempts: 1 });
+        await assert.rejects(client.withItem(queue, () => Promise.reject(thrown)));
+    }
+    type Items = { items: { last_failure: { reason: string } }[] };
+    const { items } = await client.request<Items>("GET", `queues/${queue}/items?state=failed`);
+    const [first, second] = items.map((item) => item.last_failure.reason);
+    assert.match(first!, /^RangeError: mailbox\sfull$/);
+    assert.equal(second, "{ status: 550 }");
 });

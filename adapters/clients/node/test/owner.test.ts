@@ -212,7 +212,7 @@ test("a renewal leaves a hanging server when the owner is found, but only once",
     const client = new Client({ urls: `${first.urls},${second.urls}`, patience: "10m" });
     t.after(() => client.close());
     first.server.prependOnceListener("request", () => suspend(10_000)); // so each attempt may take 20 s
-    await client.lock("a", { ttl: "10m" });
+    await client.lock("a", { ttl: "10m", wait: 0 });
     Object.assign(first.does, { reply: problem(503, "not-ready"), hint: undefined });
     second.does.reply = undefined;
     suspend(200_000);

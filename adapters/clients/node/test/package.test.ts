@@ -33,7 +33,7 @@ test("bundlers get ES modules with the same names", async () => {
 test("a test server is empty, ignores the environment, and stops", async (t) => {
     const { env } = process;
     t.after(() => void (process.env = env));
-    process.env = { ...env, TENURE_ZONE: "none-such", TENURE_CA: "/none-such" };
+    process.env = { ...env, TENURE_ZONE: "none-such", TENURE_CA: "/none-such", TENURE_CLIENT_FILE: "/none-such" };
     await using server = await startServer();
     const client = server.client();
     assert.deepEqual(await client.request("GET", "locks"), { locks: [] });

@@ -1,11 +1,14 @@
+import type { Grant } from "./lease.js";
 import type { Lock } from "./lock.js";
 import type { Log } from "./log.js";
 /** What a claim for named locks asks for. */
 export interface Wanted {
     /** The servers, the zone and the holder. Clients that agree in them count as one. */
     scope: string;
-    names: string[];
-    shared: boolean;
+    /** The mode of each lock, by its name. */
+    modes: ReadonlyMap<string, string>;
+    /** One of the locks is enough. */
+    isAny: boolean;
     semaphore: {
         permits: number;
         capacity: number;
@@ -13,6 +16,8 @@ export interface Wanted {
     /** The pairs for limits, as JSON. */
     limits: string | undefined;
 }
+/** What a grant gives. A nested claim may use the servers' spelling of a name too. */
+export declare function granted(wanted: Wanted, { lock, all }: Grant): Wanted;
 /** The lock of the innermost `withLock`, `wrap` or other block in which the caller runs. */
 export declare function currentLock(): Lock | undefined;
 export declare function runBlock<T>(lock: Lock, wanted: Wanted | undefined, work: () => T | PromiseLike<T>): Promise<T>;

@@ -1,5 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
+exports.granted = granted;
 exports.currentLock = currentLock;
 exports.runBlock = runBlock;
 exports.coveringLock = coveringLock;
@@ -8,6 +9,15 @@ exports.refuseDeadlock = refuseDeadlock;
 const node_async_hooks_1 = require("node:async_hooks");
 const promises_1 = require("node:timers/promises");
 const errors_js_1 = require("./errors.js");
+const modes_js_1 = require("./modes.js");
+/** What a grant gives. A nested claim may use the servers' spelling of a name too. */
+function granted(wanted, { lock, all = [] }) {
+    const modes = new Set(wanted.modes.values());
+    const parts = all.map((part) => [part.lock, part.mode]);
+    // For `any` with several modes, the name may not show which one was granted.
+    const mode = wanted.modes.get(lock) ?? (modes.size === 1 ? [...modes][0] : "nl");
+    return { ...wanted, modes: new Map([[lock, mode], ...(wanted.isAny ? [] : wanted.modes), ...parts]), isAny: false };
+}
 const context = new node_async_hooks_1.AsyncLocalStorage();
 let blockCount = 0;
 function openBlocks() {
@@ -51,21 +61,21 @@ function ownLocks({ scope }) {
 function coveringLock(wanted) {
     if (wanted.semaphore)
         return undefined;
-    const covers = (has) => !has.semaphore &&
-        (wanted.shared || !has.shared) &&
+    const isEnough = (has) => !has.semaphore &&
         (wanted.limits === undefined || wanted.limits === has.limits) &&
-        wanted.names.every((name) => has.names.includes(name));
-    return ownLocks(wanted).find(({ has }) => covers(has))?.lock;
+        [...wanted.modes][wanted.isAny ? "some" : "every"](([name, mode]) => (0, modes_js_1.covers)(has.modes.get(name) ?? "", mode));
+    return ownLocks(wanted).find(({ has }) => isEnough(has))?.lock;
 }
-/** The name of a lock that cannot be granted while these locks are held. */
-function blockedName(wanted, own) {
-    return wanted.names.find((name) => {
-        const held = own.filter(({ has }) => has.names.includes(name)).map(({ has }) => has);
-        if (!wanted.semaphore)
-            return held.some((has) => !has.semaphore && !(has.shared && wanted.shared));
+/** The name of a lock because of which the claim cannot be granted while these locks are held. */
+function blockedName({ modes, isAny, semaphore }, own) {
+    const blocked = [...modes].filter(([name, mode]) => {
+        const held = own.filter(({ has }) => has.modes.has(name)).map(({ has }) => has);
+        if (!semaphore)
+            return held.some((has) => !has.semaphore && (0, modes_js_1.excludes)(has.modes.get(name), mode));
         const permits = held.reduce((sum, has) => sum + (has.semaphore?.permits ?? 0), 0);
-        return permits > 0 && permits + wanted.semaphore.permits > wanted.semaphore.capacity;
+        return permits > 0 && permits + semaphore.permits > semaphore.capacity;
     });
+    return isAny && blocked.length < modes.size ? undefined : blocked[0]?.[0];
 }
 /** Refuses a claim that its own block awaits. Listeners and timers inherit the context too, and get a warning. */
 async function refuseDeadlock(wanted, log) {

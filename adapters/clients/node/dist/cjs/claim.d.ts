@@ -1,14 +1,22 @@
 import { Lease, type LeaseTerms } from "./lease.js";
 import type { AcquireLocksRequest, TakeItemRequest } from "./openapi.js";
-import { type Transport } from "./transport.js";
+import type { Transport } from "./net/transport.js";
+import type { Withdrawals } from "./withdrawals.js";
 export interface Claim extends LeaseTerms {
     path: string;
     fields: AcquireLocksRequest | TakeItemRequest;
     wait: number;
+    timeout: number;
     signal: AbortSignal | undefined;
 }
 /** Claims until the client has a lease. After a failure no ticket and no grant stays behind. */
-export declare function acquire(transport: Transport, claim: Claim): Promise<Lease>;
+export declare function acquire(transport: Transport, withdrawals: Withdrawals, given: Claim): Promise<Lease>;
+export interface Verified {
+    lock: string;
+    fence: number;
+    held: boolean;
+    remaining_ms?: number | null;
+}
 interface Adoption {
     path: string;
     token: string;

@@ -6,31 +6,38 @@ exports.adopt = adopt;
 const abort_js_1 = require("./abort.js");
 const errors_js_1 = require("./errors.js");
 const lease_js_1 = require("./lease.js");
-const names_js_1 = require("./names.js");
 const time_js_1 = require("./time.js");
-const transport_js_1 = require("./transport.js");
+const request_js_1 = require("./net/request.js");
 /** The longest wait that the servers accept. */
 const WAIT_MS_MAX = 86_400_000;
-/** How long the client tries to withdraw a claim. */
-const WITHDRAW_MS = 60_000;
+/** How long a call that has failed waits for its withdrawal. */
+const WITHDRAWAL_MS = 100;
+/** How long after a `timeout` the servers may end the wait. With the withdrawal it stays below a second. */
+const VERDICT_MS = 850;
 /** A lock with `ttl=connection` looks like a lease with this ttl. Its server renews it within `renewal`. */
 const CONNECTION_MS = { ttl: 10_000, renewal: 4000 };
 /** Claims until the client has a lease. After a failure no ticket and no grant stays behind. */
-async function acquire(transport, claim) {
-    const end = (0, time_js_1.now)() + claim.wait;
+async function acquire(transport, withdrawals, given) {
+    const { timeout } = given;
+    const wait = Math.min(given.wait, timeout);
+    const verdict = wait > 0 || timeout === 0 ? VERDICT_MS : 0;
+    const claim = { ...given, wait, deadline: (0, time_js_1.now)() + Math.max(timeout, wait + verdict) };
+    const end = (0, time_js_1.now)() + wait;
     for (;;) {
         claim.signal?.throwIfAborted();
         transport.closed.throwIfAborted();
-        const key = (0, transport_js_1.newKey)(Infinity); // the servers keep it while the claim waits or holds the lock
+        const key = (0, request_js_1.newKey)(Infinity); // the servers keep it while the claim waits or holds the lock
         const until = Math.min(end, (0, time_js_1.now)() + WAIT_MS_MAX);
         try {
             return await claimWithKey(transport, claim, key, until);
         }
         catch (error) {
-            if (!isRefusal(error))
-                await (0, abort_js_1.waitForCleanup)(withdraw(transport, claim, key));
             const hasMissedGrant = (0, errors_js_1.hasCode)(error, "over", "not-held", "lost") && (0, time_js_1.now)() < end + transport.patience;
             const mayWaitLonger = (0, errors_js_1.hasCode)(error, "wait-timeout", "no-item") && until < end;
+            // The next claim must not find the missed grant in its way.
+            const patience = hasMissedGrant ? Math.min(abort_js_1.CLEANUP_MS, claim.deadline - (0, time_js_1.now)()) : WITHDRAWAL_MS;
+            if (!isRefusal(error))
+                await (0, abort_js_1.within)(patience, [withdrawals.add(key, claim.ttl === Infinity)]);
             if (!hasMissedGrant && !mayWaitLonger)
                 throw error;
         }
@@ -41,46 +48,26 @@ function isRefusal(error) {
     return error instanceof errors_js_1.TenureError && error.problem !== undefined;
 }
 async function claimWithKey(transport, claim, key, until) {
-    const { path, ttl, renews, mayHaveDelay, signal } = claim;
+    const { path, ttl, renews, mayHaveDelay, timeout, signal, deadline } = claim;
     const sent = (0, time_js_1.now)();
     // A wait of 0 would end with `held` instead of `wait-timeout`.
     const rest = () => (claim.wait > 0 ? Math.max(1, until - (0, time_js_1.now)()) : 0);
     const body = () => fieldsOf(claim, rest());
-    const { body: grant } = await transport.send({ method: "POST", path, body, key, wait: rest(), signal });
+    const request = { method: "POST", path, body, key, wait: rest(), signal, deadline };
+    const { body: grant } = await transport.send(request);
     if (path.endsWith(":take") && !grant.item)
         throw new errors_js_1.LockLost("the attempt had ended when its answer arrived");
-    const lease = new lease_js_1.Lease(transport, grant, { ttl, renews, mayHaveDelay }, sent);
+    const lease = new lease_js_1.Lease(transport, grant, { ttl, renews, mayHaveDelay, timeout }, sent);
     // Without renewals too, the time in the queue must not count against the ttl.
     const mayRenew = renews || claim.wait > 0 || lease.untilLoss <= 0;
     if (mayRenew && lease.untilRenewal <= 0)
-        await lease.renew({ signal });
+        await lease.renew({ signal, deadline });
     return started(lease);
 }
 function started(lease) {
     lease.start();
     lease.signal.throwIfAborted();
     return lease;
-}
-/**
- * Repeats a claim to learn its ticket or grant, and ends that. Hanging up is not enough: a claim with
- * a key keeps its position, and its grant.
- */
-async function withdraw(transport, claim, key) {
-    const cleanup = { isCleanup: true, background: true, patience: WITHDRAW_MS };
-    const fields = { ...fieldsOf(claim, 0), async: true };
-    const again = { method: "POST", path: claim.path, body: fields, key, acceptsTicket: true };
-    for (;;) {
-        const { body } = await transport.send({ ...again, ...cleanup });
-        const target = "ticket" in body ? { path: `tickets/${body.ticket}` } : { path: (0, names_js_1.lockPath)(body.lock), token: body.token };
-        try {
-            await transport.send({ method: "DELETE", key: (0, transport_js_1.newKey)(), ...target, ...cleanup });
-            return;
-        }
-        catch (error) {
-            if (!(0, errors_js_1.hasCode)(error, "no-such-ticket"))
-                throw error; // else it may have become a grant
-        }
-    }
 }
 function fieldsOf({ fields, ttl }, wait) {
     return { ...fields, ttl: ttl === Infinity ? "none" : (0, time_js_1.span)(ttl), wait: (0, time_js_1.span)(wait) };

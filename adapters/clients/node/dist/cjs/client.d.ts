@@ -2,9 +2,9 @@ import { Item, Leadership, Lock } from "./lock.js";
 import { type Name, type Pairs, type Value } from "./names.js";
 import type { AdoptOptions, CampaignOptions, Cancellable, LimitsOptions, LockOptions } from "./options.js";
 import type { PushOptions, RequestOptions, TakeOptions } from "./options.js";
-import { type ClientOptions } from "./settings.js";
+import { type ClientOptions } from "./settings/settings.js";
 import { type Holder, type Leader, type LockState } from "./state.js";
-import { type Request } from "./transport.js";
+import { type Request } from "./net/request.js";
 /** One lock, or several that are granted together. */
 export type Names = Name | readonly Name[];
 /** The pairs that a limit counts: names, or pairs in which `null` stands for each value. */
@@ -18,7 +18,7 @@ export declare class Client implements AsyncDisposable {
     /** The addresses of the servers. */
     readonly urls: readonly string[];
     constructor(options?: ClientOptions);
-    /** Takes a lock, or several at once. Release it by `await using` or `release()`. */
+    /** Takes a lock, several at once, or `any` of several. Release it by `await using` or `release()`. */
     lock(names: Names, options?: LockOptions): Promise<Lock>;
     /** Like `lock`, but returns `null` if the lock is not available. By default it does not wait. */
     tryLock(names: Names, options?: LockOptions): Promise<Lock | null>;
@@ -31,6 +31,8 @@ export declare class Client implements AsyncDisposable {
     wrap<This, Args extends unknown[], T>(names: Names | ((...args: NoInferred<Args>) => Names), ...block: WithOptions<LockOptions, (this: This, ...args: Args) => T | PromiseLike<T>>): (this: This, ...args: Args) => Promise<T>;
     /** Takes over a lock by the `name` and `token` of its grant. Rejects with a `LockLost` if that has ended. */
     adopt(name: Name, token: string, { renew, signal }?: AdoptOptions): Promise<Lock>;
+    /** Whether the grant with this fencing token still holds the lock. */
+    verify(name: Name, fence: number, { signal }?: Cancellable): Promise<boolean>;
     /** The holder of a lock (the first, if it has several), or `null`. */
     locked(name: Name, options?: Cancellable): Promise<Holder | null>;
     /** All holders of a lock, and the length of its queue. */
@@ -50,7 +52,7 @@ export declare class Client implements AsyncDisposable {
     take(queue: string, options?: TakeOptions): Promise<Item>;
     /** Calls `work` with the next item. The item is done if `work` returns, and has failed if it throws. */
     withItem<T>(queue: string, ...block: WithOptions<TakeOptions, Work<Item, T>>): Promise<T>;
-    /** Waits until this client leads, and publishes the value. */
+    /** Waits until this client leads. The grant publishes the value. */
     campaign(name: Name, value: string, options?: CampaignOptions): Promise<Leadership>;
     /** The present leader of an election, if there is one. */
     leader(name: Name, { signal }?: Cancellable): Promise<Leader | undefined>;
@@ -62,7 +64,8 @@ export declare class Client implements AsyncDisposable {
      */
     request<Body = unknown>(method: Request["method"], path: string, options?: RequestOptions): Promise<Body>;
     /**
-     * Cancels waits and watches, and closes idle connections. Locks that are still being renewed are lost.
+     * Cancels waits and watches, waits up to 5 s for withdrawals and releases, and closes idle connections.
+     * Locks that are still being renewed are lost.
      * It does not release them, because their work may still run: `release()` and the end of a block do.
      */
     close(): Promise<void>;

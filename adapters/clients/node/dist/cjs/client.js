@@ -1,21 +1,27 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Client = void 0;
-const abort_js_1 = require("./abort.js");
 const blocks_js_1 = require("./blocks.js");
 const claim_js_1 = require("./claim.js");
 const errors_js_1 = require("./errors.js");
 const lock_js_1 = require("./lock.js");
 const names_js_1 = require("./names.js");
-const settings_js_1 = require("./settings.js");
+const settings_js_1 = require("./settings/settings.js");
 const state_js_1 = require("./state.js");
 const time_js_1 = require("./time.js");
-const transport_js_1 = require("./transport.js");
+const request_js_1 = require("./net/request.js");
+const transport_js_1 = require("./net/transport.js");
+const withdrawals_js_1 = require("./withdrawals.js");
+/** The fields of a claim on which the client's leases and retries depend. */
+const OWN_FIELDS = ["ttl", "ttl_ms", "wait", "wait_ms", "async"];
+/** With these among its `fields`, the client does not know what a claim gets. */
+const SHAPING_FIELDS = ["mode", "all", "any", "permits", "capacity"];
 /** A client of one cluster. It connects when it is used. All clients of a process share their connections. */
 class Client {
     /** The addresses of the servers. */
     urls;
     #transport;
+    #withdrawals;
     #holder;
     #scope;
     /** The claims that are under way. */
@@ -24,32 +30,33 @@ class Client {
         const settings = (0, settings_js_1.settingsOf)(options, env);
         this.urls = settings.urls.map((url) => url.href);
         this.#transport = new transport_js_1.Transport(settings);
+        this.#withdrawals = new withdrawals_js_1.Withdrawals(this.#transport);
         this.#holder = settings.holder;
         this.#scope = JSON.stringify([this.urls.toSorted(), settings.zone ?? "default", settings.holder]);
     }
-    /** Takes a lock, or several at once. Release it by `await using` or `release()`. */
+    /** Takes a lock, several at once, or `any` of several. Release it by `await using` or `release()`. */
     async lock(names, options = {}) {
-        const { shared, capacity, permits = capacity === undefined ? undefined : 1, reentrant, ...rest } = options;
-        const wanted = this.#wanted(names, { ...options, permits });
+        const { shared, mode, capacity, permits = capacity === undefined ? undefined : 1, reentrant, ...rest } = options;
+        if (shared && mode !== undefined)
+            throw new TypeError("shared and mode are both given: leave one out");
+        const modes = modesOf(names, shared ? "shared" : mode);
+        const wanted = this.#wanted(modes, { ...options, permits });
         options.signal?.throwIfAborted();
-        const covering = reentrant ? (0, blocks_js_1.coveringLock)(wanted) : undefined;
+        const covering = reentrant && wanted ? (0, blocks_js_1.coveringLock)(wanted) : undefined;
         if (covering)
             return covering.enter();
-        if (options.wait === undefined)
-            await (0, blocks_js_1.refuseDeadlock)(wanted, this.#transport.log);
+        await this.#refuseDeadlock(wanted, options);
         // Without a capacity, `permits` is for the limits.
-        const each = {
-            ...(shared && { mode: "shared" }),
-            ...(capacity !== undefined && { permits, capacity }),
-        };
-        const fields = {
+        const semaphore = capacity === undefined ? {} : { permits, capacity };
+        const all = [...modes].map(([lock, mode]) => ({ lock, mode, ...semaphore }));
+        const common = {
             ...rest,
             limits: (0, names_js_1.pairsJson)(rest.limits),
             permits: capacity === undefined ? permits : undefined,
         };
         const claim = isList(names)
-            ? this.#claim("locks", { ...fields, all: wanted.names.map((lock) => ({ lock, ...each })) })
-            : this.#claim((0, names_js_1.lockPath)(names), { ...fields, ...each });
+            ? this.#claim("locks", { ...common, all })
+            : this.#claim((0, names_js_1.lockPath)(names), { ...common, mode: all[0].mode, ...semaphore });
         return new lock_js_1.Lock(await claim, wanted);
     }
     /** Like `lock`, but returns `null` if the lock is not available. By default it does not wait. */
@@ -84,6 +91,11 @@ class Client {
     async adopt(name, token, { renew = true, signal } = {}) {
         return new lock_js_1.Lock(await (0, claim_js_1.adopt)(this.#transport, { path: (0, names_js_1.lockPath)(name), token, signal }, renew));
     }
+    /** Whether the grant with this fencing token still holds the lock. */
+    async verify(name, fence, { signal } = {}) {
+        const request = { method: "POST", path: `${(0, names_js_1.lockPath)(name)}:verify`, body: { fence }, signal };
+        return (await this.#transport.send(request)).body.held;
+    }
     /** The holder of a lock (the first, if it has several), or `null`. */
     async locked(name, options = {}) {
         return (await this.inspect(name, options)).holders[0] ?? null;
@@ -108,10 +120,10 @@ class Client {
     /** Adds a limit or an override (`LIMIT/OVERRIDE`), or changes its maximum. `Infinity` only counts. */
     async setLimit(name, group, max, { signal } = {}) {
         const body = { group: (0, names_js_1.pairsJson)(group), max: count(max) };
-        await this.#transport.send({ method: "PUT", path: limitPath(name), body, key: (0, transport_js_1.newKey)(), signal });
+        await this.#transport.send({ method: "PUT", path: limitPath(name), body, key: (0, request_js_1.newKey)(), signal });
     }
     async removeLimit(name, { signal } = {}) {
-        await this.#transport.send({ method: "DELETE", path: limitPath(name), key: (0, transport_js_1.newKey)(), signal });
+        await this.#transport.send({ method: "DELETE", path: limitPath(name), key: (0, request_js_1.newKey)(), signal });
     }
     /** Adds an item to a work queue. Returns its id. */
     async push(queue, data, options = {}) {
@@ -124,7 +136,7 @@ class Client {
             attempts: attempts === undefined ? undefined : count(attempts),
         };
         const path = `queues/${encodeURIComponent(queue)}/items`;
-        const request = { method: "POST", path, body, key: (0, transport_js_1.newKey)(), signal };
+        const request = { method: "POST", path, body, key: (0, request_js_1.newKey)(), signal };
         return (await this.#transport.send(request)).body.item;
     }
     /** Takes the next item of a work queue. End it by `done()` or `fail()`. */
@@ -138,21 +150,11 @@ class Client {
         const [options, work] = split(block);
         return (await this.take(queue, options)).run(work);
     }
-    /** Waits until this client leads, and publishes the value. */
+    /** Waits until this client leads. The grant publishes the value. */
     async campaign(name, value, options = {}) {
-        const wanted = this.#wanted(name, {});
-        if (options.wait === undefined)
-            await (0, blocks_js_1.refuseDeadlock)(wanted, this.#transport.log);
-        const leadership = new lock_js_1.Leadership(await this.#claim((0, names_js_1.lockPath)(name), options), wanted);
-        try {
-            await leadership.proclaim(value, options);
-            leadership.check();
-            return leadership;
-        }
-        catch (error) {
-            await (0, abort_js_1.waitForCleanup)(leadership.resign());
-            throw error;
-        }
+        const wanted = this.#wanted(modesOf(name, undefined), options);
+        await this.#refuseDeadlock(wanted, options);
+        return new lock_js_1.Leadership(await this.#claim((0, names_js_1.lockPath)(name), { ...options, value }), wanted);
     }
     /** The present leader of an election, if there is one. */
     async leader(name, { signal } = {}) {
@@ -171,46 +173,59 @@ class Client {
         const isAsync = /[?&]async=true\b/i.test(path) || body?.async === true;
         const silence = (0, time_js_1.millis)("wait", wait);
         // A change that waits is a claim, whose key does not expire.
-        const key = method === "GET" ? undefined : (0, transport_js_1.newKey)(silence > 0 ? Infinity : undefined);
+        const key = method === "GET" ? undefined : (0, request_js_1.newKey)(silence > 0 ? Infinity : undefined);
         const request = { method, path, body, token, headers, signal, key, silence, isRaw: true };
         const accepted = { acceptsTicket: isAsync, acceptsBytes: method === "GET" };
         return (await this.#transport.send({ ...request, ...accepted })).body;
     }
     /**
-     * Cancels waits and watches, and closes idle connections. Locks that are still being renewed are lost.
+     * Cancels waits and watches, waits up to 5 s for withdrawals and releases, and closes idle connections.
+     * Locks that are still being renewed are lost.
      * It does not release them, because their work may still run: `release()` and the end of a block do.
      */
     async close() {
         this.#transport.close();
-        await Promise.allSettled(this.#claims); // each leaves its queue, or gives up after a second
+        await Promise.allSettled(this.#claims);
+        await this.#transport.cleanups.settle();
         this.#transport.closeIdleConnections();
     }
     async [Symbol.asyncDispose]() {
         await this.close();
     }
-    #wanted(names, { shared = false, permits, capacity, limits }) {
-        if (isList(names) && names.length === 0)
-            throw new TypeError("the list of locks is empty");
+    #wanted(modes, { any, permits, capacity, limits, fields }) {
+        if (SHAPING_FIELDS.some((name) => fields?.[name] !== undefined))
+            return undefined;
         return {
             scope: this.#scope,
-            names: [...new Set((isList(names) ? names : [names]).map(names_js_1.nameText))],
-            shared,
+            modes: new Map([...modes].map(([name, mode]) => [name, mode ?? "exclusive"])),
+            isAny: any !== undefined,
             semaphore: permits !== undefined && capacity !== undefined ? { permits, capacity } : undefined,
             limits: limits === undefined ? undefined : JSON.stringify((0, names_js_1.pairsJson)(limits)),
         };
     }
+    /** A claim with a limit on its time cannot wait forever. */
+    async #refuseDeadlock(wanted, { wait, timeout }) {
+        if (wanted && (wait ?? timeout) === undefined)
+            await (0, blocks_js_1.refuseDeadlock)(wanted, this.#transport.log);
+    }
     /** The servers get all other options as they are, and so refuse a misspelt one. */
     async #claim(path, options) {
-        const { ttl: givenTtl = "30s", wait = Infinity, renew = true, lockDelay, signal, ...rest } = options;
+        const { ttl: givenTtl = "30s", wait = Infinity, timeout = Infinity, renew = true, ...others } = options;
+        const { lockDelay, fields = {}, signal, ...rest } = others;
+        const own = OWN_FIELDS.find((name) => name in fields);
+        if (own)
+            throw new TypeError(`fields has ${own}, which the client controls: use the options ttl and wait`);
         const ttl = (0, time_js_1.ttlMillis)(givenTtl);
         const delay = lockDelay === undefined ? 0 : (0, time_js_1.millis)("lockDelay", lockDelay);
-        const claim = (0, claim_js_1.acquire)(this.#transport, {
+        const given = Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined));
+        const claim = (0, claim_js_1.acquire)(this.#transport, this.#withdrawals, {
             path,
-            fields: { holder: this.#holder, ...rest, ...(delay > 0 && { lock_delay: (0, time_js_1.span)(delay) }) },
+            fields: { holder: this.#holder, ...fields, ...given, ...(delay > 0 && { lock_delay: (0, time_js_1.span)(delay) }) },
             ttl,
             wait: (0, time_js_1.timeoutMillis)("wait", wait),
+            timeout: (0, time_js_1.timeoutMillis)("timeout", timeout),
             renews: renew && ttl < Infinity,
-            mayHaveDelay: delay > 0,
+            mayHaveDelay: delay > 0 || "lock_delay" in fields || "lock_delay_ms" in fields,
             signal,
         });
         this.#claims.add(claim);
@@ -220,6 +235,19 @@ class Client {
 exports.Client = Client;
 function isList(names) {
     return Array.isArray(names);
+}
+function modesOf(names, given) {
+    const texts = (isList(names) ? names : [names]).map(names_js_1.nameText);
+    if (texts.length === 0)
+        throw new TypeError("the list of locks is empty");
+    const list = Array.isArray(given) ? given : texts.map(() => given);
+    if (list.length !== texts.length)
+        throw new TypeError("mode is a list, so it needs one entry for each lock");
+    const modes = new Map(texts.map((text, index) => [text, list[index]]));
+    const doubled = texts.find((text, index) => modes.get(text) !== list[index]);
+    if (doubled)
+        throw new TypeError(`the lock ${doubled} is named with two modes: name it once`);
+    return modes;
 }
 function split(block) {
     const [options, work] = block.length === 1 ? [undefined, block[0]] : block;

@@ -8,5 +8,5 @@ export declare class Ending {
     constructor(lease: Lease);
     /** The call with which the program has ended the lease, or tried to. */
     get verb(): Verb | undefined;
-    end(verb: Verb): Promise<void>;
+    end(verb: Verb, reason?: unknown): Promise<void>;
 }

@@ -2,14 +2,24 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Ending = void 0;
 // "End a lease" of docs/RETRIES.md.
+const node_util_1 = require("node:util");
 const abort_js_1 = require("./abort.js");
 const errors_js_1 = require("./errors.js");
 const time_js_1 = require("./time.js");
-const transport_js_1 = require("./transport.js");
+const request_js_1 = require("./net/request.js");
+/** The servers keep so much of the reason for a failed item. */
+const REASON_BYTES = 255;
+/** The text of a reason or an exception, cut to what the servers keep. */
+function reasonText(reason) {
+    if (reason === undefined || reason === null)
+        return undefined;
+    const text = typeof reason === "string" || node_util_1.types.isNativeError(reason) ? String(reason) : (0, node_util_1.inspect)(reason);
+    const bytes = Buffer.alloc(REASON_BYTES);
+    return bytes.toString("utf8", 0, new TextEncoder().encodeInto(text, bytes).written) || undefined;
+}
 /** Ends one lease. A call can be repeated after an error. */
 class Ending {
     #lease;
-    /** The last call, and the key of its requests. */
     #last;
     #hasSucceeded = false;
     /** Calls run one after the other, so that each knows the outcome of the earlier ones. */
@@ -23,17 +33,17 @@ class Ending {
     get verb() {
         return this.#pending?.verb ?? this.#last?.verb;
     }
-    async end(verb) {
+    async end(verb, reason) {
         while (this.#pending) {
             if (this.#pending.verb === verb)
                 return this.#pending.result;
             await this.#pending.result.catch(() => { });
         }
-        const result = this.#end(verb).finally(() => (this.#pending = undefined));
+        const result = this.#end(verb, reasonText(reason)).finally(() => (this.#pending = undefined));
         this.#pending = { verb, result };
         return result;
     }
-    async #end(verb) {
+    async #end(verb, reason) {
         const lease = this.#lease;
         const earlier = this.#last?.verb;
         if (verb === "done" && earlier && earlier !== verb)
@@ -43,15 +53,15 @@ class Ending {
         lease.holds();
         lease.stop();
         if (lease.signal.aborted && !(verb === "release" && lease.isIntact)) {
-            await (0, abort_js_1.waitForCleanup)(this.#abandon());
+            await (0, abort_js_1.waitForCleanup)(this.#abandon(reason));
             if (verb === "done")
                 throw lease.signal.reason;
             return;
         }
         const last = this.#last;
-        const key = last?.verb === verb && (0, time_js_1.now)() < last.key.expires ? last.key : (0, transport_js_1.newKey)();
-        this.#last = { verb, key };
-        await (verb === "release" ? this.#release(key, last === undefined) : this.#report(verb, key));
+        const call = last?.verb === verb && (0, time_js_1.now)() < last.key.expires ? last : { verb, key: (0, request_js_1.newKey)(), reason };
+        this.#last = call;
+        await (verb === "release" ? this.#release(call.key, last === undefined) : this.#report(call));
         this.#hasSucceeded = true;
     }
     async #release(key, isFirstCall) {
@@ -62,20 +72,25 @@ class Ending {
         if (body.already && isFirstCall && lease.left > 0)
             lease.lose("it had ended before its release");
     }
-    async #report(verb, key) {
+    async #report({ verb, key, reason }) {
         try {
-            await this.#lease.send(`:${verb}`, { method: "POST", key, isCleanup: true });
+            await this.#lease.send(`:${verb}`, {
+                method: "POST",
+                body: reason ? { reason } : undefined,
+                key,
+                isCleanup: true,
+            });
         }
         catch (error) {
             throw this.#lease.explain(error);
         }
     }
     /** Gives back what may be left of a lost lock. A release would skip a lock delay, so such a lock expires. */
-    async #abandon() {
+    async #abandon(reason) {
         const lease = this.#lease;
-        const cleanup = { key: (0, transport_js_1.newKey)(), isCleanup: true, background: true };
+        const cleanup = { key: (0, request_js_1.newKey)(), isCleanup: true, background: true };
         if (lease.grant.item)
-            await lease.send(":fail", { method: "POST", ...cleanup });
+            await lease.send(":fail", { method: "POST", body: { reason }, ...cleanup });
         else if (!lease.terms.mayHaveDelay)
             await lease.send("", { method: "DELETE", ...cleanup });
     }

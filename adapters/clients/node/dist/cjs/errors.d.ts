@@ -1,6 +1,6 @@
 import type { ProblemBody } from "./openapi.js";
 /** The servers' codes, and those that the client adds. */
-export type Code = ProblemBody["code"] | "lost" | "unavailable" | "closed";
+export type Code = ProblemBody["code"] | "lost" | "unavailable" | "closed" | "released";
 /** A request failed. `problem` is the server's whole answer, if there is one. */
 export declare class TenureError extends Error {
     readonly name: string;

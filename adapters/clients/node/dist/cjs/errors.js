@@ -42,7 +42,7 @@ class Unavailable extends TenureError {
 exports.Unavailable = Unavailable;
 /** The most holders in a message. */
 const NAMED_HOLDERS = 3;
-const API_KEY_ADVICE = "this client takes its key from apiKey or TENURE_API_KEY, not from `tenure login`";
+const API_KEY_ADVICE = "give the client a key of this cluster, by apiKey, TENURE_API_KEY or `tenure login`";
 function holdersOf(problem) {
     return [...new Set(problem?.holders?.map(({ holder }) => holder))];
 }

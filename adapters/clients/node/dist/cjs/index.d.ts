@@ -2,6 +2,7 @@
 export { currentLock } from "./blocks.js";
 export { Client } from "./client.js";
 export type { Group, Names } from "./client.js";
+export type { Mode } from "./modes.js";
 export { LockLost, NotAcquired, TenureError, Unavailable } from "./errors.js";
 export type { Code } from "./errors.js";
 export type { Item, Leadership, Lock } from "./lock.js";
@@ -9,6 +10,6 @@ export type { Logger } from "./log.js";
 export { quote } from "./names.js";
 export type { Name, Pairs } from "./names.js";
 export type * from "./options.js";
-export type { ClientOptions } from "./settings.js";
+export type { ClientOptions } from "./settings/settings.js";
 export type { Holder, Leader, LockState } from "./state.js";
 export type { Duration } from "./time.js";

@@ -1,7 +1,8 @@
 import type { Log } from "./log.js";
 import type { GrantBody, RenewedBody } from "./openapi.js";
-import type { Answer } from "./outcome.js";
-import type { Request, Transport } from "./transport.js";
+import type { Answer } from "./net/outcome.js";
+import type { Request } from "./net/request.js";
+import type { Transport } from "./net/transport.js";
 export type Grant = Pick<GrantBody, "lock" | "token" | "fence" | "all" | "item" | "remaining_ms">;
 export interface LeaseTerms {
     /** `Infinity` for a static lock. */
@@ -9,6 +10,8 @@ export interface LeaseTerms {
     renews: boolean;
     /** Whether the grant may have a lock delay. */
     mayHaveDelay: boolean;
+    /** The `timeout` of its claim. */
+    timeout?: number;
 }
 /** Renews one grant, and decides how long its holder may rely on it. */
 export declare class Lease {
@@ -21,6 +24,8 @@ export declare class Lease {
     get patience(): number;
     /** Aborts at the loss. */
     get signal(): AbortSignal;
+    /** Aborts at the loss, or when the program gives the lock up. */
+    get workSignal(): AbortSignal;
     get isRevoked(): boolean;
     /** It counts as lost only because its client was closed. */
     get isIntact(): boolean;
@@ -34,11 +39,13 @@ export declare class Lease {
     start(): void;
     /** Ends the renewals. */
     stop(): void;
+    /** Stops the work under the lock, before a release lets another client have it. */
+    giveUp(): void;
     lose(why: string, cause?: unknown): void;
     /** Sends a request with the grant's token. `verb` follows the lock's path. */
     send<Body>(verb: string, request: Omit<Request, "path" | "token">): Promise<Answer<Body>>;
     /** Takes a refusal that says that the grant has ended for a loss. Returns the error to throw. */
     explain(error: unknown): unknown;
-    renew(options: Pick<Request, "signal" | "patience" | "background">): Promise<void>;
+    renew(options: Pick<Request, "signal" | "patience" | "deadline" | "background">): Promise<void>;
     onRenewed({ body, sent }: Answer<RenewedBody>): void;
 }

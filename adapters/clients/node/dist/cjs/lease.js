@@ -16,6 +16,7 @@ class Lease {
     terms;
     #transport;
     #lost = new AbortController();
+    #work = new AbortController();
     #stopped = new AbortController();
     /** When the client sent the request from which the lease counts. */
     #sent;
@@ -42,6 +43,10 @@ class Lease {
     /** Aborts at the loss. */
     get signal() {
         return this.#lost.signal;
+    }
+    /** Aborts at the loss, or when the program gives the lock up. */
+    get workSignal() {
+        return this.#work.signal;
     }
     get isRevoked() {
         return this.#isRevoked;
@@ -73,7 +78,7 @@ class Lease {
         closed.throwIfAborted();
         if (this.#length === Infinity)
             return;
-        this.#registrations = [(0, time_js_1.onResume)(() => this.#tick())];
+        this.#registrations = [(0, time_js_1.onResume)(() => this.#tick()), this.#transport.followMembers()];
         if (this.terms.renews)
             this.#registrations.push((0, abort_js_1.onAbort)(closed, () => this.#onClosed()));
         this.#tick();
@@ -85,18 +90,29 @@ class Lease {
             unregister();
         this.#stopped.abort("stopped"); // the default reason would cost a stack trace
     }
+    /** Stops the work under the lock, before a release lets another client have it. */
+    giveUp() {
+        this.holds();
+        this.stop();
+        this.#work.abort(new errors_js_1.TenureError("released", `the lock ${this.grant.lock} was released`));
+    }
     lose(why, cause) {
         if (this.signal.aborted)
             return;
         this.stop();
         const loss = new errors_js_1.LockLost(`the lock ${this.grant.lock} is lost: ${why}`, cause ? { cause } : {});
         const isExpected = !this.terms.renews && this.untilLoss <= 0;
-        this.#lost.abort(loss); // first, since a logger may block
+        this.#lost.abort(loss);
+        this.#work.abort(loss); // first, since a logger may block
         this.log.write(isExpected ? "debug" : "warn", loss.message);
     }
     /** Sends a request with the grant's token. `verb` follows the lock's path. */
     send(verb, request) {
-        return this.#transport.send({ ...request, path: (0, names_js_1.lockPath)(this.grant.lock) + verb, token: this.grant.token });
+        const { lock, token } = this.grant;
+        const answer = this.#transport.send({ ...request, path: (0, names_js_1.lockPath)(lock) + verb, token });
+        if (request.isCleanup)
+            this.#transport.cleanups.add(answer);
+        return answer;
     }
     /** Takes a refusal that says that the grant has ended for a loss. Returns the error to throw. */
     explain(error) {

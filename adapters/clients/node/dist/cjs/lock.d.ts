@@ -2,13 +2,13 @@ import type { ReleaseOptions } from "./options.js";
 /** A lock that this program holds. While the client renews it, it keeps the process alive. */
 export declare class Lock implements AsyncDisposable {
     #private;
-    /** The name as the servers write it. Of several locks, it is the one that sorts first. */
+    /** The name as the servers write it. Of several locks, it is the one that sorts first; with `any`, the one that was granted. */
     get name(): string;
     /** The number to send to your storage with each write. It is greater than all earlier ones. */
     get fence(): number;
     /** The secret that renews and releases the lock. Another process can `adopt` the lock with it. */
     get token(): string;
-    /** Aborts with a `LockLost` when the work must stop. A release does not abort it. */
+    /** Aborts with a `LockLost` when the work must stop, and with the code `released` at `release()` or `resign()`. */
     get signal(): AbortSignal;
     /** Whether the program may rely on the lock. It reads the clock, so it is right in a blocked event loop. */
     get held(): boolean;
@@ -19,7 +19,7 @@ export declare class Lock implements AsyncDisposable {
     /** With `confirm`, it rejects with an `Unavailable` if no server answers. */
     release(options: ReleaseOptions | undefined): Promise<void>;
     /**
-     * Stops the renewals, and releases the lock. If no server answers, it logs a warning, and the lock ends with
+     * Aborts the signal, and releases the lock. If no server answers, it logs a warning, and the lock ends with
      * its ttl; for a static lock it rejects. A later call sends the release again.
      */
     release(): Promise<void>;
@@ -44,8 +44,8 @@ export declare class Item extends Lock {
      * After an `Unavailable` it can be called again.
      */
     done(): Promise<void>;
-    /** Reports a failed attempt. So does the end of `await using` without `done()`. */
-    fail(): Promise<void>;
+    /** Reports a failed attempt, with a text or an error as its reason. So does `await using` without `done()`. */
+    fail(reason?: unknown): Promise<void>;
 }
 /** The lock of an election's leader. */
 export declare class Leadership extends Lock {

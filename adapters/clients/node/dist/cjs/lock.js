@@ -1,10 +1,11 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Leadership = exports.Item = exports.Lock = void 0;
+const abort_js_1 = require("./abort.js");
 const blocks_js_1 = require("./blocks.js");
 const ending_js_1 = require("./ending.js");
 const errors_js_1 = require("./errors.js");
-const transport_js_1 = require("./transport.js");
+const request_js_1 = require("./net/request.js");
 /**
  * Warns about a lock that the program cannot release any more. The renewals go on, because the work may:
  * a `main` that starts a service returns, and optimized code drops a variable that is still in scope.
@@ -25,14 +26,13 @@ class Lock {
     /** @internal */
     constructor(lease, wanted, ending = new ending_js_1.Ending(lease)) {
         this.#lease = lease;
-        // A nested claim may use the servers' spelling, from `name`.
-        this.#wanted = wanted && { ...wanted, names: [...wanted.names, lease.grant.lock] };
+        this.#wanted = wanted && (0, blocks_js_1.granted)(wanted, lease.grant);
         this.#ending = ending;
         ending.entries += 1;
         if (lease.terms.renews)
             forgotten.register(this, lease, this);
     }
-    /** The name as the servers write it. Of several locks, it is the one that sorts first. */
+    /** The name as the servers write it. Of several locks, it is the one that sorts first; with `any`, the one that was granted. */
     get name() {
         return this.#lease.grant.lock;
     }
@@ -44,10 +44,10 @@ class Lock {
     get token() {
         return this.#lease.grant.token;
     }
-    /** Aborts with a `LockLost` when the work must stop. A release does not abort it. */
+    /** Aborts with a `LockLost` when the work must stop, and with the code `released` at `release()` or `resign()`. */
     get signal() {
         this.#lease.holds();
-        return this.#lease.signal;
+        return this.#lease.workSignal;
     }
     /** Whether the program may rely on the lock. It reads the clock, so it is right in a blocked event loop. */
     get held() {
@@ -59,20 +59,15 @@ class Lock {
     }
     /** Throws a `LockLost` unless the lock is held. */
     check() {
-        this.signal.throwIfAborted();
-        if (!this.held)
-            throw new errors_js_1.LockLost(`the lock ${this.name} was released`);
+        if (this.held)
+            return;
+        this.#lease.signal.throwIfAborted();
+        throw new errors_js_1.LockLost(`the lock ${this.name} was released`);
     }
     async release(options) {
-        const confirm = options?.confirm ?? this.#lease.left === Infinity;
-        try {
-            await this.end("release");
-        }
-        catch (error) {
-            if (confirm || !(0, errors_js_1.hasCode)(error, "unavailable"))
-                throw error;
-            this.#warnOfFailedEnd(error);
-        }
+        if (!this.#hasLeft && this.#ending.entries === 1)
+            this.#lease.giveUp();
+        await this.#release(options);
     }
     /** Calls `work`, and then gives the lock back. Rejects with a `LockLost` if it was lost meanwhile. */
     async run(work) {
@@ -83,37 +78,56 @@ class Lock {
             result = await (0, blocks_js_1.runBlock)(this, this.#wanted, () => work(this));
         }
         catch (cause) {
-            const loss = this.signal.reason;
-            await this.#leave(false).catch((error) => this.#warnOfFailedEnd(error));
+            this.#lease.holds();
+            const loss = this.#lease.signal.reason;
+            await this.#leave(false, cause).catch((error) => this.#warnOfFailedEnd(error));
             throw loss instanceof errors_js_1.LockLost && loss !== cause ? new errors_js_1.LockLost(loss.message, { cause }) : cause;
         }
         await this.#leave(true);
-        this.signal.throwIfAborted();
+        this.#lease.signal.throwIfAborted();
         return result;
     }
     /** Rejects with a `LockLost` if the lock was lost. If the block threw too, both are in a `SuppressedError`. */
     async [Symbol.asyncDispose]() {
         await this.#leave(false);
-        this.signal.throwIfAborted();
+        this.#lease.signal.throwIfAborted();
     }
     /** @internal Another entry of the same grant, which is released with its last entry. */
     enter() {
         return new Lock(this.#lease, this.#wanted, this.#ending);
     }
     /** @internal */
-    async end(verb) {
+    async end(verb, reason) {
         forgotten.unregister(this);
         if (this.#hasLeft)
             return;
         if (this.#ending.entries === 1)
-            return this.#ending.end(verb);
+            return this.#ending.end(verb, reason);
         this.#ending.entries -= 1;
         this.#hasLeft = true;
     }
     /** Ends a block, which is known to have succeeded or not. A call that the block has made itself counts. */
-    async #leave(hasSucceeded) {
+    async #leave(hasSucceeded, cause) {
         const verb = this.#ending.verb ?? (this.#lease.grant.item ? (hasSucceeded ? "done" : "fail") : "release");
-        await (verb === "release" ? this.release() : this.end(verb));
+        await (verb === "release" ? this.#release() : this.end(verb, verb === "fail" ? cause : undefined));
+    }
+    async #release(options) {
+        const { left, terms } = this.#lease;
+        const confirm = options?.confirm ?? left === Infinity;
+        // A release that needs no confirmation holds the program up no longer than its claim could.
+        const timeout = confirm ? Infinity : Math.max(terms.timeout ?? Infinity, abort_js_1.CLEANUP_MS);
+        const ended = this.end("release").then(() => true);
+        ended.catch(() => { }); // the wait may end first
+        try {
+            if (await (0, abort_js_1.within)(timeout, [ended], { signals: options?.signal ? [options.signal] : [] }))
+                return;
+            throw new errors_js_1.Unavailable("no server has answered within the timeout of its claim");
+        }
+        catch (error) {
+            if (confirm || !(0, errors_js_1.hasCode)(error, "unavailable"))
+                throw error;
+            this.#warnOfFailedEnd(error);
+        }
     }
     #warnOfFailedEnd(error) {
         if ((0, errors_js_1.hasCode)(error, "lost"))
@@ -156,9 +170,9 @@ class Item extends Lock {
     async done() {
         await this.end("done");
     }
-    /** Reports a failed attempt. So does the end of `await using` without `done()`. */
-    async fail() {
-        await this.end("fail");
+    /** Reports a failed attempt, with a text or an error as its reason. So does `await using` without `done()`. */
+    async fail(reason) {
+        await this.end("fail", reason);
     }
 }
 exports.Item = Item;
@@ -175,7 +189,7 @@ class Leadership extends Lock {
         this.check();
         const body = { value };
         try {
-            await this.#lease.send(":write", { method: "POST", body, key: (0, transport_js_1.newKey)(), signal });
+            await this.#lease.send(":write", { method: "POST", body, key: (0, request_js_1.newKey)(), signal });
         }
         catch (error) {
             throw this.#lease.explain(error);

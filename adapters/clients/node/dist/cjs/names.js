@@ -19,12 +19,10 @@ function pairsJson(pairs) {
     }
     return json;
 }
-/** Paths that need quotes: `.` and `..`, and those with a Redis hash tag, such as `{tenant}:7`. */
-const NEEDS_QUOTES = /^(\.\.?$|\{[^=:"'}\s]+\})/;
-/** The name in Tenure's syntax. */
+/** The name in Tenure's syntax. `.` and `..` need quotes to survive in an address. */
 function nameText(name) {
     if (typeof name === "string" && name !== "")
-        return NEEDS_QUOTES.test(name) ? quote(name) : name;
+        return /^\.\.?$/.test(name) ? quote(name) : name;
     const pairs = typeof name === "object" && name && !Array.isArray(name) ? Object.entries(pairsJson(name)) : [];
     if (pairs.length === 0)
         throw new TypeError("the name of a lock must be a string or pairs, and not empty");

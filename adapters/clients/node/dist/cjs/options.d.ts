@@ -1,3 +1,4 @@
+import type { Mode } from "./modes.js";
 import type { Pairs } from "./names.js";
 import type * as api from "./openapi.js";
 import type { Duration } from "./time.js";
@@ -12,26 +13,39 @@ export interface ClaimOptions extends Cancellable {
     wait?: Duration;
     /** With `false` the lock ends after its ttl. */
     renew?: boolean;
+    /**
+     * Bounds the whole call, also in an outage; the servers get up to 1 s more to end a wait. The error is a
+     * `NotAcquired` if they say that the lock is held, and otherwise an `Unavailable`.
+     */
+    timeout?: Duration;
+    /** The taints of a lock that the claim accepts, such as `gpu=broken`. */
+    tolerates?: string;
+    /** Further fields of the claim in the HTTP API, except `ttl`, `wait` and `async`. */
+    fields?: Readonly<Record<string, unknown>>;
 }
-export interface CampaignOptions extends ClaimOptions {
+export interface CampaignOptions extends ClaimOptions, Pick<api.AcquireLocksRequest, "priority"> {
     /** How long the next holder must wait if the lock is lost; at most a minute. */
     lockDelay?: Duration;
 }
-export interface LockOptions extends CampaignOptions, Pick<api.AcquireLocksRequest, "permits" | "capacity"> {
+export interface LockOptions extends CampaignOptions, Pick<api.AcquireLocksRequest, "permits" | "capacity" | "any"> {
     /** Shares the lock with other readers. */
     shared?: boolean;
+    /** The mode of all locks, or a list with one for each. Default: `"exclusive"`. */
+    mode?: Mode | readonly Mode[];
     /** Also takes permits of all limits that apply to these pairs. */
     limits?: Pairs;
     /** Inside a block that holds the lock, enters it again. */
     reentrant?: boolean;
 }
-export interface LimitsOptions extends ClaimOptions, Pick<api.AcquireLocksRequest, "permits"> {
+export interface LimitsOptions extends ClaimOptions, Pick<api.AcquireLocksRequest, "permits" | "priority"> {
 }
 export interface AdoptOptions extends Cancellable, Pick<ClaimOptions, "renew"> {
 }
 export interface ReleaseOptions {
     /** Rejects with an `Unavailable` if no server answers. Default: only for a static lock, which has no ttl. */
     confirm?: boolean;
+    /** Ends the wait for the answer, and the call rejects with its reason. The release goes on. */
+    signal?: AbortSignal;
 }
 export interface TakeOptions extends ClaimOptions, Pick<api.TakeItemRequest, "order"> {
     /** Only items of channels that match this selector, or that have these pairs. */

@@ -1,6 +1,6 @@
 import { type Name } from "./names.js";
 import type { LockBody } from "./openapi.js";
-import type { Transport } from "./transport.js";
+import type { Transport } from "./net/transport.js";
 export interface Holder {
     /** Its name, for people. */
     holder: string;
@@ -24,7 +24,7 @@ export interface Leader {
 export declare function stateOf({ state, holders, waiting }: LockBody): LockState;
 /** Of several holders of a shared lock, the one that wrote the value leads, or else the first. */
 export declare function leaderOf({ holders, written }: LockBody): Leader | undefined;
-export declare function read(transport: Transport, name: Name, signal: AbortSignal | undefined): Promise<import("./outcome.js").Answer<{
+export declare function read(transport: Transport, name: Name, signal: AbortSignal | undefined): Promise<import("./net/outcome.js").Answer<{
     lock: string;
     state: "free" | "kept" | "delayed" | "held";
     holders: import("./openapi.js").components["schemas"]["HolderBody"][];

@@ -7,7 +7,7 @@ exports.follow = follow;
 // Reads and watches locks.
 const errors_js_1 = require("./errors.js");
 const names_js_1 = require("./names.js");
-const schedule_js_1 = require("./schedule.js");
+const schedule_js_1 = require("./net/schedule.js");
 const time_js_1 = require("./time.js");
 /** A watch reads the lock again after this time, since its server may be cut off. */
 const WATCH_MS = 5000;

@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { Client } from "./client.js";
-import type { ClientOptions } from "./settings.js";
+import type { ClientOptions } from "./settings/settings.js";
 export interface TestServerOptions {
     /** The program `tenure`. Default: the variable `TENURE`, else the one in the `PATH`. */
     program?: string;
@@ -9,7 +9,7 @@ export interface TestServerOptions {
 export interface TestServer extends AsyncDisposable {
     /** The value for `urls` or `TENURE_URLS`. */
     readonly url: string;
-    /** Makes a client of this server, which ignores the `TENURE_` variables. */
+    /** Makes a client of this server, which ignores the `TENURE_` variables and client.toml. */
     client(options?: ClientOptions): Client;
     /** Closes these clients, ends the server, and removes its data. */
     stop(): Promise<void>;

@@ -86,7 +86,7 @@ class DevServer {
         return [this.#child, this.#child.stdout, this.#child.stderr];
     }
     client(options = {}) {
-        const client = new client_js_1.Client({ urls: this.url, ...options }, {});
+        const client = new client_js_1.Client({ urls: this.url, ...options }, null);
         this.#clients.push(client);
         return client;
     }

@@ -1,6 +1,13 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate } from "node:timers/promises";
 import { TenureError } from "./errors.js";
+import { covers, excludes } from "./modes.js";
+export function granted(wanted, { lock, all = [] }) {
+    const modes = new Set(wanted.modes.values());
+    const parts = all.map((part) => [part.lock, part.mode]);
+    const mode = wanted.modes.get(lock) ?? (modes.size === 1 ? [...modes][0] : "nl");
+    return { ...wanted, modes: new Map([[lock, mode], ...(wanted.isAny ? [] : wanted.modes), ...parts]), isAny: false };
+}
 const context = new AsyncLocalStorage();
 let blockCount = 0;
 function openBlocks() {
@@ -39,20 +46,20 @@ function ownLocks({ scope }) {
 export function coveringLock(wanted) {
     if (wanted.semaphore)
         return undefined;
-    const covers = (has) => !has.semaphore &&
-        (wanted.shared || !has.shared) &&
+    const isEnough = (has) => !has.semaphore &&
         (wanted.limits === undefined || wanted.limits === has.limits) &&
-        wanted.names.every((name) => has.names.includes(name));
-    return ownLocks(wanted).find(({ has }) => covers(has))?.lock;
+        [...wanted.modes][wanted.isAny ? "some" : "every"](([name, mode]) => covers(has.modes.get(name) ?? "", mode));
+    return ownLocks(wanted).find(({ has }) => isEnough(has))?.lock;
 }
-function blockedName(wanted, own) {
-    return wanted.names.find((name) => {
-        const held = own.filter(({ has }) => has.names.includes(name)).map(({ has }) => has);
-        if (!wanted.semaphore)
-            return held.some((has) => !has.semaphore && !(has.shared && wanted.shared));
+function blockedName({ modes, isAny, semaphore }, own) {
+    const blocked = [...modes].filter(([name, mode]) => {
+        const held = own.filter(({ has }) => has.modes.has(name)).map(({ has }) => has);
+        if (!semaphore)
+            return held.some((has) => !has.semaphore && excludes(has.modes.get(name), mode));
         const permits = held.reduce((sum, has) => sum + (has.semaphore?.permits ?? 0), 0);
-        return permits > 0 && permits + wanted.semaphore.permits > wanted.semaphore.capacity;
+        return permits > 0 && permits + semaphore.permits > semaphore.capacity;
     });
+    return isAny && blocked.length < modes.size ? undefined : blocked[0]?.[0];
 }
 export async function refuseDeadlock(wanted, log) {
     if (blockedName(wanted, ownLocks(wanted)) === undefined)

@@ -1,14 +1,18 @@
-import { waitForCleanup, within } from "./abort.js";
+import { CLEANUP_MS, within } from "./abort.js";
 import { LockLost, TenureError, hasCode } from "./errors.js";
 import { Lease } from "./lease.js";
-import { lockPath } from "./names.js";
 import { now, span } from "./time.js";
-import { newKey } from "./transport.js";
+import { newKey } from "./net/request.js";
 const WAIT_MS_MAX = 86_400_000;
-const WITHDRAW_MS = 60_000;
+const WITHDRAWAL_MS = 100;
+const VERDICT_MS = 850;
 const CONNECTION_MS = { ttl: 10_000, renewal: 4000 };
-export async function acquire(transport, claim) {
-    const end = now() + claim.wait;
+export async function acquire(transport, withdrawals, given) {
+    const { timeout } = given;
+    const wait = Math.min(given.wait, timeout);
+    const verdict = wait > 0 || timeout === 0 ? VERDICT_MS : 0;
+    const claim = { ...given, wait, deadline: now() + Math.max(timeout, wait + verdict) };
+    const end = now() + wait;
     for (;;) {
         claim.signal?.throwIfAborted();
         transport.closed.throwIfAborted();
@@ -18,10 +22,11 @@ export async function acquire(transport, claim) {
             return await claimWithKey(transport, claim, key, until);
         }
         catch (error) {
-            if (!isRefusal(error))
-                await waitForCleanup(withdraw(transport, claim, key));
             const hasMissedGrant = hasCode(error, "over", "not-held", "lost") && now() < end + transport.patience;
             const mayWaitLonger = hasCode(error, "wait-timeout", "no-item") && until < end;
+            const patience = hasMissedGrant ? Math.min(CLEANUP_MS, claim.deadline - now()) : WITHDRAWAL_MS;
+            if (!isRefusal(error))
+                await within(patience, [withdrawals.add(key, claim.ttl === Infinity)]);
             if (!hasMissedGrant && !mayWaitLonger)
                 throw error;
         }
@@ -31,40 +36,24 @@ function isRefusal(error) {
     return error instanceof TenureError && error.problem !== undefined;
 }
 async function claimWithKey(transport, claim, key, until) {
-    const { path, ttl, renews, mayHaveDelay, signal } = claim;
+    const { path, ttl, renews, mayHaveDelay, timeout, signal, deadline } = claim;
     const sent = now();
     const rest = () => (claim.wait > 0 ? Math.max(1, until - now()) : 0);
     const body = () => fieldsOf(claim, rest());
-    const { body: grant } = await transport.send({ method: "POST", path, body, key, wait: rest(), signal });
+    const request = { method: "POST", path, body, key, wait: rest(), signal, deadline };
+    const { body: grant } = await transport.send(request);
     if (path.endsWith(":take") && !grant.item)
         throw new LockLost("the attempt had ended when its answer arrived");
-    const lease = new Lease(transport, grant, { ttl, renews, mayHaveDelay }, sent);
+    const lease = new Lease(transport, grant, { ttl, renews, mayHaveDelay, timeout }, sent);
     const mayRenew = renews || claim.wait > 0 || lease.untilLoss <= 0;
     if (mayRenew && lease.untilRenewal <= 0)
-        await lease.renew({ signal });
+        await lease.renew({ signal, deadline });
     return started(lease);
 }
 function started(lease) {
     lease.start();
     lease.signal.throwIfAborted();
     return lease;
-}
-async function withdraw(transport, claim, key) {
-    const cleanup = { isCleanup: true, background: true, patience: WITHDRAW_MS };
-    const fields = { ...fieldsOf(claim, 0), async: true };
-    const again = { method: "POST", path: claim.path, body: fields, key, acceptsTicket: true };
-    for (;;) {
-        const { body } = await transport.send({ ...again, ...cleanup });
-        const target = "ticket" in body ? { path: `tickets/${body.ticket}` } : { path: lockPath(body.lock), token: body.token };
-        try {
-            await transport.send({ method: "DELETE", key: newKey(), ...target, ...cleanup });
-            return;
-        }
-        catch (error) {
-            if (!hasCode(error, "no-such-ticket"))
-                throw error;
-        }
-    }
 }
 function fieldsOf({ fields, ttl }, wait) {
     return { ...fields, ttl: ttl === Infinity ? "none" : span(ttl), wait: span(wait) };

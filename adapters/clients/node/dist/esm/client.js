@@ -1,16 +1,20 @@
-import { waitForCleanup } from "./abort.js";
 import { coveringLock, refuseDeadlock } from "./blocks.js";
 import { acquire, adopt } from "./claim.js";
 import { NotAcquired } from "./errors.js";
 import { Item, Leadership, Lock } from "./lock.js";
 import { lockPath, nameText, pairsJson } from "./names.js";
-import { settingsOf } from "./settings.js";
+import { settingsOf } from "./settings/settings.js";
 import { follow, leaderOf, read, stateOf } from "./state.js";
 import { millis, span, timeoutMillis, ttlMillis } from "./time.js";
-import { Transport, newKey } from "./transport.js";
+import { newKey } from "./net/request.js";
+import { Transport } from "./net/transport.js";
+import { Withdrawals } from "./withdrawals.js";
+const OWN_FIELDS = ["ttl", "ttl_ms", "wait", "wait_ms", "async"];
+const SHAPING_FIELDS = ["mode", "all", "any", "permits", "capacity"];
 export class Client {
     urls;
     #transport;
+    #withdrawals;
     #holder;
     #scope;
     #claims = new Set();
@@ -18,30 +22,31 @@ export class Client {
         const settings = settingsOf(options, env);
         this.urls = settings.urls.map((url) => url.href);
         this.#transport = new Transport(settings);
+        this.#withdrawals = new Withdrawals(this.#transport);
         this.#holder = settings.holder;
         this.#scope = JSON.stringify([this.urls.toSorted(), settings.zone ?? "default", settings.holder]);
     }
     async lock(names, options = {}) {
-        const { shared, capacity, permits = capacity === undefined ? undefined : 1, reentrant, ...rest } = options;
-        const wanted = this.#wanted(names, { ...options, permits });
+        const { shared, mode, capacity, permits = capacity === undefined ? undefined : 1, reentrant, ...rest } = options;
+        if (shared && mode !== undefined)
+            throw new TypeError("shared and mode are both given: leave one out");
+        const modes = modesOf(names, shared ? "shared" : mode);
+        const wanted = this.#wanted(modes, { ...options, permits });
         options.signal?.throwIfAborted();
-        const covering = reentrant ? coveringLock(wanted) : undefined;
+        const covering = reentrant && wanted ? coveringLock(wanted) : undefined;
         if (covering)
             return covering.enter();
-        if (options.wait === undefined)
-            await refuseDeadlock(wanted, this.#transport.log);
-        const each = {
-            ...(shared && { mode: "shared" }),
-            ...(capacity !== undefined && { permits, capacity }),
-        };
-        const fields = {
+        await this.#refuseDeadlock(wanted, options);
+        const semaphore = capacity === undefined ? {} : { permits, capacity };
+        const all = [...modes].map(([lock, mode]) => ({ lock, mode, ...semaphore }));
+        const common = {
             ...rest,
             limits: pairsJson(rest.limits),
             permits: capacity === undefined ? permits : undefined,
         };
         const claim = isList(names)
-            ? this.#claim("locks", { ...fields, all: wanted.names.map((lock) => ({ lock, ...each })) })
-            : this.#claim(lockPath(names), { ...fields, ...each });
+            ? this.#claim("locks", { ...common, all })
+            : this.#claim(lockPath(names), { ...common, mode: all[0].mode, ...semaphore });
         return new Lock(await claim, wanted);
     }
     async tryLock(names, options = {}) {
@@ -68,6 +73,10 @@ export class Client {
     }
     async adopt(name, token, { renew = true, signal } = {}) {
         return new Lock(await adopt(this.#transport, { path: lockPath(name), token, signal }, renew));
+    }
+    async verify(name, fence, { signal } = {}) {
+        const request = { method: "POST", path: `${lockPath(name)}:verify`, body: { fence }, signal };
+        return (await this.#transport.send(request)).body.held;
     }
     async locked(name, options = {}) {
         return (await this.inspect(name, options)).holders[0] ?? null;
@@ -115,19 +124,9 @@ export class Client {
         return (await this.take(queue, options)).run(work);
     }
     async campaign(name, value, options = {}) {
-        const wanted = this.#wanted(name, {});
-        if (options.wait === undefined)
-            await refuseDeadlock(wanted, this.#transport.log);
-        const leadership = new Leadership(await this.#claim(lockPath(name), options), wanted);
-        try {
-            await leadership.proclaim(value, options);
-            leadership.check();
-            return leadership;
-        }
-        catch (error) {
-            await waitForCleanup(leadership.resign());
-            throw error;
-        }
+        const wanted = this.#wanted(modesOf(name, undefined), options);
+        await this.#refuseDeadlock(wanted, options);
+        return new Leadership(await this.#claim(lockPath(name), { ...options, value }), wanted);
     }
     async leader(name, { signal } = {}) {
         return leaderOf((await read(this.#transport, name, signal)).body);
@@ -147,33 +146,44 @@ export class Client {
     async close() {
         this.#transport.close();
         await Promise.allSettled(this.#claims);
+        await this.#transport.cleanups.settle();
         this.#transport.closeIdleConnections();
     }
     async [Symbol.asyncDispose]() {
         await this.close();
     }
-    #wanted(names, { shared = false, permits, capacity, limits }) {
-        if (isList(names) && names.length === 0)
-            throw new TypeError("the list of locks is empty");
+    #wanted(modes, { any, permits, capacity, limits, fields }) {
+        if (SHAPING_FIELDS.some((name) => fields?.[name] !== undefined))
+            return undefined;
         return {
             scope: this.#scope,
-            names: [...new Set((isList(names) ? names : [names]).map(nameText))],
-            shared,
+            modes: new Map([...modes].map(([name, mode]) => [name, mode ?? "exclusive"])),
+            isAny: any !== undefined,
             semaphore: permits !== undefined && capacity !== undefined ? { permits, capacity } : undefined,
             limits: limits === undefined ? undefined : JSON.stringify(pairsJson(limits)),
         };
     }
+    async #refuseDeadlock(wanted, { wait, timeout }) {
+        if (wanted && (wait ?? timeout) === undefined)
+            await refuseDeadlock(wanted, this.#transport.log);
+    }
     async #claim(path, options) {
-        const { ttl: givenTtl = "30s", wait = Infinity, renew = true, lockDelay, signal, ...rest } = options;
+        const { ttl: givenTtl = "30s", wait = Infinity, timeout = Infinity, renew = true, ...others } = options;
+        const { lockDelay, fields = {}, signal, ...rest } = others;
+        const own = OWN_FIELDS.find((name) => name in fields);
+        if (own)
+            throw new TypeError(`fields has ${own}, which the client controls: use the options ttl and wait`);
         const ttl = ttlMillis(givenTtl);
         const delay = lockDelay === undefined ? 0 : millis("lockDelay", lockDelay);
-        const claim = acquire(this.#transport, {
+        const given = Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined));
+        const claim = acquire(this.#transport, this.#withdrawals, {
             path,
-            fields: { holder: this.#holder, ...rest, ...(delay > 0 && { lock_delay: span(delay) }) },
+            fields: { holder: this.#holder, ...fields, ...given, ...(delay > 0 && { lock_delay: span(delay) }) },
             ttl,
             wait: timeoutMillis("wait", wait),
+            timeout: timeoutMillis("timeout", timeout),
             renews: renew && ttl < Infinity,
-            mayHaveDelay: delay > 0,
+            mayHaveDelay: delay > 0 || "lock_delay" in fields || "lock_delay_ms" in fields,
             signal,
         });
         this.#claims.add(claim);
@@ -182,6 +192,19 @@ export class Client {
 }
 function isList(names) {
     return Array.isArray(names);
+}
+function modesOf(names, given) {
+    const texts = (isList(names) ? names : [names]).map(nameText);
+    if (texts.length === 0)
+        throw new TypeError("the list of locks is empty");
+    const list = Array.isArray(given) ? given : texts.map(() => given);
+    if (list.length !== texts.length)
+        throw new TypeError("mode is a list, so it needs one entry for each lock");
+    const modes = new Map(texts.map((text, index) => [text, list[index]]));
+    const doubled = texts.find((text, index) => modes.get(text) !== list[index]);
+    if (doubled)
+        throw new TypeError(`the lock ${doubled} is named with two modes: name it once`);
+    return modes;
 }
 function split(block) {
     const [options, work] = block.length === 1 ? [undefined, block[0]] : block;

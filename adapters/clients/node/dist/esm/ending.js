@@ -1,7 +1,16 @@
+import { inspect, types } from "node:util";
 import { CLEANUP_MS, waitForCleanup } from "./abort.js";
 import { TenureError } from "./errors.js";
 import { now } from "./time.js";
-import { newKey } from "./transport.js";
+import { newKey } from "./net/request.js";
+const REASON_BYTES = 255;
+function reasonText(reason) {
+    if (reason === undefined || reason === null)
+        return undefined;
+    const text = typeof reason === "string" || types.isNativeError(reason) ? String(reason) : inspect(reason);
+    const bytes = Buffer.alloc(REASON_BYTES);
+    return bytes.toString("utf8", 0, new TextEncoder().encodeInto(text, bytes).written) || undefined;
+}
 export class Ending {
     #lease;
     #last;
@@ -14,17 +23,17 @@ export class Ending {
     get verb() {
         return this.#pending?.verb ?? this.#last?.verb;
     }
-    async end(verb) {
+    async end(verb, reason) {
         while (this.#pending) {
             if (this.#pending.verb === verb)
                 return this.#pending.result;
             await this.#pending.result.catch(() => { });
         }
-        const result = this.#end(verb).finally(() => (this.#pending = undefined));
+        const result = this.#end(verb, reasonText(reason)).finally(() => (this.#pending = undefined));
         this.#pending = { verb, result };
         return result;
     }
-    async #end(verb) {
+    async #end(verb, reason) {
         const lease = this.#lease;
         const earlier = this.#last?.verb;
         if (verb === "done" && earlier && earlier !== verb)
@@ -34,15 +43,15 @@ export class Ending {
         lease.holds();
         lease.stop();
         if (lease.signal.aborted && !(verb === "release" && lease.isIntact)) {
-            await waitForCleanup(this.#abandon());
+            await waitForCleanup(this.#abandon(reason));
             if (verb === "done")
                 throw lease.signal.reason;
             return;
         }
         const last = this.#last;
-        const key = last?.verb === verb && now() < last.key.expires ? last.key : newKey();
-        this.#last = { verb, key };
-        await (verb === "release" ? this.#release(key, last === undefined) : this.#report(verb, key));
+        const call = last?.verb === verb && now() < last.key.expires ? last : { verb, key: newKey(), reason };
+        this.#last = call;
+        await (verb === "release" ? this.#release(call.key, last === undefined) : this.#report(call));
         this.#hasSucceeded = true;
     }
     async #release(key, isFirstCall) {
@@ -52,19 +61,24 @@ export class Ending {
         if (body.already && isFirstCall && lease.left > 0)
             lease.lose("it had ended before its release");
     }
-    async #report(verb, key) {
+    async #report({ verb, key, reason }) {
         try {
-            await this.#lease.send(`:${verb}`, { method: "POST", key, isCleanup: true });
+            await this.#lease.send(`:${verb}`, {
+                method: "POST",
+                body: reason ? { reason } : undefined,
+                key,
+                isCleanup: true,
+            });
         }
         catch (error) {
             throw this.#lease.explain(error);
         }
     }
-    async #abandon() {
+    async #abandon(reason) {
         const lease = this.#lease;
         const cleanup = { key: newKey(), isCleanup: true, background: true };
         if (lease.grant.item)
-            await lease.send(":fail", { method: "POST", ...cleanup });
+            await lease.send(":fail", { method: "POST", body: { reason }, ...cleanup });
         else if (!lease.terms.mayHaveDelay)
             await lease.send("", { method: "DELETE", ...cleanup });
     }

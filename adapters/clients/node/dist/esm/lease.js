@@ -1,5 +1,5 @@
 import { onAbort } from "./abort.js";
-import { LockLost, hasCode } from "./errors.js";
+import { LockLost, TenureError, hasCode } from "./errors.js";
 import { lockPath } from "./names.js";
 import { now, onResume, timerMillis } from "./time.js";
 const TRUSTED = 0.999;
@@ -9,6 +9,7 @@ export class Lease {
     terms;
     #transport;
     #lost = new AbortController();
+    #work = new AbortController();
     #stopped = new AbortController();
     #sent;
     #length;
@@ -32,6 +33,9 @@ export class Lease {
     }
     get signal() {
         return this.#lost.signal;
+    }
+    get workSignal() {
+        return this.#work.signal;
     }
     get isRevoked() {
         return this.#isRevoked;
@@ -59,7 +63,7 @@ export class Lease {
         closed.throwIfAborted();
         if (this.#length === Infinity)
             return;
-        this.#registrations = [onResume(() => this.#tick())];
+        this.#registrations = [onResume(() => this.#tick()), this.#transport.followMembers()];
         if (this.terms.renews)
             this.#registrations.push(onAbort(closed, () => this.#onClosed()));
         this.#tick();
@@ -70,6 +74,11 @@ export class Lease {
             unregister();
         this.#stopped.abort("stopped");
     }
+    giveUp() {
+        this.holds();
+        this.stop();
+        this.#work.abort(new TenureError("released", `the lock ${this.grant.lock} was released`));
+    }
     lose(why, cause) {
         if (this.signal.aborted)
             return;
@@ -77,10 +86,15 @@ export class Lease {
         const loss = new LockLost(`the lock ${this.grant.lock} is lost: ${why}`, cause ? { cause } : {});
         const isExpected = !this.terms.renews && this.untilLoss <= 0;
         this.#lost.abort(loss);
+        this.#work.abort(loss);
         this.log.write(isExpected ? "debug" : "warn", loss.message);
     }
     send(verb, request) {
-        return this.#transport.send({ ...request, path: lockPath(this.grant.lock) + verb, token: this.grant.token });
+        const { lock, token } = this.grant;
+        const answer = this.#transport.send({ ...request, path: lockPath(lock) + verb, token });
+        if (request.isCleanup)
+            this.#transport.cleanups.add(answer);
+        return answer;
     }
     explain(error) {
         if (!hasCode(error, "not-held"))

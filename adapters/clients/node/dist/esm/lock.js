@@ -1,7 +1,8 @@
-import { runBlock } from "./blocks.js";
+import { CLEANUP_MS, within } from "./abort.js";
+import { granted, runBlock } from "./blocks.js";
 import { Ending } from "./ending.js";
-import { LockLost, hasCode } from "./errors.js";
-import { newKey } from "./transport.js";
+import { LockLost, Unavailable, hasCode } from "./errors.js";
+import { newKey } from "./net/request.js";
 const forgotten = new FinalizationRegistry((lease) => {
     if (!lease.holds())
         return;
@@ -15,7 +16,7 @@ export class Lock {
     #hasLeft = false;
     constructor(lease, wanted, ending = new Ending(lease)) {
         this.#lease = lease;
-        this.#wanted = wanted && { ...wanted, names: [...wanted.names, lease.grant.lock] };
+        this.#wanted = wanted && granted(wanted, lease.grant);
         this.#ending = ending;
         ending.entries += 1;
         if (lease.terms.renews)
@@ -32,7 +33,7 @@ export class Lock {
     }
     get signal() {
         this.#lease.holds();
-        return this.#lease.signal;
+        return this.#lease.workSignal;
     }
     get held() {
         return !this.#hasLeft && this.#lease.holds();
@@ -41,20 +42,15 @@ export class Lock {
         return this.#lease.isRevoked;
     }
     check() {
-        this.signal.throwIfAborted();
-        if (!this.held)
-            throw new LockLost(`the lock ${this.name} was released`);
+        if (this.held)
+            return;
+        this.#lease.signal.throwIfAborted();
+        throw new LockLost(`the lock ${this.name} was released`);
     }
     async release(options) {
-        const confirm = options?.confirm ?? this.#lease.left === Infinity;
-        try {
-            await this.end("release");
-        }
-        catch (error) {
-            if (confirm || !hasCode(error, "unavailable"))
-                throw error;
-            this.#warnOfFailedEnd(error);
-        }
+        if (!this.#hasLeft && this.#ending.entries === 1)
+            this.#lease.giveUp();
+        await this.#release(options);
     }
     async run(work) {
         forgotten.unregister(this);
@@ -64,33 +60,51 @@ export class Lock {
             result = await runBlock(this, this.#wanted, () => work(this));
         }
         catch (cause) {
-            const loss = this.signal.reason;
-            await this.#leave(false).catch((error) => this.#warnOfFailedEnd(error));
+            this.#lease.holds();
+            const loss = this.#lease.signal.reason;
+            await this.#leave(false, cause).catch((error) => this.#warnOfFailedEnd(error));
             throw loss instanceof LockLost && loss !== cause ? new LockLost(loss.message, { cause }) : cause;
         }
         await this.#leave(true);
-        this.signal.throwIfAborted();
+        this.#lease.signal.throwIfAborted();
         return result;
     }
     async [Symbol.asyncDispose]() {
         await this.#leave(false);
-        this.signal.throwIfAborted();
+        this.#lease.signal.throwIfAborted();
     }
     enter() {
         return new Lock(this.#lease, this.#wanted, this.#ending);
     }
-    async end(verb) {
+    async end(verb, reason) {
         forgotten.unregister(this);
         if (this.#hasLeft)
             return;
         if (this.#ending.entries === 1)
-            return this.#ending.end(verb);
+            return this.#ending.end(verb, reason);
         this.#ending.entries -= 1;
         this.#hasLeft = true;
     }
-    async #leave(hasSucceeded) {
+    async #leave(hasSucceeded, cause) {
         const verb = this.#ending.verb ?? (this.#lease.grant.item ? (hasSucceeded ? "done" : "fail") : "release");
-        await (verb === "release" ? this.release() : this.end(verb));
+        await (verb === "release" ? this.#release() : this.end(verb, verb === "fail" ? cause : undefined));
+    }
+    async #release(options) {
+        const { left, terms } = this.#lease;
+        const confirm = options?.confirm ?? left === Infinity;
+        const timeout = confirm ? Infinity : Math.max(terms.timeout ?? Infinity, CLEANUP_MS);
+        const ended = this.end("release").then(() => true);
+        ended.catch(() => { });
+        try {
+            if (await within(timeout, [ended], { signals: options?.signal ? [options.signal] : [] }))
+                return;
+            throw new Unavailable("no server has answered within the timeout of its claim");
+        }
+        catch (error) {
+            if (confirm || !hasCode(error, "unavailable"))
+                throw error;
+            this.#warnOfFailedEnd(error);
+        }
     }
     #warnOfFailedEnd(error) {
         if (hasCode(error, "lost"))
@@ -123,8 +137,8 @@ export class Item extends Lock {
     async done() {
         await this.end("done");
     }
-    async fail() {
-        await this.end("fail");
+    async fail(reason) {
+        await this.end("fail", reason);
     }
 }
 export class Leadership extends Lock {

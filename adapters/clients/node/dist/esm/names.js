@@ -11,10 +11,9 @@ export function pairsJson(pairs) {
     }
     return json;
 }
-const NEEDS_QUOTES = /^(\.\.?$|\{[^=:"'}\s]+\})/;
 export function nameText(name) {
     if (typeof name === "string" && name !== "")
-        return NEEDS_QUOTES.test(name) ? quote(name) : name;
+        return /^\.\.?$/.test(name) ? quote(name) : name;
     const pairs = typeof name === "object" && name && !Array.isArray(name) ? Object.entries(pairsJson(name)) : [];
     if (pairs.length === 0)
         throw new TypeError("the name of a lock must be a string or pairs, and not empty");

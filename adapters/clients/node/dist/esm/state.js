@@ -1,6 +1,6 @@
 import { hasCode } from "./errors.js";
 import { lockPath, nameText } from "./names.js";
-import { TIMEOUT_MS } from "./schedule.js";
+import { TIMEOUT_MS } from "./net/schedule.js";
 import { span } from "./time.js";
 const WATCH_MS = 5000;
 export function stateOf({ state, holders, waiting }) {

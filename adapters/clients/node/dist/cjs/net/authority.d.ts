@@ -1,0 +1,8 @@
+import type { DetailedPeerCertificate } from "node:tls";
+/** To this name a server always shows the cluster's own certificate. */
+export declare const CLUSTER_NAME = "tenure.internal";
+/** The server's certificate is not from a trusted authority, or not for its host. */
+export declare class Untrusted extends Error {
+}
+/** Whether the authority has signed this certificate for a server. Dates do not count, as for `tenure`. */
+export declare function isCertifiedBy(authority: string, leaf: DetailedPeerCertificate): boolean;

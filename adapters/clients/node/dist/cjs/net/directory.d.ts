@@ -1,0 +1,36 @@
+import type { Settings } from "../settings/settings.js";
+import type { Incoming } from "./exchange.js";
+import { Learned } from "./learned.js";
+import { Host, type Server } from "./server.js";
+/** What matters about a request for the choice of its server. */
+export interface Routed {
+    /** The program wrote it. It may concern another zone, so the zone's owner does not get it. */
+    isRaw?: boolean;
+}
+/** The servers that a client knows, and which of them gets the next attempt. */
+export declare class Directory {
+    #private;
+    readonly hosts: readonly Host[];
+    readonly members: Learned;
+    constructor(settings: Settings, closed: AbortSignal);
+    get configured(): Server[];
+    get hasSeveral(): boolean;
+    /** The configured server at which a request begins. */
+    get preferred(): Server;
+    /** Resolves all configured names ahead of a failure, in which the resolver may not answer. */
+    resolveNames(): void;
+    /** Returns the next server. Later requests avoid the failed one too, since this one may have no time left. */
+    moveOnFrom(failed: Server): Server;
+    /** The server that gets an attempt before the next configured one, if any. */
+    learned(request: Routed): Server | undefined;
+    /** Calls `listener` when `learned` gets a server. Returns a function that ends this. */
+    onFound(request: Routed, listener: () => void): () => void;
+    /** The header that asks for the members, if they have changed. */
+    headersFor({ place }: Server): Record<string, string>;
+    /** Takes note of the servers that an answer names. */
+    onAnswer({ place }: Server, incoming: Incoming, { isRaw }: Routed): void;
+    /** `isApi`: the request was for a path under /v1, whose answer tells whether the server runs with `--dev`. */
+    onServed(server: Server, isApi: boolean): void;
+    onFailure(server: Server): void;
+    closeIdleConnections(): void;
+}

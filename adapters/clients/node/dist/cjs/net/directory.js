@@ -1,0 +1,105 @@
+"use strict";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Directory = void 0;
+const sources_js_1 = require("../settings/sources.js");
+const hints_js_1 = require("./hints.js");
+const learned_js_1 = require("./learned.js");
+const server_js_1 = require("./server.js");
+const NOT_CONFIGURED = "no cluster is configured, so this client uses the server on 127.0.0.1, whose locks may exclude no other " +
+    `machine: set TENURE_ENDPOINTS, or \`endpoints\` in ${sources_js_1.MACHINE_FILE}`;
+/** The servers that a client knows, and which of them gets the next attempt. */
+class Directory {
+    hosts;
+    members;
+    #owner;
+    #settings;
+    /** The configured server that answered last, unless it has failed since. */
+    #preferred;
+    #membersVersion = "0";
+    /** The client uses loopback by default, and has neither warned of that nor heard that the server is for tests. */
+    #owesWarning;
+    constructor(settings, closed) {
+        this.hosts = settings.urls.map((address) => new server_js_1.Host({ address, role: "configured" }, settings));
+        this.members = new learned_js_1.Learned("member", settings, closed);
+        this.#owner = new learned_js_1.Learned("owner", settings, closed);
+        this.#settings = settings;
+        this.#owesWarning = !settings.isConfigured;
+    }
+    get configured() {
+        return this.hosts.flatMap((host) => host.servers);
+    }
+    get hasSeveral() {
+        return this.configured.length > 1 || this.#owner.isKnown || this.members.isKnown;
+    }
+    /** The configured server at which a request begins. */
+    get preferred() {
+        const servers = this.configured;
+        return servers.find((server) => server === this.#preferred) ?? servers[0];
+    }
+    /** Resolves all configured names ahead of a failure, in which the resolver may not answer. */
+    resolveNames() {
+        for (const { name } of this.hosts)
+            name.refresh();
+    }
+    /** Returns the next server. Later requests avoid the failed one too, since this one may have no time left. */
+    moveOnFrom(failed) {
+        const servers = this.configured;
+        const next = servers[servers.indexOf(failed) + 1] ?? servers[0];
+        if (this.preferred === failed)
+            this.#preferred = next;
+        return next;
+    }
+    /** The server that gets an attempt before the next configured one, if any. */
+    learned(request) {
+        return this.#groupsFor(request).find(({ server }) => server)?.server;
+    }
+    /** Calls `listener` when `learned` gets a server. Returns a function that ends this. */
+    onFound(request, listener) {
+        const registrations = this.#groupsFor(request).map((group) => group.onFound(listener));
+        return () => registrations.forEach((unregister) => unregister());
+    }
+    /** The header that asks for the members, if they have changed. */
+    headersFor({ place }) {
+        return place.role === "owner" ? {} : { "tenure-members": this.#membersVersion };
+    }
+    /** Takes note of the servers that an answer names. */
+    onAnswer({ place }, incoming, { isRaw }) {
+        const owner = isRaw ? undefined : (0, hints_js_1.ownerIn)(incoming, place.address);
+        if (owner)
+            this.#owner.learn(owner);
+        const members = place.role === "owner" ? undefined : (0, hints_js_1.membersIn)(incoming, place.address);
+        if (!members)
+            return;
+        this.#membersVersion = members.version;
+        if (members.isDev)
+            this.#owesWarning = false;
+        const { urls, discovery } = this.#settings;
+        const addresses = members.addresses.filter(({ origin }) => !urls.some((url) => url.origin === origin));
+        if (discovery)
+            this.members.learn({ group: members.group, addresses });
+    }
+    /** `isApi`: the request was for a path under /v1, whose answer tells whether the server runs with `--dev`. */
+    onServed(server, isApi) {
+        if (server.place.role === "configured")
+            this.#preferred = server;
+        this.#owner.onServed(server);
+        this.members.onServed(server);
+        if (!isApi || !this.#owesWarning)
+            return;
+        this.#owesWarning = false;
+        this.#settings.log.warnOnce(NOT_CONFIGURED);
+    }
+    onFailure(server) {
+        this.#owner.onFailure(server);
+        if (server.place.role !== "owner")
+            this.members.onFailure(server);
+    }
+    closeIdleConnections() {
+        for (const each of [...this.hosts, this.#owner, this.members])
+            each.closeIdleConnections();
+    }
+    #groupsFor({ isRaw }) {
+        return isRaw ? [this.members] : [this.#owner, this.members];
+    }
+}
+exports.Directory = Directory;

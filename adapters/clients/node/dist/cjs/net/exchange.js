@@ -1,0 +1,87 @@
+"use strict";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Exchange = void 0;
+const http = require("node:http");
+const node_url_1 = require("node:url");
+const authority_js_1 = require("./authority.js");
+const pool_js_1 = require("./pool.js");
+/** One HTTP request that is under way. It may try several routes to its server, one after the other. */
+class Exchange {
+    answer;
+    /** Resolves when the request has been written, or has failed. */
+    written;
+    #outgoing;
+    #onWritten;
+    /** The request on the present route, until its answer is complete. */
+    #request;
+    #hasWritten = false;
+    #isClosed = false;
+    constructor(outgoing, deliver) {
+        this.#outgoing = outgoing;
+        this.written = new Promise((resolve) => (this.#onWritten = resolve));
+        this.answer = deliver((route) => this.#transmit(route)).finally(this.#onWritten);
+    }
+    get isConnecting() {
+        return this.#request?.socket?.connecting ?? false;
+    }
+    /** Closes the connection, unless the answer is complete. */
+    close() {
+        this.#isClosed = true;
+        this.#request?.destroy();
+    }
+    async #transmit(route) {
+        if (this.#isClosed)
+            throw new Error("the attempt was given up");
+        const { method, path, headers, body, background, needsNewConnection, onWrite } = this.#outgoing;
+        const request = http.request({
+            ...(0, pool_js_1.connectionFor)(route, needsNewConnection),
+            auth: (0, node_url_1.urlToHttpOptions)(route.url).auth,
+            method,
+            path: route.url.pathname.replace(/\/+$/, "") + path,
+            // Node.js adds no length to the body of a GET or DELETE.
+            headers: { host: route.url.host, ...headers, ...(body && { "content-length": Buffer.byteLength(body) }) },
+        });
+        this.#request = request;
+        let isTrusted = false;
+        request.once("finish", this.#onWritten).once("socket", (socket) => {
+            if (background)
+                socket.unref();
+            (0, pool_js_1.whenReady)(socket, () => {
+                isTrusted = true;
+                if (request.destroyed)
+                    return;
+                if (!this.#hasWritten)
+                    onWrite?.();
+                this.#hasWritten = true;
+                request.end(body);
+            });
+        });
+        const incoming = await answerTo(request).catch((error) => {
+            throw isTrusted || route.authority ? error : explained(error, request.socket);
+        });
+        this.#request = undefined;
+        return incoming;
+    }
+}
+exports.Exchange = Exchange;
+function answerTo(request) {
+    return new Promise((resolve, reject) => {
+        request.on("error", reject).on("response", (response) => {
+            const { statusCode: status = 0, headers } = response;
+            const chunks = [];
+            response.on("data", (chunk) => chunks.push(chunk)).on("error", reject);
+            response.on("end", () => resolve({ status, headers, bytes: Buffer.concat(chunks) }));
+        });
+    });
+}
+/** An `Untrusted` if Node.js has refused the socket's certificate, else the error itself. */
+function explained(error, socket) {
+    if (!socket?.authorizationError)
+        return error;
+    const reason = String(socket.authorizationError);
+    const isForOtherHost = reason === "ERR_TLS_CERT_ALTNAME_INVALID";
+    const advice = isForOtherHost
+        ? `use a host that it names. ${error.message}`
+        : "check the API key, or ca or TENURE_CA";
+    return new authority_js_1.Untrusted(`its certificate is not trusted (${reason}): ${advice}`);
+}

@@ -1,0 +1,43 @@
+import type { Routed } from "./directory.js";
+import type { Accepted } from "./outcome.js";
+/** An `Idempotency-Key`. */
+export interface Key {
+    value: string;
+    /** The time after which no attempt may have it. */
+    expires: number;
+    /** The attempts that were written, and not refused as `not_applied`. Without any, the request had no effect. */
+    uncertain: number;
+}
+export declare function newKey(lifetime?: number): Key;
+export interface Request extends Accepted, Routed {
+    method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
+    /** The path within the zone, such as `locks/a`, or with a leading `/` that at the server. */
+    path: string;
+    /** The fields, or a function that makes them for each attempt. */
+    body?: object | (() => object);
+    headers?: Record<string, string>;
+    token?: string;
+    /** Every change needs one, except a renewal. */
+    key?: Key;
+    /** The first timeout, if it is below the usual one. */
+    timeout?: number;
+    /** An attempt that has timed out stays open until the next has timed out too. */
+    isRenewal?: boolean;
+    /** For a claim: how long it may wait. Checks of the server then replace the timeout. */
+    wait?: number;
+    /** For other requests: how long a healthy server may be silent. It is added to the timeout. */
+    silence?: number;
+    /** Default: the client's patience. */
+    patience?: number;
+    /** The time at which it fails, even if patience is left. */
+    deadline?: number;
+    /** It fails with its first attempt. */
+    isSingle?: boolean;
+    /** It goes on although all servers are untrusted, or a proxy refuses it. */
+    isPersistent?: boolean;
+    signal?: AbortSignal;
+    /** The request gives something back, so it also works after `close()`. */
+    isCleanup?: boolean;
+    /** The request keeps no process alive, and belongs to no trace. */
+    background?: boolean;
+}

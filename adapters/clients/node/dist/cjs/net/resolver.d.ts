@@ -1,0 +1,13 @@
+export declare class HostName {
+    #private;
+    static of({ hostname }: URL): HostName;
+    private constructor();
+    /** The last result, which is empty at first. */
+    get ips(): readonly string[];
+    /** Resolves the name in the background, unless its result is recent. */
+    refresh(): void;
+    /** Waits until there is a result. Rejects if the name cannot be resolved. */
+    resolved(): Promise<void>;
+    /** Resolves the name again, in the background. */
+    onFailure(): void;
+}

@@ -1,0 +1,40 @@
+import { type Address } from "../settings/address.js";
+import type { Settings } from "../settings/settings.js";
+import { Exchange, type Outgoing } from "./exchange.js";
+import { HostName } from "./resolver.js";
+/** How a client knows an address. */
+export interface Place {
+    address: Address;
+    role: "configured" | "member" | "owner";
+    /** The group that it must be in, unless it is configured. */
+    group?: string;
+}
+/** One address, and a server for each IP address of its name. */
+export declare class Host {
+    #private;
+    readonly place: Place;
+    readonly name: HostName;
+    readonly settings: Settings;
+    constructor(place: Place, settings: Settings);
+    /** Never empty. They keep their order if the resolver rotates its answers. */
+    get servers(): Server[];
+    closeIdleConnections(): void;
+}
+/** One IP address of a host, as one client knows it. It is the unit of failover. */
+export declare class Server {
+    #private;
+    /** When it last answered with a status below 500, unless it has since answered with another. */
+    healthyAt: number;
+    constructor(host: Host, ip?: string);
+    get place(): Place;
+    get ip(): string | undefined;
+    /** Its name in messages. */
+    get label(): string;
+    closeIdleConnections(): void;
+    /** A balancer chooses a server only for a new connection, and the name may have other addresses by now. */
+    onFailure(): void;
+    /** Sends one request, with the API key if the server may have it. */
+    send(outgoing: Outgoing): Exchange;
+}
+/** Whether nothing listens. A machine without IPv6 has the second code for ::1. */
+export declare function isRefused(error: unknown): boolean;

@@ -1,0 +1,139 @@
+"use strict";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Server = exports.Host = void 0;
+exports.isRefused = isRefused;
+const address_js_1 = require("../settings/address.js");
+const credentials_js_1 = require("../settings/credentials.js");
+const time_js_1 = require("../time.js");
+const authority_js_1 = require("./authority.js");
+const exchange_js_1 = require("./exchange.js");
+const pool_js_1 = require("./pool.js");
+const resolver_js_1 = require("./resolver.js");
+/** The origins at which the authority of an API key has worked last. All clients of a process try it first there. */
+const clusterOrigins = new Set();
+/** One address, and a server for each IP address of its name. */
+class Host {
+    place;
+    name;
+    settings;
+    /** Until the name is resolved, one server stands for its first IP address. */
+    #servers = [new Server(this)];
+    constructor(place, settings) {
+        this.place = place;
+        this.name = resolver_js_1.HostName.of(place.address);
+        this.settings = settings;
+    }
+    /** Never empty. They keep their order if the resolver rotates its answers. */
+    get servers() {
+        const { ips } = this.name;
+        if (ips.length === 0)
+            return this.#servers;
+        const kept = this.#servers.filter(({ ip }) => ips.includes(ip));
+        const added = ips.filter((ip) => !kept.some((server) => server.ip === ip));
+        return (this.#servers = [...kept, ...added.map((ip) => new Server(this, ip))]);
+    }
+    closeIdleConnections() {
+        for (const server of this.servers)
+            server.closeIdleConnections();
+    }
+}
+exports.Host = Host;
+/** One IP address of a host, as one client knows it. It is the unit of failover. */
+class Server {
+    /** When it last answered with a status below 500, unless it has since answered with another. */
+    healthyAt = -Infinity;
+    #host;
+    #ip;
+    /** The address with the port that has answered. */
+    #known;
+    constructor(host, ip) {
+        this.#host = host;
+        this.#ip = ip;
+    }
+    get place() {
+        return this.#host.place;
+    }
+    get ip() {
+        return (this.#ip ??= this.#host.name.ips[0]);
+    }
+    /** Its name in messages. */
+    get label() {
+        const { origin, hostname } = this.#known ?? this.place.address;
+        return this.#ip === undefined || hostname.includes(this.#ip) ? origin : `${origin} (${this.#ip})`;
+    }
+    closeIdleConnections() {
+        if (this.ip)
+            (0, pool_js_1.closeIdleConnections)(this.ip, (0, address_js_1.portOf)(this.#known ?? this.place.address));
+    }
+    /** A balancer chooses a server only for a new connection, and the name may have other addresses by now. */
+    onFailure() {
+        this.closeIdleConnections();
+        this.#host.name.onFailure();
+    }
+    /** Sends one request, with the API key if the server may have it. */
+    send(outgoing) {
+        const { address, group } = this.place;
+        const apiKey = this.#host.settings.apiKey();
+        const ca = this.#host.settings.ca();
+        const authority = ca === undefined && address.protocol === "https:" ? (0, credentials_js_1.authorityIn)(apiKey) : undefined;
+        const mayHaveKey = !outgoing.isAnonymous && (!address.needsProof || (ca ?? authority) !== undefined);
+        const headers = {
+            ...(apiKey && mayHaveKey && { authorization: `Bearer ${apiKey}` }),
+            ...(group && !outgoing.isAnonymous && { "tenure-group": group }),
+            ...outgoing.headers,
+        };
+        return new exchange_js_1.Exchange({ ...outgoing, headers }, async (transmit) => {
+            if (!this.ip)
+                await this.#host.name.resolved();
+            return this.#sendToEitherPort(async (url) => {
+                const incoming = await this.#sendWithEitherTrust({ url, ip: this.ip, ca, authority }, transmit);
+                this.healthyAt = incoming.status < 500 ? (0, time_js_1.now)() : -Infinity;
+                if (incoming.headers["lock-index"] !== undefined)
+                    this.#known = url;
+                return incoming;
+            });
+        });
+    }
+    /** Until a port has answered, either may be the HTTP port. */
+    async #sendToEitherPort(sendTo) {
+        if (this.#known)
+            return sendTo(this.#known);
+        const { address } = this.place;
+        return sendTo(address).catch(async (first) => {
+            const isWrongPort = isNotHttp(first) || (address.isLowered && isRefused(first));
+            if (!address.fallback || !isWrongPort)
+                throw first;
+            const other = Object.assign(new URL(address), { port: String(address.fallback) });
+            return sendTo(other).catch((second) => {
+                throw isNotHttp(second) || isRefused(second) ? first : second;
+            });
+        });
+    }
+    /** A proxy has a certificate from the system's authorities, and a server one from that of the API key. */
+    async #sendWithEitherTrust(route, transmit) {
+        if (!route.authority || this.place.address.needsProof)
+            return transmit(route);
+        const { origin } = route.url;
+        const bySystem = { ...route, authority: undefined };
+        const isOfCluster = clusterOrigins.has(origin);
+        return transmit(isOfCluster ? route : bySystem).catch(async (error) => {
+            if (!(error instanceof authority_js_1.Untrusted))
+                throw error;
+            const incoming = await transmit(isOfCluster ? bySystem : route);
+            if (isOfCluster)
+                clusterOrigins.delete(origin);
+            else
+                clusterOrigins.add(origin);
+            return incoming;
+        });
+    }
+}
+exports.Server = Server;
+/** Whether the port speaks another protocol, as the native port does. */
+function isNotHttp(error) {
+    return error.code === "HPE_INVALID_CONSTANT";
+}
+/** Whether nothing listens. A machine without IPv6 has the second code for ::1. */
+function isRefused(error) {
+    return ["ECONNREFUSED", "EADDRNOTAVAIL"].includes(error.code ?? "");
+}

@@ -1,0 +1,21 @@
+import { Cleanups } from "../cleanups.js";
+import type { Log } from "../log.js";
+import type { Settings } from "../settings/settings.js";
+import type { Answer } from "./outcome.js";
+import type { Request } from "./request.js";
+/** Sends a request to one server after another, until one knows its outcome. */
+export declare class Transport {
+    #private;
+    readonly cleanups: Cleanups;
+    constructor(settings: Settings);
+    get patience(): number;
+    get log(): Log;
+    /** Aborts when the client is closed. */
+    get closed(): AbortSignal;
+    /** Cancels all requests except cleanups, and refuses new ones. */
+    close(): void;
+    closeIdleConnections(): void;
+    /** Keeps the list of members current, until the returned function is called. */
+    followMembers(): () => void;
+    send<Body>(request: Request): Promise<Answer<Body>>;
+}

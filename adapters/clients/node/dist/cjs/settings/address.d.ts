@@ -1,0 +1,21 @@
+/** The likely place of a server's HTTP port, which is one below its native port. */
+export declare class Address extends URL {
+    /** The other port that it may be, if the user has named a port. */
+    fallback: number | undefined;
+    /** Whether `port` is one below the port that the user has named. */
+    isLowered: boolean;
+    /** The API key is from a file that does not list this address. The system's authorities do not suffice then. */
+    needsProof: boolean;
+    get isLoopback(): boolean;
+    /** Whether both have one host, and either port of one server. */
+    isSameServer(other: Address): boolean;
+}
+export declare function portOf(url: URL): number;
+export interface Reading {
+    /** A port without a scheme is likely the native one. */
+    isNative: boolean;
+    /** An address without a scheme uses TLS also on loopback. */
+    prefersTls?: boolean;
+}
+/** Reads a list of addresses, or text with commas. */
+export declare function addressesOf(list: string | readonly string[] | undefined, reading: Reading): Address[];

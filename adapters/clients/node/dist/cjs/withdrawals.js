@@ -1,0 +1,83 @@
+"use strict";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Withdrawals = void 0;
+const errors_js_1 = require("./errors.js");
+const time_js_1 = require("./time.js");
+const ENTRIES_MAX = 10_000;
+/** How long the client tries to withdraw a claim that ends by itself. */
+const WITHDRAW_MS = 60_000;
+/** The requests at once, while they succeed. */
+const BATCH = 16;
+/**
+ * Withdraws the claims that a client has given up. Hanging up is not enough: a claim with a key keeps its
+ * position, and its grant. In an outage only one request is under way, however many claims were cancelled.
+ */
+class Withdrawals {
+    #transport;
+    #entries = new Set();
+    #isSending = false;
+    constructor(transport) {
+        this.#transport = transport;
+    }
+    /** Resolves when the claim is withdrawn, or the client has given that up. */
+    async add(key, isStatic) {
+        if (key.uncertain === 0)
+            return;
+        if (this.#entries.size >= ENTRIES_MAX)
+            return this.#warn(`${ENTRIES_MAX} others wait for that`);
+        const expires = isStatic ? Infinity : (0, time_js_1.now)() + WITHDRAW_MS;
+        const ended = new Promise((onEnded) => this.#entries.add({ key: key.value, expires, onEnded }));
+        this.#transport.cleanups.add(ended);
+        if (!this.#isSending)
+            void this.#sendAll();
+        await ended;
+    }
+    async #sendAll() {
+        this.#isSending = true;
+        let isHealthy = false;
+        while (this.#entries.size > 0) {
+            const batch = [...this.#entries].slice(0, isHealthy ? BATCH : 1);
+            const answered = await Promise.all(batch.map((entry) => this.#send(entry, batch.length > 1)));
+            isHealthy = answered.every(Boolean);
+            const time = (0, time_js_1.now)();
+            for (const entry of this.#entries)
+                if (entry.expires <= time)
+                    this.#end(entry, "no server answered");
+        }
+        this.#isSending = false;
+    }
+    /** Returns whether a server has answered. */
+    async #send(entry, isSingle) {
+        const headers = { "idempotency-key": entry.key };
+        const deadline = Math.min(entry.expires, (0, time_js_1.now)() + WITHDRAW_MS);
+        const cleanup = { isCleanup: true, background: true, patience: WITHDRAW_MS, deadline, isSingle };
+        try {
+            await this.#transport.send({
+                method: "POST",
+                path: "claims:withdraw",
+                headers,
+                ...cleanup,
+                isPersistent: true,
+            });
+            this.#end(entry);
+        }
+        catch (error) {
+            if ((0, errors_js_1.hasCode)(error, "unavailable"))
+                return false;
+            const isOld = (0, errors_js_1.hasCode)(error, "not-found", "method-not-allowed", "unsupported");
+            this.#end(entry, isOld ? "that needs version 0.3 on all servers" : error.message);
+        }
+        return true;
+    }
+    #end(entry, failure) {
+        this.#entries.delete(entry);
+        entry.onEnded();
+        if (failure)
+            this.#warn(failure);
+    }
+    #warn(why) {
+        const outcome = "it may hold its lock until the ttl ends, or a static one until `tenure force-unlock`";
+        this.#transport.log.warnOnce(`a cancelled claim is not withdrawn (${why}): ${outcome}`);
+    }
+}
+exports.Withdrawals = Withdrawals;

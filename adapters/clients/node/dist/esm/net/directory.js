@@ -1,0 +1,90 @@
+import { MACHINE_FILE } from "../settings/sources.js";
+import { membersIn, ownerIn } from "./hints.js";
+import { Learned } from "./learned.js";
+import { Host } from "./server.js";
+const NOT_CONFIGURED = "no cluster is configured, so this client uses the server on 127.0.0.1, whose locks may exclude no other " +
+    `machine: set TENURE_ENDPOINTS, or \`endpoints\` in ${MACHINE_FILE}`;
+export class Directory {
+    hosts;
+    members;
+    #owner;
+    #settings;
+    #preferred;
+    #membersVersion = "0";
+    #owesWarning;
+    constructor(settings, closed) {
+        this.hosts = settings.urls.map((address) => new Host({ address, role: "configured" }, settings));
+        this.members = new Learned("member", settings, closed);
+        this.#owner = new Learned("owner", settings, closed);
+        this.#settings = settings;
+        this.#owesWarning = !settings.isConfigured;
+    }
+    get configured() {
+        return this.hosts.flatMap((host) => host.servers);
+    }
+    get hasSeveral() {
+        return this.configured.length > 1 || this.#owner.isKnown || this.members.isKnown;
+    }
+    get preferred() {
+        const servers = this.configured;
+        return servers.find((server) => server === this.#preferred) ?? servers[0];
+    }
+    resolveNames() {
+        for (const { name } of this.hosts)
+            name.refresh();
+    }
+    moveOnFrom(failed) {
+        const servers = this.configured;
+        const next = servers[servers.indexOf(failed) + 1] ?? servers[0];
+        if (this.preferred === failed)
+            this.#preferred = next;
+        return next;
+    }
+    learned(request) {
+        return this.#groupsFor(request).find(({ server }) => server)?.server;
+    }
+    onFound(request, listener) {
+        const registrations = this.#groupsFor(request).map((group) => group.onFound(listener));
+        return () => registrations.forEach((unregister) => unregister());
+    }
+    headersFor({ place }) {
+        return place.role === "owner" ? {} : { "tenure-members": this.#membersVersion };
+    }
+    onAnswer({ place }, incoming, { isRaw }) {
+        const owner = isRaw ? undefined : ownerIn(incoming, place.address);
+        if (owner)
+            this.#owner.learn(owner);
+        const members = place.role === "owner" ? undefined : membersIn(incoming, place.address);
+        if (!members)
+            return;
+        this.#membersVersion = members.version;
+        if (members.isDev)
+            this.#owesWarning = false;
+        const { urls, discovery } = this.#settings;
+        const addresses = members.addresses.filter(({ origin }) => !urls.some((url) => url.origin === origin));
+        if (discovery)
+            this.members.learn({ group: members.group, addresses });
+    }
+    onServed(server, isApi) {
+        if (server.place.role === "configured")
+            this.#preferred = server;
+        this.#owner.onServed(server);
+        this.members.onServed(server);
+        if (!isApi || !this.#owesWarning)
+            return;
+        this.#owesWarning = false;
+        this.#settings.log.warnOnce(NOT_CONFIGURED);
+    }
+    onFailure(server) {
+        this.#owner.onFailure(server);
+        if (server.place.role !== "owner")
+            this.members.onFailure(server);
+    }
+    closeIdleConnections() {
+        for (const each of [...this.hosts, this.#owner, this.members])
+            each.closeIdleConnections();
+    }
+    #groupsFor({ isRaw }) {
+        return isRaw ? [this.members] : [this.#owner, this.members];
+    }
+}

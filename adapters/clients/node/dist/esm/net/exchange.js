@@ -1,0 +1,77 @@
+import * as http from "node:http";
+import { urlToHttpOptions } from "node:url";
+import { Untrusted } from "./authority.js";
+import { connectionFor, whenReady } from "./pool.js";
+export class Exchange {
+    answer;
+    written;
+    #outgoing;
+    #onWritten;
+    #request;
+    #hasWritten = false;
+    #isClosed = false;
+    constructor(outgoing, deliver) {
+        this.#outgoing = outgoing;
+        this.written = new Promise((resolve) => (this.#onWritten = resolve));
+        this.answer = deliver((route) => this.#transmit(route)).finally(this.#onWritten);
+    }
+    get isConnecting() {
+        return this.#request?.socket?.connecting ?? false;
+    }
+    close() {
+        this.#isClosed = true;
+        this.#request?.destroy();
+    }
+    async #transmit(route) {
+        if (this.#isClosed)
+            throw new Error("the attempt was given up");
+        const { method, path, headers, body, background, needsNewConnection, onWrite } = this.#outgoing;
+        const request = http.request({
+            ...connectionFor(route, needsNewConnection),
+            auth: urlToHttpOptions(route.url).auth,
+            method,
+            path: route.url.pathname.replace(/\/+$/, "") + path,
+            headers: { host: route.url.host, ...headers, ...(body && { "content-length": Buffer.byteLength(body) }) },
+        });
+        this.#request = request;
+        let isTrusted = false;
+        request.once("finish", this.#onWritten).once("socket", (socket) => {
+            if (background)
+                socket.unref();
+            whenReady(socket, () => {
+                isTrusted = true;
+                if (request.destroyed)
+                    return;
+                if (!this.#hasWritten)
+                    onWrite?.();
+                this.#hasWritten = true;
+                request.end(body);
+            });
+        });
+        const incoming = await answerTo(request).catch((error) => {
+            throw isTrusted || route.authority ? error : explained(error, request.socket);
+        });
+        this.#request = undefined;
+        return incoming;
+    }
+}
+function answerTo(request) {
+    return new Promise((resolve, reject) => {
+        request.on("error", reject).on("response", (response) => {
+            const { statusCode: status = 0, headers } = response;
+            const chunks = [];
+            response.on("data", (chunk) => chunks.push(chunk)).on("error", reject);
+            response.on("end", () => resolve({ status, headers, bytes: Buffer.concat(chunks) }));
+        });
+    });
+}
+function explained(error, socket) {
+    if (!socket?.authorizationError)
+        return error;
+    const reason = String(socket.authorizationError);
+    const isForOtherHost = reason === "ERR_TLS_CERT_ALTNAME_INVALID";
+    const advice = isForOtherHost
+        ? `use a host that it names. ${error.message}`
+        : "check the API key, or ca or TENURE_CA";
+    return new Untrusted(`its certificate is not trusted (${reason}): ${advice}`);
+}

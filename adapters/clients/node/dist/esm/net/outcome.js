@@ -1,0 +1,51 @@
+import { refusal } from "../errors.js";
+import { Untrusted } from "./authority.js";
+import { isRefused } from "./server.js";
+export const TIMEOUT = { kind: "timeout", message: "no answer" };
+export function isFinal(outcome) {
+    return outcome.kind === "success" || outcome.kind === "refusal";
+}
+export function outcomeOf({ status, headers, bytes }, sent, accepted) {
+    if (status === 202 && !accepted.acceptsTicket)
+        return { kind: "failed", message: "no majority has ended the wait" };
+    const type = headers["content-type"] ?? "";
+    const index = headers["lock-index"];
+    const success = (body) => ({ kind: "success", answer: { body, sent, index: String(index) } });
+    const json = () => JSON.parse(bytes.toString());
+    try {
+        if (type.startsWith("application/problem+json"))
+            return outcomeOfProblem(json());
+        if (status < 300 && type.startsWith("application/json"))
+            return success(json());
+        if (status < 300 && accepted.acceptsBytes && headers["request-id"])
+            return success(bytes);
+    }
+    catch {
+    }
+    const kind = [401, 403, 413].includes(status) ? "rejected" : "failed";
+    const text = type.startsWith("text/plain")
+        ? /^[ -~]{1,100}/.exec(bytes.toString("latin1", 0, 100))?.[0]
+        : undefined;
+    return { kind, message: `status ${status}${text ? `: ${text}` : ", and not an answer of Tenure"}` };
+}
+function outcomeOfProblem(problem) {
+    const { code, status, retry_after_ms } = problem;
+    if (typeof code !== "string")
+        throw new TypeError("a problem of Tenure has a code");
+    const failure = { message: refusal(problem).message, isNotApplied: problem.outcome === "not_applied" };
+    if (code === "late")
+        return { ...failure, kind: "late" };
+    if (code === "unauthenticated")
+        return { ...failure, kind: "rejected", problem };
+    const isLasting = code === "quota" || code === "unsupported";
+    if (isLasting || (status !== 429 && status < 500))
+        return { kind: "refusal", problem };
+    return { ...failure, kind: status === 429 ? "busy" : "failed", retryAfter: retry_after_ms ?? undefined };
+}
+export function failureOf(error) {
+    const kind = error instanceof Untrusted ? "rejected" : isRefused(error) ? "not-listening" : "failed";
+    return { kind, message: error.message.trim(), mistake: isMistake(error) ? error : undefined };
+}
+function isMistake(error) {
+    return error.name === "TypeError";
+}

@@ -1,0 +1,119 @@
+import { portOf } from "../settings/address.js";
+import { authorityIn } from "../settings/credentials.js";
+import { now } from "../time.js";
+import { Untrusted } from "./authority.js";
+import { Exchange } from "./exchange.js";
+import { closeIdleConnections } from "./pool.js";
+import { HostName } from "./resolver.js";
+const clusterOrigins = new Set();
+export class Host {
+    place;
+    name;
+    settings;
+    #servers = [new Server(this)];
+    constructor(place, settings) {
+        this.place = place;
+        this.name = HostName.of(place.address);
+        this.settings = settings;
+    }
+    get servers() {
+        const { ips } = this.name;
+        if (ips.length === 0)
+            return this.#servers;
+        const kept = this.#servers.filter(({ ip }) => ips.includes(ip));
+        const added = ips.filter((ip) => !kept.some((server) => server.ip === ip));
+        return (this.#servers = [...kept, ...added.map((ip) => new Server(this, ip))]);
+    }
+    closeIdleConnections() {
+        for (const server of this.servers)
+            server.closeIdleConnections();
+    }
+}
+export class Server {
+    healthyAt = -Infinity;
+    #host;
+    #ip;
+    #known;
+    constructor(host, ip) {
+        this.#host = host;
+        this.#ip = ip;
+    }
+    get place() {
+        return this.#host.place;
+    }
+    get ip() {
+        return (this.#ip ??= this.#host.name.ips[0]);
+    }
+    get label() {
+        const { origin, hostname } = this.#known ?? this.place.address;
+        return this.#ip === undefined || hostname.includes(this.#ip) ? origin : `${origin} (${this.#ip})`;
+    }
+    closeIdleConnections() {
+        if (this.ip)
+            closeIdleConnections(this.ip, portOf(this.#known ?? this.place.address));
+    }
+    onFailure() {
+        this.closeIdleConnections();
+        this.#host.name.onFailure();
+    }
+    send(outgoing) {
+        const { address, group } = this.place;
+        const apiKey = this.#host.settings.apiKey();
+        const ca = this.#host.settings.ca();
+        const authority = ca === undefined && address.protocol === "https:" ? authorityIn(apiKey) : undefined;
+        const mayHaveKey = !outgoing.isAnonymous && (!address.needsProof || (ca ?? authority) !== undefined);
+        const headers = {
+            ...(apiKey && mayHaveKey && { authorization: `Bearer ${apiKey}` }),
+            ...(group && !outgoing.isAnonymous && { "tenure-group": group }),
+            ...outgoing.headers,
+        };
+        return new Exchange({ ...outgoing, headers }, async (transmit) => {
+            if (!this.ip)
+                await this.#host.name.resolved();
+            return this.#sendToEitherPort(async (url) => {
+                const incoming = await this.#sendWithEitherTrust({ url, ip: this.ip, ca, authority }, transmit);
+                this.healthyAt = incoming.status < 500 ? now() : -Infinity;
+                if (incoming.headers["lock-index"] !== undefined)
+                    this.#known = url;
+                return incoming;
+            });
+        });
+    }
+    async #sendToEitherPort(sendTo) {
+        if (this.#known)
+            return sendTo(this.#known);
+        const { address } = this.place;
+        return sendTo(address).catch(async (first) => {
+            const isWrongPort = isNotHttp(first) || (address.isLowered && isRefused(first));
+            if (!address.fallback || !isWrongPort)
+                throw first;
+            const other = Object.assign(new URL(address), { port: String(address.fallback) });
+            return sendTo(other).catch((second) => {
+                throw isNotHttp(second) || isRefused(second) ? first : second;
+            });
+        });
+    }
+    async #sendWithEitherTrust(route, transmit) {
+        if (!route.authority || this.place.address.needsProof)
+            return transmit(route);
+        const { origin } = route.url;
+        const bySystem = { ...route, authority: undefined };
+        const isOfCluster = clusterOrigins.has(origin);
+        return transmit(isOfCluster ? route : bySystem).catch(async (error) => {
+            if (!(error instanceof Untrusted))
+                throw error;
+            const incoming = await transmit(isOfCluster ? bySystem : route);
+            if (isOfCluster)
+                clusterOrigins.delete(origin);
+            else
+                clusterOrigins.add(origin);
+            return incoming;
+        });
+    }
+}
+function isNotHttp(error) {
+    return error.code === "HPE_INVALID_CONSTANT";
+}
+export function isRefused(error) {
+    return ["ECONNREFUSED", "EADDRNOTAVAIL"].includes(error.code ?? "");
+}

@@ -1,0 +1,53 @@
+import { hostname } from "node:os";
+import { Log } from "../log.js";
+import { timeoutMillis } from "../time.js";
+import { addressesOf } from "./address.js";
+import { apiKeyOf, caOf, isKeyForTls } from "./credentials.js";
+import { hasAddresses, lists, sourcesOf, switchOf } from "./sources.js";
+import { bare } from "./text.js";
+const DEVELOPMENT = { urls: "127.0.0.1:7600,127.0.0.1:7610,127.0.0.1:7620" };
+const OPTIONS = "endpoints urls apiKey ca zone discovery holder patience logger traceparent".split(" ");
+export function settingsOf(options, env) {
+    const misspelt = Object.keys(options).find((name) => !OPTIONS.includes(name));
+    if (misspelt)
+        throw new TypeError(`a client has no option "${misspelt}": it takes { ${OPTIONS.join(", ")} }`);
+    const { holder, patience, traceparent } = options;
+    const log = new Log(options.logger);
+    const sources = env ? sourcesOf(sourceOf(options), env, log) : [sourceOf(options)];
+    const sourceWith = (name) => sources.find((source) => source[name] !== undefined) ?? {};
+    const keySource = sourceWith("apiKey");
+    const apiKey = apiKeyOf(keySource.apiKey, keySource.file);
+    const ca = caOf(options.ca || bare(env?.["TENURE_CA"]));
+    const { urls, endpoints } = sources.find(hasAddresses) ?? DEVELOPMENT;
+    const prefersTls = ca() !== undefined || isKeyForTls(apiKey());
+    const addresses = addressesOf(urls ?? endpoints, { isNative: urls === undefined, prefersTls });
+    if (addresses.length === 0)
+        throw new TypeError(`${urls === undefined ? "endpoints" : "urls"} names no server`);
+    for (const address of addresses) {
+        if (ca() && address.protocol === "http:")
+            throw new TypeError(`"${address.origin}" has no TLS, but a ca is given: write https://`);
+        address.needsProof = keySource.file !== undefined && !lists(keySource, address);
+    }
+    return {
+        urls: addresses,
+        isConfigured: sources.some(hasAddresses),
+        apiKey,
+        ca,
+        zone: sourceWith("zone").zone || undefined,
+        discovery: sourceWith("discovery").discovery ?? true,
+        holder: holder ?? `${hostname()}:${process.pid}`,
+        patience: timeoutMillis("patience", patience ?? "30s"),
+        log,
+        traceparent: typeof traceparent === "function" ? traceparent : () => traceparent,
+    };
+}
+function sourceOf({ urls, endpoints, apiKey, zone, discovery }) {
+    const text = (given) => (typeof given === "string" ? (bare(given) ?? "") : bare(given));
+    return {
+        urls: urls ?? undefined,
+        endpoints: endpoints ?? undefined,
+        apiKey: text(apiKey),
+        zone: text(zone),
+        discovery: switchOf("discovery", discovery ?? undefined),
+    };
+}

@@ -1,0 +1,116 @@
+import type { Settings } from "../settings/settings.js";
+import { MACHINE_FILE } from "../settings/sources.js";
+import type { Incoming } from "./exchange.js";
+import { membersIn, ownerIn } from "./hints.js";
+import { Learned } from "./learned.js";
+import { Host, type Server } from "./server.js";
+
+const NOT_CONFIGURED =
+    "no cluster is configured, so this client uses the server on 127.0.0.1, whose locks may exclude no other " +
+    `machine: set TENURE_ENDPOINTS, or \`endpoints\` in ${MACHINE_FILE}`;
+
+/** What matters about a request for the choice of its server. */
+export interface Routed {
+    /** The program wrote it. It may concern another zone, so the zone's owner does not get it. */
+    isRaw?: boolean;
+}
+
+/** The servers that a client knows, and which of them gets the next attempt. */
+export class Directory {
+    readonly hosts: readonly Host[];
+    readonly members: Learned;
+    readonly #owner: Learned;
+    readonly #settings: Settings;
+    /** The configured server that answered last, unless it has failed since. */
+    #preferred: Server | undefined;
+    #membersVersion = "0";
+    /** The client uses loopback by default, and has neither warned of that nor heard that the server is for tests. */
+    #owesWarning: boolean;
+
+    constructor(settings: Settings, closed: AbortSignal) {
+        this.hosts = settings.urls.map((address) => new Host({ address, role: "configured" }, settings));
+        this.members = new Learned("member", settings, closed);
+        this.#owner = new Learned("owner", settings, closed);
+        this.#settings = settings;
+        this.#owesWarning = !settings.isConfigured;
+    }
+
+    get configured(): Server[] {
+        return this.hosts.flatMap((host) => host.servers);
+    }
+
+    get hasSeveral(): boolean {
+        return this.configured.length > 1 || this.#owner.isKnown || this.members.isKnown;
+    }
+
+    /** The configured server at which a request begins. */
+    get preferred(): Server {
+        const servers = this.configured;
+        return servers.find((server) => server === this.#preferred) ?? servers[0]!;
+    }
+
+    /** Resolves all configured names ahead of a failure, in which the resolver may not answer. */
+    resolveNames(): void {
+        for (const { name } of this.hosts) name.refresh();
+    }
+
+    /** Returns the next server. Later requests avoid the failed one too, since this one may have no time left. */
+    moveOnFrom(failed: Server): Server {
+        const servers = this.configured;
+        const next = servers[servers.indexOf(failed) + 1] ?? servers[0]!;
+        if (this.preferred === failed) this.#preferred = next;
+        return next;
+    }
+
+    /** The server that gets an attempt before the next configured one, if any. */
+    learned(request: Routed): Server | undefined {
+        return this.#groupsFor(request).find(({ server }) => server)?.server;
+    }
+
+    /** Calls `listener` when `learned` gets a server. Returns a function that ends this. */
+    onFound(request: Routed, listener: () => void): () => void {
+        const registrations = this.#groupsFor(request).map((group) => group.onFound(listener));
+        return () => registrations.forEach((unregister) => unregister());
+    }
+
+    /** The header that asks for the members, if they have changed. */
+    headersFor({ place }: Server): Record<string, string> {
+        return place.role === "owner" ? {} : { "tenure-members": this.#membersVersion };
+    }
+
+    /** Takes note of the servers that an answer names. */
+    onAnswer({ place }: Server, incoming: Incoming, { isRaw }: Routed): void {
+        const owner = isRaw ? undefined : ownerIn(incoming, place.address);
+        if (owner) this.#owner.learn(owner);
+        const members = place.role === "owner" ? undefined : membersIn(incoming, place.address);
+        if (!members) return;
+        this.#membersVersion = members.version;
+        if (members.isDev) this.#owesWarning = false;
+        const { urls, discovery } = this.#settings;
+        const addresses = members.addresses.filter(({ origin }) => !urls.some((url) => url.origin === origin));
+        if (discovery) this.members.learn({ group: members.group, addresses });
+    }
+
+    /** `isApi`: the request was for a path under /v1, whose answer tells whether the server runs with `--dev`. */
+    onServed(server: Server, isApi: boolean): void {
+        if (server.place.role === "configured") this.#preferred = server;
+        this.#owner.onServed(server);
+        this.members.onServed(server);
+        if (!isApi || !this.#owesWarning) return;
+        this.#owesWarning = false;
+        this.#settings.log.warnOnce(NOT_CONFIGURED);
+    }
+
+    onFailure(server: Server): void {
+        this.#owner.onFailure(server);
+        if (server.place.role !== "owner") this.members.onFailure(server);
+    }
+
+    closeIdleConnections(): void {
+        for (const each of [...this.hosts, this.#owner, this.members]) each.closeIdleConnections();
+    }
+
+    #groupsFor({ isRaw }: Routed): Learned[] {
+        return isRaw ? [this.members] : [this.#owner, this.members];
+    }
+}

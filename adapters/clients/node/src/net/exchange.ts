@@ -1,0 +1,109 @@
+import * as http from "node:http";
+import type { TLSSocket } from "node:tls";
+import { urlToHttpOptions } from "node:url";
+import { Untrusted } from "./authority.js";
+import { type Route, connectionFor, whenReady } from "./pool.js";
+
+export interface Outgoing {
+    method: string;
+    path: string;
+    headers?: Record<string, string>;
+    body?: string;
+    /** The request has no API key. */
+    isAnonymous?: boolean;
+    /** The request keeps no process alive. */
+    background?: boolean;
+    needsNewConnection?: boolean;
+    /** Called once, before the first byte of the request is written. */
+    onWrite?: () => void;
+}
+
+export interface Incoming {
+    status: number;
+    headers: http.IncomingHttpHeaders;
+    bytes: Buffer;
+}
+
+/** Sends the request on one route, and reads its whole answer. */
+export type Transmit = (route: Route) => Promise<Incoming>;
+
+/** One HTTP request that is under way. It may try several routes to its server, one after the other. */
+export class Exchange {
+    readonly answer: Promise<Incoming>;
+    /** Resolves when the request has been written, or has failed. */
+    readonly written: Promise<void>;
+    readonly #outgoing: Outgoing;
+    #onWritten!: () => void;
+    /** The request on the present route, until its answer is complete. */
+    #request: http.ClientRequest | undefined;
+    #hasWritten = false;
+    #isClosed = false;
+
+    constructor(outgoing: Outgoing, deliver: (transmit: Transmit) => Promise<Incoming>) {
+        this.#outgoing = outgoing;
+        this.written = new Promise((resolve) => (this.#onWritten = resolve));
+        this.answer = deliver((route) => this.#transmit(route)).finally(this.#onWritten);
+    }
+
+    get isConnecting(): boolean {
+        return this.#request?.socket?.connecting ?? false;
+    }
+
+    /** Closes the connection, unless the answer is complete. */
+    close(): void {
+        this.#isClosed = true;
+        this.#request?.destroy();
+    }
+
+    async #transmit(route: Route): Promise<Incoming> {
+        if (this.#isClosed) throw new Error("the attempt was given up");
+        const { method, path, headers, body, background, needsNewConnection, onWrite } = this.#outgoing;
+        const request = http.request({
+            ...connectionFor(route, needsNewConnection),
+            auth: urlToHttpOptions(route.url).auth,
+            method,
+            path: route.url.pathname.replace(/\/+$/, "") + path,
+            // Node.js adds no length to the body of a GET or DELETE.
+            headers: { host: route.url.host, ...headers, ...(body && { "content-length": Buffer.byteLength(body) }) },
+        });
+        this.#request = request;
+        let isTrusted = false;
+        request.once("finish", this.#onWritten).once("socket", (socket) => {
+            if (background) socket.unref();
+            whenReady(socket, () => {
+                isTrusted = true;
+                if (request.destroyed) return;
+                if (!this.#hasWritten) onWrite?.();
+                this.#hasWritten = true;
+                request.end(body);
+            });
+        });
+        const incoming = await answerTo(request).catch((error: Error) => {
+            throw isTrusted || route.authority ? error : explained(error, request.socket as TLSSocket | null);
+        });
+        this.#request = undefined;
+        return incoming;
+    }
+}
+
+function answerTo(request: http.ClientRequest): Promise<Incoming> {
+    return new Promise((resolve, reject) => {
+        request.on("error", reject).on("response", (response) => {
+            const { statusCode: status = 0, headers } = response;
+            const chunks: Buffer[] = [];
+            response.on("data", (chunk: Buffer) => chunks.push(chunk)).on("error", reject);
+            response.on("end", () => resolve({ status, headers, bytes: Buffer.concat(chunks) }));
+        });
+    });
+}
+
+/** An `Untrusted` if Node.js has refused the socket's certificate, else the error itself. */
+function explained(error: Error, socket: TLSSocket | null): Error {
+    if (!socket?.authorizationError) return error;
+    const reason = String(socket.authorizationError);
+    const isForOtherHost = reason === "ERR_TLS_CERT_ALTNAME_INVALID";
+    const advice = isForOtherHost
+        ? `use a host that it names. ${error.message}`
+        : "check the API key, or ca or TENURE_CA";
+    return new Untrusted(`its certificate is not trusted (${reason}): ${advice}`);
+}

@@ -1,0 +1,54 @@
+import { Unavailable } from "../errors.js";
+import type { ProblemBody } from "../openapi.js";
+import type { Failure } from "./outcome.js";
+import type { Host, Server } from "./server.js";
+
+const NO_SERVER = "no server listens (set `endpoints` or TENURE_ENDPOINTS, or run `tenure serve --dev`)";
+
+/** The last failure of one request at each configured server. Only these decide how the request fails. */
+export class Failures {
+    readonly #hosts: readonly Host[];
+    readonly #last = new Map<Server, Failure>();
+
+    constructor(hosts: readonly Host[]) {
+        this.#hosts = hosts;
+    }
+
+    get isEmpty(): boolean {
+        return this.#last.size === 0;
+    }
+
+    get isComplete(): boolean {
+        return this.#servers.every((server) => this.#last.has(server));
+    }
+
+    /** A server's refusal of the API key. */
+    get problem(): ProblemBody | undefined {
+        return [...this.#last.values()].find((each) => each.problem)?.problem;
+    }
+
+    /** Whether every host would fail again. A name may have an IP address at which nothing listens, such as ::1. */
+    get areFinal(): boolean {
+        return this.#hosts.every(({ servers }) => {
+            const kinds = servers.map((server) => this.#last.get(server)?.kind);
+            return kinds.includes("rejected") && kinds.every((kind) => kind === "rejected" || kind === "not-listening");
+        });
+    }
+
+    /** An attempt that the end of the patience cuts short says less about the server than the one before it. */
+    add(server: Server, failure: Failure, isCutShort: boolean): void {
+        const saysLess = failure.kind === "timeout" && isCutShort && this.#last.has(server);
+        if (server.place.role === "configured" && !saysLess) this.#last.set(server, failure);
+    }
+
+    error(): Unavailable {
+        const servers = this.#servers;
+        const each = servers.map((server) => `${server.label}: ${this.#last.get(server)?.message ?? "not tried"}`);
+        const hasNone = servers.every((server) => this.#last.get(server)?.kind === "not-listening");
+        return new Unavailable(`${hasNone ? NO_SERVER : "no server served the request"}: ${each.join("; ")}`);
+    }
+
+    get #servers(): Server[] {
+        return this.#hosts.flatMap((host) => host.servers);
+    }
+}

@@ -1,0 +1,148 @@
+import { type Address, portOf } from "../settings/address.js";
+import { authorityIn } from "../settings/credentials.js";
+import type { Settings } from "../settings/settings.js";
+import { now } from "../time.js";
+import { Untrusted } from "./authority.js";
+import { Exchange, type Incoming, type Outgoing, type Transmit } from "./exchange.js";
+import { type Route, closeIdleConnections } from "./pool.js";
+import { HostName } from "./resolver.js";
+
+/** How a client knows an address. */
+export interface Place {
+    address: Address;
+    role: "configured" | "member" | "owner";
+    /** The group that it must be in, unless it is configured. */
+    group?: string;
+}
+
+/** The origins at which the authority of an API key has worked last. All clients of a process try it first there. */
+const clusterOrigins = new Set<string>();
+
+/** One address, and a server for each IP address of its name. */
+export class Host {
+    readonly place: Place;
+    readonly name: HostName;
+    readonly settings: Settings;
+    /** Until the name is resolved, one server stands for its first IP address. */
+    #servers = [new Server(this)];
+
+    constructor(place: Place, settings: Settings) {
+        this.place = place;
+        this.name = HostName.of(place.address);
+        this.settings = settings;
+    }
+
+    /** Never empty. They keep their order if the resolver rotates its answers. */
+    get servers(): Server[] {
+        const { ips } = this.name;
+        if (ips.length === 0) return this.#servers;
+        const kept = this.#servers.filter(({ ip }) => ips.includes(ip!));
+        const added = ips.filter((ip) => !kept.some((server) => server.ip === ip));
+        return (this.#servers = [...kept, ...added.map((ip) => new Server(this, ip))]);
+    }
+
+    closeIdleConnections(): void {
+        for (const server of this.servers) server.closeIdleConnections();
+    }
+}
+
+/** One IP address of a host, as one client knows it. It is the unit of failover. */
+export class Server {
+    /** When it last answered with a status below 500, unless it has since answered with another. */
+    healthyAt = -Infinity;
+    readonly #host: Host;
+    #ip: string | undefined;
+    /** The address with the port that has answered. */
+    #known: URL | undefined;
+
+    constructor(host: Host, ip?: string) {
+        this.#host = host;
+        this.#ip = ip;
+    }
+
+    get place(): Place {
+        return this.#host.place;
+    }
+
+    get ip(): string | undefined {
+        return (this.#ip ??= this.#host.name.ips[0]);
+    }
+
+    /** Its name in messages. */
+    get label(): string {
+        const { origin, hostname } = this.#known ?? this.place.address;
+        return this.#ip === undefined || hostname.includes(this.#ip) ? origin : `${origin} (${this.#ip})`;
+    }
+
+    closeIdleConnections(): void {
+        if (this.ip) closeIdleConnections(this.ip, portOf(this.#known ?? this.place.address));
+    }
+
+    /** A balancer chooses a server only for a new connection, and the name may have other addresses by now. */
+    onFailure(): void {
+        this.closeIdleConnections();
+        this.#host.name.onFailure();
+    }
+
+    /** Sends one request, with the API key if the server may have it. */
+    send(outgoing: Outgoing): Exchange {
+        const { address, group } = this.place;
+        const apiKey = this.#host.settings.apiKey();
+        const ca = this.#host.settings.ca();
+        const authority = ca === undefined && address.protocol === "https:" ? authorityIn(apiKey) : undefined;
+        const mayHaveKey = !outgoing.isAnonymous && (!address.needsProof || (ca ?? authority) !== undefined);
+        const headers = {
+            ...(apiKey && mayHaveKey && { authorization: `Bearer ${apiKey}` }),
+            ...(group && !outgoing.isAnonymous && { "tenure-group": group }),
+            ...outgoing.headers,
+        };
+        return new Exchange({ ...outgoing, headers }, async (transmit) => {
+            if (!this.ip) await this.#host.name.resolved();
+            return this.#sendToEitherPort(async (url) => {
+                const incoming = await this.#sendWithEitherTrust({ url, ip: this.ip!, ca, authority }, transmit);
+                this.healthyAt = incoming.status < 500 ? now() : -Infinity;
+                if (incoming.headers["lock-index"] !== undefined) this.#known = url;
+                return incoming;
+            });
+        });
+    }
+
+    /** Until a port has answered, either may be the HTTP port. */
+    async #sendToEitherPort(sendTo: (url: URL) => Promise<Incoming>): Promise<Incoming> {
+        if (this.#known) return sendTo(this.#known);
+        const { address } = this.place;
+        return sendTo(address).catch(async (first: unknown) => {
+            const isWrongPort = isNotHttp(first) || (address.isLowered && isRefused(first));
+            if (!address.fallback || !isWrongPort) throw first;
+            const other = Object.assign(new URL(address), { port: String(address.fallback) });
+            return sendTo(other).catch((second: unknown) => {
+                throw isNotHttp(second) || isRefused(second) ? first : second;
+            });
+        });
+    }
+
+    /** A proxy has a certificate from the system's authorities, and a server one from that of the API key. */
+    async #sendWithEitherTrust(route: Route, transmit: Transmit): Promise<Incoming> {
+        if (!route.authority || this.place.address.needsProof) return transmit(route);
+        const { origin } = route.url;
+        const bySystem = { ...route, authority: undefined };
+        const isOfCluster = clusterOrigins.has(origin);
+        return transmit(isOfCluster ? route : bySystem).catch(async (error: unknown) => {
+            if (!(error instanceof Untrusted)) throw error;
+            const incoming = await transmit(isOfCluster ? bySystem : route);
+            if (isOfCluster) clusterOrigins.delete(origin);
+            else clusterOrigins.add(origin);
+            return incoming;
+        });
+    }
+}
+
+/** Whether the port speaks another protocol, as the native port does. */
+function isNotHttp(error: unknown): boolean {
+    return (error as NodeJS.ErrnoException).code === "HPE_INVALID_CONSTANT";
+}
+
+/** Whether nothing listens. A machine without IPv6 has the second code for ::1. */
+export function isRefused(error: unknown): boolean {
+    return ["ECONNREFUSED", "EADDRNOTAVAIL"].includes((error as NodeJS.ErrnoException).code ?? "");
+}

@@ -1,0 +1,58 @@
+import { withoutKeys } from "./text.js";
+
+const HTTP_PORT = 7600;
+
+/** The likely place of a server's HTTP port, which is one below its native port. */
+export class Address extends URL {
+    /** The other port that it may be, if the user has named a port. */
+    fallback: number | undefined;
+    /** Whether `port` is one below the port that the user has named. */
+    isLowered = false;
+    /** The API key is from a file that does not list this address. The system's authorities do not suffice then. */
+    needsProof = false;
+
+    get isLoopback(): boolean {
+        return /^(localhost|127(\.\d+){3}|\[::1\])$/.test(this.hostname);
+    }
+
+    /** Whether both have one host, and either port of one server. */
+    isSameServer(other: Address): boolean {
+        const isShared = (port?: number) => port !== undefined && [portOf(other), other.fallback].includes(port);
+        return this.hostname === other.hostname && [portOf(this), this.fallback].some(isShared);
+    }
+}
+
+export function portOf(url: URL): number {
+    return Number(url.port || (url.protocol === "https:" ? 443 : 80));
+}
+
+export interface Reading {
+    /** A port without a scheme is likely the native one. */
+    isNative: boolean;
+    /** An address without a scheme uses TLS also on loopback. */
+    prefersTls?: boolean;
+}
+
+/** Reads a list of addresses, or text with commas. */
+export function addressesOf(list: string | readonly string[] | undefined, reading: Reading): Address[] {
+    const words = String(list ?? "").split(/[\s,]+/);
+    return words.filter(Boolean).map((word) => addressOf(word, reading));
+}
+
+function addressOf(address: string, { isNative, prefersTls }: Reading): Address {
+    const hasScheme = address.includes("://");
+    const text = hasScheme ? address : `https://${address}`;
+    // The resolver must not get an API key for a host's name.
+    if (!/^https?:/i.test(text) || !URL.canParse(text) || /^tnr_\w{32}/.test(address))
+        throw new TypeError(`"${withoutKeys(address)}" is not the address of a server, such as https://10.0.0.1:7600`);
+    const url = new Address(text);
+    const port = /^(?:\w+:\/\/)?[^/]*:(\d+)(\/|$)/.exec(address)?.[1];
+    if (Number(port) > 0) {
+        url.isLowered = isNative && !hasScheme;
+        url.fallback = url.isLowered ? Number(port) : Number(port) - 1;
+    }
+    if (hasScheme) return url;
+    if (url.isLoopback && !prefersTls) url.protocol = "http:";
+    url.port = String(port === undefined ? HTTP_PORT : Number(port) - Number(isNative));
+    return url;
+}

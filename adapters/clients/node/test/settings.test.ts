@@ -1,0 +1,128 @@
+// The variables, the login and the machine's file.
+import assert from "node:assert/strict";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { Agent } from "node:http";
+import { connect } from "node:net";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { Client, type ClientOptions } from "tenure";
+import { folderOf, mock, recorder, variablesOf } from "./mock.js";
+
+const keyOf = (secret: string, authority: string) => `tnr_${secret.padEnd(32, "0")}_${authority.repeat(32)}`;
+
+/** An account whose home directory has a login, on a machine with a file. Both are empty at first. */
+function account(t: TestContext) {
+    const home = folderOf(t);
+    mkdirSync(join(home, ".config/tenure"), { recursive: true });
+    const [login, machine] = [join(home, ".config/tenure/client.toml"), join(home, "machine.toml")];
+    for (const file of [login, machine]) writeFileSync(file, "");
+    const setVariables = variablesOf(t);
+    const client = (variables: NodeJS.ProcessEnv = {}, options: ClientOptions = {}) => {
+        setVariables({ HOME: home, XDG_CONFIG_HOME: "relative", TENURE_CLIENT_FILE: machine, ...variables });
+        return new Client(options);
+    };
+    return { home, login, machine, client };
+}
+
+/** A server that answers a push with its path and its API key. */
+function mirror(t: TestContext) {
+    return mock(t, ({ url, headers }) => [200, { item: `${url} ${headers.authorization}` }]);
+}
+
+test("the addresses come from the first source that has either kind", (t) => {
+    const { login, machine, client } = account(t);
+    writeFileSync(machine, 'endpoints = "machine:7601"\nurls = ["https://proxy/tenure"]');
+    assert.deepEqual(client().urls, ["https://proxy/tenure"]);
+    writeFileSync(login, "\uFEFF# one\r\nendpoints = [ # ]\r\n  'a:7601',\r\n  \"\\u0062:7611\",\r\n]\r\n");
+    assert.deepEqual(client().urls, ["https://a:7600/", "https://b:7610/"]);
+    assert.deepEqual(client({ XDG_CONFIG_HOME: "/dev/null" }).urls, ["https://proxy/tenure"]);
+    assert.deepEqual(client({ TENURE_ENDPOINTS: "c:7601", TENURE_URLS: "" }).urls, ["https://c:7600/"]);
+    assert.deepEqual(client({ TENURE_URLS: "c" }, { endpoints: ["d:7601"] }).urls, ["https://d:7600/"]);
+});
+
+test("a key that was issued with TLS switches that on, unless the address has a scheme", (t) => {
+    const options = { urls: "127.0.0.1:1,http://127.0.0.1:2", apiKey: keyOf("715c1a55", "a") };
+    assert.deepEqual(account(t).client({}, options).urls, ["https://127.0.0.1:1/", "http://127.0.0.1:2/"]);
+});
+
+test("a file about another cluster gives nothing", async (t) => {
+    const { home, login, client } = account(t);
+    const [listed, other] = [await mirror(t), await mock(t, ({ url }) => [200, { item: url }], { ip: "127.0.0.2" })];
+    writeFileSync(join(home, ".config/tenure/key"), keyOf("1", "a"));
+    writeFileSync(login, `endpoints = "127.0.0.1:${listed.port + 1}"\napi_key = "@key"\nzone = "shop"`);
+    const push = (options: ClientOptions) => client({}, { urls: listed.urls, ...options }).push("q", "x");
+    assert.equal(await push({}), `/v1/zones/shop/queues/q/items Bearer ${keyOf("1", "a")}`);
+    assert.equal(await push({ apiKey: "", zone: "" }), "/v1/queues/q/items undefined");
+    assert.match(await push({ apiKey: keyOf("2", "a") }), /zones\/shop/);
+    assert.doesNotMatch(await push({ apiKey: keyOf("2", "b") }), /zones/);
+    assert.doesNotMatch(await push({ urls: other.urls }), /zones/);
+    assert.equal(other.seen[0]!.headers.authorization, undefined);
+    rmSync(join(home, ".config/tenure/key"));
+    assert.match(await push({ apiKey: keyOf("2", "a") }), /zones\/shop/);
+    assert.throws(() => client(), /cannot read .*tenure\/key \(ENOENT\)/);
+});
+
+test("a key from a file goes without TLS only to an address of that file", async (t) => {
+    const { login, machine, client } = account(t);
+    const { urls } = await mirror(t);
+    writeFileSync(login, `api_key = "${keyOf("1", "a")}"`);
+    writeFileSync(machine, `urls = "${urls}"`);
+    assert.equal(await client().push("q", "x"), "/v1/queues/q/items undefined");
+});
+
+test("a broken file is named with its line, and without its secret", (t) => {
+    const { login, machine, client } = account(t);
+    const key = keyOf("5ec2e7", "a");
+    const isNamed = (text: string | Buffer, message: RegExp) => {
+        writeFileSync(login, text);
+        const check = (error: Error) => error.message.includes(login) && !error.stack!.includes("5ec2e7");
+        assert.throws(() => client(), { name: "TypeError", message });
+        assert.throws(() => client(), check);
+    };
+    for (const line of [key, `api_key = ${key}`, `api_key = "${key}`, `api_key = "${key}" x`, 'zone = "b"', "[table]"])
+        isNamed(`zone = "a"\n${line}\n`, /line 2: /);
+    for (const value of ['["a" "b"]', '["a",,]', '["a"', '"\\x"', '"\\U00110000"', '"""a"""', "7601", "trueish"])
+        isNamed(`urls = ${value}`, /line 1: /);
+    isNamed(`endpoints = "${key}"`, /not the address/);
+    isNamed(`api_key = ["${key}"]`, /api_key must be text/);
+    isNamed(`api_key = "x${key}"`, /not one of Tenure's/);
+    isNamed(`discovery = "${key}"`, /discovery must be true or false/);
+    isNamed(Buffer.from('\uFEFFzone = "a"', "utf16le"), /UTF-16/);
+    rmSync(login);
+    mkdirSync(login); // which even root cannot read
+    assert.doesNotThrow(() => client());
+    assert.throws(() => client({ TENURE_CLIENT_FILE: login }), /cannot read/);
+    assert.throws(() => client({ TENURE_CLIENT_FILE: `${machine}.gone` }), /machine.toml.gone/);
+    assert.throws(() => client({ TENURE_DISCOVERY: "perhaps" }), /TENURE_DISCOVERY/);
+});
+
+test("an unknown setting gets a warning", (t) => {
+    const { machine, client } = account(t);
+    const logger = recorder();
+    writeFileSync(machine, 'endpoint = "a"\ndiscovery = "OFF"');
+    client({}, { logger });
+    assert.match(logger.warnings.join(), /machine.toml: the setting endpoint is unknown/);
+});
+
+test("a client without addresses warns once, unless its server runs with --dev", async (t) => {
+    const { client } = account(t);
+    let dev: true | undefined;
+    const { port } = await mock(t, ({ url, headers, response }) => {
+        if (url.startsWith("/v1/") && headers["tenure-members"] === "0")
+            response.setHeader("tenure-members", JSON.stringify({ version: "1", group: "g", addresses: [], dev }));
+        return [200, { item: "1" }];
+    });
+    // The developer may have a real server at the default addresses.
+    t.mock.method(Agent.prototype, "createConnection", () => connect(port, "127.0.0.1"));
+    const warnings = async (options: ClientOptions = {}) => {
+        const logger = recorder();
+        await using own = client({}, { logger, ...options });
+        await own.request("GET", "/readyz");
+        for (let count = 0; count < 2; count += 1) await own.push("q", "x");
+        return logger.warnings.join("\n");
+    };
+    assert.match(await warnings(), /^no cluster is configured.*TENURE_ENDPOINTS.*client.toml$/);
+    assert.equal(await warnings({ urls: `127.0.0.1:${port}` }), "");
+    dev = true;
+    assert.equal(await warnings({ discovery: false }), "");
+});

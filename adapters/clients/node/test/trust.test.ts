@@ -1,0 +1,121 @@
+// Which certificates get the API key. These tests need `openssl`.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { createHash, generateKeyPairSync } from "node:crypto";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, after, test } from "node:test";
+import { Client } from "tenure";
+import { mock, runProgram, variablesOf } from "./mock.js";
+
+const folder = mkdtempSync(join(tmpdir(), "tenure-"));
+after(() => rmSync(folder, { recursive: true }));
+let files = 0;
+
+function fileOf(text: string): string {
+    const file = join(folder, String(files++));
+    writeFileSync(file, text);
+    return file;
+}
+
+function newPair() {
+    const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+    const id = createHash("sha256").update(publicKey.export({ type: "spki", format: "der" }));
+    return { key: String(privateKey.export({ type: "pkcs8", format: "pem" })), id: id.digest("hex").slice(0, 32) };
+}
+
+interface Certificate {
+    key: string;
+    id: string;
+    pem: string;
+}
+
+function issue(name: string, extensions: string[], issuer?: Certificate, pair = newPair()): Certificate {
+    const words = ["req", "-config", "/dev/null", "-x509", "-key", fileOf(pair.key), "-subj", `/CN=${name}`];
+    if (issuer) words.push("-CA", fileOf(issuer.pem), "-CAkey", fileOf(issuer.key));
+    const out = fileOf("");
+    execFileSync("openssl", [...words, ...extensions.flatMap((each) => ["-addext", each]), "-out", out]);
+    return { ...pair, pem: readFileSync(out, "utf8") };
+}
+
+// Without identifiers of keys, a chain is put together by names alone.
+const UNMARKED = ["subjectKeyIdentifier=none", "authorityKeyIdentifier=none"];
+const AUTHORITY = ["basicConstraints=CA:TRUE", ...UNMARKED];
+const leafOf = (issuer: Certificate, name = "DNS:tenure.internal", usage = "serverAuth") =>
+    issue("leaf", [`subjectAltName=${name}`, `extendedKeyUsage=${usage}`, ...UNMARKED], issuer);
+const apiKeyOf = ({ id }: Certificate) => `tnr_715c1a55${"0".repeat(24)}_${id}`;
+
+const ours = issue("ours", AUTHORITY);
+const theirs = issue("theirs", AUTHORITY);
+
+function serve(t: TestContext, ...chain: Certificate[]) {
+    const tls = { key: chain[0]!.key, cert: chain.map(({ pem }) => pem).join("") };
+    return mock(t, ({ headers }) => [200, { item: headers.authorization }], { tls });
+}
+
+test("the authority of the key is enough, and later connections try it first", async (t) => {
+    const { urls, server, seen } = await serve(t, leafOf(ours), ours);
+    let connections = 0;
+    server.on("connection", () => (connections += 1));
+    for (let count = 0; count < 3; count += 1) {
+        await using client = new Client({ urls, apiKey: apiKeyOf(ours) });
+        assert.equal(await client.push("q", "x"), `Bearer ${apiKeyOf(ours)}`);
+    }
+    assert.deepEqual([connections, seen[0]!.headers.host], [4, urls]);
+});
+
+test("during a rotation a key may name either authority", async (t) => {
+    const next = issue("next", AUTHORITY, ours);
+    const { urls } = await serve(t, leafOf(next), next, ours);
+    for (const apiKey of [apiKeyOf(ours), apiKeyOf(next)])
+        assert.equal(await new Client({ urls, apiKey }).push("q", "x"), `Bearer ${apiKey}`);
+});
+
+test("a chain that does not prove the authority gets no request", async (t) => {
+    const user = issue("user", ["basicConstraints=CA:FALSE", ...UNMARKED], ours);
+    const chains = [
+        [leafOf(theirs), theirs],
+        [leafOf(ours)],
+        [leafOf(issue("ours", AUTHORITY)), ours],
+        [leafOf(user), user, ours],
+        [leafOf(ours, "DNS:root.tenure.internal"), ours],
+        [leafOf(ours, "DNS:tenure.internal", "clientAuth"), ours],
+    ];
+    for (const chain of chains) {
+        const { urls, seen } = await serve(t, ...chain);
+        await assert.rejects(new Client({ urls, apiKey: apiKeyOf(ours) }).push("q", "x"), /API key's cluster/);
+        assert.deepEqual(seen, []);
+    }
+});
+
+test("a replaced key does not use the connections of the old one", async (t) => {
+    const { urls, seen } = await serve(t, leafOf(ours), ours);
+    const file = fileOf(apiKeyOf(ours));
+    const client = new Client({ urls, apiKey: `@${file}` });
+    await client.push("q", "x");
+    writeFileSync(file, apiKeyOf(theirs));
+    await assert.rejects(client.push("q", "x"), /not trusted/);
+    assert.equal(seen.length, 1);
+});
+
+test("with `ca` only that counts, and a certificate for another host is not blamed on it", async (t) => {
+    const { urls } = await serve(t, leafOf(ours), ours);
+    const push = ({ pem }: Certificate) => new Client({ urls, apiKey: apiKeyOf(ours), ca: pem }).push("q", "x");
+    await assert.rejects(push(theirs), /not trusted.*TENURE_CA/);
+    await assert.rejects(push(ours), /use a host that it names/);
+});
+
+test("the system's authorities get a key from a file only at an address of that file", async (t) => {
+    const { urls, seen } = await serve(t, leafOf(theirs, "IP:127.0.0.1"));
+    const apiKey = apiKeyOf(ours);
+    const login = join(folder, "tenure/client.toml");
+    mkdirSync(join(folder, "tenure"));
+    const system = { NODE_EXTRA_CA_CERTS: fileOf(theirs.pem), TENURE_CLIENT_FILE: fileOf(`urls = "${urls}"`) };
+    variablesOf(t)({ ...system, XDG_CONFIG_HOME: folder });
+    const program = `console.log(await new tenure.Client().push("q", "x").catch((error) => error.code));`;
+    writeFileSync(login, `api_key = "${apiKey}"`);
+    assert.deepEqual([await runProgram(program), seen], ["unavailable\n", []]);
+    writeFileSync(login, `api_key = "${apiKey}"\nurls = "${urls}"`);
+    assert.equal(await runProgram(program), `Bearer ${apiKey}\n`);
+});
