@@ -10,7 +10,7 @@ import { GRANT, mock, problem, recorder, runProgram, suspender } from "./mock.js
 test("clients share their connections, and `close` ends the idle ones", async (t) => {
     const { urls, server } = await mock(t, () => [200, { item: "1" }]);
     const sockets: Socket[] = [];
-    server.on("connection", (socket) => sockets.push(socket)).keepAliveTimeout = 0;
+    server.on("connection", (socket: Socket) => sockets.push(socket)).keepAliveTimeout = 0;
     for (let count = 0; count < 20; count += 1) await new Client({ urls }).push("q", "x");
     assert.equal(sockets.length, 1);
     await Promise.all([

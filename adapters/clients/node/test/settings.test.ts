@@ -106,10 +106,10 @@ test("an unknown setting gets a warning", (t) => {
 
 test("a client without addresses warns once, unless its server runs with --dev", async (t) => {
     const { client } = account(t);
-    let dev: true | undefined;
+    const list = { version: "1", group: "g", addresses: [] };
     const { port } = await mock(t, ({ url, headers, response }) => {
         if (url.startsWith("/v1/") && headers["tenure-members"] === "0")
-            response.setHeader("tenure-members", JSON.stringify({ version: "1", group: "g", addresses: [], dev }));
+            response.setHeader("tenure-members", JSON.stringify(list));
         return [200, { item: "1" }];
     });
     // The developer may have a real server at the default addresses.
@@ -123,6 +123,6 @@ test("a client without addresses warns once, unless its server runs with --dev",
     };
     assert.match(await warnings(), /^no cluster is configured.*TENURE_ENDPOINTS.*client.toml$/);
     assert.equal(await warnings({ urls: `127.0.0.1:${port}` }), "");
-    dev = true;
+    Object.assign(list, { dev: true });
     assert.equal(await warnings({ discovery: false }), "");
 });

@@ -1,6 +1,7 @@
 // Claims that the program gives up.
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
+import { createRequire } from "node:module";
 import { type TestContext, test } from "node:test";
 import { Client, Unavailable } from "tenure";
 import { type Reply, mock, problem, recorder, runProgram, suspender } from "./mock.js";
@@ -90,6 +91,18 @@ test("a claim that cannot have had an effect is not withdrawn", async (t) => {
         await client.close();
         assert.equal(seen.length, outcome === "unknown" ? 2 : 1);
     }
+});
+
+test("the queue of withdrawals is bounded", async () => {
+    // So many real claims would take long, so this test uses the queue directly.
+    type Queue = new (transport: object) => { add(key: object, isStatic: boolean): Promise<void> };
+    const { Withdrawals } = createRequire(import.meta.resolve("tenure"))("./withdrawals.js") as { Withdrawals: Queue };
+    const logger = recorder();
+    let sent = 0;
+    const queue = new Withdrawals({ send: () => (sent += 1), cleanups: new Set(), log: { warnOnce: logger.warn } });
+    await Promise.all(Array.from({ length: 10_001 }, (_, value) => queue.add({ value, uncertain: 1 }, false)));
+    assert.equal(sent, 10_000);
+    assert.match(logger.warnings.join(), /not withdrawn \(10000 others wait/);
 });
 
 test("a timeout bounds a claim in an outage, whatever the patience", { timeout: 20_000 }, async (t) => {
