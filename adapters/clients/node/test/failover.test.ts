@@ -51,6 +51,19 @@ test("a name is resolved again after a failure, and its last result serves while
     assert.equal(await client.push("q", "x"), "1");
 });
 
+test("an address that its name has lost during a pause gets no further attempt", async (t) => {
+    const suspend = suspender(t);
+    const name = named(t, "127.0.0.1");
+    const old = await mock(t, () => {
+        name.ips = ["127.0.0.2"];
+        suspend(1000);
+        return problem(503, "not-ready");
+    });
+    await mock(t, () => PUSHED, { ip: "127.0.0.2", port: old.port });
+    await new Client({ urls: `http://${name.host}:${old.port}` }).push("q", "x");
+    assert.equal(old.seen.length, 1);
+});
+
 test("DNS is asked directly if the system's resolver stalls", async (t) => {
     const { port } = await mock(t, () => PUSHED);
     const { host, resolve4 } = named(t);

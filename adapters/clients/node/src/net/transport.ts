@@ -149,6 +149,7 @@ export class Transport {
             const pause = outcome === LEFT ? 0 : schedule.onFailure(outcome, directory.configured.length);
             const answer = pause > 0 ? await within(pause, overdue.answers, options) : undefined;
             if (answer) return answer;
+            if (!directory.configured.includes(configured)) configured = directory.preferred; // its name has moved
             learned = directory.learned(request);
         }
     }

@@ -139,6 +139,8 @@ class Transport {
             const answer = pause > 0 ? await (0, abort_js_1.within)(pause, overdue.answers, options) : undefined;
             if (answer)
                 return answer;
+            if (!directory.configured.includes(configured))
+                configured = directory.preferred; // its name has moved
             learned = directory.learned(request);
         }
     }

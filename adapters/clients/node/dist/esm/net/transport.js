@@ -122,6 +122,8 @@ export class Transport {
             const answer = pause > 0 ? await within(pause, overdue.answers, options) : undefined;
             if (answer)
                 return answer;
+            if (!directory.configured.includes(configured))
+                configured = directory.preferred;
             learned = directory.learned(request);
         }
     }
