@@ -29,25 +29,35 @@ use core::time::Duration;
 pub mod lease_validity;
 
 mod answer_handling;
+mod configured_addresses;
+mod discovery;
 mod held_grants;
 mod in_doubt_locks;
 mod latency_probe;
+mod learned_addresses;
 mod link;
 mod nearest_server;
 mod pending_request;
 mod request_tracking;
 mod retry_identity;
 mod session;
+mod withdrawals;
 
+use configured_addresses::ConfiguredAddresses;
+use discovery::OwnerSearch;
 use held_grants::HeldGrant;
 use in_doubt_locks::InDoubtRequests;
+use learned_addresses::LearnedAddresses;
 use link::Link;
 use nearest_server::NearestServer;
 use pending_request::{PendingRequest, RequestPurpose};
 use session::Session;
+use withdrawals::Withdrawals;
 
+pub use discovery::{Discovery, Members};
 pub use latency_probe::LatencyProbe;
 pub use link::CONNECT_TIMEOUT;
+pub use request_tracking::VERDICT_TIMEOUT;
 
 /// The most calls that may wait for their answers. More are refused.
 pub const CALLS_MAX: usize = 2048;
@@ -74,8 +84,10 @@ pub struct LinkId(pub u64);
 /// The settings of a client.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The number of servers whose addresses are known, at least 1.
-    pub servers: usize,
+    /// The configured addresses, at least one. Each may be a name with several addresses.
+    pub endpoints: Vec<String>,
+    /// Whether the client also uses addresses that servers tell it.
+    pub discovery: Discovery,
     /// The cluster that the client expects. `None` accepts any.
     pub cluster: Option<ClusterId>,
     /// The session to open. Without one, the cluster remembers claims by their ids for 60 s.
@@ -105,6 +117,7 @@ impl Settings {
         let caller = ClientConnection::with_signing_key(self.key.clone());
         let caller = caller.in_zone(&self.zone).with_trace(self.trace);
         caller
+            .with_member_lists()
             .with_api_key(&self.api_key)
             .on_behalf_of(&self.on_behalf_of)
     }
@@ -134,6 +147,9 @@ pub enum ClientCall {
         acquire: Acquire,
         /// Whether the client renews a lease on its own.
         renew: bool,
+        /// How long the whole call may take, with its wait. A claim that is in a queue by then gets
+        /// another second for the server's verdict.
+        timeout: Option<Duration>,
     },
     /// Release a grant of this client.
     Release {
@@ -224,19 +240,26 @@ pub enum Input {
     /// The caller measured all servers, each with a [`Client::new_probe`]. The client may move to a
     /// nearer one.
     Measured {
-        /// The round trip to each server, by its index. `None` if the probe had no result.
-        round_trips: Vec<Option<Duration>>,
+        /// The round trip to each of the [`Client::addresses_to_measure`] whose probe had a result.
+        round_trips: BTreeMap<String, Duration>,
     },
-    /// A probe had a result at one of the [`Client::take_owner_addresses`]. That server
-    /// gets the index after those of the settings, in place of an earlier one, and the client moves there.
-    OwnerReached,
+    /// The caller looked up the name of an endpoint.
+    Resolved {
+        /// The endpoint, as in the settings.
+        name: String,
+        /// Its addresses. Each counts as a server of its own.
+        addresses: Vec<String>,
+    },
+    /// An [`Output::Probe`] has ended.
+    Probed {
+        /// The name that was to be probed.
+        name: String,
+        /// The address of that name at which the probe had a result, if any.
+        reached: Option<String>,
+    },
 }
 
 /// An action that the client asks its caller for.
-#[expect(
-    clippy::large_enum_variant,
-    reason = "nearly all outputs are answers, and they are not kept"
-)]
 #[derive(Clone, Debug, PartialEq)]
 pub enum Output {
     /// Connect to a server, and then report `Connected` or `Down`. This replaces an earlier
@@ -244,9 +267,21 @@ pub enum Output {
     Connect {
         /// The client's number for the connection.
         link: LinkId,
-        /// The index of the server, from 0.
-        server: usize,
+        /// The address. If it is a name, the caller reports [`Input::Resolved`] or `Down`.
+        address: String,
+        /// Whether a server has told the address, and the settings have not.
+        is_learned: bool,
     },
+    /// Run a [`Client::new_probe_of_group`] at a learned address, and then report `Probed`.
+    Probe {
+        /// The address, as a server has told it.
+        name: String,
+        /// The group that must answer there.
+        group: ClusterId,
+    },
+    /// The members of the group at the configured addresses, for a caller that saves them. They may
+    /// be the same as before.
+    Members(Members),
     /// Close the connection. Nothing about it needs to be reported any more.
     Disconnect {
         /// The number of the connection.
@@ -366,6 +401,13 @@ pub struct Client {
     id_prefix: u64,
     next_id: u64,
     link: Link,
+    configured: ConfiguredAddresses,
+    learned: LearnedAddresses,
+    owner_search: OwnerSearch,
+    /// The cluster of the last server that the client accepted.
+    cluster: Option<ClusterId>,
+    /// Whether a server has said that it runs with `--dev`.
+    is_dev: bool,
     nearest: NearestServer,
     session: Session,
     connection: ClientConnection,
@@ -382,6 +424,7 @@ pub struct Client {
     next_seq: RequestSeq,
     /// Claims that were given up and whose outcome is unknown.
     abandoned: InDoubtRequests,
+    withdrawals: Withdrawals,
     /// Releases of lost grants that a server may still hold.
     releasing: InDoubtRequests,
     /// Whether a request may be sent that waited for the end of another one.
@@ -394,22 +437,30 @@ pub struct Client {
 impl Client {
     /// Creates a client, which starts to connect at its first step. Panics if it knows no server.
     pub fn new(settings: Settings, seed: Seed, now: HostTime) -> Self {
-        assert!(settings.servers > 0, "a client knows at least one server");
+        assert!(
+            !settings.endpoints.is_empty(),
+            "a client knows at least one server"
+        );
         let identifier = settings.session.as_ref().map(|session| &session.identifier);
         assert!(
             identifier.is_none_or(|identifier| identifier.len() <= IDENTIFIER_BYTES_MAX),
             "an identifier has at most 1 KiB"
         );
         let mut rng = Rng::new(seed);
-        let first = rng.below(u64::try_from(settings.servers).unwrap_or(1));
-        let link = Link::new(usize::try_from(first).unwrap_or(0), now);
+        let first = random_index(&mut rng, settings.endpoints.len());
+        let configured = ConfiguredAddresses::new(&settings.endpoints, first);
         Self {
             now,
             out: Vec::new(),
             id_prefix: rng.next(),
             rng,
             next_id: 1,
-            link,
+            link: Link::new(configured.current(), now),
+            configured,
+            learned: LearnedAddresses::default(),
+            owner_search: OwnerSearch::default(),
+            cluster: None,
+            is_dev: false,
             nearest: NearestServer::default(),
             session: Session::default(),
             connection: settings.new_connection(),
@@ -423,6 +474,7 @@ impl Client {
             unanswered: BTreeSet::new(),
             next_seq: RequestSeq::new(1),
             abandoned: InDoubtRequests::default(),
+            withdrawals: Withdrawals::default(),
             releasing: InDoubtRequests::default(),
             may_send: false,
             grants: BTreeMap::new(),
@@ -450,8 +502,9 @@ impl Client {
             Input::Check { fence } => self.recheck_grant(fence),
             Input::Forget { fence } => drop(self.take_grant_for_release(fence)),
             Input::NoServer => self.fail_unsent_calls(),
-            Input::Measured { round_trips } => self.on_round_trips_measured(&round_trips),
-            Input::OwnerReached => self.on_owner_reached(),
+            Input::Measured { round_trips } => self.on_round_trips_measured(round_trips),
+            Input::Resolved { name, addresses } => self.on_resolved(&name, addresses),
+            Input::Probed { name, reached } => self.on_probed(&name, reached),
             Input::Connected { link } => self.on_connected(link),
             Input::Received { link, bytes } => self.on_bytes_received(link, &bytes),
             Input::Down { link } => {
@@ -463,6 +516,7 @@ impl Client {
         // Handling one thing may make another one due. For example, the client drops a connection
         // and makes the next.
         for _ in 0..DUE_ROUNDS_MAX {
+            self.begin_withdrawals();
             if core::mem::take(&mut self.may_send) {
                 self.send_unsent_requests();
             }
@@ -536,7 +590,9 @@ impl Client {
         self.link.on_received(self.now);
         self.incoming.extend_from_slice(bytes);
         loop {
-            match self.connection.read_response(&mut self.incoming) {
+            let response = self.connection.read_response(&mut self.incoming);
+            self.read_member_lists();
+            match response {
                 Ok(Some(response)) => {
                     self.update_config_version();
                     self.log_index = self.connection.last_log_index().unwrap_or(self.log_index);
@@ -555,6 +611,7 @@ impl Client {
     fn run_due_work(&mut self) {
         self.next_wake = HostTime::MAX;
         self.tick_link();
+        self.tick_owner_search();
         self.tick_session();
         self.tick_grants();
         self.tick_calls();
@@ -569,6 +626,12 @@ impl Client {
         self.next_id += 1;
         RequestId::new(id)
     }
+}
+
+/// A random index into a list of `len` elements. 0 if it is empty.
+fn random_index(rng: &mut Rng, len: usize) -> usize {
+    let index = rng.below(u64::try_from(len.max(1)).unwrap_or(1));
+    usize::try_from(index).unwrap_or(0)
 }
 
 #[cfg(test)]

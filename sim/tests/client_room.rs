@@ -65,6 +65,7 @@ fn assert_faults_had_an_effect(seen: &RunStats) {
     assert!(seen.leaders > 2 * SEEDS, "{seen:?}");
     assert!(seen.outages > SEEDS, "{seen:?}");
     assert!(seen.late_requests > SEEDS, "{seen:?}");
+    assert!(seen.learned_links > SEEDS, "{seen:?}");
     assert!(seen.abandoned_beside > SEEDS / 2, "{seen:?}");
 }
 

@@ -23,7 +23,9 @@ fn a_connection_lock_lasts_while_any_server_is_reached() {
         one_thread: false,
         grace: Some(GRACE),
     };
-    let owner = Options::new([balancer.name()]).session(session);
+    let owner = Options::new([balancer.name()])
+        .discovery(false)
+        .session(session);
     let rival = Options::new(servers.map(|server| server.to_string()));
     block_on(async {
         let owner = Client::connect(owner.patience(PATIENCE)).expect("the options are good");

@@ -123,7 +123,9 @@ fn a_client_that_knows_only_a_balancer_keeps_its_lock_while_members_die() {
         one_thread: false,
         grace: None,
     };
-    let options = Options::new([balancer.name()]).session(session);
+    let options = Options::new([balancer.name()])
+        .discovery(false)
+        .session(session);
     block_on(async {
         let client = Client::connect(options.patience(PATIENCE)).expect("the options are good");
         let guard = client.lock("a").acquire().await.expect("it is free");

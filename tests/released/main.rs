@@ -11,6 +11,7 @@ mod feature_level;
 mod fixtures;
 mod frames;
 mod history;
+mod login;
 mod matched;
 #[expect(deprecated, reason = "a program of a release uses the old names")]
 mod program;

@@ -36,6 +36,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
 
 /// The crates that may know whether they run under the simulator.
 const SIMULATED: &[&str] = &["adapters/rt", "sim"];
+/// Programs as users write them, with the runtime that they have.
+const EXAMPLES: &str = "adapters/client/examples";
 
 #[test]
 fn crates_name_only_what_the_arrows_allow() {
@@ -72,13 +74,15 @@ fn only_rt_and_sim_know_the_simulator() {
             continue;
         }
         for name in dependencies(&manifest) {
-            if name == "tokio" || name.contains("madsim") {
+            let is_for_examples = EXAMPLES.starts_with(&folder) && !is_linked(&manifest, name);
+            if (name == "tokio" || name.contains("madsim")) && !is_for_examples {
                 offences.push(format!("{folder} depends on {name}: go through rt"));
             }
         }
     }
     for file in source::all() {
-        let known = SIMULATED.iter().any(|folder| file.path.starts_with(folder));
+        let mut folders = SIMULATED.iter().chain([&EXAMPLES]);
+        let known = folders.any(|folder| file.path.starts_with(folder));
         for (index, line) in file.text.lines().enumerate() {
             let code = source::code(line);
             if !known && (code.contains("madsim") || code.contains("tokio::")) {
@@ -91,6 +95,13 @@ fn only_rt_and_sim_know_the_simulator() {
         "only rt and sim know what runs below:\n{}",
         offences.join("\n")
     );
+}
+
+/// Whether the crate itself depends on `name`, and not only its tests and examples.
+fn is_linked(manifest: &toml::Table, name: &str) -> bool {
+    let mut manifest = manifest.clone();
+    manifest.remove("dev-dependencies");
+    dependencies(&manifest).contains(&name)
 }
 
 /// The names in all dependency tables of a manifest, including those for a single target.

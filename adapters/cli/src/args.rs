@@ -36,14 +36,11 @@ pub(crate) mod time;
 mod webhook;
 mod work;
 
-/// The native endpoints of the servers that `tenure serve --dev` starts.
-pub(crate) const DEFAULT_ENDPOINTS: &str = "127.0.0.1:7601,127.0.0.1:7611,127.0.0.1:7621";
-
 /// The options for reaching the service.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ServiceArgs {
-    /// Addresses of the servers for native clients; one that answers is enough. Default: those saved by `tenure login`, else those of
-    /// `tenure serve --dev`.
+    /// Addresses of the servers for native clients; one that answers is enough. Default: those saved by `tenure login`, else those in
+    /// /etc/tenure/client.toml, else those of `tenure serve --dev`.
     #[arg(
         long,
         env = env_var_unless_empty("TENURE_ENDPOINTS"),
@@ -55,16 +52,14 @@ pub(crate) struct ServiceArgs {
     /// Connect as an operator with all permissions. PATH is the data directory or the configuration file of a server. [env: TENURE_ROOT]
     #[arg(long, value_name = "PATH")]
     pub(crate) root: Option<PathBuf>,
-    /// Zone (namespace) of the locks. Default: `default`.
+    /// Zone (namespace) of the locks. Default: that of the login or of /etc/tenure/client.toml, else `default`.
     #[arg(
         long,
         env = env_var_unless_empty("TENURE_ZONE"),
         value_name = "NAME",
-        default_value = "default",
-        hide_default_value = true,
         value_parser = parse_zone
     )]
-    pub(crate) zone: String,
+    pub(crate) zone: Option<String>,
     /// How long to try to reach a server. Default: 10s, or 1s if all servers refuse the connection.
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub(crate) patience: Option<Duration>,

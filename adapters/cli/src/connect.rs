@@ -5,5 +5,6 @@ pub(crate) mod credentials;
 pub(crate) mod http;
 pub(crate) mod lock_loss_reason;
 pub(crate) mod native_client;
+pub(crate) mod notes;
 pub(crate) mod probe;
 pub(crate) mod saved_login;

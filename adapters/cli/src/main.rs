@@ -90,6 +90,7 @@ fn main() -> ExitCode {
 /// The exit status after a command. If no server answered, the message gets the reason for each
 /// endpoint.
 fn diagnose_to_exit_code(done: Result<ExitCode, Exit>, endpoints: Option<Vec<String>>) -> ExitCode {
+    connect::saved_login::finish_refresh();
     done.unwrap_or_else(|mut exit| {
         if exit.code == Code::NoService
             && !exit.has_reason

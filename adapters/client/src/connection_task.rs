@@ -1,35 +1,37 @@
 //! The task that owns the connection: sockets and timers around the core's client.
 
-use crate::api_key_file::{ApiKeyFile, KeyFuture, wait_until_replaced};
 use crate::error::Error;
-use crate::latency_probe::LatencyMonitor;
-use crate::no_server_detection::UnreachableDetector;
-use crate::options::{Endpoints, Options};
-use crate::owner_search::OwnerSearch;
-use bytes::BytesMut;
+use crate::options::{Listeners, Options};
+use api_key_file::{ApiKeyFile, wait_until_replaced};
+use connection::{Attempt, DriverIo, WakeReason};
+use dialing::Dialing;
+use latency_probe::LatencyMonitor;
+use no_server_detection::UnreachableDetector;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::fmt::{self, Debug, Formatter};
-use std::future::{Future, pending};
-use std::io;
 use std::pin::Pin;
 use std::time::Duration;
 use tenure_core::base::ids::{Fence, Seed};
 use tenure_core::base::limits::IDENTIFIER_BYTES_MAX;
 use tenure_core::base::time::HostTime;
-use tenure_core::base::token::{ApiKey, SessionText};
+use tenure_core::base::token::SessionText;
 use tenure_core::client::{
-    CALLS_MAX, CallId, Client, ClientCall, Failed, GrantEvent, HELD_GRANTS_MAX, Input, LinkId,
-    Loss, Output,
+    CALLS_MAX, CallId, Client, ClientCall, Failed, GrantEvent, HELD_GRANTS_MAX, Input, Loss, Output,
 };
 use tenure_core::config::ConfigVersion;
 use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::answer::{Answer, Grant};
 use tenure_core::wire::client::ServerMessage;
-use tenure_rt::net::{Dialer, Exchange, Stream};
 use tenure_rt::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
-use tenure_rt::tls::authority_in_api_key;
 use tenure_rt::{clock, lease_clock, select, spawn};
+
+mod api_key_file;
+mod background;
+mod connection;
+mod dialing;
+mod latency_probe;
+mod no_server_detection;
 
 /// How many calls may wait for the task. Further calls wait in their callers.
 pub(crate) const CALLS_QUEUED_MAX: usize = 1024;
@@ -39,7 +41,32 @@ pub(crate) const MESSAGES_QUEUED_MAX: usize = 2 * (HELD_GRANTS_MAX + CALLS_MAX +
 /// How many commands the task takes before it sends anything.
 const BATCH_MAX: usize = 256;
 /// The state of a grant that this client does not track any more.
-const GONE: GrantEvent = GrantEvent::Lost(Loss::Time);
+const GONE: GrantState = GrantState {
+    news: GrantEvent::Lost(Loss::Time),
+    until: Some(HostTime::ZERO),
+};
+
+const NO_CLUSTER_WARNING: &str = "no cluster is configured, so this client uses the server on 127.0.0.1, whose locks may exclude no other machine: set TENURE_ENDPOINTS, or `endpoints` in /etc/tenure/client.toml";
+
+/// What the guards of a grant know.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct GrantState {
+    pub(crate) news: GrantEvent,
+    /// Until when the program may rely on the grant, also in jeopardy. `None` means no limit.
+    pub(crate) until: Option<HostTime>,
+}
+
+impl GrantState {
+    const fn update(&mut self, news: GrantEvent) {
+        self.news = news;
+        self.until = match news {
+            GrantEvent::Until(until) => until,
+            GrantEvent::Revoked { until, .. } => Some(until),
+            GrantEvent::Jeopardy => self.until,
+            GrantEvent::Lost(_) => GONE.until,
+        };
+    }
+}
 
 /// A command from a handle of the client.
 #[derive(Debug)]
@@ -76,7 +103,7 @@ pub(crate) type Handle = mpsc::Sender<Infallible>;
 pub(crate) struct CallResult {
     pub(crate) message: ServerMessage,
     /// The state of each grant in the answer, from this moment on.
-    pub(crate) grant_events: Vec<watch::Receiver<GrantEvent>>,
+    pub(crate) grant_events: Vec<watch::Receiver<GrantState>>,
 }
 
 impl CallResult {
@@ -101,8 +128,7 @@ pub(crate) fn grants_in_message(message: &ServerMessage) -> &[Grant] {
     }
 }
 
-type ConnectFuture = Pin<Box<dyn Future<Output = io::Result<Stream>> + Send>>;
-type SleepFuture = Pin<Box<dyn Future<Output = ()> + Send>>;
+type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// The caller that waits for the result of a call.
 struct CallWaiter {
@@ -113,74 +139,14 @@ struct CallWaiter {
     is_watch: bool,
 }
 
-/// The state of the connection.
-enum ConnectionState {
-    None,
-    /// The file of the API key is read before this server is dialed.
-    ReadingKey {
-        link: LinkId,
-        server: usize,
-        key: KeyFuture,
-    },
-    Connecting(LinkId, ConnectFuture),
-    Up(LinkId, Box<Stream>),
-}
-
-enum WakeReason {
-    KeyRead(Option<String>),
-    Connected(io::Result<Stream>),
-    Exchanged(io::Result<Exchange>),
-    Timer,
-}
-
-/// The connection and the timer.
-struct DriverIo {
-    connection: ConnectionState,
-    input: BytesMut,
-    output: BytesMut,
-    timer: SleepFuture,
-    timer_at: HostTime,
-}
-
-impl DriverIo {
-    /// Waits until something happens, or until `wake`. Dropping the future loses nothing: the bytes
-    /// are in the buffers, and the timer is kept.
-    async fn wait(&mut self, wake: HostTime) -> WakeReason {
-        if wake < self.timer_at {
-            self.timer_at = wake;
-            self.timer = Box::pin(lease_clock::sleep_until_or_clock_step(wake));
-        }
-        let (input, output) = (&mut self.input, &mut self.output);
-        let wire = &mut self.connection;
-        let bytes = async move {
-            match wire {
-                ConnectionState::None => pending().await,
-                ConnectionState::ReadingKey { key, .. } => WakeReason::KeyRead(key.await),
-                ConnectionState::Connecting(_, connecting) => {
-                    WakeReason::Connected(connecting.await)
-                }
-                ConnectionState::Up(_, stream) => {
-                    WakeReason::Exchanged(stream.exchange(input, output).await)
-                }
-            }
-        };
-        select! {
-            biased;
-            woken = bytes => return woken,
-            () = &mut self.timer => {}
-        }
-        (self.timer, self.timer_at) = (Box::pin(pending()), HostTime::MAX);
-        WakeReason::Timer
-    }
-}
-
 struct Driver {
     client: Client,
-    endpoints: Endpoints,
+    dialing: Dialing,
     api_key_file: Option<ApiKeyFile>,
-    dialer: Dialer,
     latency: LatencyMonitor,
-    owner_search: OwnerSearch,
+    listeners: Listeners,
+    /// Whether the client has yet to find out if it must warn that no cluster is configured.
+    has_unchecked_default: bool,
     inbox: mpsc::Receiver<DriverMessage>,
     handles: mpsc::Receiver<Infallible>,
     /// Whether the program waits for the client to end.
@@ -188,7 +154,7 @@ struct Driver {
     unreachable: UnreachableDetector,
     io: DriverIo,
     waiters: BTreeMap<CallId, CallWaiter>,
-    guards: BTreeMap<Fence, watch::Sender<GrantEvent>>,
+    guards: BTreeMap<Fence, watch::Sender<GrantState>>,
     /// Counts down the numbers of the task's own calls, whose answers are ignored.
     internal_call_id: u64,
     outputs: Vec<Output>,
@@ -231,14 +197,11 @@ pub(crate) fn start(
     inbox: mpsc::Receiver<DriverMessage>,
     handles: mpsc::Receiver<Infallible>,
 ) -> Result<DriverOutputs, Error> {
-    let settings = options.settings;
-    if settings.servers == 0 {
-        return Err(Error::Options("no endpoints were given"));
-    }
-    let identifier = settings.session.as_ref().map(|session| &session.identifier);
-    if identifier.is_some_and(|identifier| identifier.len() > IDENTIFIER_BYTES_MAX) {
-        let message = "the session's identifier is longer than 1 KiB";
-        return Err(Error::Options(message));
+    let settings = options.core_settings();
+    let dialing = Dialing::new(&options);
+    check_options(&options, &dialing)?;
+    for warning in &options.warnings {
+        (options.listeners.on_warning)(warning);
     }
     let farewell = settings.patience;
     let seed = getrandom::u64().map_err(Error::Random)?;
@@ -249,8 +212,11 @@ pub(crate) fn start(
     let api_key_file = options
         .api_key_file
         .map(|path| ApiKeyFile::new(path, &settings.api_key.0, options.key_poll_interval));
-    let dialer = options.dialer.protecting(&settings.api_key.0);
-    let client = Client::new(settings, Seed::new(seed), now);
+    let io = DriverIo::new(&settings.endpoints);
+    let mut client = Client::new(settings, Seed::new(seed), now);
+    if let Some(members) = options.known_members {
+        client.inherit_members(members);
+    }
     let driver = Driver {
         client: match resumed {
             Some(session) => client.with_resumed_session(session),
@@ -260,26 +226,16 @@ pub(crate) fn start(
         is_detached: resumed.is_some(),
         has_left: false,
         shutdown_timeout: farewell,
-        unreachable: UnreachableDetector::new(
-            options.refusal_timeout,
-            options.endpoints.len(),
-            now,
-        ),
-        endpoints: Endpoints::new(options.endpoints),
+        unreachable: UnreachableDetector::new(options.refusal_timeout, now),
         api_key_file,
-        dialer,
+        dialing,
         latency: LatencyMonitor::new(options.measure_every),
-        owner_search: OwnerSearch::default(),
+        listeners: options.listeners,
+        has_unchecked_default: options.has_default_endpoints,
         inbox,
         handles,
         is_finishing: false,
-        io: DriverIo {
-            connection: ConnectionState::None,
-            input: BytesMut::new(),
-            output: BytesMut::new(),
-            timer: Box::pin(pending()),
-            timer_at: HostTime::MAX,
-        },
+        io,
         waiters: BTreeMap::new(),
         guards: BTreeMap::new(),
         internal_call_id: u64::MAX,
@@ -296,6 +252,20 @@ pub(crate) fn start(
     })
 }
 
+fn check_options(options: &Options, dialing: &Dialing) -> Result<(), Error> {
+    let session = options.settings.session.as_ref();
+    let message = if options.settings.endpoints.is_empty() {
+        "no endpoints were given"
+    } else if session.is_some_and(|it| it.identifier.len() > IDENTIFIER_BYTES_MAX) {
+        "the session's identifier is longer than 1 KiB"
+    } else if dialing.lacks_authority() && options.api_key_file.is_none() {
+        "an https:// address needs an API key, by which the client recognizes the servers: set TENURE_API_KEY, or call `Options::api_key`"
+    } else {
+        return Ok(());
+    };
+    Err(Error::Options(message))
+}
+
 impl Driver {
     async fn run(mut self) {
         self.step_core(Input::Tick);
@@ -303,7 +273,6 @@ impl Driver {
             self.flush_outputs();
             let is_unused = self.is_finishing && self.is_unused();
             let (inbox, world) = (&mut self.inbox, &mut self.io);
-            let way = (&self.dialer, &*self.endpoints.addresses());
             select! {
                 biased;
                 woken = world.wait(self.client.wake_at()) => self.on_wake(woken),
@@ -312,19 +281,11 @@ impl Driver {
                     None => break,
                 },
                 () = wait_until_replaced(&mut self.api_key_file) => self.reconnect(),
-                measured = self.latency.next_measurement(&mut self.client, way) => self.step_core(measured),
-                address = self.owner_search.next_address() => self.on_owner_found(address),
+                measured = self.latency.next_measurement(&mut self.client, &self.dialing) => self.step_core(measured),
                 _ = self.handles.recv(), if is_unused => inbox.close(),
             }
         }
         self.shut_down().await;
-    }
-
-    fn on_owner_found(&mut self, address: String) {
-        tracing::debug!(%address, "found a server of the group that owns the zone");
-        self.endpoints.set_owner(address);
-        self.latency.restart();
-        self.step_core(Input::OwnerReached);
     }
 
     /// Whether no guard is left, and no call but those that wait for events.
@@ -337,6 +298,7 @@ impl Driver {
             WakeReason::KeyRead(api_key) => self.on_key_read(api_key),
             WakeReason::Connected(result) => self.on_connect_result(result),
             WakeReason::Exchanged(result) => self.on_io_result(&result),
+            WakeReason::Finished(finished) => self.on_background_finished(finished),
             WakeReason::Timer => {
                 self.recheck_after_clock_step();
                 self.step_core(Input::Tick);
@@ -445,90 +407,6 @@ impl Driver {
         self.step_core(Input::Call { call, request });
     }
 
-    fn on_link_down(&mut self, link: LinkId) {
-        self.io.connection = ConnectionState::None;
-        self.step_core(Input::Down { link });
-    }
-
-    /// Connects anew, because the client has another API key.
-    fn reconnect(&mut self) {
-        if let ConnectionState::ReadingKey { link, .. }
-        | ConnectionState::Connecting(link, _)
-        | ConnectionState::Up(link, _) = self.io.connection
-        {
-            self.on_link_down(link);
-        }
-    }
-
-    fn on_key_read(&mut self, api_key: Option<String>) {
-        let ConnectionState::ReadingKey { link, server, .. } = self.io.connection else {
-            return;
-        };
-        if let (Some(api_key), Some(file)) = (api_key, &mut self.api_key_file) {
-            file.on_key_used(&api_key);
-            if let Some(cluster) = authority_in_api_key(&api_key) {
-                self.dialer = self.dialer.to_cluster(cluster);
-            }
-            self.dialer = std::mem::take(&mut self.dialer).protecting(&api_key);
-            self.client.use_api_key(ApiKey(api_key));
-        }
-        self.dial(link, server);
-    }
-
-    fn dial(&mut self, link: LinkId, server: usize) {
-        let connecting = self.endpoints.dial(&self.dialer, server);
-        self.io.connection = ConnectionState::Connecting(link, connecting);
-    }
-
-    fn on_connect_result(&mut self, result: io::Result<Stream>) {
-        let ConnectionState::Connecting(link, _) = self.io.connection else {
-            return;
-        };
-        match result {
-            Ok(stream) => {
-                self.io.input.clear();
-                self.io.output = self.endpoints.port_probe_bytes().into();
-                self.io.connection = ConnectionState::Up(link, Box::new(stream));
-                self.step_core(Input::Connected { link });
-            }
-            Err(error) => {
-                tracing::debug!(%error, "a server can't be reached");
-                self.on_link_down(link);
-                if self
-                    .unreachable
-                    .on_connect_error(&error, lease_clock::now())
-                {
-                    self.step_core(Input::NoServer);
-                }
-            }
-        }
-    }
-
-    fn on_io_result(&mut self, result: &io::Result<Exchange>) {
-        let ConnectionState::Up(link, _) = self.io.connection else {
-            return;
-        };
-        match result {
-            Ok(Exchange::Read(_)) => {
-                if let Some(server) = self.endpoints.redirect_if_http_port(&self.io.input) {
-                    return self.dial(link, server);
-                }
-                self.unreachable.on_server_answered();
-                let bytes = self.io.input.split().freeze();
-                self.step_core(Input::Received { link, bytes });
-                if self.latency.is_enabled() {
-                    self.owner_search
-                        .start_if_forwarded(&mut self.client, &self.dialer);
-                }
-            }
-            Ok(Exchange::Written) => {}
-            Ok(Exchange::Ended) | Err(_) => {
-                tracing::debug!("the connection to a server ended");
-                self.on_link_down(link);
-            }
-        }
-    }
-
     /// Passes an input to the core's client. The time is read after the last byte of the input
     /// arrived (rule 23).
     fn step_core(&mut self, input: Input) {
@@ -571,16 +449,19 @@ impl Driver {
 
     fn on_core_output(&mut self, output: Output) {
         match output {
-            Output::Connect { link, server } => {
-                match self.api_key_file.as_mut().map(ApiKeyFile::read) {
-                    Some(key) => {
-                        self.io.connection = ConnectionState::ReadingKey { link, server, key }
-                    }
-                    None => self.dial(link, server),
-                }
-            }
-            Output::Disconnect { .. } => self.io.connection = ConnectionState::None,
-            Output::Send { bytes, .. } => self.io.output.extend_from_slice(&bytes),
+            Output::Connect {
+                link,
+                address,
+                is_learned,
+            } => self.connect(Attempt {
+                link,
+                address,
+                is_learned,
+            }),
+            Output::Probe { name, group } => self.start_probe(name, group),
+            Output::Members(members) => (self.listeners.on_members)(members),
+            Output::Disconnect { .. } => self.io.disconnect(),
+            Output::Send { bytes, .. } => self.io.send(&bytes),
             Output::Answer { call, result } => self.complete_call(call, result),
             Output::Grant { fence, news } => self.publish_grant_event(fence, news),
             Output::SessionLost(loss) => {
@@ -589,7 +470,22 @@ impl Driver {
         }
     }
 
+    /// Warns once, before the program acts on the first answer of a server that it has not named.
+    fn warn_of_default_endpoints(&mut self, result: &Result<ServerMessage, Failed>) {
+        let is_served = match result {
+            Ok(_) => true,
+            Err(failed) => matches!(failed, Failed::Rejected(no) if no.slot.is_some()),
+        };
+        if is_served
+            && std::mem::take(&mut self.has_unchecked_default)
+            && !self.client.is_server_dev()
+        {
+            (self.listeners.on_warning)(NO_CLUSTER_WARNING);
+        }
+    }
+
     fn complete_call(&mut self, call: CallId, result: Result<ServerMessage, Failed>) {
+        self.warn_of_default_endpoints(&result);
         let Some(waiting) = self.waiters.remove(&call) else {
             return; // a call of the task itself
         };
@@ -615,12 +511,13 @@ impl Driver {
     }
 
     /// Subscribes to the state of a grant. All guards of a re-entrant grant share one channel.
-    fn subscribe_to_grant(&mut self, fence: Fence) -> watch::Receiver<GrantEvent> {
+    fn subscribe_to_grant(&mut self, fence: Fence) -> watch::Receiver<GrantState> {
         let validity = self.client.valid_until(fence).filter(|_| !self.has_left);
         let Some(until) = validity else {
             return watch::channel(GONE).1;
         };
-        let begin = || watch::channel(GrantEvent::Until(until)).0;
+        let news = GrantEvent::Until(until);
+        let begin = || watch::Sender::new(GrantState { news, until });
         self.guards.entry(fence).or_insert_with(begin).subscribe()
     }
 
@@ -628,7 +525,8 @@ impl Driver {
         let Some(teller) = self.guards.get(&fence) else {
             return;
         };
-        if teller.send(news).is_err() {
+        teller.send_modify(|state| state.update(news));
+        if teller.is_closed() {
             self.release(fence); // all its guards are gone without a command
         } else if matches!(news, GrantEvent::Lost(_)) {
             self.guards.remove(&fence);

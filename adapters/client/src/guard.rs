@@ -1,7 +1,7 @@
 //! The guard of a lock.
 
 use crate::client_handle::Client;
-use crate::connection_task::DriverMessage;
+use crate::connection_task::{DriverMessage, GrantState};
 use crate::error::Error;
 use crate::watch::Watching;
 use bytes::Bytes;
@@ -19,8 +19,8 @@ use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::{Claim, EventId, ItemView, LockEvent, LockEventKind, Scope};
 use tenure_core::wire::client::ServerMessage;
 use tenure_rt::clock::{self, millis};
-use tenure_rt::select;
 use tenure_rt::sync::{OwnedSemaphorePermit, watch};
+use tenure_rt::{lease_clock, select};
 
 /// How long the holder of a lost lock waits for its release. Most losses come from an outage, and
 /// the lock ends anyway.
@@ -39,7 +39,7 @@ pub struct Guard {
     grant: Grant,
     token: Token,
     slot: Slot,
-    events: watch::Receiver<GrantEvent>,
+    events: watch::Receiver<GrantState>,
     /// The events of the lock. Requested only when a task waits for news, since they cost a call.
     watch: Option<GuardWatch>,
     held: bool,
@@ -54,7 +54,7 @@ impl Guard {
         grant: Grant,
         token: Token,
         slot: Slot,
-        news: watch::Receiver<GrantEvent>,
+        news: watch::Receiver<GrantState>,
     ) -> Self {
         Self {
             client,
@@ -112,16 +112,23 @@ impl Guard {
 
     /// The channel on which the guard hears of its lock.
     #[cfg(test)]
-    pub(crate) fn event_receiver(&self) -> watch::Receiver<GrantEvent> {
+    pub(crate) fn event_receiver(&self) -> watch::Receiver<GrantState> {
         self.events.clone()
     }
 
     /// The state of the lock, as the client knows it.
     pub fn news(&self) -> GrantEvent {
-        *self.events.borrow()
+        self.events.borrow().news
     }
 
-    /// The time until which the lock counts as held, on the clock of `tenure_rt::lease_clock::now`.
+    /// Whether the program may rely on the lock at this moment. It reads the clock, so it is right
+    /// even after a pause of the process, before the client's task has run again.
+    pub fn is_held(&self) -> bool {
+        let until = self.events.borrow().until;
+        until.is_none_or(|until| lease_clock::now() < until)
+    }
+
+    /// The time until which the lock counts as held, on the clock of [`crate::now`].
     /// `None` means no limit. A lock that is in jeopardy or lost returns zero.
     pub fn until(&self) -> Option<HostTime> {
         match self.news() {
@@ -135,7 +142,7 @@ impl Guard {
     /// client can know. While a task waits here, the client learns at once if an operator takes the
     /// lock, not only with the next renewal.
     pub async fn lost(&mut self) -> Loss {
-        let mut news = *self.events.borrow_and_update();
+        let mut news = self.events.borrow_and_update().news;
         loop {
             if let GrantEvent::Lost(loss) = news {
                 return loss;
@@ -192,7 +199,8 @@ impl Guard {
     /// takes effect at once and keeps the fence. A change to more makes a new grant: from then on
     /// [`Self::fence`] returns a new fence, which your storage needs too. If other holders leave no
     /// room for it, it waits for up to `wait`, ahead of all clients that hold nothing. Until then,
-    /// and after a refusal, the lock stays as it was.
+    /// and after a refusal, the lock stays as it was. Of several locks it changes the one that
+    /// [`Grant::key`] names.
     ///
     /// From the call on, [`Self::grant`] shows only what both modes allow, since the change may
     /// precede the answer. That stays so if no server answers or the future is dropped. Then the
@@ -204,13 +212,12 @@ impl Guard {
     /// Others hold the lock; another conversion already waits for this grant to end
     /// (`codes::UPGRADE_DEADLOCK`); the lock is not held any more; or no server answered.
     pub async fn convert(&mut self, mode: Mode, wait: Duration) -> Result<(), Error> {
-        let parts = |mode| LockSet::one(self.grant.key().clone(), mode);
-        let had = self.grant.parts.first().mode;
-        let (had, meanwhile, requested) = (parts(had), parts(had.common(mode)), parts(mode));
-        self.grant.parts = meanwhile;
+        let had = self.grant.parts.clone();
+        let requested = with_first_mode(&had, mode)?;
+        self.grant.parts = with_first_mode(&had, had.first().mode.common(mode))?;
         let call = ClientCall::Convert {
             fence: self.grant.fence,
-            parts: requested.clone(),
+            parts: LockSet::one(self.grant.key().clone(), mode),
             wait_ms: millis(wait),
         };
         let mut reply = match self.client.call(call).await {
@@ -342,6 +349,13 @@ impl Guard {
             .notify_driver(DriverMessage::Forget(self.grant.fence));
         self.proof()
     }
+}
+
+/// The same locks, the first of them in another mode.
+fn with_first_mode(locks: &LockSet, mode: Mode) -> Result<LockSet, Failed> {
+    let mut parts = Vec::from_iter(locks.iter().cloned());
+    parts[0].mode = mode;
+    LockSet::new(parts).map_err(|_| Failed::Invalid("the lock can't have this mode"))
 }
 
 /// The events of a guard's lock. They only trigger a renewal or a check, and never change the state

@@ -1,11 +1,11 @@
 //! The async client of the lock service.
 //!
 //! ```no_run
-//! # async fn example() -> Result<(), tenure_client::Error> {
+//! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 //! use std::time::Duration;
 //! use tenure_client::{Client, Options};
 //!
-//! let client = Client::connect(Options::new(["127.0.0.1:7601"]))?;
+//! let client = Client::connect(Options::from_env()?)?;
 //! let guard = client
 //!     .lock("deploy/prod")
 //!     .holder("alice")
@@ -24,21 +24,18 @@
 //! `tenure_core::client::Client`, which makes all decisions: retries at other servers, renewals,
 //! and until when a lock counts as held.
 
-mod api_key_file;
 mod client_handle;
 mod connection_task;
 mod election;
 mod error;
 mod guard;
-mod latency_probe;
 mod limits;
 mod lock_request;
-mod no_server_detection;
 mod options;
-mod owner_search;
 mod queries;
 mod renewal;
 mod resume_session;
+pub mod settings;
 mod take_item;
 mod watch;
 mod work_queue;
@@ -56,10 +53,17 @@ pub use take_item::{ItemGuard, TakeRequest};
 pub use watch::Watching;
 pub use work_queue::{PushRequest, Pushed};
 
-pub use tenure_core::base::ids::{Fence, ItemId, SessionId, Slot, TicketId, TraceId, Version};
+pub use bytes::Bytes;
+pub use tenure_rt::lease_clock::now;
+pub use tenure_rt::net::{Dialer, OnLoopback};
+pub use tenure_rt::tls::Connector;
+
+pub use tenure_core::base::ids::{
+    ClusterId, Fence, ItemId, SessionId, Slot, TicketId, TraceId, Version,
+};
 pub use tenure_core::base::time::{ClusterTime, HostTime};
 pub use tenure_core::base::token::{PrivateKey, PublicKey, SessionText, TokenText};
-pub use tenure_core::client::{Failed, GrantEvent, Loss};
+pub use tenure_core::client::{Failed, GrantEvent, Loss, Members};
 pub use tenure_core::config::ConfigVersion;
 pub use tenure_core::node::input::{ClientRequest, Proof, Token, Verify};
 pub use tenure_core::protocol::answer::{Blocker, Grant};
@@ -110,6 +114,11 @@ pub type Stamp = ClusterTime;
 /// The earlier name of [`HostTime`].
 #[deprecated(note = "use `HostTime`")]
 pub type Timestamp = HostTime;
+
+/// Compiles the programs of the README.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;
 
 #[cfg(test)]
 mod tests;

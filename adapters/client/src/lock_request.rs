@@ -7,7 +7,7 @@ use crate::queries::Seen;
 use bytes::Bytes;
 use std::time::Duration;
 use tenure_core::base::limits::TTL_MS_DEFAULT;
-use tenure_core::client::{ClientCall, Failed};
+use tenure_core::client::{ClientCall, Failed, VERDICT_TIMEOUT};
 use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::{Acquire, Lifetime, Mode};
@@ -17,7 +17,7 @@ use tenure_core::protocol::tags::Tags;
 use tenure_core::query::ItemView;
 use tenure_core::wire::client::{Explained, ServerMessage};
 use tenure_core::wire::codes;
-use tenure_rt::clock::millis;
+use tenure_rt::clock::{self, millis};
 
 /// A request for a lock, to be completed by its methods. By default it is exclusive. It lasts as
 /// long as the client's session, or without a session for 30 s, renewed by the client.
@@ -29,6 +29,7 @@ pub struct LockRequest {
     mode: Mode,
     lifetime: Lifetime,
     wait: Duration,
+    timeout: Option<Duration>,
     holder: Bytes,
     renew: bool,
     reentrant: bool,
@@ -54,6 +55,7 @@ impl LockRequest {
             mode: Mode::Exclusive,
             lifetime: if session { Lifetime::Session } else { lease },
             wait: Duration::ZERO,
+            timeout: None,
             holder: Bytes::new(),
             renew: true,
             reentrant: false,
@@ -174,6 +176,15 @@ impl LockRequest {
         self
     }
 
+    /// How long the whole call may take, with its [wait](Self::wait) and with retries in an outage. A
+    /// claim that waits by then gets another second for the server's verdict. So the error tells a
+    /// held lock ([`Error::is_held`]) from an outage ([`Error::is_no_service`]). Without a timeout,
+    /// the call may take the client's [patience](crate::Options::patience) in addition to its wait.
+    pub const fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = Some(timeout);
+        self
+    }
+
     /// The holder's name, for people. At most 128 bytes.
     pub fn holder(mut self, holder: &str) -> Self {
         self.holder = Bytes::copy_from_slice(holder.as_bytes());
@@ -229,10 +240,16 @@ impl LockRequest {
     ///
     /// Another client has the lock ([`Error::is_held`]), or no server answered.
     pub async fn acquire(self) -> Result<Guard, Error> {
-        match self.value.clone() {
-            Some(value) => Box::pin(self.acquire_with_value(value)).await,
-            None => Ok(self.send_claim().await?.0),
-        }
+        let Some(value) = self.value.clone() else {
+            return Ok(self.send_claim().await?.0);
+        };
+        let timeout = self.timeout;
+        let acquire = Box::pin(self.acquire_with_value(value));
+        let Some(timeout) = timeout else {
+            return acquire.await;
+        };
+        let acquired = clock::timeout(timeout.saturating_add(VERDICT_TIMEOUT), acquire).await;
+        acquired.ok_or(Failed::TimedOut { sent: true })?
     }
 
     async fn acquire_with_value(self, value: Bytes) -> Result<Guard, Error> {
@@ -259,13 +276,20 @@ impl LockRequest {
     /// Makes the claim. A claim for an item of a work queue also gets that item.
     pub(crate) async fn send_claim(self) -> Result<(Guard, Option<Box<ItemView>>), Error> {
         let (client, renew) = (self.client.clone(), self.renew);
+        let timeout = self.timeout;
         let value = self.value.clone().filter(|value| !value.is_empty());
         let mut acquire = self.into_acquire_request()?;
         if value.is_some() && acquire.may_have_value() {
             acquire.parts = acquire.parts.with_value(value);
         }
         let permit = client.take_guard_permit()?;
-        let mut reply = client.call(ClientCall::Acquire { acquire, renew }).await?;
+        let mut reply = client
+            .call(ClientCall::Acquire {
+                acquire,
+                renew,
+                timeout,
+            })
+            .await?;
         let (
             ServerMessage::Decided {
                 answer: Answer::Granted(grant),

@@ -1,20 +1,24 @@
 //! The options of a client.
 
+use crate::settings::{ClientSettings, DEFAULT_ENDPOINTS, Sources};
 use bytes::Bytes;
 use std::fmt::Display;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 use tenure_core::base::ids::{ClusterId, TraceId};
 use tenure_core::base::token::{ApiKey, PrivateKey};
 use tenure_core::base::value_parsers::{decode_text, trim_pasted_value};
-use tenure_core::client::{SessionSettings, Settings};
+use tenure_core::client::{Discovery, Members, SessionSettings, Settings};
 use tenure_rt::clock::millis;
 use tenure_rt::net::Dialer;
 
-pub(crate) use endpoints::Endpoints;
+pub(crate) use endpoints::is_https;
+pub(crate) use listeners::Listeners;
 
 mod endpoints;
+mod listeners;
 
 /// The default for [`Options::patience`].
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -30,12 +34,22 @@ const MEASURE_EVERY_MIN: Duration = Duration::from_millis(100);
 /// The options of a client.
 #[derive(Clone, Debug)]
 pub struct Options {
-    pub(crate) endpoints: Vec<String>,
     pub(crate) settings: Settings,
     pub(crate) refusal_timeout: Option<Duration>,
     pub(crate) api_key_file: Option<PathBuf>,
     pub(crate) key_poll_interval: Duration,
-    pub(crate) dialer: Dialer,
+    /// Whether the API key and its file come from the variables or a file of settings.
+    is_key_inherited: bool,
+    /// `None` if it follows from the API key.
+    pub(crate) dialer: Option<Dialer>,
+    pub(crate) requires_tls: bool,
+    discovery: Option<bool>,
+    pub(crate) known_members: Option<Members>,
+    /// Whether no source has named a cluster.
+    pub(crate) has_default_endpoints: bool,
+    /// What is wrong with the files of settings, but does not prevent their use.
+    pub(crate) warnings: Vec<String>,
+    pub(crate) listeners: Listeners,
     pub(crate) measure_every: Option<Duration>,
 }
 
@@ -62,12 +76,15 @@ pub struct SessionOptions {
 impl Options {
     /// Begins with the addresses of the servers, each as `host:port`, a URL or a bare host (port
     /// 7601). If a port turns out to be that of HTTP, the client uses the next one. At least one
-    /// address is required, and any server answers all requests.
+    /// address is required, and any server answers all requests. With an `https://` URL the client
+    /// uses only TLS. This reads no variable and no file: see [`Self::from_env`].
     pub fn new<E: Into<String>>(endpoints: impl IntoIterator<Item = E>) -> Self {
         let endpoints: Vec<String> = endpoints.into_iter().map(Into::into).collect();
         Self {
+            requires_tls: endpoints.iter().any(|it| is_https(it)),
             settings: Settings {
-                servers: endpoints.len(),
+                endpoints,
+                discovery: Discovery::Full,
                 cluster: None,
                 session: None,
                 patience: DEFAULT_TIMEOUT,
@@ -77,20 +94,110 @@ impl Options {
                 zone: String::new(),
                 trace: TraceId::default(),
             },
-            endpoints,
             refusal_timeout: None,
             api_key_file: None,
             key_poll_interval: KEY_FILE_POLL_INTERVAL,
-            dialer: Dialer::PLAIN,
+            is_key_inherited: false,
+            dialer: None,
+            discovery: None,
+            known_members: None,
+            has_default_endpoints: false,
+            warnings: Vec::new(),
+            listeners: Listeners::default(),
             measure_every: Some(MEASURE_EVERY),
         }
     }
 
-    /// How to connect: with TLS, and as which user. The default is a plain connection, which
-    /// servers accept on loopback.
+    /// Begins with the addresses, the API key and the zone of this process: those of the `TENURE_`
+    /// variables, or else of the user's login, or else of `/etc/tenure/client.toml`. Without any
+    /// address the client uses loopback, and warns unless that server runs with `--dev`.
+    ///
+    /// # Errors
+    ///
+    /// A variable or a file is invalid, or a file can't be read.
+    pub fn from_env() -> io::Result<Self> {
+        Self::new(Vec::<String>::new()).or_env()
+    }
+
+    /// Takes what these options lack from the sources of [`Self::from_env`]. A file is skipped if it is
+    /// about another cluster than the addresses or the API key that are set.
+    ///
+    /// # Errors
+    ///
+    /// As for [`Self::from_env`].
+    pub fn or_env(self) -> io::Result<Self> {
+        let api_key = match &self.api_key_file {
+            Some(file) => format!("@{}", file.display()),
+            None => self.settings.api_key.0.clone(),
+        };
+        let sources = Sources::of_process().endpoints(&self.settings.endpoints);
+        Ok(self.or_settings(&sources.api_key(&api_key).read()?))
+    }
+
+    /// Takes what these options lack from `settings`.
+    #[must_use]
+    pub fn or_settings(mut self, settings: &ClientSettings) -> Self {
+        if self.settings.endpoints.is_empty() {
+            self.settings.endpoints = settings.endpoints();
+        }
+        let is_default = |endpoint: &String| DEFAULT_ENDPOINTS.contains(&endpoint.as_str());
+        self.has_default_endpoints =
+            settings.addresses_origin().is_none() && self.settings.endpoints.iter().all(is_default);
+        if self.settings.api_key.0.is_empty() && self.api_key_file.is_none() {
+            self.settings.api_key = ApiKey(settings.api_key().unwrap_or_default().to_owned());
+            self.api_key_file = settings.api_key_file().map(Path::to_owned);
+            self.is_key_inherited = true;
+        }
+        if self.settings.zone.is_empty() {
+            settings
+                .zone()
+                .unwrap_or_default()
+                .clone_into(&mut self.settings.zone);
+        }
+        self.discovery = self.discovery.or(settings.discovery());
+        self.requires_tls |= settings.requires_tls();
+        self.warnings.extend_from_slice(settings.warnings());
+        self
+    }
+
+    /// Whether the client uses addresses that servers tell it: those of the other members when its
+    /// server fails, and those of the group that owns its zone. The default is that it does, after it
+    /// has checked them. Switch it off if all connections must pass a proxy.
+    #[must_use]
+    pub const fn discovery(mut self, is_on: bool) -> Self {
+        self.discovery = Some(is_on);
+        self
+    }
+
+    /// Gives warnings about the settings to `listener`, instead of standard error. It must not block.
+    #[must_use]
+    pub fn on_warning(mut self, listener: impl Fn(&str) + Send + Sync + 'static) -> Self {
+        self.listeners.on_warning = Arc::new(listener);
+        self
+    }
+
+    /// Tells `listener` the members on each connection, and whenever they may have changed, unless
+    /// [`Self::discovery`] is off. It must not block.
+    #[must_use]
+    pub fn on_members(mut self, listener: impl Fn(Members) + Send + Sync + 'static) -> Self {
+        self.listeners.on_members = Arc::new(listener);
+        self
+    }
+
+    /// Begins with the members that [`Self::on_members`] of an earlier client was told. So this one
+    /// finds the cluster even if no configured address answers any more.
+    #[must_use]
+    pub fn known_members(mut self, members: Members) -> Self {
+        self.known_members = Some(members);
+        self
+    }
+
+    /// How to connect. By default a client with an API key uses TLS, and accepts only servers of the
+    /// cluster that the key names. Without a key it uses a plain connection, which servers accept on
+    /// loopback.
     #[must_use]
     pub fn dialer(mut self, dialer: Dialer) -> Self {
-        self.dialer = dialer;
+        self.dialer = Some(dialer);
         self
     }
 
@@ -156,6 +263,9 @@ impl Options {
     #[must_use]
     pub fn api_key(mut self, api_key: impl Into<String>) -> Self {
         self.settings.api_key = ApiKey(api_key.into());
+        if std::mem::take(&mut self.is_key_inherited) {
+            self.api_key_file = None;
+        }
         self
     }
 
@@ -165,6 +275,9 @@ impl Options {
     #[must_use]
     pub fn api_key_file(mut self, file: impl Into<PathBuf>) -> Self {
         self.api_key_file = Some(file.into());
+        if std::mem::take(&mut self.is_key_inherited) {
+            self.settings.api_key = ApiKey::default();
+        }
         self
     }
 
@@ -188,6 +301,20 @@ impl Options {
     pub const fn trace(mut self, trace: TraceId) -> Self {
         self.settings.trace = trace;
         self
+    }
+
+    /// The settings for the core's client.
+    pub(crate) fn core_settings(&self) -> Settings {
+        let endpoints = self.settings.endpoints.iter();
+        Settings {
+            endpoints: endpoints.map(|it| Self::normalize_endpoint(it)).collect(),
+            discovery: match (self.discovery, self.measure_every) {
+                (Some(false), _) => Discovery::Off,
+                (_, None) => Discovery::AfterFailure,
+                (_, Some(_)) => Discovery::Full,
+            },
+            ..self.settings.clone()
+        }
     }
 
     pub(crate) const fn has_session(&self) -> bool {

@@ -81,6 +81,12 @@ impl TakeRequest {
         self
     }
 
+    /// How long the whole call may take: see [`LockRequest::timeout`].
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.request = self.request.timeout(timeout);
+        self
+    }
+
     /// The worker's name, for people. At most 128 bytes.
     pub fn holder(mut self, holder: &str) -> Self {
         self.request = self.request.holder(holder);

@@ -317,6 +317,11 @@ impl Dialer {
         }
     }
 
+    /// Whether it can use TLS.
+    pub const fn has_tls(&self) -> bool {
+        self.tls.is_some()
+    }
+
     /// Uses its TLS on loopback too. There any account may take the port while the server is down.
     #[must_use]
     pub fn without_fallback(self) -> Self {
@@ -477,6 +482,11 @@ impl Stream {
     /// No program listens or answers there.
     pub async fn connect(address: SocketAddr) -> io::Result<Self> {
         Dialer::PLAIN.connect(address).await
+    }
+
+    /// Whether the connection uses TLS.
+    pub const fn has_tls(&self) -> bool {
+        matches!(self.inner, PlainOrTls::Tls(_))
     }
 
     /// The identity of the other end.

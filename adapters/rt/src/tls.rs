@@ -19,8 +19,7 @@ mod pinned_clients;
 mod stream;
 mod x509;
 
-pub(crate) use api_key::is_key_for_tls;
-pub use api_key::{TLS_KEY_MARK, authority_in_api_key};
+pub use api_key::{TLS_KEY_MARK, authority_in_api_key, is_key_for_tls};
 pub use cluster_authority::{Authorities, AuthorityId, IssueError};
 pub use external_host_connector::ExternalTlsError;
 pub use forwarded_client::ForwardedClient;

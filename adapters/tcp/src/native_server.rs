@@ -288,7 +288,9 @@ async fn serve_connection(
     writer.count_output(backlog.charge(0));
     let mut hello = BytesMut::new();
     // A client without a certificate may still send an API key.
-    let connection = ServerConnection::new(user.principal(), &server.config.current(), &mut hello);
+    let mut connection =
+        ServerConnection::new(user.principal(), &server.config.current(), &mut hello);
+    connection.set_dev(server.config.is_dev());
     writer.try_write(|out| out.extend_from_slice(&hello));
     writer.flush();
     let shared = NativeConnection {

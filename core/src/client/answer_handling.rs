@@ -18,15 +18,7 @@ use core::time::Duration;
 impl Client {
     pub(super) fn on_response(&mut self, id: RequestId, reply: ServerMessage) {
         if let ServerMessage::Hello { cluster, .. } = &reply {
-            if !self
-                .nearest
-                .accepts_group(self.link.server_index(), self.connection.group())
-            {
-                return self.drop_link();
-            }
-            let meant = self.settings.cluster.unwrap_or(*cluster);
-            self.nearest.set_cluster(meant);
-            return match meant == *cluster {
+            return match self.accept_server(*cluster) {
                 true => self.on_server_hello(),
                 false => self.drop_link(),
             };
@@ -43,6 +35,9 @@ impl Client {
             return; // a pong, or the answer to a request that was given up
         };
         let seq = pending.seq();
+        if let Some(claim) = pending.withdrawn_claim() {
+            return self.on_withdrawal_reply(id, pending, claim, reply);
+        }
         if let Some(claim) = pending.options.cancels
             && is_ticket_gone(&reply)
         {
@@ -57,6 +52,29 @@ impl Client {
             }
             self.on_request_settled(id, seq);
             self.on_success_reply(id, &pending, reply);
+        }
+    }
+
+    fn on_withdrawal_reply(
+        &mut self,
+        id: RequestId,
+        pending: PendingRequest,
+        claim: RequestId,
+        reply: ServerMessage,
+    ) {
+        match reply {
+            ServerMessage::Rejected(no) if is_retryable_code(no.code) => {
+                let code = no.code;
+                if self.on_withdrawal_postponed(claim) {
+                    self.schedule_retry(id, pending, no);
+                }
+                self.judge_server(code, false);
+            }
+            ServerMessage::Rejected(_) => self.on_withdrawal_answered(claim, false),
+            reply => {
+                self.on_quorum_confirmed();
+                self.on_withdrawal_answered(claim, proves_quorum(&reply));
+            }
         }
     }
 
@@ -84,6 +102,9 @@ impl Client {
         let Some(pending) = self.pending.remove(&id) else {
             return; // it answers a request that was given up
         };
+        if let Some(claim) = pending.withdrawn_claim() {
+            return self.on_withdrawal_answered(claim, false);
+        }
         let no = Rejection {
             code: codes::UNSUPPORTED.number,
             retryable: codes::UNSUPPORTED.retryable,
@@ -111,7 +132,7 @@ impl Client {
         if let Some(pending) = self.pending.get_mut(&id) {
             pending.is_queued = true;
             let first = pending.ticket.replace(ticket).is_none();
-            if first && pending.purpose == RequestPurpose::Background {
+            if first && pending.purpose == RequestPurpose::Background && !pending.is_withdrawn {
                 let is_of_session = pending.seq().is_some();
                 self.cancel_abandoned_claim(id, ticket, is_of_session);
             }
@@ -307,6 +328,11 @@ impl Client {
                 }
             }
         }
+        self.judge_server(code, is_from_log);
+    }
+
+    /// Handles what a refusal says about the server.
+    fn judge_server(&mut self, code: u16, is_from_log: bool) {
         if is_server_unavailable(code) {
             self.drop_link();
         } else if is_server_full(code) {

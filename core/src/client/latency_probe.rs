@@ -19,6 +19,7 @@ const ID: RequestId = RequestId::new(1);
 /// belongs to the client's cluster, takes clients, accepts this one, and reaches a majority.
 #[derive(Debug)]
 pub struct LatencyProbe {
+    settings: Settings,
     connection: ClientConnection,
     cluster: Option<ClusterId>,
     /// The group that the server must be in, if that matters.
@@ -32,12 +33,22 @@ pub struct LatencyProbe {
 impl LatencyProbe {
     pub(super) fn new(settings: &Settings, cluster: Option<ClusterId>) -> Self {
         Self {
+            settings: settings.clone(),
             connection: settings.new_connection(),
             cluster,
             group: None,
             pings: 0,
             sent: HostTime::ZERO,
             min_rtt: Duration::MAX,
+        }
+    }
+
+    /// The same probe, for another connection.
+    #[must_use]
+    pub fn restarted(&self) -> Self {
+        Self {
+            group: self.group,
+            ..Self::new(&self.settings, self.cluster)
         }
     }
 
@@ -72,7 +83,7 @@ impl LatencyProbe {
         if matches!(message, ServerMessage::Hello { cluster, .. } if Some(*cluster) == self.cluster)
             && self
                 .group
-                .is_none_or(|it| Some(it) == self.connection.group())
+                .is_none_or(|it| Some(it) == self.connection.group().or(self.cluster))
         {
             // The cheapest read that needs a majority: no claim has this ticket.
             let ticket = TicketId::default();

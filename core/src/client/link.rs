@@ -2,9 +2,10 @@
 
 use super::pending_request::{PendingRequest, RequestPurpose};
 use super::{Client, LinkId, Output};
-use crate::base::ids::RequestId;
+use crate::base::ids::{ClusterId, RequestId};
 use crate::base::time::HostTime;
 use crate::base::token::ApiKey;
+use alloc::string::String;
 use core::time::Duration;
 
 /// How long making a connection may take, and then how long the server may take to send its hello.
@@ -37,10 +38,31 @@ pub(super) enum LinkPhase {
     Ready,
 }
 
+/// Where a connection leads.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) struct Target {
+    pub(super) address: String,
+    /// The group that must answer at a learned address. `None` for a configured one.
+    pub(super) group: Option<ClusterId>,
+}
+
+impl Target {
+    pub(super) fn configured(address: &str) -> Self {
+        Self {
+            address: address.into(),
+            group: None,
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct Link {
     number: u64,
-    server: usize,
+    target: Target,
+    /// Whether a learned address has just failed, so that a configured one must get this attempt.
+    is_turn_of_configured: bool,
+    /// The number of attempts since the last pause.
+    unpaused: u32,
     pub(super) phase: LinkPhase,
     received_at: HostTime,
     pinged_at: HostTime,
@@ -60,10 +82,12 @@ pub(super) struct Link {
 }
 
 impl Link {
-    pub(super) const fn new(server: usize, now: HostTime) -> Self {
+    pub(super) const fn new(target: Target, now: HostTime) -> Self {
         Self {
             number: 0,
-            server,
+            target,
+            is_turn_of_configured: false,
+            unpaused: 0,
             phase: LinkPhase::Down(now),
             received_at: now,
             pinged_at: now,
@@ -81,8 +105,15 @@ impl Link {
         LinkId(self.number)
     }
 
-    pub(super) const fn server_index(&self) -> usize {
-        self.server
+    pub(super) const fn target(&self) -> &Target {
+        &self.target
+    }
+
+    /// Whether a learned address that is confirmed may take the place of this attempt: no server
+    /// has greeted yet, and the configured one may never do so.
+    pub(super) const fn may_give_way(&self) -> bool {
+        let is_greeted = matches!(self.phase, LinkPhase::Joining | LinkPhase::Ready);
+        !is_greeted && !self.is_turn_of_configured && self.target.group.is_none()
     }
 
     pub(super) fn is_current(&self, link: LinkId) -> bool {
@@ -139,42 +170,89 @@ impl Client {
         self.on_link_down();
     }
 
-    /// Closes a connection that works, and connects to `server` at once.
-    pub(super) fn switch_to_server(&mut self, server: usize) {
-        self.drop_link();
-        (self.link.server, self.link.short_lived) = (server, 0);
-        self.link.phase = LinkPhase::Down(self.now);
-        self.schedule_wake(self.now);
+    /// Closes a connection that works, and connects to `target` at once.
+    pub(super) fn switch_to_server(&mut self, target: Target) {
+        self.configured.move_to(&target.address);
+        self.link.short_lived = 0;
+        self.redirect_attempt(target);
+    }
+
+    /// Connects to `target` at once. The present connection or attempt does not count as failed.
+    pub(super) fn redirect_attempt(&mut self, target: Target) {
+        if !matches!(self.link.phase, LinkPhase::Down(_)) {
+            let link = self.link.id();
+            self.out.push(Output::Disconnect { link });
+        }
+        self.reset_link(target, Duration::ZERO);
+    }
+
+    /// Goes on at `target`, since the name of the present one has other addresses. A connection that
+    /// was made stays.
+    pub(super) fn replace_outdated_target(&mut self, target: Target) {
+        match self.link.phase {
+            LinkPhase::Down(_) => self.link.target = target,
+            LinkPhase::Connecting(_) => self.redirect_attempt(target),
+            LinkPhase::AwaitingHello(_) | LinkPhase::Joining | LinkPhase::Ready => {}
+        }
     }
 
     /// Handles the end of the connection. Requests in flight have no answer.
     pub(super) fn on_link_down(&mut self) {
-        let servers = u32::try_from(self.settings.servers).unwrap_or(u32::MAX);
-        let rounds = self.link.failed_link_count() / servers;
-        match self.link.ready_at.take() {
-            Some(since) if self.now.since(since) >= STABLE_LINK_AGE => self.link.short_lived = 1,
+        let addresses = u32::try_from(self.configured.count()).unwrap_or(u32::MAX);
+        let rounds = self.link.failed_link_count() / addresses;
+        let age = self.link.ready_at.map(|since| self.now.since(since));
+        match age {
+            Some(age) if age >= STABLE_LINK_AGE => self.link.short_lived = 1,
             Some(_) => self.link.short_lived = self.link.short_lived.saturating_add(1),
             None => self.link.failures = self.link.failures.saturating_add(1),
         }
-        self.link.server = (self.link.server + 1) % self.settings.servers;
-        if let Some(left) = self.nearest.on_link_down() {
-            self.link.server = left;
+        let target = self.next_target(age.is_some_and(|age| age >= STABLE_LINK_AGE));
+        // Another server may work, so it is tried at once. After all have failed, the client pauses:
+        // once in a round, and after each server that it reached.
+        self.link.unpaused = self.link.unpaused.saturating_add(1);
+        let was_reached = !matches!(self.link.phase, LinkPhase::Connecting(_));
+        let pauses = self.link.failed_link_count() >= addresses
+            && (was_reached || self.link.unpaused >= addresses);
+        let mut delay = Duration::ZERO;
+        if pauses && target.group.is_none() {
+            self.link.unpaused = 0;
+            delay = self.backoff(rounds);
         }
+        self.reset_link(target, delay);
+    }
+
+    /// Chooses the address after a failure. The configured ones get at least every second attempt.
+    fn next_target(&mut self, was_stable: bool) -> Target {
+        let failed = &self.link.target;
+        self.learned
+            .forget_results(|address| was_stable || address == failed.address);
+        self.link.is_turn_of_configured = failed.group.is_some() && !was_stable;
+        if let Some(left) = self.nearest.take_server_left() {
+            self.configured.move_to(&left.address);
+            return left;
+        }
+        self.probe_learned_addresses();
+        let learned = self.learned.any_reached();
+        let learned = learned.filter(|_| !self.link.is_turn_of_configured);
+        learned.unwrap_or_else(|| self.configured.advance())
+    }
+
+    /// Forgets all that belongs to the connection. The next one is made after `delay`.
+    fn reset_link(&mut self, target: Target, delay: Duration) {
+        self.link.target = target;
+        self.link.phase = LinkPhase::Down(self.now.plus(delay));
+        self.link.ready_at = None;
         self.link.full_since = None;
         self.link.rejoin_at = None;
-        // Another server may work, so it is tried at once. After all have failed, the client
-        // pauses.
-        let delay = match self.link.failed_link_count() < servers {
-            true => Duration::ZERO,
-            false => self.backoff(rounds),
-        };
-        self.link.phase = LinkPhase::Down(self.now.plus(delay));
+        self.link.open_ping = None;
+        self.nearest.forget_comparisons();
+        self.owner_search.cancel();
         self.connection = self.settings.new_connection();
         self.incoming.clear();
         self.outgoing.clear();
         self.drop_link_bound_requests();
+        self.reset_withdrawals();
         self.on_session_disconnected();
-        self.link.open_ping = None;
         self.schedule_wake(self.now.plus(delay));
     }
 
@@ -219,7 +297,7 @@ impl Client {
         self.schedule_wake(when);
     }
 
-    pub(super) const fn on_quorum_confirmed(&mut self) {
+    pub(super) fn on_quorum_confirmed(&mut self) {
         (self.link.full_since, self.link.short_lived) = (None, 0);
         self.nearest.confirm_move();
     }
@@ -234,7 +312,8 @@ impl Client {
                 self.link.on_received(now);
                 self.out.push(Output::Connect {
                     link: self.link.id(),
-                    server: self.link.server,
+                    address: self.link.target.address.clone(),
+                    is_learned: self.link.target.group.is_some(),
                 });
                 self.schedule_wake(now.plus(CONNECT_TIMEOUT));
             }

@@ -6,14 +6,14 @@
 //! A move closes one connection and makes another. So it waits for a moment in which no request is
 //! open, and in which the session and every grant would outlast a move that fails.
 //!
-//! A client whose connection is forwarded moves to a server of the group that owns its zone. It learns only
-//! one, so addresses that stop working delay a failover by one attempt at most. That move does not wait for
-//! requests that can be repeated: a client that is never idle is the one that should leave the forwarder.
+//! A client whose connection is forwarded moves to a server of the group that owns its zone. That move does
+//! not wait for requests that can be repeated: a client that is never idle is the one that should leave the
+//! forwarder.
 
-use super::link::LinkPhase;
+use super::link::{LinkPhase, Target};
 use super::{CONNECT_TIMEOUT, Client, LatencyProbe};
-use crate::base::ids::ClusterId;
 use crate::base::time::HostTime;
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -39,68 +39,55 @@ const MOVE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// What the client knows about the distance of its servers.
 #[derive(Debug, Default)]
 pub(super) struct NearestServer {
-    /// The cluster of the client's server.
-    cluster: Option<ClusterId>,
-    /// For each server, in how many measurements in a row it was nearer than the client's own.
-    /// Empty before the first measurement.
-    wins: Vec<u32>,
+    /// For each address, in how many measurements in a row it was nearer than the client's own. It
+    /// has no zeros.
+    wins: BTreeMap<String, u32>,
+    has_measured: bool,
     /// The number of recent moves. Each measurement that finds no nearer server takes one off.
     recent_moves: u32,
-    /// The server to move to.
-    target: Option<usize>,
+    /// The configured address to move to.
+    target: Option<String>,
     poll_at: HostTime,
     /// The server that the client left, until a majority has served it at the new one.
-    previous: Option<usize>,
+    previous: Option<Target>,
     /// When the client returns, unless the new server is ready for requests by then.
     return_at: Option<HostTime>,
-    /// The index of the owner's server, if the client has learned one.
-    owner: Option<usize>,
-    /// The ID of the group that was last named as the owner.
-    owner_group: Option<ClusterId>,
-    /// Whether the client has yet to move there.
-    is_owner_new: bool,
 }
 
 impl NearestServer {
-    pub(super) const fn set_cluster(&mut self, cluster: ClusterId) {
-        self.cluster = Some(cluster);
-    }
-
-    /// Whether the client may use a server of `group`. A learned address must lead to the owner, and not to a
-    /// restored copy of it, which has the same cluster.
-    pub(super) fn accepts_group(&self, server: usize, group: Option<ClusterId>) -> bool {
-        self.owner != Some(server) || group == self.owner_group
-    }
-
-    pub(super) const fn confirm_move(&mut self) {
+    pub(super) fn confirm_move(&mut self) {
         self.previous = None;
     }
 
-    /// Forgets the comparisons with a server whose connection has ended. Returns the server to go
-    /// back to, if that connection was a move that failed.
-    pub(super) fn on_link_down(&mut self) -> Option<usize> {
-        self.wins.fill(0);
-        (self.target, self.return_at, self.is_owner_new) = (None, None, false);
+    /// The server to go back to, if the connection that has ended was a move that failed.
+    pub(super) const fn take_server_left(&mut self) -> Option<Target> {
         self.previous.take()
     }
 
+    /// Forgets the comparisons with a server whose connection has ended.
+    pub(super) fn forget_comparisons(&mut self) {
+        self.wins.clear();
+        self.target = None;
+        self.return_at = None;
+    }
+
     /// Compares the round trips of all servers with `own`, that of the client's server.
-    fn compare_round_trips(&mut self, own: Option<Duration>, round_trips: &[Option<Duration>]) {
-        let is_nearer = |(own, other): (Duration, Duration)| {
-            own.saturating_sub(other) >= GAIN_MIN.max(own / GAIN_PARTS)
+    fn compare_round_trips(&mut self, own: Option<Duration>, all: &BTreeMap<String, Duration>) {
+        let is_nearer = |other: Duration| {
+            own.is_some_and(|own| own.saturating_sub(other) >= GAIN_MIN.max(own / GAIN_PARTS))
         };
-        self.wins.resize(round_trips.len(), 0);
-        for (wins, other) in self.wins.iter_mut().zip(round_trips) {
-            *wins = match own.zip(*other).is_some_and(is_nearer) {
-                true => wins.saturating_add(1),
-                false => 0,
-            };
-        }
-        let all = self.wins.iter().zip(round_trips).enumerate();
-        let proved = all.filter(|(_, (wins, _))| **wins >= WINS_MIN << self.recent_moves);
-        let nearest = proved.min_by_key(|(_, (_, round_trip))| **round_trip);
-        self.target = nearest.map(|(server, _)| server);
-        if self.wins.iter().all(|wins| *wins == 0) {
+        let nearer = all.iter().filter(|(_, other)| is_nearer(**other));
+        let wins = nearer.map(|(address, _)| {
+            let before = self.wins.get(address).copied().unwrap_or(0);
+            (address.clone(), before.saturating_add(1))
+        });
+        self.wins = wins.collect();
+        self.has_measured = true;
+        let wins = self.wins.iter();
+        let proved = wins.filter(|(_, wins)| **wins >= WINS_MIN << self.recent_moves);
+        let nearest = proved.min_by_key(|(address, _)| all.get(*address));
+        self.target = nearest.map(|(address, _)| address.clone());
+        if self.wins.is_empty() {
             self.recent_moves = self.recent_moves.saturating_sub(1);
         }
     }
@@ -108,46 +95,32 @@ impl NearestServer {
 
 impl Client {
     /// How long the caller waits before it measures all servers: at most `longest`, and a random
-    /// time, so that clients do not measure together. `None` if there is only one server.
+    /// time, so that clients do not measure together. `None` while there is only one server.
     pub fn pause_before_measuring(&mut self, longest: Duration) -> Option<Duration> {
-        let wins = self.nearest.wins.iter().max();
-        let longest = match wins.is_none_or(|wins| *wins == 1) {
+        let is_early = !self.nearest.has_measured || self.nearest.wins.values().max() == Some(&1);
+        let longest = match is_early {
             true => longest.min(EARLY_MEASURE_PAUSE_MAX),
             false => longest,
         };
-        (self.settings.servers > 1).then(|| self.jitter(longest))
+        let has_choice = self.configured.count() > 1 || self.link.target().group.is_some();
+        has_choice.then(|| self.jitter(longest))
+    }
+
+    /// The configured addresses, and the one that the client uses.
+    pub fn addresses_to_measure(&self) -> Vec<String> {
+        let own = Some(&self.link.target().address).filter(|it| !self.configured.has_address(it));
+        self.configured.addresses().chain(own).cloned().collect()
     }
 
     /// Begins the measurement of one server, for [`super::Input::Measured`].
     pub fn new_probe(&self) -> LatencyProbe {
-        LatencyProbe::new(&self.settings, self.nearest.cluster)
+        LatencyProbe::new(&self.settings, self.cluster)
     }
 
-    /// The addresses of the group that owns the zone, once after each connection that is forwarded there.
-    /// Each has a probe, which gets a result only at a server of that group.
-    pub fn take_owner_addresses(&mut self) -> Option<Vec<(String, LatencyProbe)>> {
-        let addresses = self.connection.take_owner_addresses()?.into_iter();
-        let group = self.connection.group()?;
-        (self.nearest.owner_group, self.nearest.is_owner_new) = (Some(group), false);
-        Some(
-            addresses
-                .map(|it| (it, self.new_probe().in_group(group)))
-                .collect(),
-        )
-    }
-
-    pub(super) fn on_owner_reached(&mut self) {
-        let owner = *self.nearest.owner.get_or_insert(self.settings.servers);
-        (self.settings.servers, self.nearest.is_owner_new) = (owner + 1, true);
-    }
-
-    pub(super) fn on_round_trips_measured(&mut self, round_trips: &[Option<Duration>]) {
-        assert!(
-            round_trips.len() == self.settings.servers,
-            "each server is measured"
-        );
-        let own = round_trips.get(self.link.server_index()).copied().flatten();
-        self.nearest.compare_round_trips(own, round_trips);
+    pub(super) fn on_round_trips_measured(&mut self, mut round_trips: BTreeMap<String, Duration>) {
+        let own = round_trips.get(&self.link.target().address).copied();
+        round_trips.retain(|address, _| self.configured.has_address(address));
+        self.nearest.compare_round_trips(own, &round_trips);
     }
 
     /// Begins a move if this is the moment for it, and gives up one that takes too long.
@@ -160,11 +133,17 @@ impl Client {
             };
         }
         self.nearest.return_at = None;
-        let owner = self.nearest.owner.filter(|_| self.nearest.is_owner_new);
-        let nearer = self.nearest.target.filter(|_| self.pending.is_empty());
-        let Some(target) = owner
-            .or(nearer)
-            .filter(|_| self.now >= self.nearest.poll_at)
+        if self.now < self.nearest.poll_at {
+            return;
+        }
+        let nearer = self
+            .nearest
+            .target
+            .as_deref()
+            .filter(|_| self.pending.is_empty());
+        let Some(target) = self
+            .found_owner()
+            .or_else(|| nearer.map(Target::configured))
         else {
             return;
         };
@@ -173,7 +152,7 @@ impl Client {
             self.nearest.poll_at = self.now.plus(MOVE_POLL_INTERVAL);
             return;
         }
-        let left = self.link.server_index();
+        let left = self.link.target().clone();
         self.switch_to_server(target);
         self.nearest.previous = Some(left);
         self.nearest.return_at = Some(self.now.plus(MOVE_TIMEOUT));

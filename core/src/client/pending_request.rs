@@ -55,6 +55,8 @@ pub(super) struct PendingRequest {
     /// Whether it waited for the end of another request before its first send. It must then follow
     /// that request's consequences.
     pub(super) was_blocked: bool,
+    /// Whether it is a claim that is being withdrawn, and so must not be sent again.
+    pub(super) is_withdrawn: bool,
     pub(super) options: RequestOptions,
 }
 
@@ -63,6 +65,8 @@ pub(super) struct PendingRequest {
 pub(super) struct RequestOptions {
     /// How long a claim may wait in its queue, in addition to the patience for an answer.
     pub(super) wait: Duration,
+    /// When the call ends at the latest, whatever is left of its wait.
+    pub(super) ends_at: Option<HostTime>,
     /// Whether the client renews the grant.
     pub(super) renew: bool,
     /// Whether it must not be done twice, so that a retry must be recognized.
@@ -71,7 +75,7 @@ pub(super) struct RequestOptions {
     pub(super) by_proof: bool,
     /// The number of the renewal that this renewal follows.
     pub(super) follows: Option<u32>,
-    /// The waiting claim that this request cancels.
+    /// The claim that this request cancels or withdraws.
     pub(super) cancels: Option<RequestId>,
     pub(super) transferred: Option<Box<HeldGrant>>,
 }
@@ -93,7 +97,20 @@ impl PendingRequest {
             ticket: None,
             is_queued: false,
             was_blocked: false,
+            is_withdrawn: false,
             options: RequestOptions::default(),
+        }
+    }
+
+    /// Makes the deadline, and the wait that a server is asked for, end with the call.
+    pub(super) fn limit_to_end_of_call(&mut self, now: HostTime) {
+        let Some(ends_at) = self.options.ends_at else {
+            return;
+        };
+        self.deadline = self.deadline.min(ends_at);
+        if let ClientRequest::Acquire(acquire) = &mut self.request {
+            let left_ms = u64::try_from(ends_at.since(now).as_millis()).unwrap_or(u64::MAX);
+            acquire.wait_ms = acquire.wait_ms.min(left_ms.max(1));
         }
     }
 

@@ -21,6 +21,9 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use core::time::Duration;
 
+/// How long a claim that is in a queue at the end of its call waits for the server's verdict.
+pub const VERDICT_TIMEOUT: Duration = Duration::from_secs(1);
+
 impl Client {
     /// Starts a call of the caller.
     pub(super) fn on_call(&mut self, call: CallId, client_call: ClientCall) {
@@ -46,6 +49,7 @@ impl Client {
         let give_up = self.now.plus(self.settings.patience);
         let mut pending = PendingRequest::new(RequestPurpose::Call(call), request, give_up);
         pending.options = terms;
+        pending.limit_to_end_of_call(self.now);
         let id = self.next_request_id();
         if let ClientRequest::Convert(convert) = &pending.request
             && let Some(hold) = self.grants.get_mut(&convert.fence)
@@ -53,7 +57,7 @@ impl Client {
             hold.converting = Some(id);
         }
         self.calls.insert(call, id);
-        self.schedule_wake(give_up);
+        self.schedule_wake(pending.deadline);
         let claims = matches!(pending.request, ClientRequest::Acquire(_));
         self.pending.insert(id, pending);
         if claims {
@@ -89,7 +93,12 @@ impl Client {
         terms: &mut RequestOptions,
     ) -> Result<ClientRequest, Failed> {
         match client_call {
-            ClientCall::Acquire { acquire, renew } => {
+            ClientCall::Acquire {
+                acquire,
+                renew,
+                timeout,
+            } => {
+                terms.ends_at = timeout.map(|timeout| self.now.plus(timeout));
                 terms.renew = renew;
                 terms.wait = Duration::from_millis(acquire.wait_ms);
                 Ok(ClientRequest::Acquire(acquire))
@@ -178,8 +187,8 @@ impl Client {
     }
 
     /// Lets a request continue without a caller. A release is still sent. A claim that a server may
-    /// have received leaves its queue. The client repeats the claim until it knows the outcome, and
-    /// releases what it got.
+    /// have received is withdrawn. Where that is impossible, it leaves its queue, and the client
+    /// repeats it until it knows the outcome, and releases what it got.
     fn detach_caller(&mut self, id: RequestId) {
         let give_up = self.now.plus(self.settings.patience);
         let Some(pending) = self.pending.get_mut(&id) else {
@@ -192,6 +201,7 @@ impl Client {
         }
         pending.purpose = RequestPurpose::Background;
         pending.deadline = give_up;
+        pending.options.ends_at = None;
         // A server that has not seen the claim must not queue it.
         if let ClientRequest::Acquire(Acquire { wait_ms, .. })
         | ClientRequest::Convert(Convert { wait_ms, .. }) = &mut pending.request
@@ -204,8 +214,11 @@ impl Client {
         if let Some(parts) = pending.claimed_locks() {
             self.abandoned.add(id, parts);
         }
-        if let Some(ticket) = pending.ticket {
-            let is_of_session = pending.seq().is_some();
+        let ticket = pending.ticket;
+        let is_of_session = pending.seq().is_some();
+        if !self.withdraw(id)
+            && let Some(ticket) = ticket
+        {
             self.cancel_abandoned_claim(id, ticket, is_of_session);
         }
     }
@@ -340,7 +353,7 @@ impl Client {
             LinkPhase::Down(_) | LinkPhase::Connecting(_) | LinkPhase::AwaitingHello(_) => false,
         };
         let is_due = pending.retry_at.is_none_or(|at| at <= self.now);
-        if !may || pending.sent.is_some() || !is_due {
+        if !may || pending.sent.is_some() || !is_due || pending.is_withdrawn {
             return;
         }
         if pending.is_past_dedup_window(self.now) {
@@ -364,6 +377,7 @@ impl Client {
             let wait = core::mem::take(&mut pending.options.wait);
             pending.deadline = pending.deadline.plus(wait);
         }
+        pending.limit_to_end_of_call(self.now);
         pending.sent = Some(self.now);
         pending.retry_at = None;
         let late_at = pending.answer_deadline(self.settings.attempt_timeout());
@@ -489,6 +503,11 @@ impl Client {
         let Some(pending) = self.pending.get_mut(&id) else {
             return;
         };
+        if pending.is_queued && pending.options.ends_at.take().is_some() {
+            let deadline = self.now.plus(VERDICT_TIMEOUT);
+            pending.deadline = deadline;
+            return self.schedule_wake(deadline);
+        }
         let (kind, may_be_done) = (pending.purpose, pending.may_have_applied());
         let goes_on = pending.is_release() || pending.is_claim() && may_be_done;
         match pending.options.transferred.take() {
@@ -548,7 +567,7 @@ impl Client {
         self.lose_and_release_grant(fence, Loss::Converted);
     }
 
-    fn remove_pending_request(&mut self, id: RequestId) {
+    pub(super) fn remove_pending_request(&mut self, id: RequestId) {
         let Some(pending) = self.pending.remove(&id) else {
             return;
         };

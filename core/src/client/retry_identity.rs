@@ -81,6 +81,7 @@ impl Client {
         if seq.is_some_and(|seq| self.unanswered.remove(&seq)) {
             self.may_send |= was_full && self.unanswered.first().copied() != oldest;
         }
+        self.withdrawals.forget(id);
         self.unblock_claims(id);
     }
 

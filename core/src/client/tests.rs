@@ -18,6 +18,7 @@ mod background_cleanup;
 mod connection_locks;
 mod convert;
 mod deadlines;
+mod discovery;
 mod failover;
 mod in_doubt;
 mod lease_validity;
@@ -28,6 +29,7 @@ mod reenter;
 mod resume;
 mod retries;
 mod revoked;
+mod withdrawals;
 
 fn config() -> Config {
     let member = Member {
@@ -46,7 +48,8 @@ const BEGAN: HostTime = HostTime::from_nanos(1_000_000_000);
 
 fn settings(servers: usize, session_ttl_ms: Option<u64>) -> Settings {
     Settings {
-        servers,
+        endpoints: (0..servers).map(|server| format!("{server}")).collect(),
+        discovery: Discovery::Full,
         cluster: Some(ClusterId([7; 16])),
         session: session_ttl_ms.map(|ttl_ms| SessionSettings {
             ttl_ms,
@@ -70,7 +73,7 @@ struct World {
     /// Requests that the server has received and not answered.
     requests: Vec<IncomingRequest>,
     outputs: Vec<Output>,
-    /// The servers that the client connected to.
+    /// The servers that the client connected to. Their addresses are numbers.
     servers: Vec<usize>,
     now: HostTime,
     /// No address answers.
@@ -78,6 +81,10 @@ struct World {
     calls: u64,
     /// All answers of the server are lost, including those to pings.
     is_deaf: bool,
+    /// The configuration of all servers.
+    config: Config,
+    /// The servers at which a connection is neither made nor refused.
+    dead: Vec<usize>,
 }
 
 impl World {
@@ -100,6 +107,8 @@ impl World {
             unreachable: false,
             calls: 0,
             is_deaf: false,
+            config: config(),
+            dead: Vec::new(),
         };
         world.step(Input::Tick);
         world
@@ -138,14 +147,18 @@ impl World {
 
     fn handle_output(&mut self, output: Output, inputs: &mut Vec<Input>) {
         match output {
-            Output::Connect { link, server } => {
+            Output::Connect { link, address, .. } => {
+                let server = address.parse().unwrap();
                 self.requests.clear();
                 self.servers.push(server);
+                if self.dead.contains(&server) {
+                    return;
+                }
                 if self.unreachable {
                     return inputs.push(Input::Down { link });
                 }
                 let mut bytes = BytesMut::new();
-                let connection = ServerConnection::new(Principal::Local, &config(), &mut bytes);
+                let connection = ServerConnection::new(Principal::Local, &self.config, &mut bytes);
                 self.connection = Some((link, connection));
                 inputs.push(Input::Connected { link });
                 let bytes = bytes.freeze();
@@ -164,13 +177,14 @@ impl World {
                 assert_eq!(*of, link);
                 let (mut bytes, mut out) = (BytesMut::from(&bytes[..]), BytesMut::new());
                 connection
-                    .read_requests(&config(), &mut bytes, &mut self.requests, &mut out)
+                    .read_requests(&self.config, &mut bytes, &mut self.requests, &mut out)
                     .unwrap();
                 if !out.is_empty() && !self.is_deaf {
                     let bytes = out.freeze();
                     inputs.push(Input::Received { link, bytes });
                 }
             }
+            Output::Members(members) if members.native.is_empty() => {}
             other => self.outputs.push(other),
         }
     }
@@ -183,7 +197,7 @@ impl World {
     }
 
     fn reply(&mut self, number: u64, reply: &Reply) {
-        self.reply_with_config(&config(), number, reply);
+        self.reply_with_config(&self.config.clone(), number, reply);
     }
 
     /// A server with this configuration answers.
@@ -367,6 +381,7 @@ fn acquire(life: Lifetime, wait_ms: u64) -> ClientCall {
     ClientCall::Acquire {
         acquire,
         renew: true,
+        timeout: None,
     }
 }
 

@@ -29,6 +29,7 @@ mod lock_claim;
 mod lock_events;
 mod lock_metadata;
 mod lock_views;
+mod member_lists;
 mod requests;
 mod server_connection;
 mod session_access;
@@ -40,6 +41,7 @@ pub use client_connection::{
     ServerRow,
 };
 pub use forwarding::{CommandRelay, Handover, read_forwarded_for};
+pub use member_lists::MemberList;
 pub use server_connection::{IncomingRequest, ServerConnection};
 pub use stream_registers::RegisterError;
 

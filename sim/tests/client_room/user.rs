@@ -7,7 +7,8 @@ use tenure_core::base::ids::{ClusterId, Fence, Seed, TraceId};
 use tenure_core::base::time::HostTime;
 use tenure_core::base::token::{ApiKey, PrivateKey};
 use tenure_core::client::{
-    CallId, Client, ClientCall, GrantEvent, Input, LinkId, Output, SessionSettings, Settings,
+    CallId, Client, ClientCall, Discovery, GrantEvent, Input, LinkId, Output, SessionSettings,
+    Settings,
 };
 use tenure_core::node::input::{ClientRequest, Proof};
 use tenure_core::protocol::answer::Answer;
@@ -57,6 +58,10 @@ pub(crate) fn queue() -> Key {
     Key::channel("jobs", None).expect("a good name")
 }
 
+fn server_at(address: &str) -> usize {
+    address.parse().expect("an address is an index")
+}
+
 fn scale(value: u64, by: u64, of: u64) -> u64 {
     let scaled = u128::from(value) * u128::from(by) / u128::from(of);
     u64::try_from(scaled).unwrap_or(u64::MAX)
@@ -79,7 +84,9 @@ pub(crate) struct User {
 
 /// An action of a program that the simulated world must carry out or check.
 pub(crate) enum UserAction {
-    Connect(LinkId, usize),
+    /// The server, whose address is its index, and whether a server has told it.
+    Connect(LinkId, usize, bool),
+    Probe(usize),
     Disconnect(LinkId),
     Send(LinkId, Bytes),
     /// The program believes in a new grant, or in an old one for longer.
@@ -98,8 +105,14 @@ impl User {
         let session = number.is_multiple_of(2);
         // Some sessions also end with their connection.
         let by_connection = number.is_multiple_of(4);
+        // Some programs know one server, and learn the others from it.
+        let is_known = |server: &usize| number % 3 != 1 || *server == number % servers;
         let settings = Settings {
-            servers,
+            endpoints: (0..servers)
+                .filter(is_known)
+                .map(|it| it.to_string())
+                .collect(),
+            discovery: Discovery::Full,
             cluster: Some(ClusterId([7; 16])),
             session: session.then(|| SessionSettings {
                 ttl_ms: rand.range(1_000, if by_connection { 20_000 } else { 3_000 }),
@@ -206,7 +219,12 @@ impl User {
             )
         };
         let renew = rand.below(4) > 0;
-        let input = self.call(ClientCall::Acquire { acquire, renew });
+        let timeout = (rand.below(4) == 0).then(|| Duration::from_millis(rand.range(1, 3_000)));
+        let input = self.call(ClientCall::Acquire {
+            acquire,
+            renew,
+            timeout,
+        });
         self.claims.insert(CallId(self.calls), key);
         input
     }
@@ -247,7 +265,13 @@ impl User {
 
     fn handle_output(&mut self, output: Output) -> Option<UserAction> {
         match output {
-            Output::Connect { link, server } => Some(UserAction::Connect(link, server)),
+            Output::Connect {
+                link,
+                address,
+                is_learned,
+            } => Some(UserAction::Connect(link, server_at(&address), is_learned)),
+            Output::Probe { name, .. } => Some(UserAction::Probe(server_at(&name))),
+            Output::Members(_) => None,
             Output::Disconnect { link } => Some(UserAction::Disconnect(link)),
             Output::Send { link, bytes } => Some(UserAction::Send(link, bytes)),
             Output::Answer { call, result } => {

@@ -43,6 +43,8 @@ pub(crate) struct RunStats {
     /// How often a task gave up a claim whose connection had broken, while another task of its
     /// program claimed the same lock.
     pub(crate) abandoned_beside: u64,
+    /// How often a program connected to a server that it was not given.
+    pub(crate) learned_links: u64,
 }
 
 impl RunStats {
@@ -56,6 +58,7 @@ impl RunStats {
         self.outages += other.outages;
         self.late_requests += other.late_requests;
         self.abandoned_beside += other.abandoned_beside;
+        self.learned_links += other.learned_links;
     }
 }
 
@@ -66,6 +69,8 @@ enum Event {
     Peer(usize, usize, Message),
     NodeWakes(usize),
     Connects(Conn, usize),
+    /// A program's probe of a server ends.
+    ProbeEnds(usize, usize),
     ToServer(Conn, Bytes),
     ToUser(Conn, Bytes),
     Breaks(Conn),
@@ -220,6 +225,7 @@ impl World {
                 }
             }
             Event::Connects(conn, server) => self.on_connect(conn, server),
+            Event::ProbeEnds(at, server) => self.on_probe_end(at, server),
             Event::ToServer(conn, bytes) => self.on_server_receive(conn, &bytes),
             Event::ToUser(conn, bytes) => self.on_client_receive(conn, bytes),
             Event::Closes(conn) => self.close(conn),
@@ -327,7 +333,12 @@ impl World {
 
     fn apply_action(&mut self, at: usize, act: UserAction) {
         match act {
-            UserAction::Connect(link, server) => {
+            UserAction::Probe(server) => {
+                let delay = self.rand.range(MS, 300 * MS);
+                self.schedule_after(delay, Event::ProbeEnds(at, server));
+            }
+            UserAction::Connect(link, server, is_learned) => {
+                self.seen.learned_links += u64::from(is_learned);
                 self.users[at].link = Some((link, server));
                 let delay = self.rand.range(MS / 5, 3 * MS);
                 self.schedule_after(delay, Event::Connects((at, link), server));
@@ -404,6 +415,7 @@ fn node_id(at: usize) -> NodeId {
 fn server(at: usize, rand: &mut Rand) -> Server {
     let member = |at| Member {
         node: node_id(at),
+        client: format!("{at}"),
         ..Member::default()
     };
     let members = (0..SERVERS).map(member).collect();

@@ -7,12 +7,11 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_client::{
-    Client, Error, Failed, Group, Guard, ItemGuard, Key, Leader, Leadership, Options, codes,
+    Client, Error, Failed, Fence, Group, Guard, ItemGuard, Key, Leader, Leadership, LockRequest,
+    Mode, Options, Tags, Verify, codes,
 };
-use tenure_rt::net::{Dialer, OnLoopback};
 use tenure_rt::sync::{mpsc, oneshot};
-use tenure_rt::tls::Connector;
-use tenure_rt::{clock, lease_clock, lock, select, spawn, yield_now};
+use tenure_rt::{clock, lock, select, spawn, yield_now};
 
 /// The length of a step of the work under a lock.
 const STEP: Duration = Duration::from_millis(20);
@@ -27,7 +26,8 @@ struct Request {
     handle: u64,
     request: u64,
     endpoints: Vec<String>,
-    patience_ms: u64,
+    patience_ms: Option<u64>,
+    discovery: Option<bool>,
     api_key: Option<String>,
     ca: Option<String>,
     zone: Option<String>,
@@ -47,6 +47,14 @@ struct Request {
     value: String,
     group: String,
     max: Option<u32>,
+    priority: u8,
+    mode: Option<String>,
+    modes: Vec<String>,
+    any: Option<String>,
+    tolerates: Option<String>,
+    timeout_ms: Option<u64>,
+    fence: String,
+    reason: String,
 }
 
 /// What a claim got.
@@ -65,13 +73,10 @@ impl Held {
         }
     }
 
-    fn is_held(&mut self) -> bool {
-        let until = self.guard().until();
-        until.is_none_or(|until| lease_clock::now() < until)
-    }
-
     fn describe(&mut self) -> Value {
-        let mut fields = json!({ "fence": self.guard().fence().to_string() });
+        let grant = self.guard().grant();
+        let mut fields =
+            json!({ "fence": grant.fence.to_string(), "lock": grant.key().to_string() });
         if let Self::Item(taken) = self {
             let item = taken.item();
             fields["item"] = item.id.to_string().into();
@@ -81,10 +86,10 @@ impl Held {
         fields
     }
 
-    async fn end(self, op: &str) -> Result<(), Error> {
-        match (self, op) {
+    async fn end(self, request: &Request) -> Result<(), Error> {
+        match (self, request.op.as_str()) {
             (Self::Item(taken), "done") => taken.done().await,
-            (Self::Item(taken), "fail") => taken.fail().await.map(drop),
+            (Self::Item(taken), "fail") => taken.fail_with(&request.reason, None).await.map(drop),
             (Self::Item(taken), _) => taken.release().await.map(drop),
             (Self::Lock(guard), _) => guard.release().await.map(drop),
             (Self::Lead(leadership), _) => leadership.resign().await.map(drop),
@@ -105,10 +110,19 @@ impl Driver {
     fn begin(&mut self, request: Request) {
         let id = request.id;
         match request.op.as_str() {
-            "connect" => {
-                let client = connect(request).map(|client| self.clients.insert(id, client));
-                answer(id, client.map(|_| json!({})));
-            }
+            "connect" => match connect(request) {
+                Ok(client) => {
+                    self.clients.insert(id, client);
+                    answer(id, Ok(json!({})));
+                }
+                Err(error) => {
+                    let detail = error.to_string();
+                    println!(
+                        "{}",
+                        json!({ "id": id, "error": "settings", "detail": detail })
+                    );
+                }
+            },
             "cancel" => {
                 self.cancels.remove(&request.request);
                 answer(id, Ok(json!({})));
@@ -151,18 +165,50 @@ impl Driver {
     }
 }
 
-fn connect(request: Request) -> Result<Client, Error> {
-    let timeout = Duration::from_millis(request.patience_ms);
-    let mut options = Options::new(request.endpoints).patience(timeout);
-    let api_key = request.api_key.unwrap_or_default();
-    // The last part of an API key names the cluster's authority.
-    let authority = api_key.rsplit('_').next().and_then(|id| id.parse().ok());
-    if let Some(authority) = authority.filter(|_| request.ca.is_some()) {
-        let connector = Connector::new(authority, None);
-        options = options.dialer(Dialer::with(connector, OnLoopback::Tls));
+fn connect(request: Request) -> Result<Client, Box<dyn std::error::Error>> {
+    let scheme = if request.ca.is_some() { "https://" } else { "" };
+    let endpoints = request.endpoints.iter().map(|it| format!("{scheme}{it}"));
+    let mut options = Options::new(endpoints)
+        .api_key(request.api_key.unwrap_or_default())
+        .zone(request.zone.unwrap_or_default());
+    if let Some(patience_ms) = request.patience_ms {
+        options = options.patience(Duration::from_millis(patience_ms));
     }
-    let zone = request.zone.unwrap_or_default();
-    Client::connect(options.api_key(api_key).zone(zone))
+    if let Some(is_on) = request.discovery {
+        options = options.discovery(is_on);
+    }
+    Ok(Client::connect(options.or_env()?)?)
+}
+
+/// The request for the locks and limits, each in its mode.
+fn name_locks(client: &Client, request: &Request) -> Result<LockRequest, Error> {
+    let permits = request.permits.unwrap_or(1);
+    let mode_at = |index: usize| match (
+        request.modes.get(index).or(request.mode.as_ref()),
+        request.capacity,
+    ) {
+        (Some(text), _) => Mode::named(text).ok_or(Error::Options("there is no such mode")),
+        (None, Some(capacity)) => Ok(Mode::Permits {
+            n: permits,
+            capacity,
+        }),
+        (None, None) if request.shared => Ok(Mode::Shared),
+        (None, None) => Ok(Mode::Exclusive),
+    };
+    let pairs = request.limits.as_deref().map(Key::from_pair_list);
+    let (name, others) = request.names.split_first().unwrap_or((&request.name, &[]));
+    let mut claim = match pairs.transpose()? {
+        Some(pairs) if name.is_empty() => client.limits(&pairs, permits),
+        Some(pairs) => client.lock(name).limits(&pairs, permits),
+        None => client.lock(name),
+    };
+    for (index, other) in (1..).zip(others) {
+        claim = match request.any {
+            Some(_) => claim.or(other),
+            None => claim.and_key(Key::from_path(other)?, mode_at(index)?),
+        };
+    }
+    Ok(claim.mode(mode_at(0)?))
 }
 
 async fn claim(client: &Client, request: Request) -> Result<Held, Error> {
@@ -176,22 +222,12 @@ async fn claim(client: &Client, request: Request) -> Result<Held, Error> {
         let take = client.take(&request.queue).ttl(ttl).wait(wait);
         return take.acquire().await.map(Box::new).map(Held::Item);
     }
-    let permits = request.permits.unwrap_or(1);
-    let pairs = request.limits.as_deref().map(Key::from_pair_list);
-    let (name, others) = request.names.split_first().unwrap_or((&request.name, &[]));
-    let mut claim = match pairs.transpose()? {
-        Some(pairs) if name.is_empty() => client.limits(&pairs, permits),
-        Some(pairs) => client.lock(name).limits(&pairs, permits),
-        None => client.lock(name),
-    };
-    for other in others {
-        claim = claim.and(other);
+    let mut claim = name_locks(client, &request)?.priority(request.priority);
+    if let Some(taints) = &request.tolerates {
+        claim = claim.tolerates(Tags::from_text(taints)?);
     }
-    if request.shared {
-        claim = claim.shared();
-    }
-    if let Some(capacity) = request.capacity {
-        claim = claim.permits(permits, capacity);
+    if let Some(timeout_ms) = request.timeout_ms {
+        claim = claim.timeout(Duration::from_millis(timeout_ms));
     }
     claim = match request.renew {
         Some(false) => claim.expires(ttl),
@@ -219,7 +255,7 @@ async fn work(handle: u64, mut held: Held, mut requests: mpsc::Receiver<Request>
             println!("{event}");
         }
         untold = at;
-        if held.is_held() {
+        if held.guard().is_held() {
             trusted = at;
         }
         let Some(request) = clock::timeout(STEP, requests.recv()).await.flatten() else {
@@ -229,12 +265,12 @@ async fn work(handle: u64, mut held: Held, mut requests: mpsc::Receiver<Request>
             ("check", _) => {
                 std::thread::sleep(Duration::from_millis(request.block_ms));
                 let at = monotonic();
-                Ok(json!({ "at": at, "held": held.is_held() }))
+                Ok(json!({ "at": at, "held": held.guard().is_held() }))
             }
             ("proclaim", Held::Lead(leadership)) => {
                 leadership.proclaim(request.value).await.map(|_| json!({}))
             }
-            (op, _) => return answer(request.id, held.end(op).await.map(|()| json!({}))),
+            _ => return answer(request.id, held.end(&request).await.map(|()| json!({}))),
         };
         answer(request.id, result);
     }
@@ -254,6 +290,14 @@ async fn call(client: Client, request: Request) -> Result<Value, Error> {
         "leader" => {
             let leader = client.election(name)?.leader().await?;
             return Ok(json!({ "leader": leader.as_ref().map(describe) }));
+        }
+        "verify" => {
+            let fence = request.fence.parse().map(Fence::new);
+            let fence = fence.map_err(|_| Error::Options("the fence is no number"))?;
+            let verdict = client
+                .verify(Verify::fence(Key::from_path(name)?, fence))
+                .await?;
+            return Ok(json!({ "held": verdict.value.held.is_some() }));
         }
         "set_limit" => {
             let group = Group::from_text(&request.group)?;

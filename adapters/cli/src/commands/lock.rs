@@ -91,7 +91,7 @@ pub(crate) fn run_if_helper_process(
         }
         wrapper_process::RAISE_ARG => Some(Ok(wrapper_process::raise_signal(&args.next()?))),
         "lock" | "work" if args.next()? == wrapper_process::KEEPER_ARG => {
-            let received = lock_holder_process::receive_piped_secrets();
+            let received = lock_holder_process::receive_secrets_and_notes();
             received.err().map(|error| Err(error.into()))
         }
         _ => None,

@@ -1,9 +1,10 @@
 //! `login` and `logout`: the saved API key that later commands use.
 
 use crate::args::{parse_endpoint, parse_http_address};
+use crate::connect::credentials::{describe_dial_error, dialer_for};
 use crate::connect::probe::is_native_port;
 use crate::connect::saved_login::{
-    LoginFile, NO_API_KEY, SavedLogin, config_folder, describe_dial_error, dialer_for_api_key,
+    self, LoginAddresses, SavedLogin, valid_addresses, write_private_file,
 };
 use crate::output::exit::{Code, Exit};
 use crate::output::print;
@@ -11,15 +12,16 @@ use crate::output::response_reader::array_or_empty;
 use clap::Args;
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use serde_json::Value;
-use std::fs::{self, OpenOptions};
-use std::io::{self, IsTerminal as _, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::fs;
+use std::io::{self, IsTerminal as _};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use tenure_client::Options;
+use tenure_client::settings::{ClientSettings, NO_API_KEY, Sources};
 use tenure_core::base::value_parsers::{Address, trim_pasted_value};
 use tenure_rt::net::Dialer;
 use tenure_rt::spawn;
-use tenure_rt::tls::is_other_cluster_error;
+use tenure_rt::tls::{authority_in_api_key, is_other_cluster_error};
 use tenure_server::client::{HttpRequest, fetch_text, send_to_host};
 
 /// The arguments of `login`.
@@ -33,13 +35,14 @@ pub(crate) struct LoginArgs {
 
 /// Checks an API key at a server, and saves the key and the addresses of the servers.
 pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
-    let folder = config_folder().ok_or_else(|| {
-        let message = "neither HOME nor XDG_CONFIG_HOME is set: use TENURE_API_KEY";
+    let file = saved_login::path().ok_or_else(|| {
+        let message = "neither HOME nor XDG_CONFIG_HOME is an absolute path: use TENURE_API_KEY";
         Exit::config(message)
     })?;
     let api_key = prompt_for_api_key()?;
-    let dialer = dialer_for_api_key(&api_key).ok_or_else(|| Exit::usage(NO_API_KEY))?;
-    let (at, native) = split_http_and_native(&dialer, &api_key, &login.at).await?;
+    let settings = settings_for(&api_key, &login.at);
+    let dialer = dialer_for(&settings).ok_or_else(|| Exit::usage(NO_API_KEY))?;
+    let (at, native) = split_http_and_native(&dialer, &settings, &login.at).await?;
     let request = |path| HttpRequest {
         api_key: Some(&api_key),
         ..HttpRequest::get(path)
@@ -65,23 +68,24 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
     let cluster = read("/v1/cluster").await?;
     let certificate = fetch_text(&dialer, &at, &request("/ca.crt")).await;
     let (status, authority) = certificate.map_err(&silent)?;
-    let known = LoginFile {
-        login: SavedLogin {
-            endpoints: endpoints_to_save(&dialer, &at, native, array_or_empty(&cluster["servers"]))
-                .await,
-            api_key: api_key.clone(),
-        },
-        urls: vec![at.clone()],
-        uses_tls: status == 200,
-    };
+    let servers = array_or_empty(&cluster["servers"]);
+    let native = endpoints_to_save(&dialer, &at, native, servers).await;
+    let http = http_addresses_to_save(&at, servers, !native.own.is_empty());
+    let mut known = SavedLogin::new(&api_key, native, &http, status == 200);
+    known.keep_settings_of(&file);
     // The certificate of the cluster contains this name at every address, and each client that asks
     // for the name gets it.
     let url = match status {
         200 => "https://tenure.internal".to_owned(),
         _ => format!("http://{at}"),
     };
-    let curl = save_login(&folder, &known, (status == 200).then_some((authority, &at)));
-    let curl = curl.map_err(Exit::with_subject(Code::System, folder.display()))?;
+    let curl = save_login(
+        &file,
+        &known,
+        &api_key,
+        (status == 200).then_some((authority, &at)),
+    );
+    let curl = curl.map_err(Exit::with_subject(Code::System, file.display()))?;
     print::print_line(format!(
         "Logged in as {}. For curl:  curl -K {} {url}/v1/locks",
         me["user"].as_str().unwrap_or("no user"),
@@ -89,10 +93,24 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
     ))
 }
 
+/// The settings with this key. The files tell whether its cluster is known to use TLS. A broken one
+/// does not prevent a login, which may replace it.
+fn settings_for(api_key: &str, addresses: &[String]) -> ClientSettings {
+    let read = |sources: Sources| sources.endpoints(addresses).api_key(api_key).read().ok();
+    // `@FILE` is no key.
+    if authority_in_api_key(api_key).is_none() {
+        return ClientSettings::default();
+    }
+    let settings = saved_login::sources().ok().and_then(read);
+    settings
+        .or_else(|| read(Sources::of_process().without_user()))
+        .unwrap_or_default()
+}
+
 /// Returns the HTTP address, and the native ones among those that the user gave.
 async fn split_http_and_native(
     dialer: &Dialer,
-    api_key: &str,
+    settings: &ClientSettings,
     addresses: &[String],
 ) -> Result<(String, Vec<String>), Exit> {
     let (mut http, mut native) = (Vec::new(), Vec::new());
@@ -114,7 +132,7 @@ async fn split_http_and_native(
                 if is_other_cluster_error(&error) {
                     code = Code::NotPermitted;
                 }
-                failures.push(format!("{at}: {}", describe_dial_error(&error, api_key)));
+                failures.push(format!("{at}: {}", describe_dial_error(&error, settings)));
             }
         }
     }
@@ -134,15 +152,13 @@ async fn endpoints_to_save(
     at: &str,
     mut endpoints: Vec<String>,
     servers: &[Value],
-) -> Vec<String> {
-    let serving = servers
-        .iter()
-        .filter(|server| server["role"] != "quorum-only");
-    let own: Vec<String> = serving
-        .filter_map(|server| server["client"].as_str().map(str::to_owned))
-        .collect();
+) -> LoginAddresses {
+    let own = own_addresses(servers, "client");
     if servers.iter().any(|server| server["http"] == at) {
-        return own;
+        return LoginAddresses {
+            given: Vec::new(),
+            own,
+        };
     }
     let check = |at: &String| {
         let (dialer, at) = (dialer.clone(), at.clone());
@@ -161,30 +177,60 @@ async fn endpoints_to_save(
     for check in checks {
         if check.await.unwrap_or(false) {
             endpoints.retain(|at| !own.contains(at));
-            return [endpoints, own].concat();
+            return LoginAddresses {
+                given: endpoints,
+                own,
+            };
         }
     }
     if endpoints.is_empty() {
         eprintln!(
             "tenure: warning: no server's native port answers from here, so commands such as `tenure lock` will fail. Behind a load balancer, give both of its addresses: tenure login {at},HOST:PORT"
         );
-        return own;
+        return LoginAddresses {
+            given: endpoints,
+            own,
+        };
     }
-    endpoints
+    LoginAddresses {
+        given: endpoints,
+        own: Vec::new(),
+    }
+}
+
+/// The HTTP addresses to save: `at`, and the servers' own if their native ones are saved.
+fn http_addresses_to_save(at: &str, servers: &[Value], has_own: bool) -> LoginAddresses {
+    let mut own = own_addresses(servers, "http");
+    own.retain(|_| has_own);
+    let given = Some(at.to_owned()).filter(|at| !own.contains(at));
+    LoginAddresses {
+        given: Vec::from_iter(given),
+        own,
+    }
+}
+
+/// The addresses in this field of the servers that take clients.
+fn own_addresses(servers: &[Value], field: &str) -> Vec<String> {
+    let serving = servers.iter().filter(|it| it["role"] != "quorum-only");
+    let addresses = serving.filter_map(|it| it[field].as_str().map(str::to_owned));
+    valid_addresses(&Vec::from_iter(addresses))
 }
 
 /// Removes the saved API key.
 pub(crate) fn logout() -> Result<(), Exit> {
-    let Some(folder) = config_folder() else {
+    let Some(file) = saved_login::path() else {
         return Ok(());
     };
-    for name in ["login", "curl"] {
-        match fs::remove_file(folder.join(name)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
-            Ok(()) | Err(_) => {}
-        }
+    remove_if_present(&saved_login::released_path(&file))?;
+    remove_if_present(&file.with_file_name("curl"))?;
+    Ok(remove_if_present(&file)?)
+}
+
+fn remove_if_present(file: &Path) -> io::Result<()> {
+    match fs::remove_file(file) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        Ok(()) | Err(_) => Ok(()),
     }
-    Ok(())
 }
 
 /// Reads the API key from standard input, without echo on a terminal.
@@ -211,16 +257,15 @@ fn prompt_for_api_key() -> io::Result<String> {
 /// Writes the files for later commands and for curl, readable by this account only. Returns the
 /// file for curl.
 fn save_login(
-    folder: &Path,
-    saved: &LoginFile,
+    file: &Path,
+    saved: &SavedLogin,
+    api_key: &str,
     authority: Option<(String, &str)>,
 ) -> io::Result<PathBuf> {
+    let folder = file.parent().unwrap_or(file);
     let mut private = fs::DirBuilder::new();
     private.recursive(true).mode(0o700).create(folder)?;
-    let mut curl = format!(
-        "header = \"Authorization: Bearer {}\"\n",
-        saved.login.api_key
-    );
+    let mut curl = format!("header = \"Authorization: Bearer {api_key}\"\n");
     if let Some((authority, at)) = authority {
         let file = folder.join("ca.crt");
         write_private_file(&file, authority.as_bytes())?;
@@ -230,15 +275,7 @@ fn save_login(
         );
     }
     write_private_file(&folder.join("curl"), curl.as_bytes())?;
-    write_private_file(&folder.join("login"), &serde_json::to_vec(saved)?)?;
+    saved.write(file)?;
+    remove_if_present(&saved_login::released_path(file))?;
     Ok(folder.join("curl"))
-}
-
-/// Writes a file that only its owner can read. The file gets its name when it is complete.
-fn write_private_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let unfinished = path.with_extension(format!("{}.new", std::process::id()));
-    let mut options = OpenOptions::new();
-    let new = options.write(true).create(true).truncate(true).mode(0o600);
-    new.open(&unfinished)?.write_all(bytes)?;
-    fs::rename(unfinished, path)
 }

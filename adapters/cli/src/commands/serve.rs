@@ -1,8 +1,8 @@
 //! `tenure serve`: runs one server in this process.
 
-use crate::args::{DEFAULT_ENDPOINTS, ServeArgs};
+use crate::args::ServeArgs;
 use crate::commands::serve::dev_cluster::DevCluster;
-use crate::connect::saved_login::SavedLogin;
+use crate::connect::saved_login;
 use crate::output::exit::{Code, Exit};
 use crate::output::server_log;
 use crate::output::text::join_with;
@@ -11,6 +11,7 @@ use std::io::Write as _;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use tenure_client::settings::DEFAULT_ENDPOINTS;
 use tenure_core::base::value_parsers::{Address, Invitation};
 use tenure_core::node::output::HaltReason;
 use tenure_core::wire::peer::HelloRefusal;
@@ -458,9 +459,9 @@ pub(crate) fn tls_lock_example_line(data: &Path) -> String {
 /// The line that tells the other commands where the servers are. Empty if they find them by
 /// default.
 pub(crate) fn endpoints_line(native: &[&String]) -> String {
-    let is_usual = |at: &&String| DEFAULT_ENDPOINTS.split(',').any(|usual| usual == *at);
-    // With a saved login, commands without `--endpoints` go to its cluster.
-    if native.iter().any(is_usual) && !matches!(SavedLogin::load(), Ok(Some(_))) {
+    let is_usual = |at: &&String| DEFAULT_ENDPOINTS.contains(&at.as_str());
+    // With a login or a file of the machine, commands without `--endpoints` go to its cluster.
+    if native.iter().any(is_usual) && !saved_login::is_cluster_in_a_file() {
         return String::new();
     }
     let all = join_with(native, ",");

@@ -1,22 +1,20 @@
 //! How this process connects to the cluster, and as which user. All its connections use the same
 //! way.
 
-use crate::args::{DEFAULT_ENDPOINTS, piped_secrets};
-use crate::connect::saved_login::{NO_API_KEY, SavedLogin, dialer_for_api_key};
+use crate::args::piped_secrets;
+use crate::connect::{notes, saved_login};
 use crate::output::exit::{Code, Exit};
-use std::fs;
+use crate::output::suggested_commands;
 use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
-use tenure_client::{Options, api_key_in};
+use std::sync::{LazyLock, OnceLock};
+use std::{fs, io};
+use tenure_client::settings::{ClientSettings, Origin, Sources};
+use tenure_client::{Members, Options, api_key_in};
 use tenure_core::base::ids::ClusterId;
-use tenure_core::base::value_parsers::{Address, trim_pasted_value};
 use tenure_rt::net::Dialer;
-use tenure_rt::tls::authority_in_api_key;
+use tenure_rt::tls::{authority_in_api_key, is_key_for_tls, is_no_tls_error};
 use tenure_server::{RootAccess, RootError};
-
-/// The variable with the API key, or with `@` and the name of a file that contains it.
-const API_KEY: &str = "TENURE_API_KEY";
 
 static CREDENTIALS: OnceLock<Credentials> = OnceLock::new();
 
@@ -30,21 +28,23 @@ struct Credentials {
     /// The identifiers of the cluster's certificate authorities: two during a rotation of the token
     /// key.
     authorities: Vec<String>,
-    api_key: Option<String>,
-    /// It is read again from this file for each connection.
+    /// The API key is read again from this file for each connection.
     api_key_file: Option<PathBuf>,
-    /// The addresses of the servers for native clients, if the user gives none.
-    endpoints: Vec<String>,
+    settings: ClientSettings,
 }
 
 /// Chooses the identity of this process. With `root` it is an operator who can read the servers'
-/// token key. Otherwise it is the user of an API key, from the environment or from `tenure login`,
-/// if there is one. `explicit` has the addresses that the user gave.
+/// token key. Otherwise it is the user of an API key, from the environment or from a file of
+/// settings, if there is one. `explicit` has the addresses that the user gave.
 pub(crate) fn init(root: Option<&Path>, explicit: &[String]) -> Result<(), Exit> {
     let access = match root {
         Some(root) => root_credentials(root, explicit)?,
         None => user_credentials(explicit)?,
     };
+    for warning in access.settings.warnings() {
+        notes::warn_once(warning);
+    }
+    suggested_commands::remember_default_zone(access.settings.zone().unwrap_or_default());
     // A process uses one cluster, so the first call counts.
     drop(CREDENTIALS.set(access));
     Ok(())
@@ -72,9 +72,10 @@ fn root_credentials(root: &Path, explicit: &[String]) -> Result<Credentials, Exi
         }
     });
     let opened = opened.map_err(about)?;
-    let members = opened.members.into_iter();
+    let members = Vec::from_iter(opened.members.into_iter().map(|member| member.client));
+    let settings = Sources::of_process().without_user().endpoints(&members);
     Ok(Credentials {
-        endpoints: members.map(|member| member.client).collect(),
+        settings: settings.read().map_err(Exit::config)?,
         dialer: opened.dialer,
         is_root: true,
         cluster: opened.cluster,
@@ -84,57 +85,74 @@ fn root_credentials(root: &Path, explicit: &[String]) -> Result<Credentials, Exi
 }
 
 fn user_credentials(explicit: &[String]) -> Result<Credentials, Exit> {
-    // A value that is not text counts as a wrong key, and not as none.
-    let env_key = std::env::var_os(API_KEY).map(|key| key.to_string_lossy().into_owned());
-    let env_key = env_key
-        .as_deref()
-        .map(trim_pasted_value)
-        .filter(|key| !key.is_empty());
-    let file = env_key.and_then(|key| key.strip_prefix('@'));
-    let saved = SavedLogin::load().map_err(Exit::config)?;
-    let login = match env_key {
-        Some(key) => {
-            let api_key = file.map_or_else(|| Ok(key.to_owned()), read_api_key)?;
-            let same = saved.filter(|login| login.is_for_cluster_of(&api_key));
-            let endpoints = same.map_or_else(Vec::new, |login| login.endpoints);
-            SavedLogin { api_key, endpoints }
-        }
-        // A server on this machine is probably one of `tenure serve --dev`, which needs no login.
-        None => {
-            let is_here = |at: &str| Address::parse(at).is_ok_and(|at| at.is_loopback());
-            let is_for =
-                |login: &SavedLogin, at: &String| !is_here(at) || login.endpoints.contains(at);
-            match saved.filter(|login| explicit.iter().all(|at| is_for(login, at))) {
-                Some(login) => login,
-                None => return Ok(Credentials::default()),
-            }
-        }
-    };
-    let authority = authority_in_api_key(&login.api_key);
-    let dialer = dialer_for_api_key(&login.api_key);
-    let dialer = dialer.ok_or_else(|| Exit::config(format!("{API_KEY}: {NO_API_KEY}")))?;
+    let sources = saved_login::sources().map_err(Exit::config)?;
+    let sources = sources.endpoints(explicit).key_reader(read_api_key);
+    let settings = sources.read().map_err(Exit::config)?;
+    let api_key = settings.api_key().unwrap_or_default();
+    let can_be_read_again = |file: &&Path| !piped_secrets::is_piped(&file.to_string_lossy());
     Ok(Credentials {
-        dialer,
-        is_root: false,
-        cluster: None,
-        authorities: authority.iter().map(ToString::to_string).collect(),
-        api_key: Some(login.api_key),
-        api_key_file: file
-            .filter(|file| !piped_secrets::is_piped(file))
-            .map(PathBuf::from),
-        endpoints: login.endpoints,
+        dialer: dialer_for(&settings).unwrap_or(Dialer::PLAIN),
+        authorities: authority_in_api_key(api_key)
+            .iter()
+            .map(ToString::to_string)
+            .collect(),
+        api_key_file: settings
+            .api_key_file()
+            .filter(can_be_read_again)
+            .map(Path::to_owned),
+        settings,
+        ..Credentials::default()
     })
 }
 
-fn read_api_key(file: &str) -> Result<String, Exit> {
-    piped_secrets::read_secret(file, api_key_in).map_err(|error| {
+/// The dialer for the user of these settings. `None` if they have no valid API key.
+pub(crate) fn dialer_for(settings: &ClientSettings) -> Option<Dialer> {
+    let dialer = Dialer::for_api_key(settings.api_key()?)?;
+    Some(match settings.requires_tls() {
+        true => dialer.without_fallback(),
+        false => dialer,
+    })
+}
+
+/// Describes the error of a connection with these settings. If the server has no TLS, it adds why
+/// this client requires TLS, and the cure.
+pub(crate) fn describe_dial_error(error: &io::Error, settings: &ClientSettings) -> String {
+    const MARKED: &str = "a server with TLS has issued the API key";
+    let is_marked = settings.api_key().is_some_and(is_key_for_tls);
+    let [reason, cure] = match (is_marked, settings.is_tls_noted()) {
+        _ if !is_no_tls_error(error) => return error.to_string(),
+        (true, false) => [MARKED, "get a new key"],
+        (true, true) => [MARKED, "run `tenure logout`, and get a new key"],
+        (false, true) => [
+            "the saved login or client.toml has an https:// address",
+            "run `tenure logout`, or change that file",
+        ],
+        (false, false) if settings.requires_tls() => [
+            "the address has https://, or is not in the file of the API key",
+            "set TENURE_API_KEY, and write the address without https://",
+        ],
+        (false, false) => return error.to_string(),
+    };
+    format!(
+        "{error}, which is required because {reason}. If TLS was switched off on purpose, {cure}"
+    )
+}
+
+fn read_api_key(file: &Path) -> io::Result<String> {
+    piped_secrets::read_secret(&file.to_string_lossy(), api_key_in).map_err(|error| {
         let is_pipe = fs::metadata(file).is_ok_and(|about| about.file_type().is_fifo());
         let hint = match is_pipe {
             true => ". A pipe can be read only once: under `tenure lock` or `tenure work`, use a regular file or the key itself",
             false => "",
         };
-        Exit::config(format!("{API_KEY}: {error}{hint}"))
+        io::Error::new(error.kind(), format!("{error}{hint}"))
     })
+}
+
+/// The settings of this process.
+pub(crate) fn settings() -> &'static ClientSettings {
+    static NONE: LazyLock<ClientSettings> = LazyLock::new(ClientSettings::default);
+    CREDENTIALS.get().map_or(&NONE, |access| &access.settings)
 }
 
 /// Whether this process is an operator with the token key.
@@ -159,7 +177,8 @@ pub(crate) fn api_key() -> Option<String> {
     let access = CREDENTIALS.get()?;
     let read = access.api_key_file.as_deref().map(api_key_in);
     // A file that is being replaced may be away for a moment.
-    read.and_then(Result::ok).or_else(|| access.api_key.clone())
+    read.and_then(Result::ok)
+        .or_else(|| access.settings.api_key().map(str::to_owned))
 }
 
 /// The options of a client that reaches the cluster in this way.
@@ -168,10 +187,28 @@ pub(crate) fn apply_to_options(options: Options) -> Options {
     let Some(access) = CREDENTIALS.get() else {
         return options;
     };
-    let options = options.api_key(access.api_key.clone().unwrap_or_default());
+    let options = options
+        .api_key(access.settings.api_key().unwrap_or_default())
+        .or_settings(&access.settings)
+        .on_members(on_members)
+        .on_warning(|text| {
+            // The data directory of an operator names the cluster.
+            if !is_root_operator() {
+                notes::warn_once(text);
+            }
+        });
     match &access.api_key_file {
         Some(file) => options.api_key_file(file),
         None => options,
+    }
+}
+
+fn on_members(members: Members) {
+    if notes::set_members(&members)
+        && let Some(Origin::Login(file)) = settings().addresses_origin()
+    {
+        let authority = settings().api_key().and_then(authority_in_api_key);
+        saved_login::start_refresh(file.clone(), authority, members);
     }
 }
 
@@ -182,17 +219,17 @@ pub(crate) fn dialer() -> &'static Dialer {
         .map_or(&Dialer::PLAIN, |access| &access.dialer)
 }
 
+/// The HTTP addresses of the settings. Those of `TENURE_URLS` also count beside other native ones.
+pub(crate) fn http_addresses() -> Vec<String> {
+    let variables = Sources::of_process().without_user().read();
+    [settings().urls(), variables.unwrap_or_default().urls()].concat()
+}
+
 /// The addresses of the servers for native clients: those that the user gave, or else the known
 /// ones.
 pub(crate) fn endpoints(explicit: &[String]) -> Vec<String> {
-    if !explicit.is_empty() {
-        return explicit.to_vec();
-    }
-    match CREDENTIALS.get().map(|access| &access.endpoints) {
-        Some(known) if !known.is_empty() => known.clone(),
-        _ if !crate::connect::probe::urls_from_env().is_empty() => {
-            crate::connect::probe::urls_from_env()
-        }
-        Some(_) | None => DEFAULT_ENDPOINTS.split(',').map(str::to_owned).collect(),
+    match explicit.is_empty() {
+        true => settings().endpoints(),
+        false => explicit.to_vec(),
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::args::ServiceArgs;
 use crate::connect::probe::{self, EndpointAnswer};
-use crate::connect::{credentials, native_client, saved_login};
+use crate::connect::{credentials, native_client};
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
 use crate::output::response_reader::str_or_empty;
@@ -15,7 +15,7 @@ use std::time::Duration;
 use tenure_client::{Servers, codes};
 use tenure_core::base::time::HostTime;
 use tenure_core::base::value_parsers::Address;
-use tenure_rt::net::Dialer;
+use tenure_rt::net::{Dialer, resolve_all};
 use tenure_rt::sync::mpsc;
 use tenure_rt::{clock, spawn};
 use tenure_server::client::{Download, is_answer_lost, send_to_host};
@@ -34,7 +34,7 @@ const DOWNLOAD_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The path of a resource in the zone.
 pub(crate) fn zone_path(service: &ServiceArgs, path: &str) -> String {
-    format!("/v1/zones/{}/{path}", percent_encode(&service.zone))
+    format!("/v1/zones/{}/{path}", percent_encode(service.zone()))
 }
 
 /// Sends a request to a server that answers, within the patience of the service.
@@ -206,10 +206,7 @@ pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<Stri
         .iter()
         .find_map(|one| Some((one, one.answer.as_ref().ok()?)));
     let (own, balancer) = match first {
-        Some((one, servers)) => (
-            configured_addresses(servers),
-            balancer_addresses(service, one),
-        ),
+        Some((one, servers)) => (configured_addresses(servers), balancer_addresses(one)),
         None if !explicit.is_empty() => return Ok(explicit),
         // A server may be starting, or slow.
         None => {
@@ -219,7 +216,7 @@ pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<Stri
             .await?;
             (
                 configured_addresses(&servers),
-                saved_login::saved_urls(&endpoints),
+                credentials::settings().urls(),
             )
         }
     };
@@ -251,7 +248,7 @@ pub(crate) fn configured_addresses(servers: &Servers) -> Vec<String> {
 
 /// The HTTP addresses that may belong to an endpoint which is not a server's own, such as that of a
 /// load balancer. The servers' own addresses may be unreachable from here.
-pub(crate) fn balancer_addresses(service: &ServiceArgs, one: &EndpointAnswer) -> Vec<String> {
+pub(crate) fn balancer_addresses(one: &EndpointAnswer) -> Vec<String> {
     let mut members = one.answer.iter().flat_map(|known| &known.servers);
     let is_own = members.any(|it| it.client == one.endpoint || it.http == one.endpoint);
     let Some(at) = Address::parse(&one.endpoint).ok().filter(|_| !is_own) else {
@@ -260,12 +257,8 @@ pub(crate) fn balancer_addresses(service: &ServiceArgs, one: &EndpointAnswer) ->
     if one.is_http {
         return vec![one.endpoint.clone()];
     }
-    let mut named = [
-        saved_login::saved_urls(&service.endpoints()),
-        probe::urls_from_env(),
-    ]
-    .concat();
-    // The variable may be meant for another cluster.
+    let mut named = credentials::http_addresses();
+    // They may be meant for another cluster.
     named.retain(|url| Address::parse(url).is_ok_and(|url| url.host() == at.host() && url != at));
     if named.is_empty() {
         named.extend(at.below().map(String::from));
@@ -274,34 +267,64 @@ pub(crate) fn balancer_addresses(service: &ServiceArgs, one: &EndpointAnswer) ->
 }
 
 /// Sorts the servers that answer to the front. A process that hangs accepts connections but does
-/// not answer.
+/// not answer. A name with several addresses is replaced by these, if one of them answers.
 pub(crate) async fn sort_responsive_first(
     dialer: &Dialer,
-    addresses: &[String],
+    names: &[String],
     until: HostTime,
 ) -> Vec<String> {
-    let (sender, mut receiver) = mpsc::channel(addresses.len().max(1));
-    for http in addresses.iter().cloned() {
-        let (sender, dialer) = (sender.clone(), dialer.clone());
-        drop(spawn(async move {
-            if send_to_host(&dialer, &http, &HttpRequest::get("/healthz"))
-                .await
-                .is_ok()
-            {
-                drop(sender.send(http).await);
-            }
-        }));
+    let (sender, mut receiver) = mpsc::channel(names.len().max(1));
+    for name in names {
+        drop(spawn(report_responsive(
+            dialer.clone(),
+            name.clone(),
+            sender.clone(),
+        )));
     }
     drop(sender);
     let mut living = Vec::new();
     let mut timeout = until.since(clock::now()) / 2;
-    while let Some(Some(http)) = clock::timeout(timeout, receiver.recv()).await {
-        living.push(http);
+    while let Some(Some(one)) = clock::timeout(timeout, receiver.recv()).await {
+        living.push(one);
         timeout = STRAGGLER_WAIT;
     }
-    let mut sorted = addresses.to_vec();
-    sorted.sort_by_key(|http| !living.contains(http));
+    let addresses_of = |name: &String| match living.iter().find(|it| it.name == *name) {
+        Some(one) => one.all_addresses.clone(),
+        None => vec![name.clone()],
+    };
+    let mut sorted = Vec::from_iter(names.iter().flat_map(addresses_of));
+    sorted.sort_by_key(|http| !living.iter().any(|it| it.address == *http));
     sorted
+}
+
+/// An address of a name at which a server has answered.
+struct Responsive {
+    name: String,
+    address: String,
+    all_addresses: Vec<String>,
+}
+
+async fn report_responsive(dialer: Dialer, name: String, sender: mpsc::Sender<Responsive>) {
+    let all_addresses = match resolve_all(&name).await {
+        Ok(found) if found.len() > 1 => found.iter().map(ToString::to_string).collect(),
+        Ok(_) => vec![name.clone()],
+        Err(_) => return,
+    };
+    for address in &all_addresses {
+        let one = Responsive {
+            name: name.clone(),
+            address: address.clone(),
+            all_addresses: all_addresses.clone(),
+        };
+        let dialer = dialer.clone();
+        let sender = sender.clone();
+        drop(spawn(async move {
+            let health = HttpRequest::get("/healthz");
+            if send_to_host(&dialer, &one.address, &health).await.is_ok() {
+                drop(sender.send(one).await);
+            }
+        }));
+    }
 }
 
 /// Sends a request to one server after the other until one serves it. A read goes on to the next

@@ -1,7 +1,7 @@
 //! Makes the native client of a command from its options.
 
 use crate::args::{ServiceArgs, resolve_root_path};
-use crate::connect::credentials;
+use crate::connect::{credentials, notes};
 use crate::output::exit::Exit;
 use std::io::IsTerminal as _;
 use std::time::Duration;
@@ -31,6 +31,12 @@ impl ServiceArgs {
     pub(crate) fn endpoints(&self) -> Vec<String> {
         credentials::endpoints(&self.endpoints)
     }
+
+    /// The zone that the user gave, or else that of the settings.
+    pub(crate) fn zone(&self) -> &str {
+        let zone = self.zone.as_deref().or(credentials::settings().zone());
+        zone.unwrap_or("default")
+    }
 }
 
 /// A client of the service.
@@ -45,8 +51,12 @@ pub(crate) fn client_options(service: &ServiceArgs, key: Option<&PrivateKey>) ->
     let options = Options::new(service.endpoints())
         .patience(service.timeout())
         .refusals(service.patience.unwrap_or(REFUSED_TIMEOUT))
-        .zone(service.zone.clone())
+        .zone(service.zone())
         .trace(TraceId::of_traceparent(&traceparent).unwrap_or_default());
+    let options = match notes::members() {
+        Some(members) => options.known_members(members),
+        None => options,
+    };
     let options = credentials::apply_to_options(options);
     match key {
         Some(key) => options.key(key.clone()),

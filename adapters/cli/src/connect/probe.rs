@@ -1,8 +1,6 @@
 //! Checks whether the given servers answer, and why not.
 
-use crate::args::DEFAULT_ENDPOINTS;
 use crate::connect::credentials;
-use crate::connect::saved_login::{SavedLogin, describe_dial_error};
 use crate::output::exit::{Code, Exit};
 use crate::output::text::join_with;
 use bytes::BytesMut;
@@ -10,7 +8,7 @@ use std::io::ErrorKind;
 use std::time::Duration;
 use tenure_client::{Client, Options, Servers};
 use tenure_core::base::ids::ClusterId;
-use tenure_core::base::value_parsers::{Address, trim_pasted_value};
+use tenure_core::base::value_parsers::Address;
 use tenure_core::wire::client::{ClientConnection, ServerMessage};
 use tenure_rt::net::{Dialer, Stream};
 use tenure_rt::sync::mpsc;
@@ -47,18 +45,6 @@ pub(crate) async fn probe_all(endpoints: &[String]) -> Vec<EndpointAnswer> {
         all.extend(one.await);
     }
     all
-}
-
-/// The addresses in `TENURE_URLS`, the variable of the clients for Python and TypeScript. An invalid
-/// one stays as it is, and fails when it is dialed.
-pub(crate) fn urls_from_env() -> Vec<String> {
-    let urls = std::env::var("TENURE_URLS").unwrap_or_default();
-    let urls = trim_pasted_value(&urls)
-        .split([',', ' '])
-        .filter(|url| !url.is_empty());
-    let parsed =
-        |url: &str| Options::parse_endpoint(url).map_or_else(|_| url.to_owned(), String::from);
-    urls.map(parsed).collect()
 }
 
 /// The answers of the endpoints, until one has listed the servers of the cluster, or none does so
@@ -111,9 +97,9 @@ async fn probe_port(endpoint: String) -> EndpointAnswer {
         Err(error) => {
             is_refused = error.kind() == ErrorKind::ConnectionRefused;
             lacks_credentials = is_other_cluster_error(&error);
-            Err(describe_dial_error(
+            Err(credentials::describe_dial_error(
                 &error,
-                &credentials::api_key().unwrap_or_default(),
+                credentials::settings(),
             ))
         }
         Ok(stream) => match read_greeting(stream).await {
@@ -238,12 +224,11 @@ pub(crate) async fn diagnose_no_service(error: &str, endpoints: &[String]) -> Ex
 fn format_endpoint_failures(endpoints: &[String], answers: &[EndpointAnswer]) -> String {
     if answers.iter().all(|one| one.is_refused) {
         let endpoints = endpoints.join(", ");
-        let has_cluster = endpoints.replace(' ', "") != DEFAULT_ENDPOINTS
-            || credentials::is_root_operator()
-            || SavedLogin::load().is_ok_and(|login| login.is_some());
+        let has_cluster =
+            credentials::settings().addresses_origin().is_some() || credentials::is_root_operator();
         let advice = match has_cluster {
             true => {
-                "Check that the servers run, and that the addresses are right (--endpoints, TENURE_ENDPOINTS or `tenure login`)"
+                "Check that the servers run, and that the addresses are right (--endpoints, TENURE_ENDPOINTS, `tenure login` or /etc/tenure/client.toml)"
             }
             false => {
                 "Set --endpoints or TENURE_ENDPOINTS to the address of a server, or start one: tenure serve --dev"

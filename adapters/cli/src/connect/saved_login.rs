@@ -1,111 +1,312 @@
 //! The file in which `tenure login` saves an API key and the addresses of the servers.
+//!
+//! All clients read it. A comment in it lists the addresses that are the servers' own, so that
+//! `tenure` can replace those when the members change, and keep those of a load balancer.
 
-use serde::{Deserialize, Serialize};
+use rustix::process::geteuid;
+use serde::Deserialize;
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
-use std::{fs, io};
-use tenure_rt::net::Dialer;
-use tenure_rt::tls::{TLS_KEY_MARK, authority_in_api_key, is_no_tls_error};
+use std::sync::{Mutex, mpsc};
+use std::time::Duration;
+use tenure_client::settings::{Origin, Sources};
+use tenure_client::{Members, Options};
+use tenure_rt::lock;
+use tenure_rt::tls::{AuthorityId, authority_in_api_key};
+use toml::{Table, Value};
 
-/// The message for a text that does not have the form of an API key.
-pub(crate) const NO_API_KEY: &str = "not an API key: `tenure user add` prints one, tnr_…_…";
+/// The first line of a file that `tenure` has written. It changes no other file.
+const HEADER: &str =
+    "# Written by `tenure login`. Remove this line if tenure must not update the addresses.";
+const OWN_ADDRESSES: &str = "# The servers' own addresses:";
+/// The file beside it in which version 0.2 and earlier save a login, as JSON.
+const RELEASED_FILE: &str = "login";
+/// How long a command waits at its end for a refresh. The file system may hang.
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The saved result of a login.
-#[derive(Debug, Default, Deserialize, Serialize)]
+/// Closed when the refresh that was started last has ended.
+static LAST_REFRESH: Mutex<Option<mpsc::Receiver<()>>> = Mutex::new(None);
+
+/// The content of a login.
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct SavedLogin {
-    pub(crate) api_key: String,
-    /// The addresses of the servers for native clients.
-    pub(crate) endpoints: Vec<String>,
+    endpoints: Vec<String>,
+    urls: Vec<String>,
+    /// Those of the addresses that belong to members. `None` if a released version saved the login.
+    own: Option<Vec<String>>,
+    /// The API key, and what the user has added.
+    others: Table,
 }
 
-/// The file of a login.
-#[derive(Deserialize, Serialize)]
-pub(crate) struct LoginFile {
-    #[serde(flatten)]
-    pub(crate) login: SavedLogin,
-    /// The HTTP address at which the user logged in.
-    #[serde(default)]
-    pub(crate) urls: Vec<String>,
-    /// Whether the cluster uses TLS. Earlier versions noted that only in the file for curl.
-    #[serde(default = "has_curl_file_with_tls")]
-    pub(crate) uses_tls: bool,
-}
-
-fn has_curl_file_with_tls() -> bool {
-    let curl = config_folder().and_then(|folder| fs::read_to_string(folder.join("curl")).ok());
-    curl.is_some_and(|curl| curl.contains("\ncacert = "))
-}
-
-/// The dialer for the user of an API key. It never goes without TLS if the key, or a login to the same
-/// cluster, says that the cluster uses TLS. `None` if the text is not an API key.
-pub(crate) fn dialer_for_api_key(api_key: &str) -> Option<Dialer> {
-    let dialer = Dialer::for_api_key(api_key)?;
-    match has_login_with_tls(api_key) {
-        true => Some(dialer.without_fallback()),
-        false => Some(dialer),
-    }
-}
-
-fn has_login_with_tls(api_key: &str) -> bool {
-    let saved = LoginFile::read().ok().flatten();
-    saved.is_some_and(|saved| saved.uses_tls && saved.login.is_for_cluster_of(api_key))
-}
-
-/// Describes the error of a connection with this API key. If the server has no TLS, it adds why this
-/// client requires TLS, and the cure.
-pub(crate) fn describe_dial_error(error: &io::Error, api_key: &str) -> String {
-    let is_marked = api_key.starts_with(&format!("tnr_{TLS_KEY_MARK}"));
-    let [reason, cure] = match (is_marked, has_login_with_tls(api_key)) {
-        _ if !is_no_tls_error(error) => return error.to_string(),
-        (false, false) => return error.to_string(),
-        (false, true) => ["the saved login has found TLS", "run `tenure logout`"],
-        (true, false) => ["a server with TLS has issued the API key", "get a new key"],
-        (true, true) => [
-            "a server with TLS has issued the API key",
-            "run `tenure logout`, and get a new key",
-        ],
-    };
-    format!(
-        "{error}, which is required because {reason}. If TLS was switched off on purpose, {cure}"
-    )
-}
-
-/// The HTTP address of the saved login, if these are its endpoints.
-pub(crate) fn saved_urls(endpoints: &[String]) -> Vec<String> {
-    let saved = LoginFile::read().ok().flatten();
-    let saved = saved.filter(|saved| saved.login.endpoints == endpoints);
-    saved.map_or_else(Vec::new, |saved| saved.urls)
+/// The addresses of one protocol, for a new login.
+pub(crate) struct LoginAddresses {
+    /// Those that belong to no member, such as a load balancer's.
+    pub(crate) given: Vec<String>,
+    /// Those of the members. Empty if this machine does not reach them.
+    pub(crate) own: Vec<String>,
 }
 
 impl SavedLogin {
-    pub(crate) fn is_for_cluster_of(&self, api_key: &str) -> bool {
-        authority_in_api_key(&self.api_key) == authority_in_api_key(api_key)
+    pub(crate) fn new(
+        api_key: &str,
+        native: LoginAddresses,
+        http: &LoginAddresses,
+        has_tls: bool,
+    ) -> Self {
+        let own_urls = Vec::from_iter(http.own.iter().map(|at| url(at, has_tls)));
+        let urls = http.given.iter().map(|at| url(at, has_tls));
+        Self {
+            urls: urls.chain(own_urls.clone()).collect(),
+            endpoints: [native.given, native.own.clone()].concat(),
+            own: Some([native.own, own_urls].concat()),
+            others: Table::from_iter([("api_key".to_owned(), api_key.into())]),
+        }
     }
 
-    /// Reads the saved login, if there is one.
-    pub(crate) fn load() -> Result<Option<Self>, String> {
-        Ok(LoginFile::read()?.map(|saved| saved.login))
+    /// Keeps what the user has added to the earlier login in this file, if it is for the same cluster.
+    pub(crate) fn keep_settings_of(&mut self, file: &Path) {
+        let earlier = fs::read_to_string(file)
+            .ok()
+            .and_then(|text| Self::parse(&text));
+        let earlier =
+            earlier.filter(|it| it.authority().is_none() || it.authority() == self.authority());
+        for (name, value) in earlier.unwrap_or_default().others {
+            self.others.entry(name).or_insert(value);
+        }
     }
-}
 
-impl LoginFile {
-    fn read() -> Result<Option<Self>, String> {
-        let Some(file) = config_folder().map(|folder| folder.join("login")) else {
-            return Ok(None);
+    pub(crate) fn write(&self, file: &Path) -> io::Result<()> {
+        write_private_file(file, self.to_text().as_bytes())
+    }
+
+    fn authority(&self) -> Option<AuthorityId> {
+        authority_in_api_key(self.others.get("api_key")?.as_str()?)
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let mut others: Table = text.parse().ok()?;
+        let mut take = |name| match others.remove(name) {
+            Some(Value::String(text)) => {
+                Some(text.split(',').map(|it| it.trim().to_owned()).collect())
+            }
+            Some(list) => list.try_into().ok(),
+            None => Some(Vec::new()),
         };
-        // Either there is no login, or HOME belongs to another account than that of this process.
-        let Ok(bytes) = fs::read(&file) else {
-            return Ok(None);
+        let own = text
+            .lines()
+            .find_map(|line| line.strip_prefix(OWN_ADDRESSES));
+        Some(Self {
+            endpoints: take("endpoints")?,
+            urls: take("urls")?,
+            own: own.map(|own| own.split_whitespace().map(str::to_owned).collect()),
+            others,
+        })
+    }
+
+    fn to_text(&self) -> String {
+        let own = self
+            .own
+            .iter()
+            .map(|own| format!("{OWN_ADDRESSES} {}\n", own.join(" ")));
+        let endpoints = Value::from(self.endpoints.clone());
+        let urls = Value::from(self.urls.clone());
+        let own = String::from_iter(own);
+        format!(
+            "{HEADER}\n{own}endpoints = {endpoints}\nurls = {urls}\n{}",
+            self.others
+        )
+    }
+
+    /// The login with the present members in place of the earlier ones.
+    fn with_members(&self, members: &Members) -> Self {
+        let has_tls = self.urls.iter().any(|it| it.starts_with("https://"));
+        let mut native = valid_addresses(&members.native);
+        // The first released version has saved no URL, and a new one would decide on TLS.
+        let http = valid_addresses(&members.http)
+            .into_iter()
+            .filter(|_| !self.urls.is_empty());
+        let urls = Vec::from_iter(http.map(|at| url(&at, has_tls)));
+        let earlier = self
+            .own
+            .clone()
+            .unwrap_or_else(|| self.guess_own(&native, &urls));
+        // This machine has not reached the members at the login, and will not reach the new ones.
+        if earlier.is_empty() || native.is_empty() {
+            return self.clone();
+        }
+        // An address that works stays until another one has worked.
+        let in_use = members
+            .endpoint
+            .iter()
+            .filter(|it| earlier.contains(it) && !native.contains(it));
+        native.extend(in_use.cloned().collect::<Vec<_>>());
+        let replace = |saved: &[String], own: &[String]| {
+            let given = saved
+                .iter()
+                .filter(|it| !earlier.contains(it) && !own.contains(it));
+            given.chain(own).cloned().collect()
         };
-        let login = serde_json::from_slice(&bytes).map(Some);
-        login.map_err(|error| format!("{}: {error}", file.display()))
+        Self {
+            endpoints: replace(&self.endpoints, &native),
+            urls: replace(&self.urls, &urls),
+            own: Some([native, urls].concat()),
+            others: self.others.clone(),
+        }
+    }
+
+    /// A released version has saved a balancer's addresses before those of the members.
+    fn guess_own(&self, native: &[String], urls: &[String]) -> Vec<String> {
+        let own = self.endpoints.iter().skip_while(|it| !native.contains(it));
+        let own_urls = self.urls.iter().filter(|it| urls.contains(it));
+        own.chain(own_urls).cloned().collect()
     }
 }
 
-/// The folder of the saved login, according to the XDG Base Directory Specification.
-pub(crate) fn config_folder() -> Option<PathBuf> {
-    let set = |name| std::env::var_os(name).filter(|path| !path.is_empty());
-    let config = set("XDG_CONFIG_HOME").map(PathBuf::from);
-    let config = config.filter(|path| path.is_absolute());
-    let config = config.or_else(|| set("HOME").map(|home| Path::new(&home).join(".config")));
-    config.map(|config| config.join("tenure"))
+/// An earlier version may have stored a member's address without a check, and it must not spoil the
+/// file.
+pub(crate) fn valid_addresses(addresses: &[String]) -> Vec<String> {
+    let parsed = addresses
+        .iter()
+        .filter_map(|it| Options::parse_endpoint(it).ok());
+    parsed.map(String::from).collect()
 }
+
+fn url(address: &str, has_tls: bool) -> String {
+    let scheme = if has_tls { "https" } else { "http" };
+    format!("{scheme}://{address}")
+}
+
+/// A login of version 0.2 and earlier.
+#[derive(Deserialize)]
+struct ReleasedLogin {
+    api_key: String,
+    endpoints: Vec<String>,
+    #[serde(default)]
+    urls: Vec<String>,
+    /// Version 0.1 has noted this only in the file for curl.
+    uses_tls: Option<bool>,
+}
+
+impl ReleasedLogin {
+    fn convert(self, curl_file: &Path) -> SavedLogin {
+        let has_ca = || fs::read_to_string(curl_file).is_ok_and(|it| it.contains("\ncacert = "));
+        let has_tls = self.uses_tls.unwrap_or_else(has_ca);
+        let mut http = valid_addresses(&self.urls);
+        let endpoints = valid_addresses(&self.endpoints);
+        if http.is_empty() && has_tls {
+            let below = endpoints
+                .iter()
+                .filter_map(|it| Options::parse_endpoint(it).ok()?.below());
+            http = below.map(String::from).collect();
+        }
+        SavedLogin {
+            endpoints,
+            urls: http.iter().map(|at| url(at, has_tls)).collect(),
+            own: None,
+            others: Table::from_iter([("api_key".to_owned(), self.api_key.into())]),
+        }
+    }
+}
+
+/// The file of the login. It need not exist.
+pub(crate) fn path() -> Option<PathBuf> {
+    Sources::of_process().login_path()
+}
+
+/// The file of a released version, beside this one.
+pub(crate) fn released_path(file: &Path) -> PathBuf {
+    file.with_file_name(RELEASED_FILE)
+}
+
+/// The sources of this process's settings. A login of a released version is converted, and saved
+/// for the libraries if that is possible. Its own file stays, for the case of a downgrade.
+pub(crate) fn sources() -> Result<Sources, String> {
+    let sources = Sources::of_process();
+    let Some(file) = path().filter(|file| !file.exists()) else {
+        return Ok(sources);
+    };
+    let released = released_path(&file);
+    // Either there is no login, or HOME belongs to another account than that of this process.
+    let Ok(bytes) = fs::read(&released) else {
+        return Ok(sources);
+    };
+    let login = serde_json::from_slice::<ReleasedLogin>(&bytes);
+    let login = login.map_err(|error| format!("{}: {error}", released.display()))?;
+    let login = login.convert(&file.with_file_name("curl"));
+    if is_own_file(&released) {
+        drop(login.write(&file));
+    }
+    Ok(sources.login_text(login.to_text()))
+}
+
+/// Whether the login or the machine's file names the cluster of commands.
+pub(crate) fn is_cluster_in_a_file() -> bool {
+    let has_released = path().is_some_and(|file| released_path(&file).exists());
+    let settings = Sources::of_process().read();
+    has_released
+        || matches!(
+            settings.unwrap_or_default().addresses_origin(),
+            Some(Origin::Login(_) | Origin::Machine(_))
+        )
+}
+
+/// Under `sudo`, a file that this process writes would be unreadable for the owner of HOME.
+fn is_own_file(file: &Path) -> bool {
+    fs::symlink_metadata(file).is_ok_and(|it| it.is_file() && it.uid() == geteuid().as_raw())
+}
+
+/// Saves the members of the cluster with this authority in the login, if they have changed. A thread
+/// does it, because the caller renews locks.
+pub(super) fn start_refresh(file: PathBuf, authority: Option<AuthorityId>, members: Members) {
+    let (running, ended) = mpsc::channel();
+    let previous = lock(&LAST_REFRESH).replace(ended);
+    let work = move || {
+        previous.iter().flatten().for_each(drop);
+        if let Err(error) = refresh(&file, authority, &members) {
+            tracing::debug!(%error, "the addresses of the login can't be updated");
+        }
+        drop(running);
+    };
+    drop(
+        std::thread::Builder::new()
+            .name("login-refresh".to_owned())
+            .spawn(work),
+    );
+}
+
+/// Waits a short time for the end of [`start_refresh`].
+pub(crate) fn finish_refresh() {
+    if let Some(ended) = lock(&LAST_REFRESH).take() {
+        let _ = ended.recv_timeout(REFRESH_TIMEOUT); // nothing is ever sent
+    }
+}
+
+fn refresh(file: &Path, authority: Option<AuthorityId>, members: &Members) -> io::Result<()> {
+    let text = fs::read_to_string(file)?;
+    let saved = SavedLogin::parse(&text).filter(|_| text.starts_with(HEADER) && is_own_file(file));
+    // The user may have logged in elsewhere since this process has read the file.
+    let Some(saved) = saved.filter(|it| it.authority() == authority) else {
+        return Ok(());
+    };
+    let refreshed = saved.with_members(members);
+    match refreshed == saved {
+        true => Ok(()),
+        false => refreshed.write(file),
+    }
+}
+
+/// Writes a file that only its owner can read. The file gets its name when it is complete.
+pub(crate) fn write_private_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let unfinished = path.with_extension(format!("{}.new", std::process::id()));
+    let mut options = OpenOptions::new();
+    let new = options.write(true).create(true).truncate(true).mode(0o600);
+    let mut file = new.open(&unfinished)?;
+    let written = file.write_all(bytes).and_then(|()| file.sync_all());
+    let renamed = written.and_then(|()| fs::rename(&unfinished, path));
+    renamed.inspect_err(|_| drop(fs::remove_file(&unfinished)))
+}
+
+#[cfg(test)]
+mod tests;

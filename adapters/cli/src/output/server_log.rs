@@ -117,6 +117,11 @@ pub(crate) fn print_notice(text: fmt::Arguments<'_>) {
     }
 }
 
+/// Prints a warning that `--quiet` does not hide.
+pub(crate) fn print_warning(text: &str) {
+    write_stderr(&format!("tenure: warning: {text}\n"));
+}
+
 fn write_stderr(lines: &str) {
     // Other lines are results, which may begin with a user's text.
     let lines = match lines.starts_with("tenure: ") {

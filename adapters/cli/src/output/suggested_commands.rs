@@ -30,6 +30,7 @@ struct Invocation {
 }
 
 static INVOCATION: OnceLock<Invocation> = OnceLock::new();
+static DEFAULT_ZONE: OnceLock<String> = OnceLock::new();
 
 /// Stores the flags in the arguments of this process.
 pub(crate) fn remember_flags(arguments: &[OsString], parser: fn() -> Command) {
@@ -61,13 +62,18 @@ fn move_code_before_command(line: &str) -> Option<String> {
     Some(format!("{problem} ({code}){advice}"))
 }
 
+/// Remembers the zone that the variables or the files of settings name.
+pub(crate) fn remember_default_zone(zone: &str) {
+    drop(DEFAULT_ZONE.set(zone.to_owned()));
+}
+
 /// The advice for a request in a zone that does not exist.
 pub(crate) fn unknown_zone_advice() -> String {
     let flag = remembered_flags()
         .iter()
         .find(|(name, _)| *name == "--zone");
     let zone = flag.map(|(_, zone)| zone.clone());
-    let zone = zone.or_else(|| std::env::var("TENURE_ZONE").ok());
+    let zone = zone.or_else(|| DEFAULT_ZONE.get().cloned());
     let zone = zone.unwrap_or_default();
     if check_zone_name(&zone).is_err() {
         return "name one of the zones that `tenure zone ls` lists".to_owned();

@@ -1,7 +1,7 @@
 //! A client that knows of TLS sends no secret to another program that has taken the server's port.
 
 use crate::runner::{RunningProcess, assert_fails, free_ports, tenure};
-use serde_json::Value;
+use serde_json::json;
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
@@ -164,16 +164,20 @@ fn a_server_with_the_token_key_sends_an_invitation_from_a_server_with_tls_only_w
 #[test]
 fn a_login_with_tls_protects_a_released_key() {
     let site = Site::new();
-    let file = site.home.path().join("tenure/login");
+    let file = site.home.path().join("tenure/client.toml");
     let text = fs::read_to_string(&file).expect("it is there");
     let text = text.replace(&site.api_key, &site.unmarked_key());
-    let mut released: Value = serde_json::from_str(&text).expect("it is JSON");
-    let field = released
-        .as_object_mut()
-        .and_then(|it| it.remove("uses_tls"));
-    assert_eq!(field, Some(true.into()));
-    for login in [text, released.to_string()] {
-        fs::write(&file, &login).expect("there is room");
+    let endpoints = [format!("127.0.0.1:{}", site.port + 1)];
+    let mut released = json!({ "api_key": site.unmarked_key(), "endpoints": endpoints });
+    let first_format = released.to_string();
+    released["uses_tls"] = true.into();
+    for (name, login) in [
+        ("client.toml", text),
+        ("login", first_format),
+        ("login", released.to_string()),
+    ] {
+        fs::remove_file(&file).expect("it was saved or converted");
+        fs::write(file.with_file_name(name), &login).expect("there is room");
         for line in NATIVE_AND_HTTP {
             assert!(!site.falls_back(line, ""), "{line} after {login}");
             assert!(!site.falls_back(line, &site.unmarked_key()), "{line}");

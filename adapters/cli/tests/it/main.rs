@@ -6,6 +6,7 @@ mod balancer;
 mod bench;
 mod claims;
 mod commands;
+mod connecting;
 mod deadline;
 mod error_messages;
 mod escaping;

@@ -174,12 +174,10 @@ fn doctor_advises_a_new_login_if_the_saved_one_names_a_former_member() {
         here,
         &format!("echo {key} | tenure login 127.0.0.1:{}", server.port),
     );
-    let file = here.join(".config/tenure/login");
-    let saved = std::fs::read(&file).expect("it was saved");
-    let mut saved: serde_json::Value = serde_json::from_slice(&saved).expect("it is JSON");
-    let endpoints = saved["endpoints"].as_array_mut().expect("it is a list");
-    endpoints.push(format!("127.0.0.1:{}", free_ports()).into());
-    std::fs::write(file, saved.to_string()).expect("there is room");
+    let file = here.join(".config/tenure/client.toml");
+    let saved = std::fs::read_to_string(&file).expect("it was saved");
+    let former = format!("endpoints = ['127.0.0.1:{}', ", free_ports());
+    std::fs::write(file, saved.replace("endpoints = [", &former)).expect("there is room");
 
     let found = fails(here, "tenure doctor");
     succeeds(

@@ -20,6 +20,7 @@ pub(crate) fn shell(folder: &Path, line: &str) -> Command {
     shell.args(["-c", line]).current_dir(folder).env_clear();
     shell.env("PATH", format!("{programs}:/usr/bin:/bin"));
     shell.env("HOME", folder);
+    shell.env("TENURE_CLIENT_FILE", "/dev/null");
     shell
 }
 

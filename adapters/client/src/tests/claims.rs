@@ -75,3 +75,39 @@ fn a_pool_grows_and_a_waiter_for_too_many_permits_is_refused() {
         assert_eq!(*mode, capacity(3, 1));
     });
 }
+
+#[test]
+fn a_timeout_ends_a_wait_and_tells_a_held_lock_from_an_outage() {
+    test(async {
+        let server = Server::start().await;
+        let client = client(&server);
+        let _guard = client.lock("x").acquire().await.expect("it is free");
+        let claim = client
+            .lock("x")
+            .wait(Duration::MAX)
+            .timeout(Duration::from_secs(2));
+        let held = claim.clone().acquire().await.expect_err("it is held");
+        assert!(held.is(codes::WAIT_TIMEOUT), "{held}");
+        server.stop();
+        let outage = clock::timeout(TIMEOUT, claim.acquire()).await;
+        let outage = outage.expect("it ends before the patience");
+        assert!(outage.expect_err("no server runs").is_no_service());
+    });
+}
+
+#[test]
+fn a_lock_is_held_in_jeopardy_but_not_after_its_time_even_if_the_client_has_not_run() {
+    test(async {
+        let server = Server::start().await;
+        let claim = client(&server).lock("x").ttl(Duration::from_secs(6));
+        let mut guard = claim.acquire().await.expect("it is free");
+        server.stop();
+        let mut until = guard.until().expect("it is a lease");
+        while let GrantEvent::Until(later) = guard.changed().await {
+            until = later.expect("it is a lease");
+        }
+        assert!(guard.is_held() || crate::now() >= until);
+        std::thread::sleep(until.since(crate::now()) + Duration::from_millis(10));
+        assert!(!guard.is_held());
+    });
+}

@@ -77,3 +77,35 @@ fn a_holder_that_abandons_an_upgrade_loses_the_lock_if_it_is_granted() {
         wait_for_lock(&bob, "x", |view| view.holders.is_empty()).await;
     });
 }
+
+#[test]
+fn a_conversion_keeps_the_other_locks_of_the_grant() {
+    test(async {
+        let server = Server::start().await;
+        let client = client(&server);
+        let mut guard = client
+            .lock("a")
+            .and("b")
+            .acquire()
+            .await
+            .expect("they are free");
+        let modes =
+            |guard: &crate::Guard| Vec::from_iter(guard.grant().parts.iter().map(|it| it.mode));
+        guard
+            .convert(Mode::Shared, AT_ONCE)
+            .await
+            .expect("it is less");
+        assert_eq!(modes(&guard), [Mode::Shared, Mode::Exclusive]);
+        let _other = client
+            .lock("a")
+            .shared()
+            .acquire()
+            .await
+            .expect("it is shared");
+        guard
+            .convert(Mode::Exclusive, AT_ONCE)
+            .await
+            .expect_err("it is shared");
+        assert_eq!(modes(&guard), [Mode::Shared, Mode::Exclusive]);
+    });
+}

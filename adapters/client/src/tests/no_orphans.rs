@@ -1,7 +1,6 @@
 //! No lock stays held without a holder.
 
 use super::*;
-use crate::no_server_detection::UnreachableDetector;
 use crate::{Acquire, Fence, LockSet, Proof};
 use tenure_core::client::ClientCall;
 
@@ -96,7 +95,11 @@ fn a_grant_that_was_not_heard_of_is_given_back() {
         let acquire = Acquire::of(parts, Lifetime::Static);
         let renew = true;
         let pending = client
-            .start_call(ClientCall::Acquire { acquire, renew })
+            .start_call(ClientCall::Acquire {
+                acquire,
+                renew,
+                timeout: None,
+            })
             .await;
         wait_for_lock(&other, "x", |view| !view.holders.is_empty()).await;
         // The same connection brings both answers, in order.
@@ -167,25 +170,4 @@ fn a_call_fails_when_all_servers_refuse_connections() {
         let failed = client.release(proof).await.expect_err("no server");
         assert!(failed.is_without_effect(), "it is not tried later");
     });
-}
-
-/// A server that answered once may be starting again.
-#[test]
-fn refused_connections_end_no_call_of_a_client_that_had_an_answer() {
-    let refused = std::io::Error::from(std::io::ErrorKind::ConnectionRefused);
-    let late = std::io::Error::from(std::io::ErrorKind::TimedOut);
-    let (timeout, begun) = (Duration::from_secs(1), clock::now());
-    let mut refusals = UnreachableDetector::new(Some(timeout), 2, begun);
-    let over = begun.plus(timeout);
-    assert!(!refusals.on_connect_error(&refused, begun));
-    assert!(
-        !refusals.on_connect_error(&refused, begun),
-        "one may be starting"
-    );
-    assert!(refusals.on_connect_error(&refused, over));
-    assert!(!refusals.on_connect_error(&late, over), "one may be there");
-    assert!(!refusals.on_connect_error(&refused, over));
-    assert!(refusals.on_connect_error(&refused, over));
-    refusals.on_server_answered();
-    assert!(!refusals.on_connect_error(&refused, over));
 }

@@ -13,7 +13,7 @@ pub fn authority_in_api_key(api_key: &str) -> Option<AuthorityId> {
 }
 
 /// Whether this key must never be sent without TLS.
-pub(crate) fn is_key_for_tls(api_key: &str) -> bool {
+pub fn is_key_for_tls(api_key: &str) -> bool {
     let secret = api_key.strip_prefix("tnr_");
     secret.is_some_and(|secret| secret.starts_with(TLS_KEY_MARK))
 }

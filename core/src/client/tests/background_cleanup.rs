@@ -139,6 +139,7 @@ fn after_an_outage_a_claim_that_was_given_up_is_settled_before_the_next_one() {
         world.call(ClientCall::Acquire {
             acquire: other,
             renew: true,
+            timeout: None,
         });
         make_reachable(&mut world);
         world.answer_keep_alives();
@@ -208,6 +209,7 @@ fn a_cancelled_claim_without_a_final_answer_does_not_block_its_lock() {
         let call = world.call(acquire(Lifetime::Static, 60_000));
         world.answer(&queued());
         world.step(Input::Abandon { call });
+        world.answer(&withdrawals::unsupported());
         world.answer(&reply);
         let again = world.call(acquire(Lifetime::Static, 0));
         world.advance(world.client.settings.attempt_timeout().as_millis() as u64);
@@ -229,7 +231,11 @@ fn as_many_waits_as_a_session_can_have_are_all_ended() {
             ..Acquire::of(LockSet::one(key, Mode::Exclusive), Lifetime::Session)
         };
         let renew = true;
-        calls.push(world.call(ClientCall::Acquire { acquire, renew }));
+        calls.push(world.call(ClientCall::Acquire {
+            acquire,
+            renew,
+            timeout: None,
+        }));
     }
     let claims = core::mem::take(&mut world.requests);
     for (ticket, claim) in (1..).map(TicketId::new).zip(&claims) {

@@ -7,7 +7,8 @@ const GRACE_MS: u64 = 2_000;
 /// A client that holds a lock which depends on its connection.
 fn holder() -> World {
     let mut world = World::from_settings(Settings {
-        servers: 2,
+        endpoints: vec!["0".into(), "1".into()],
+        discovery: Discovery::Full,
         cluster: None,
         session: Some(SessionSettings {
             ttl_ms: 10_000,

@@ -106,13 +106,60 @@ fn a_claim_that_was_sent_keeps_its_identity_and_its_first_time() {
         make_reachable(&mut world);
         world.answer_keep_alives();
         let claims = world.open_requests(is_claim);
-        world.reply(
-            claims[claims.len() - 1].number,
-            &refused(Refusal::Cancelled),
-        );
+        let of_abandoned = world.requests.pop().unwrap();
+        let settled = match is_claim(&of_abandoned.request.ask) {
+            true => refused(Refusal::Cancelled),
+            false => withdrawals::withdrawn(),
+        };
+        world.reply(of_abandoned.number, &settled);
         assert_eq!(claims[0].request.client, identity);
         world.reply(claims[0].number, &granted(LEASE));
         let until = world.client.valid_until(FENCE).flatten().unwrap();
         assert_eq!(until.since(BEGAN).as_millis(), 11_988);
     }
+}
+
+fn acquire_within(timeout_ms: u64) -> ClientCall {
+    let ClientCall::Acquire { acquire, renew, .. } = acquire(LEASE, 60_000) else {
+        panic!("it is a claim")
+    };
+    let timeout = Some(Duration::from_millis(timeout_ms));
+    ClientCall::Acquire {
+        acquire,
+        renew,
+        timeout,
+    }
+}
+
+#[test]
+fn a_timeout_ends_a_claim_in_an_outage() {
+    let mut world = World::without_session();
+    make_unreachable(&mut world);
+    let call = world.call(acquire_within(200));
+    world.advance(199);
+    assert_eq!(failure_of(&world, call), None);
+    world.advance(1);
+    assert_eq!(
+        failure_of(&world, call),
+        Some(&Failed::TimedOut { sent: false })
+    );
+}
+
+#[test]
+fn a_wait_ends_with_the_timeout_and_its_verdict_gets_another_second() {
+    let mut world = World::without_session();
+    let call = world.call(acquire_within(5_000));
+    world.advance(2_000);
+    world.fail_over();
+    let ClientRequest::Acquire(claim) = world.answer(&queued()).ask else {
+        panic!("it is a claim")
+    };
+    assert_eq!(claim.wait_ms, 3_000);
+    world.advance(3_999);
+    assert_eq!(failure_of(&world, call), None);
+    world.advance(1);
+    assert_eq!(
+        failure_of(&world, call),
+        Some(&Failed::TimedOut { sent: true })
+    );
 }

@@ -15,12 +15,7 @@ fn is_in_doubt(world: &World, call: CallId) -> bool {
 fn what_every_server_refused_to_begin_did_not_happen() {
     let mut world = World::without_session();
     let call = world.call(acquire(LEASE, 0));
-    for _ in 0..40 {
-        if !world.requests.is_empty() {
-            world.answer(&Reply::Failed(Failure::NoQuorum));
-        }
-        world.advance(1_000);
-    }
+    failure_after_refusals(&mut world, call, &Failure::NoQuorum);
     assert!(!is_in_doubt(&world, call));
     assert!(world.client.is_idle(), "nothing is to be settled");
 }
@@ -83,13 +78,14 @@ fn a_refusal_that_comes_very_late_speaks_of_the_last_try_alone() {
     }
 }
 
-/// Refuses each attempt of `call`, and returns what the user is told in the end.
+/// Refuses each attempt of `call` at once, so that none is open when its time ends, and
+/// returns what the user is told in the end.
 fn failure_after_refusals(world: &mut World, call: CallId, failure: &Failure) -> Option<Failed> {
-    for _ in 0..40 {
+    for _ in 0..4_000 {
         if !world.requests.is_empty() {
             world.answer(&Reply::Failed(failure.clone()));
         }
-        world.advance(1_000);
+        world.advance(10);
     }
     failure_of(world, call).cloned()
 }

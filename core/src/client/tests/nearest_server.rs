@@ -1,21 +1,20 @@
 //! When a client moves to a nearer server, and when it stays.
 
 use super::*;
-use crate::wire::client::{Handover, opcodes};
 use core::ops::ControlFlow;
 
 const EVERY: Duration = Duration::from_secs(300);
 
 impl World {
-    fn server(&self) -> usize {
+    pub(super) fn server(&self) -> usize {
         *self.servers.last().unwrap()
     }
 
     /// Reports round trips in microseconds, beginning with the client's own server. 0 is none.
     fn measure<const N: usize>(&mut self, micros: [u64; N]) {
-        let micros = micros.map(|micros| (micros > 0).then(|| Duration::from_micros(micros)));
-        let mut round_trips = micros.to_vec();
-        round_trips.rotate_right(self.server());
+        let servers = (self.server()..).map(|server| format!("{}", server % N));
+        let all = servers.zip(micros.map(Duration::from_micros));
+        let round_trips = all.filter(|(_, time)| !time.is_zero()).collect();
         self.step(Input::Measured { round_trips });
     }
 
@@ -193,52 +192,4 @@ fn a_probe_gives_the_fastest_ping_of_a_server_that_serves_this_cluster() {
     let members = config().members().to_vec();
     let foreign = Config::new(ClusterId([8; 16]), NodeId::new(1), members).unwrap();
     assert_eq!(probe_latency(&foreign, &served, takes_ms), None);
-}
-
-#[test]
-fn it_moves_to_the_owner_with_open_requests_but_not_while_a_claim_waits() {
-    let mut world = World::new(1, None);
-    world.call(acquire(LEASE, 60_000));
-    world.step(Input::OwnerReached);
-    assert_eq!(world.servers, [0, 1]);
-    let number = world.requests.remove(0).number;
-    world.reply(number, &queued());
-    world.step(Input::OwnerReached);
-    assert_eq!(world.servers, [0, 1]);
-    world.reply(number, &granted(LEASE));
-    world.advance(1_000);
-    assert_eq!(world.servers, [0, 1, 1]);
-}
-
-#[test]
-fn an_address_of_the_owner_counts_only_if_it_leads_to_the_named_group() {
-    let mut world = World::new(1, None);
-    let mut bytes = BytesMut::from(&opcodes::GROUP_ID.to_be_bytes()[..]);
-    bytes.extend([8; 16]);
-    let servers = ["a:1", "b:2"].map(|client| Member {
-        client: client.into(),
-        ..Member::default()
-    });
-    Handover::write_owner_addresses(&servers, &mut bytes);
-    let (link, bytes) = (world.connection.as_ref().unwrap().0, bytes.freeze());
-    world.step(Input::Received { link, bytes });
-    let [(_, mut probe), (second, _)] = world
-        .client
-        .take_owner_addresses()
-        .unwrap()
-        .try_into()
-        .unwrap();
-    assert_eq!(second, "b:2");
-    assert!(world.client.take_owner_addresses().is_none());
-
-    // The servers of this test have the client's cluster, and are in no group.
-    let (mut hello, mut sent) = (BytesMut::new(), BytesMut::new());
-    ServerConnection::new(Principal::Local, &config(), &mut hello);
-    assert_eq!(
-        probe.read(BEGAN, &mut hello, &mut sent),
-        ControlFlow::Break(None)
-    );
-    assert!(sent.is_empty());
-    world.step(Input::OwnerReached);
-    assert_eq!(world.servers, [0, 1, 0]);
 }

@@ -10,7 +10,11 @@ fn holder_of(life: Lifetime, renew: bool) -> World {
     let ClientCall::Acquire { acquire, .. } = acquire(life, 0) else {
         panic!("it is one")
     };
-    world.call(ClientCall::Acquire { acquire, renew });
+    world.call(ClientCall::Acquire {
+        acquire,
+        renew,
+        timeout: None,
+    });
     world.answer(&granted(life));
     world.take_outputs();
     world.step(Input::Check { fence: FENCE });

@@ -4,9 +4,15 @@ use super::*;
 
 fn reentrant_acquire() -> ClientCall {
     match acquire(Lifetime::Session, 0) {
-        ClientCall::Acquire { mut acquire, renew } => {
+        ClientCall::Acquire {
+            mut acquire, renew, ..
+        } => {
             acquire.reentrant = true;
-            ClientCall::Acquire { acquire, renew }
+            ClientCall::Acquire {
+                acquire,
+                renew,
+                timeout: None,
+            }
         }
         other => other,
     }
@@ -214,6 +220,7 @@ fn an_entry_into_a_grant_that_is_about_to_end_is_not_relied_on() {
             ..Acquire::of(LockSet::one(path(), Mode::Exclusive), life)
         },
         renew: false,
+        timeout: None,
     };
     let entered = |entered| {
         let grant = Grant {

@@ -27,8 +27,8 @@ fn when_a_server_dies_the_next_is_asked_at_once_and_then_they_get_a_rest() {
     servers.sort_unstable();
     assert_eq!(servers, [0, 1, 2]);
     world.advance(60_000);
-    let tries = world.servers.len();
-    assert!((30..90).contains(&tries), "{tries} tries in a minute");
+    let rounds = world.servers.len() / 3;
+    assert!((30..60).contains(&rounds), "{rounds} rounds in a minute");
 }
 
 #[test]
@@ -192,6 +192,7 @@ fn what_is_granted_after_its_user_left_is_given_back() {
     let call = world.call(acquire(LEASE, 0));
     world.step(Input::Abandon { call });
     world.answer(&granted(LEASE));
+    world.answer(&withdrawals::withdrawn());
     assert!(
         matches!(&world.requests[0].request.ask, ClientRequest::Release { proof, all: false } if proof.fence == FENCE)
     );
@@ -211,13 +212,14 @@ fn what_is_granted_after_its_user_left_is_given_back() {
 }
 
 #[test]
-fn a_claim_whose_user_left_leaves_its_queue() {
+fn a_claim_whose_user_left_leaves_its_queue_if_it_cannot_be_withdrawn() {
     let mut world = World::without_session();
     let (ticket, queued) = (TICKET, queued());
     let call = world.call(acquire(LEASE, 60_000));
     let number = world.requests.remove(0).number;
     world.reply(number, &queued);
     world.step(Input::Abandon { call });
+    world.answer(&withdrawals::unsupported());
     assert_eq!(
         world.requests.remove(0).request.ask,
         ClientRequest::Cancel { ticket }
@@ -227,6 +229,7 @@ fn a_claim_whose_user_left_leaves_its_queue() {
     let call = world.call(acquire(LEASE, 60_000));
     let number = world.requests.remove(0).number;
     world.step(Input::Abandon { call });
+    world.answer(&withdrawals::unsupported());
     assert!(world.requests.is_empty());
     world.reply(number, &queued);
     assert_eq!(
@@ -251,11 +254,18 @@ fn one_call_too_many_is_refused_and_nothing_sent() {
 #[test]
 fn what_no_server_would_take_is_not_sent() {
     let mut world = World::without_session();
-    let ClientCall::Acquire { mut acquire, renew } = acquire(LEASE, 0) else {
+    let ClientCall::Acquire {
+        mut acquire, renew, ..
+    } = acquire(LEASE, 0)
+    else {
         panic!("a claim");
     };
     acquire.holder = Bytes::from(vec![b'x'; 129]);
-    let call = world.call(ClientCall::Acquire { acquire, renew });
+    let call = world.call(ClientCall::Acquire {
+        acquire,
+        renew,
+        timeout: None,
+    });
     assert!(matches!(failure_of(&world, call), Some(Failed::Invalid(_))));
     assert!(world.requests.is_empty());
 }

@@ -6,15 +6,15 @@ use super::fields::{Field, Fields};
 use super::limits_and_queues::LimitAndQueueRows;
 use super::lock_claim::put_claim_signature;
 use super::lock_views::HolderRow;
+use super::member_lists::{MemberList, MemberListReader};
 use super::opcodes::{self as n, CommandRole};
 use super::session_contents::SessionContentRows;
 use super::stream_registers::{RegisterError, Registers, missing_register};
 use super::{
-    ANSWER_BYTES_MAX, Command, Param, StreamError, lock_events, parse_next_command, put_execute,
-    put_fixed, requests,
+    ANSWER_BYTES_MAX, Param, StreamError, lock_events, parse_next_command, put_execute, put_fixed,
+    requests,
 };
 use crate::base::ids::{ChangeId, ClusterId, NodeId, RequestId, SessionId, Slot, TraceId};
-use crate::base::limits::MEMBERS_MAX;
 use crate::base::time::ClusterTime;
 use crate::base::token::{ApiKey, PrivateKey};
 use crate::config::ConfigVersion;
@@ -259,8 +259,9 @@ pub struct ClientConnection {
     row_error: Option<(u16, RegisterError)>,
     config_version: Option<ConfigVersion>,
     log_index: Option<Slot>,
-    group: Option<ClusterId>,
-    owner_addresses: Option<Vec<String>>,
+    /// Whether the next request asks for the members.
+    pub(super) wants_members: bool,
+    member_lists: MemberListReader,
 }
 
 impl ClientConnection {
@@ -284,6 +285,13 @@ impl ClientConnection {
     #[must_use]
     pub fn with_trace(self, trace: TraceId) -> Self {
         Self { trace, ..self }
+    }
+
+    /// Asks the server to tell its members, for [`Self::take_member_list`].
+    #[must_use]
+    pub const fn with_member_lists(mut self) -> Self {
+        self.wants_members = true;
+        self
     }
 
     /// Writes a request. For `RetryIdentity::Key` the key is `id`. Panics if a request in a session
@@ -350,26 +358,19 @@ impl ClientConnection {
         self.log_index
     }
 
-    /// The addresses of the zone's group, once after the server has said that it forwards the connection.
-    pub fn take_owner_addresses(&mut self) -> Option<Vec<String>> {
-        self.owner_addresses.take()
+    /// The next list of servers that has arrived.
+    pub fn take_member_list(&mut self) -> Option<MemberList> {
+        self.member_lists.take()
     }
 
     /// The ID of the group that answers, if there are several.
     pub const fn group(&self) -> Option<ClusterId> {
-        self.group
+        self.member_lists.group()
     }
 
-    /// Keeps the registers that describe the connection, and not an answer or one of its rows.
-    fn read_group_register(&mut self, command: Command<'_>) {
-        if let (n::GROUP_ID, Param::Fixed(id)) = (command.number, command.param) {
-            self.group = id.try_into().ok().map(ClusterId);
-        } else if let (n::OWNER_ADDRESSES, Param::Text(list)) = (command.number, command.param) {
-            let addresses = str::from_utf8(list)
-                .unwrap_or_default()
-                .split_terminator(',');
-            self.owner_addresses = Some(addresses.take(MEMBERS_MAX).map(String::from).collect());
-        }
+    /// Whether the server has said that it runs with `--dev`.
+    pub const fn is_dev(&self) -> bool {
+        self.member_lists.is_dev()
     }
 
     /// Takes the next complete answer from the front of `bytes`. It may be called again after an
@@ -383,7 +384,7 @@ impl ClientConnection {
             let number = command.number;
             let kind = n::kind(number).unwrap_or(CommandRole::Reserved);
             if kind != CommandRole::Reserved {
-                self.read_group_register(command);
+                self.member_lists.read(command);
                 self.registers.set(command);
             } else if command.param == Param::Nothing {
                 // An answer of a later version, which this one cannot decode.

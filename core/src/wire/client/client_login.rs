@@ -3,7 +3,7 @@
 use super::client_connection::{ClientConnection, ServerMessage};
 use super::fields::Field;
 use super::stream_registers::{RegisterError, Registers};
-use super::{opcodes as n, put_execute, put_fixed, put_text, truncate_text};
+use super::{opcodes as n, put_execute, put_fixed, put_flag, put_text, truncate_text};
 use crate::base::ids::RequestId;
 use crate::base::token::ApiKey;
 use bytes::BytesMut;
@@ -26,6 +26,11 @@ impl ClientConnection {
 
     /// Sends what the server remembers for the whole connection, the first time.
     pub(super) fn write_preamble(&mut self, out: &mut BytesMut) {
+        put_flag(
+            out,
+            n::MEMBERS_WANTED,
+            core::mem::take(&mut self.wants_members),
+        );
         let ApiKey(api_key) = core::mem::take(&mut self.api_key);
         if !api_key.is_empty() {
             self.authenticate(RequestId::default(), &api_key, out);

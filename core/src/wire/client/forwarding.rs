@@ -5,6 +5,7 @@
 //! are the same, and from then on only copies them, with their age. It must not even answer a `PING`, since a pong
 //! tells a client that its connection lock still holds.
 
+use super::member_lists::put_addresses;
 use super::{
     Command, Param, StreamError, opcodes as n, parse_next_command, put_execute, put_int, put_text,
 };
@@ -12,7 +13,6 @@ use crate::base::ids::ZoneId;
 use crate::config::{Member, Principal};
 use crate::node::input::{ClientRequest, Request};
 use alloc::boxed::Box;
-use alloc::vec::Vec;
 use bytes::{Buf, BufMut, BytesMut};
 use core::task::Poll;
 use core::time::Duration;
@@ -133,8 +133,11 @@ impl Handover {
 
     /// Writes what the client gets before the owner's first answer: where it can connect without a detour.
     pub fn write_owner_addresses(servers: &[Member], out: &mut BytesMut) {
-        let addresses = Vec::from_iter(servers.iter().map(|it| it.client.as_str()));
-        put_text(out, n::OWNER_ADDRESSES, addresses.join(",").as_bytes());
+        put_addresses(
+            out,
+            n::OWNER_ADDRESSES,
+            servers.iter().map(|it| &*it.client),
+        );
     }
 
     /// Removes up to `count` answers from the front of `bytes`. Returns how many are still to come. The

@@ -91,6 +91,10 @@ schema! { numbers [commands!] {
     NO_MAXIMUM = 0x0016 Register,
     /// 1: the limit is new.
     CREATED = 0x0017 Register,
+    /// 1: the server sends `MEMBER_ADDRESSES` on this connection.
+    MEMBERS_WANTED = 0x001d Register,
+    /// 1, before `MEMBER_ADDRESSES`: the server runs with `--dev`.
+    DEV = 0x001e Register,
     /// 1: the session's client has several threads, so deadlocks are not searched.
     THREADS = 0x001f Register,
 
@@ -388,6 +392,10 @@ schema! { numbers [commands!] {
     LIMIT_PAIRS = 0xa00f Register,
     /// Once, before an answer of a forwarded connection: the native addresses of the zone's group, separated by commas.
     OWNER_ADDRESSES = 0xa010 Register,
+    /// Between answers: the native addresses of the group that answers, separated by commas.
+    MEMBER_ADDRESSES = 0xa011 Register,
+    /// Before `MEMBER_ADDRESSES`: the HTTP addresses of the same servers.
+    MEMBER_HTTP_ADDRESSES = 0xa012 Register,
 
     /// The claim waits. Its end comes later under the same `REQUEST_ID`.
     ACCEPTED = 0xc000 Answer,

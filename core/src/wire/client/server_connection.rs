@@ -3,6 +3,7 @@
 use super::answers::{self, ReplyAddress};
 use super::fields::Field;
 use super::forwarding::{Handover, Prologue};
+use super::member_lists::MemberListWriter;
 use super::opcodes::{self as n, CommandRole};
 use super::session_access::ProvedSessions;
 use super::stream_registers::{self, RegisterError, Registers};
@@ -70,6 +71,7 @@ pub struct ServerConnection {
     arrived: Option<HostTime>,
     /// How long they have waited at the server that has forwarded them.
     forwarded_age: Duration,
+    member_lists: MemberListWriter,
 }
 
 /// Whether the answer may give the connection the right to use another session.
@@ -111,6 +113,11 @@ impl ServerConnection {
         if !matches!(self.principal, Principal::Key(_)) {
             self.principal = principal;
         }
+    }
+
+    /// Sets whether the server runs with `--dev`, which the client learns with the members.
+    pub const fn set_dev(&mut self, is_dev: bool) {
+        self.member_lists.set_dev(is_dev);
     }
 
     /// Sets the time at which the next bytes are read.
@@ -168,6 +175,7 @@ impl ServerConnection {
             first_zone: None,
             arrived: None,
             forwarded_age: Duration::ZERO,
+            member_lists: MemberListWriter::default(),
         };
         answers::put_hello(out, connection.reply_address(), config);
         connection
@@ -263,7 +271,9 @@ impl ServerConnection {
         let Some(open) = self.open.get(number) else {
             return false;
         };
-
+        self.member_lists.on_reply(reply);
+        let is_local = self.principal == Principal::Local;
+        self.member_lists.write_if_due(config, is_local, out);
         let bound = open
             .bound_key
             .and_then(|key| bind_reply_tokens(&key, reply));
@@ -365,6 +375,11 @@ impl ServerConnection {
             self.forwarded_age = Duration::from_millis(age_ms);
             return Ok(());
         }
+        if let (n::MEMBERS_WANTED, Param::Int(flag)) = (number, command.param) {
+            self.member_lists.set_wanted(flag == 1);
+            self.write_members_if_due(config, out);
+            return Ok(());
+        }
         let reason = "this version does not serve it";
         let unsupported = RegisterError::new(codes::UNSUPPORTED, number, reason);
         match (n::kind(number), command.param) {
@@ -399,7 +414,10 @@ impl ServerConnection {
         }
         let to = self.reply_address();
         match execute {
-            n::PING => answers::put_pong(out, to, config),
+            n::PING => {
+                self.write_members_if_due(config, out);
+                answers::put_pong(out, to, config);
+            }
             n::RESET => {
                 self.current_stream_registers().clear();
                 answers::put_empty_answer(out, to, n::RESET);
@@ -416,6 +434,11 @@ impl ServerConnection {
             },
         }
         self.current_stream_registers().clear_transient();
+    }
+
+    fn write_members_if_due(&mut self, config: &Config, out: &mut BytesMut) {
+        let is_local = self.principal == Principal::Local;
+        self.member_lists.write_if_due(config, is_local, out);
     }
 
     fn on_hello(&mut self, config: &Config, to: ReplyAddress, out: &mut BytesMut) {

@@ -21,6 +21,7 @@ mod arbitrary_bytes;
 mod bound_tokens;
 mod events;
 mod limits_and_queues;
+mod member_lists;
 mod registers;
 mod requests;
 mod users;

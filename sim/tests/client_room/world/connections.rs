@@ -55,6 +55,15 @@ impl World {
         self.transmit(conn, 1, hello.freeze());
     }
 
+    /// A probe has a result if the server can serve the program at its end.
+    pub(super) fn on_probe_end(&mut self, at: usize, server: usize) {
+        let of = &self.servers[server];
+        let is_served = self.now >= of.paused.max(of.alone).max(self.cut[at]);
+        let name = server.to_string();
+        let reached = is_served.then(|| name.clone());
+        self.step_user(at, ToClient::Probed { name, reached });
+    }
+
     /// Sends bytes on a connection. They arrive in order, and are sometimes late or lost.
     pub(super) fn transmit(&mut self, conn: Conn, direction: usize, bytes: Bytes) {
         let slow = self.rand.below(50) == 0;

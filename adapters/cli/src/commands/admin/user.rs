@@ -176,7 +176,7 @@ fn user_url_path(name: &str) -> String {
 /// The fields for a right and its zone. The right of an admin applies to all zones.
 fn right_form_fields<'a>(right: &'a str, service: &'a ServiceArgs) -> Vec<(&'static str, &'a str)> {
     let is_admin = right.trim().eq_ignore_ascii_case("admin");
-    let zone = (!is_admin).then_some(("zone", service.zone.as_str()));
+    let zone = (!is_admin).then_some(("zone", service.zone()));
     [("right", right)].into_iter().chain(zone).collect()
 }
 

@@ -48,7 +48,7 @@ pub(crate) async fn check_wait(
         _ => return Ok(()), // the claim itself reports a refusal
     };
     let is_enclosing = |by: &Blocker| {
-        let grant = format_grant(&service.zone, by.fence);
+        let grant = format_grant(service.zone(), by.fence);
         enclosing.split(' ').any(|it| it == grant)
     };
     // Any other holder may free a permit or an alternative.

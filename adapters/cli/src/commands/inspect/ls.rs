@@ -15,7 +15,7 @@ use tenure_core::query::selector_including_reserved;
 mod all_zones;
 
 pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
-    if ls.view.service.zone == "*" {
+    if ls.view.service.zone() == "*" {
         return all_zones::list_locks(ls).await;
     }
     let client = connect_client(&ls.view.service)?;

@@ -16,8 +16,8 @@ use super::{min_hold_time, signal_forwarding};
 use crate::args::{ClaimArgs, LockArgs, RunArgs, Ttl, holder_name, piped_secrets};
 use crate::commands::claim::acquire::{build_lock_request, report_acquire_result};
 use crate::commands::claim::enclosing_locks::{self, ENCLOSING_LOCKS};
-use crate::connect::lock_loss_reason;
 use crate::connect::native_client::{NOTICE_DELAY, client_options};
+use crate::connect::{lock_loss_reason, notes};
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
 use crate::output::lock_fields::format_holders;
@@ -47,11 +47,15 @@ const WAIT_MAX: Duration = Duration::from_millis(WAIT_MS_MAX);
 /// When to check for the first time whether the command runs as another user.
 const FIRST_USER_CHECK: Duration = Duration::from_millis(500);
 
-/// Takes the secrets that the wrapper has read from pipes. They come first on standard input.
-pub(super) fn receive_piped_secrets() -> io::Result<()> {
-    let file = receive_descriptor(io::stdin())?.ok_or(io::ErrorKind::UnexpectedEof)?;
-    piped_secrets::import(serde_json::from_reader(BufReader::new(File::from(file)))?);
-    Ok(())
+/// Takes the secrets that the wrapper has read from pipes, and its notes. They come first on standard
+/// input.
+pub(super) fn receive_secrets_and_notes() -> io::Result<()> {
+    let receive = || -> io::Result<File> {
+        let file = receive_descriptor(io::stdin())?;
+        Ok(file.ok_or(io::ErrorKind::UnexpectedEof)?.into())
+    };
+    piped_secrets::import(serde_json::from_reader(BufReader::new(receive()?))?);
+    notes::import(receive()?)
 }
 
 /// Runs as the keeper of `tenure lock`. Returns the exit status.
@@ -266,7 +270,7 @@ impl<'a> GuardedCommand<'a> {
         margin: Duration,
         run: &RunArgs,
     ) -> Self {
-        let enclosing = enclosing_locks::with_grant(&run.service.zone, guard.fence());
+        let enclosing = enclosing_locks::with_grant(run.service.zone(), guard.fence());
         start.environment.extend([
             (ENCLOSING_LOCKS.to_owned(), enclosing),
             ("LOCK_NAME".to_owned(), guard.grant().key().to_string()),

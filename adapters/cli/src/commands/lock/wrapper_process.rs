@@ -9,6 +9,7 @@ use super::spawn_and_reap::{ChildEvent, ChildReaper, reexec_command};
 use super::supervisor::{signal_exit_status, sleep_until};
 use crate::args::{RunArgs, StopSignal, piped_secrets};
 use crate::commands::command_line_parser::leading_options::normalized_args;
+use crate::connect::notes;
 use crate::output::exit::{Code, Exit};
 use crate::output::server_log;
 use rustix::process::{Pid, Signal, WaitStatus, getpid};
@@ -231,6 +232,7 @@ impl<'a> Wrapper<'a> {
     fn spawn_keeper(&self, waited: Duration) -> io::Result<(Pid, Channel<FromWrapper, ToWrapper>)> {
         let (socket, other_end) = UnixStream::pair()?;
         send_memory_file(&socket, &serde_json::to_vec(&piped_secrets::export())?)?;
+        send_descriptor(&socket, notes::export()?)?;
         send_descriptor(&socket, io::stdin())?;
         send_descriptor(&socket, io::stdout())?;
         let mut channel = Channel::new(socket)?;

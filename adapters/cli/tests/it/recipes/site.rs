@@ -100,6 +100,7 @@ impl RecipeRunner {
         command
             .env("PATH", path)
             .env("HOME", folder)
+            .env("TENURE_CLIENT_FILE", "/dev/null")
             .env("WHO", who);
         command.env("TENURE_ENDPOINTS", self.members.client(1).to_string());
         Shell(Process::start(command.process_group(0)))

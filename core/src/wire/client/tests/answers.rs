@@ -443,7 +443,10 @@ fn the_group_and_the_addresses_of_the_owner_outlast_the_rows_of_a_list() {
     let mut connection = ClientConnection::default();
     assert_eq!(connection.read_response(&mut bytes), Ok(None));
     assert_eq!(connection.group().map(|it| it.0), Some([8; 16]));
-    assert_eq!(connection.take_owner_addresses().unwrap(), ["a:1", "b:2"]);
+    assert_eq!(
+        connection.take_member_list().unwrap().native,
+        ["a:1", "b:2"]
+    );
 }
 
 #[test]

@@ -2,18 +2,18 @@
 
 use super::checks::{ClusterFindings, QUORUM_ONLY, run_checks};
 use super::{Check, other_groups};
-use crate::args::{DEFAULT_ENDPOINTS, ServiceArgs};
+use crate::args::ServiceArgs;
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::credentials;
 use crate::connect::http::{self, HttpRequest};
 use crate::connect::probe::{self, EndpointAnswer};
-use crate::connect::saved_login::SavedLogin;
 use crate::output::exit::{Code, Exit};
 use serde::Deserialize;
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tenure_client::Servers;
+use tenure_client::settings::{DEFAULT_ENDPOINTS, Origin};
 use tenure_core::base::ids::ClusterId;
 use tenure_core::base::value_parsers::Address;
 use tenure_rt::clock;
@@ -112,7 +112,7 @@ pub(super) async fn check_cluster(service: &ServiceArgs) -> Vec<Check> {
     let Some((known, one)) = first else {
         return answers.iter().filter_map(check_silent_endpoint).collect();
     };
-    let (cluster, balancer) = (one.cluster, http::balancer_addresses(service, one));
+    let (cluster, balancer) = (one.cluster, http::balancer_addresses(one));
     let found = match collect_findings(
         service,
         cluster,
@@ -138,17 +138,18 @@ pub(super) async fn check_cluster(service: &ServiceArgs) -> Vec<Check> {
 /// How to get rid of a wrong endpoint. That depends on where it comes from. `working` is an endpoint
 /// that answers.
 fn endpoint_removal_advice(service: &ServiceArgs, working: &str) -> String {
-    let endpoints = service.endpoints();
-    let is_explicit = endpoints != credentials::endpoints(&[]);
-    let is_saved = matches!(SavedLogin::load(), Ok(Some(login)) if login.endpoints == endpoints);
-    if !is_explicit && credentials::is_root_operator() {
-        "this address comes from the server that --root names: name a member that runs".to_owned()
-    } else if !is_explicit && is_saved {
-        format!("the saved login has outdated addresses: run `tenure login {working}`")
-    } else if !is_explicit && endpoints == probe::urls_from_env() {
-        "remove it from TENURE_URLS".to_owned()
-    } else {
-        "remove it from --endpoints (TENURE_ENDPOINTS)".to_owned()
+    let origin = credentials::settings().addresses_origin();
+    match origin.filter(|_| service.endpoints.is_empty()) {
+        Some(Origin::Arguments) => {
+            "this address comes from the server that --root names: name a member that runs"
+                .to_owned()
+        }
+        Some(Origin::Variables) => "remove it from TENURE_URLS".to_owned(),
+        Some(Origin::Login(_)) => {
+            format!("the saved login has outdated addresses: run `tenure login {working}`")
+        }
+        Some(Origin::Machine(file)) => format!("remove it from {}", file.display()),
+        None => "remove it from --endpoints (TENURE_ENDPOINTS)".to_owned(),
     }
 }
 
@@ -344,7 +345,7 @@ async fn check_unreachable_endpoints(
     for member in &known.servers {
         members.push((member, resolve_host_name(&member.client).await));
     }
-    let is_default = service.endpoints().join(",") == DEFAULT_ENDPOINTS;
+    let is_default = service.endpoints() == DEFAULT_ENDPOINTS;
     // Most default endpoints belong to no member.
     let remove = (!is_default).then(|| format!("{remove}. `tenure member ls` lists the members"));
     let mut checks = Vec::new();

@@ -19,7 +19,8 @@ use tenure_core::wire::codes;
 const ZONE: ZoneId = ZoneId::new(0);
 
 pub(crate) async fn explain(user: &str, args: &AcquireArgs) -> Result<(), Exit> {
-    let (claim, zone) = (&args.claim, &args.view.service.zone);
+    let claim = &args.claim;
+    let zone = args.view.service.zone();
     let users = http::get(&args.view.service, "/v1/users").await?;
     let rights = rights_in_zone(zone, &users).ok_or_else(|| {
         let message = "the servers have permissions that this program does not know: upgrade it to their version";
@@ -44,7 +45,7 @@ pub(crate) async fn explain(user: &str, args: &AcquireArgs) -> Result<(), Exit> 
         user: user.to_owned(),
         verb: Verb::Lock,
         target: DeniedTarget::Lock(lock.clone()),
-        zone: zone.clone(),
+        zone: zone.to_owned(),
     });
     let (is_refused, detail) = match (forbidden, str_or_empty(&users["rights"])) {
         (None, _) => (false, format!("The permissions of {user} allow the claim.")),

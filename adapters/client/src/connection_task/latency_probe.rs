@@ -1,9 +1,11 @@
 //! Measures the round trips to all servers from time to time. The core's client decides on a move.
 
+use super::BoxFuture;
+use super::dialing::Dialing;
 use bytes::BytesMut;
-use std::future::{Future, pending};
+use std::collections::BTreeMap;
+use std::future::pending;
 use std::ops::ControlFlow;
-use std::pin::Pin;
 use std::time::Duration;
 use tenure_core::client::{CONNECT_TIMEOUT, Client, Input, LatencyProbe};
 use tenure_rt::net::Dialer;
@@ -12,10 +14,8 @@ use tenure_rt::{clock, spawn};
 /// How long the measurement of one server may take.
 const TIMEOUT: Duration = CONNECT_TIMEOUT.saturating_mul(2);
 
-pub(crate) type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
-
 /// The measurements of one client.
-pub(crate) struct LatencyMonitor {
+pub(super) struct LatencyMonitor {
     /// The longest pause between two measurements. `None` if the client makes none.
     max_interval: Option<Duration>,
     phase: MeasurementPhase,
@@ -24,11 +24,11 @@ pub(crate) struct LatencyMonitor {
 enum MeasurementPhase {
     Done,
     Pausing(BoxFuture<()>),
-    Probing(BoxFuture<Vec<Option<Duration>>>),
+    Probing(BoxFuture<BTreeMap<String, Duration>>),
 }
 
 impl LatencyMonitor {
-    pub(crate) const fn new(every: Option<Duration>) -> Self {
+    pub(super) const fn new(every: Option<Duration>) -> Self {
         let step = MeasurementPhase::Done;
         Self {
             max_interval: every,
@@ -36,21 +36,11 @@ impl LatencyMonitor {
         }
     }
 
-    /// Whether the client may leave a server that works.
-    pub(crate) const fn is_enabled(&self) -> bool {
-        self.max_interval.is_some()
-    }
-
-    /// Drops a measurement of endpoints that have changed.
-    pub(crate) fn restart(&mut self) {
-        self.phase = MeasurementPhase::Done;
-    }
-
     /// Waits for the next measurement of all endpoints. Dropping the future loses nothing.
-    pub(crate) async fn next_measurement(
+    pub(super) async fn next_measurement(
         &mut self,
         client: &mut Client,
-        way: (&Dialer, &[String]),
+        dialing: &Dialing,
     ) -> Input {
         loop {
             self.phase = match &mut self.phase {
@@ -58,16 +48,16 @@ impl LatencyMonitor {
                     let pause = |every| client.pause_before_measuring(every);
                     match self.max_interval.and_then(pause) {
                         Some(pause) => MeasurementPhase::Pausing(Box::pin(clock::sleep(pause))),
-                        None => MeasurementPhase::Pausing(Box::pin(pending())),
+                        None => return pending().await,
                     }
                 }
                 MeasurementPhase::Pausing(pause) => {
                     pause.await;
-                    MeasurementPhase::Probing(measure_all_endpoints(client, way))
+                    MeasurementPhase::Probing(measure_all_endpoints(client, dialing))
                 }
                 MeasurementPhase::Probing(all) => {
                     let round_trips = all.await;
-                    tracing::debug!(endpoints = ?way.1, ?round_trips, "measured the servers");
+                    tracing::debug!(?round_trips, "measured the servers");
                     self.phase = MeasurementPhase::Done;
                     return Input::Measured { round_trips };
                 }
@@ -79,27 +69,31 @@ impl LatencyMonitor {
 /// Measures each server in a task of its own, so that the client's other work adds no time.
 fn measure_all_endpoints(
     client: &Client,
-    (dialer, endpoints): (&Dialer, &[String]),
-) -> BoxFuture<Vec<Option<Duration>>> {
-    let start = |endpoint: &String| {
-        spawn(measure_round_trip(
+    dialing: &Dialing,
+) -> BoxFuture<BTreeMap<String, Duration>> {
+    let start = |address: String| {
+        let native = dialing.native_address(&address);
+        let task = spawn(measure_round_trip(
             client.new_probe(),
-            dialer.clone(),
-            endpoint.clone(),
-        ))
+            dialing.dialer(false),
+            native,
+        ));
+        (address, task)
     };
-    let tasks: Vec<_> = endpoints.iter().map(start).collect();
+    let tasks = Vec::from_iter(client.addresses_to_measure().into_iter().map(start));
     Box::pin(async move {
-        let mut round_trips = Vec::with_capacity(tasks.len());
-        for task in tasks {
-            round_trips.push(task.await.ok().flatten());
+        let mut round_trips = BTreeMap::new();
+        for (address, task) in tasks {
+            if let Ok(Some(round_trip)) = task.await {
+                round_trips.insert(address, round_trip);
+            }
         }
         round_trips
     })
 }
 
 /// `None` if the server does not answer in time, or cannot serve the client.
-pub(crate) async fn measure_round_trip(
+pub(super) async fn measure_round_trip(
     probe: LatencyProbe,
     dialer: Dialer,
     endpoint: String,

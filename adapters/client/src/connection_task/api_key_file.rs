@@ -20,11 +20,11 @@ const FRESH_KEY_TIMEOUT: Duration = Duration::from_millis(200);
 type ReadResult = watch::Receiver<Option<Result<String, String>>>;
 
 /// Gives the key for a new connection, or `None` if the client has none.
-pub(crate) type KeyFuture = Pin<Box<dyn Future<Output = Option<String>> + Send>>;
+pub(super) type KeyFuture = Pin<Box<dyn Future<Output = Option<String>> + Send>>;
 
 /// The file, and the key that the client got from it.
 #[derive(Debug)]
-pub(crate) struct ApiKeyFile {
+pub(super) struct ApiKeyFile {
     path: PathBuf,
     /// The newest key that the client knows.
     current_key: Option<String>,
@@ -37,7 +37,7 @@ pub(crate) struct ApiKeyFile {
 
 impl ApiKeyFile {
     /// `initial_key` serves until the file is read. It may be empty.
-    pub(crate) fn new(path: PathBuf, initial_key: &str, poll_interval: Duration) -> Self {
+    pub(super) fn new(path: PathBuf, initial_key: &str, poll_interval: Duration) -> Self {
         Self {
             path,
             current_key: (!initial_key.is_empty()).then(|| initial_key.to_owned()),
@@ -49,7 +49,7 @@ impl ApiKeyFile {
     }
 
     /// Reads the key for a new connection. If the file is slow or unreadable, the previous key serves.
-    pub(crate) fn read(&mut self) -> KeyFuture {
+    pub(super) fn read(&mut self) -> KeyFuture {
         let mut read = self.start_read();
         let previous = self.current_key.clone();
         Box::pin(async move {
@@ -65,7 +65,7 @@ impl ApiKeyFile {
     }
 
     /// Records the key that a new connection uses.
-    pub(crate) fn on_key_used(&mut self, key: &str) {
+    pub(super) fn on_key_used(&mut self, key: &str) {
         self.current_key = Some(key.to_owned());
     }
 
@@ -94,7 +94,7 @@ async fn await_read(read: &mut ReadResult) -> Result<String, String> {
 
 /// Waits until the file has another key than the last connection used. Dropping the future loses
 /// nothing.
-pub(crate) async fn wait_until_replaced(file: &mut Option<ApiKeyFile>) {
+pub(super) async fn wait_until_replaced(file: &mut Option<ApiKeyFile>) {
     let Some(file) = file else {
         return pending().await;
     };

@@ -1,0 +1,84 @@
+//! What the clients of one command have found out: the members, and the warnings that were printed.
+//!
+//! `lock` and `work` share the notes with their keepers, in a file in memory. So a worker's next
+//! keeper finds the cluster although the configured server is gone, and repeats no warning.
+
+use crate::output::server_log;
+use rustix::fs::{MemfdFlags, memfd_create};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, Seek as _};
+use std::os::unix::fs::FileExt as _;
+use std::sync::Mutex;
+use tenure_client::Members;
+use tenure_rt::lock;
+
+static NOTES: Mutex<Notes> = Mutex::new(Notes {
+    members: None,
+    warnings: BTreeSet::new(),
+    file: None,
+});
+
+#[derive(Default, Deserialize, Serialize)]
+struct Notes {
+    members: Option<Members>,
+    warnings: BTreeSet<String>,
+    #[serde(skip)]
+    file: Option<File>,
+}
+
+impl Notes {
+    /// If this fails, the next keeper begins without notes.
+    fn save(&self) {
+        if let (Some(file), Ok(bytes)) = (&self.file, serde_json::to_vec(self)) {
+            drop(file.set_len(0).and_then(|()| file.write_all_at(&bytes, 0)));
+        }
+    }
+}
+
+/// The file of the notes, for a keeper. Only one keeper runs at a time.
+pub(crate) fn export() -> io::Result<File> {
+    let mut notes = lock(&NOTES);
+    if let Some(file) = &notes.file {
+        return file.try_clone();
+    }
+    let file = File::from(memfd_create("tenure", MemfdFlags::CLOEXEC)?);
+    notes.file = Some(file.try_clone()?);
+    notes.save();
+    Ok(file)
+}
+
+/// Goes on with the notes of the wrapper and of earlier keepers.
+pub(crate) fn import(mut file: File) -> io::Result<()> {
+    file.rewind()?;
+    let notes = serde_json::from_reader(io::BufReader::new(&file));
+    *lock(&NOTES) = Notes {
+        file: Some(file),
+        ..notes.unwrap_or_default()
+    };
+    Ok(())
+}
+
+pub(super) fn members() -> Option<Members> {
+    lock(&NOTES).members.clone()
+}
+
+/// Notes the members, and returns whether they are news.
+pub(super) fn set_members(members: &Members) -> bool {
+    let mut notes = lock(&NOTES);
+    let is_new = notes.members.replace(members.clone()).as_ref() != Some(members);
+    if is_new {
+        notes.save();
+    }
+    is_new
+}
+
+/// Prints a warning about the settings, unless that was done before.
+pub(super) fn warn_once(text: &str) {
+    let mut notes = lock(&NOTES);
+    if notes.warnings.insert(text.to_owned()) {
+        notes.save();
+        server_log::print_warning(text);
+    }
+}

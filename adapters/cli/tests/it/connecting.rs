@@ -1,0 +1,180 @@
+//! Commands find their cluster, and keep it while its servers change.
+
+use crate::commands::wait_until;
+use crate::runner::{RunningProcess, free_ports};
+use crate::suggested_commands::{ROOT, SecureServer, printed, run, shell, succeeds};
+use std::fs;
+use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::process::Stdio;
+use tenure_tests::balancer::Balancer;
+use tenure_tests::loopback::private_address;
+use tenure_tests::members::Members;
+use tenure_tests::network::in_network_namespace;
+
+fn start(folder: &Path, line: &str) -> RunningProcess {
+    RunningProcess::run(shell(folder, &format!("exec env {line}")).stderr(Stdio::null()))
+}
+
+#[test]
+fn the_default_address_gets_one_warning_unless_its_server_is_for_development() {
+    let name =
+        "connecting::the_default_address_gets_one_warning_unless_its_server_is_for_development";
+    in_network_namespace(name, || {
+        let folder = tempfile::tempdir().expect("there is room");
+        let here = folder.path();
+        succeeds(here, "PATH=$PATH:/usr/sbin:/sbin ip link set lo up");
+        let warnings = |line: &str| {
+            let output = run(here, &format!("tenure {line}"));
+            assert!(output.status.success(), "{line}: {}", printed(&output));
+            printed(&output).matches("no cluster is configured").count()
+        };
+        let wait_for_server =
+            || wait_until("it serves", || run(here, "tenure ls").status.success());
+        let dev = start(here, "tenure serve --dev");
+        wait_for_server();
+        assert_eq!(warnings("lock a --quiet -- true"), 0);
+        assert!(dev.stop());
+
+        let _server = start(
+            here,
+            "tenure serve --bootstrap --listen 127.0.0.1:7600 --data data",
+        );
+        wait_for_server();
+        for line in [
+            "lock a --quiet -- true",
+            "push q -d 1",
+            "push q -d 2",
+            "work q --wait 0s -- true",
+            "member ls",
+        ] {
+            assert_eq!(warnings(line), 1, "{line}");
+        }
+        assert_eq!(warnings("ls --root data"), 0);
+        assert_eq!(warnings("ls --endpoints 127.0.0.1:7601"), 0);
+    });
+}
+
+#[test]
+fn the_file_of_the_machine_gives_address_key_and_zone() {
+    let server = SecureServer::start();
+    let here = server.folder.path();
+    succeeds(here, &format!("tenure zone prod locks=none {ROOT}"));
+    succeeds(
+        here,
+        &format!("mkdir etc; tenure user add cron --zone prod --allow 'lock *' {ROOT} >etc/key"),
+    );
+    let settings = format!(
+        "urls = 'https://127.0.0.1:{}'\napi_key = '@key'\nzone = 'prod'\ncolour = 1",
+        server.port
+    );
+    fs::write(here.join("etc/client.toml"), settings).expect("there is room");
+    let line = format!(
+        "TENURE_CLIENT_FILE=etc/client.toml tenure lock job -q -- tenure ls --zone prod {ROOT} 2>&1"
+    );
+    let output = succeeds(here, &line);
+    assert!(output.contains("job"), "{output}");
+    assert_eq!(output.matches("`colour` is ignored").count(), 1, "{output}");
+    let missing = run(here, "TENURE_CLIENT_FILE=missing tenure ls");
+    assert_eq!(missing.status.code(), Some(78), "{}", printed(&missing));
+}
+
+#[test]
+fn a_login_follows_the_members_and_keeps_its_balancer_and_zone() {
+    let server = SecureServer::start();
+    let here = server.folder.path();
+    let key = succeeds(here, &format!("tenure user add ann --admin {ROOT}"));
+    let at = |port| [([127, 0, 0, 1], port).into()];
+    let balancers = [server.port, server.port + 1].map(|port| Balancer::start(&at(port)));
+    let [http, native] = balancers.each_ref().map(Balancer::name);
+    let login = format!("echo {key} | tenure login {http},{native}");
+    let file = here.join(".config/tenure/client.toml");
+    succeeds(
+        here,
+        &format!("{login}; echo 'zone = \"default\"' >>.config/tenure/client.toml; {login}"),
+    );
+
+    let moved = format!("127.0.0.1:{}", free_ports());
+    succeeds(here, &format!("tenure member set 1 client={moved}"));
+    let own = format!("127.0.0.1:{}", server.port + 1);
+    let saved = || fs::read_to_string(&file).expect("it is there");
+    // The former address stays as long as the command happens to choose it.
+    wait_until("the former address is gone", || {
+        succeeds(here, "tenure ls");
+        !saved().contains(&own)
+    });
+    for part in [&moved, &native, &format!("https://{http}"), "zone = "] {
+        assert!(saved().contains(part), "{part}");
+    }
+    let mode = fs::metadata(&file)
+        .expect("it is there")
+        .permissions()
+        .mode();
+    assert_eq!(mode & 0o777, 0o600);
+    succeeds(here, "tenure logout");
+    assert!(!file.exists());
+}
+
+/// Each item has a keeper of its own, and the second one begins when the only given server is gone.
+#[test]
+fn a_worker_that_was_given_one_server_goes_on_at_the_others() {
+    let mut members = Members::new(3);
+    members.start_all();
+    let here = &members.path().to_owned();
+    let [first, second] = [1, 2].map(|member| format!("--endpoints {}", members.client(member)));
+    let mut worker = start(here, &format!("tenure work q {first} -- sh -c 'cat; echo'"));
+    succeeds(here, &format!("tenure push q -d before {second}"));
+    worker.line_with("before");
+    members.kill(1);
+    for item in ["after", "later"] {
+        succeeds(
+            here,
+            &format!("tenure push q -d {item} {second} --patience 30s"),
+        );
+        worker.line_with(item);
+    }
+}
+
+/// A library that gives every name the addresses in `$ADDRESSES`, always in one order.
+const RESOLVER: &str = r#"
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <netdb.h>
+#include <stdlib.h>
+#include <string.h>
+int getaddrinfo(const char *name, const char *port, const struct addrinfo *hints, struct addrinfo **found) {
+    __typeof__(getaddrinfo) *system = dlsym(RTLD_NEXT, "getaddrinfo");
+    char *rest = strdup(getenv("ADDRESSES"));
+    for (char *one; (one = strsep(&rest, ",")); )
+        for (system(one, port, hints, found); *found; ) found = &(*found)->ai_next;
+    return 0;
+}
+"#;
+
+#[test]
+fn commands_go_on_at_the_next_address_of_a_name() {
+    let mut members = Members::new(3);
+    members.start_all();
+    let here = &members.path().to_owned();
+    fs::write(here.join("resolver.c"), RESOLVER).expect("there is room");
+    succeeds(here, "cc -shared -fPIC -o resolver.so resolver.c -ldl");
+    // The name's first address accepts connections, and never answers.
+    let good = members.client(2);
+    let hung = private_address();
+    let ports = [good.port() - 1, good.port()];
+    let _hung =
+        ports.map(|port| TcpListener::bind((hung, port)).expect("the address is this test's"));
+    let tenure = format!(
+        "LD_PRELOAD=./resolver.so ADDRESSES={hung},{} TENURE_DISCOVERY=off TENURE_ENDPOINTS=locks.test:{} tenure",
+        good.ip(),
+        good.port()
+    );
+    succeeds(here, &format!("{tenure} lock a --patience 30s -- true"));
+    // Only the name leads to the HTTP port.
+    for member in 1..=3 {
+        let nowhere = format!("http={}:{member}", good.ip());
+        members.run_member_command(&["set"], &[&member.to_string(), &nowhere]);
+    }
+    succeeds(here, &format!("{tenure} zone new locks=1 --patience 30s"));
+}

@@ -1,0 +1,124 @@
+//! Makes connections: decides on TLS, and finds the native port beside one for HTTP.
+
+use super::BoxFuture;
+use crate::options::Options;
+use std::collections::BTreeMap;
+use std::io;
+use tenure_core::base::value_parsers::Address;
+use tenure_core::client::CONNECT_TIMEOUT;
+use tenure_rt::net::{Dialer, Stream};
+use tenure_rt::tls::authority_in_api_key;
+
+/// The first bytes of an answer over HTTP.
+const HTTP: &[u8] = b"HTTP/";
+/// The most addresses whose kind of port is remembered. Those of a name may change for ever.
+const KNOWN_PORTS_MAX: usize = 256;
+
+/// How one client connects.
+pub(super) struct Dialing {
+    dialer: Dialer,
+    /// Whether the program has chosen the dialer. Otherwise it follows from the API key.
+    is_chosen: bool,
+    requires_tls: bool,
+    /// Whether a configured address has had TLS. Then the learned ones need it too.
+    has_seen_tls: bool,
+    /// The native address for each configured one that has answered.
+    native: BTreeMap<String, String>,
+    /// The configured address that was dialed last, until it answers for the first time.
+    unknown_port: Option<String>,
+}
+
+impl Dialing {
+    pub(super) fn new(options: &Options) -> Self {
+        let mut dialing = Self {
+            dialer: options.dialer.clone().unwrap_or(Dialer::PLAIN),
+            is_chosen: options.dialer.is_some(),
+            requires_tls: options.requires_tls,
+            has_seen_tls: false,
+            native: BTreeMap::new(),
+            unknown_port: None,
+        };
+        dialing.protect(&options.settings.api_key.0);
+        dialing
+    }
+
+    /// Whether TLS is required, and no API key has told which servers to trust.
+    pub(super) const fn lacks_authority(&self) -> bool {
+        self.requires_tls && !self.is_chosen && !self.dialer.has_tls()
+    }
+
+    /// Recognizes the servers by this API key from now on.
+    pub(super) fn use_api_key(&mut self, api_key: &str) {
+        if let Some(authority) = authority_in_api_key(api_key) {
+            self.dialer = self.dialer.to_cluster(authority);
+        }
+        self.protect(api_key);
+    }
+
+    fn protect(&mut self, api_key: &str) {
+        let is_open = !self.is_chosen && !self.dialer.has_tls();
+        let dialer = Dialer::for_api_key(api_key).filter(|_| is_open);
+        let dialer = dialer
+            .unwrap_or_else(|| self.dialer.clone())
+            .protecting(api_key);
+        self.dialer = match self.requires_tls {
+            true => dialer.without_fallback(),
+            false => dialer,
+        };
+    }
+
+    pub(super) fn dialer(&self, is_learned: bool) -> Dialer {
+        match is_learned && self.has_seen_tls {
+            true => self.dialer.clone().without_fallback(),
+            false => self.dialer.clone(),
+        }
+    }
+
+    /// The address to dial for this one.
+    pub(super) fn native_address(&self, address: &str) -> String {
+        self.native.get(address).map_or(address, |it| it).to_owned()
+    }
+
+    pub(super) fn dial(
+        &mut self,
+        address: &str,
+        is_learned: bool,
+    ) -> BoxFuture<io::Result<Stream>> {
+        let is_known = is_learned || self.native.contains_key(address);
+        self.unknown_port = (!is_known).then(|| address.to_owned());
+        if self.lacks_authority() {
+            return Box::pin(async { Err(io::Error::other("TLS needs an API key")) });
+        }
+        let address = self.native_address(address);
+        tracing::debug!(%address, "connecting");
+        let dialer = self.dialer(is_learned);
+        Box::pin(async move { dialer.dial(&address, CONNECT_TIMEOUT).await })
+    }
+
+    /// Notes that the last dial has succeeded. Returns the first bytes to send.
+    pub(super) fn on_connected(&mut self, stream: &Stream) -> &'static [u8] {
+        self.has_seen_tls |= stream.has_tls();
+        match self.unknown_port {
+            Some(_) => Options::PORT_PROBE,
+            None => &[],
+        }
+    }
+
+    /// Handles bytes that arrived on the connection. If they show that the port is that of HTTP,
+    /// returns its address, which must be dialed again and then leads to the native port.
+    pub(super) fn redirect_if_http_port(&mut self, bytes: &[u8]) -> Option<String> {
+        let address = self.unknown_port.take()?;
+        let http = Address::parse(&address)
+            .ok()
+            .filter(|_| bytes.starts_with(HTTP));
+        let beside = http.as_ref().and_then(Options::native_beside);
+        if self.native.len() == KNOWN_PORTS_MAX {
+            self.native.clear();
+        }
+        let native = beside
+            .as_ref()
+            .map_or_else(|| address.clone(), ToString::to_string);
+        self.native.insert(address.clone(), native);
+        beside.map(|_| address)
+    }
+}

@@ -1,0 +1,220 @@
+//! The settings of one source.
+
+use super::{KeyReader, NO_API_KEY, Origin};
+use crate::options::Options;
+use std::ffi::OsString;
+use std::fmt::Display;
+use std::io;
+use std::path::{Path, PathBuf};
+use tenure_core::base::value_parsers::{
+    Address, decode_text, may_be_secret, parse_bool, trim_pasted_value,
+};
+use tenure_rt::tls::authority_in_api_key;
+use toml::{Table, Value};
+
+/// Each setting, by its name in a file and its variable.
+const SETTINGS: [(&str, &str); 5] = [
+    ("endpoints", "TENURE_ENDPOINTS"),
+    ("urls", "TENURE_URLS"),
+    ("api_key", "TENURE_API_KEY"),
+    ("zone", "TENURE_ZONE"),
+    ("discovery", "TENURE_DISCOVERY"),
+];
+
+/// The addresses as the user wrote them. The two lists are one setting.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Addresses {
+    pub(super) endpoints: Vec<String>,
+    pub(super) urls: Vec<String>,
+}
+
+impl Addresses {
+    pub(super) const fn is_empty(&self) -> bool {
+        self.endpoints.is_empty() && self.urls.is_empty()
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = &String> {
+        self.endpoints.iter().chain(&self.urls)
+    }
+
+    /// Whether one of these is on loopback, and `others` lacks it, as with a server for a test.
+    pub(super) fn has_loopback_outside(&self, others: &Self) -> bool {
+        self.parsed().any(|it| it.is_loopback() && !others.has(&it))
+    }
+
+    /// Whether there are addresses, and `others` has them all.
+    pub(super) fn are_all_in(&self, others: &Self) -> bool {
+        !self.is_empty() && self.parsed().all(|it| others.has(&it))
+    }
+
+    /// The native addresses, if they are at all the hosts of `others`, and else none.
+    pub(super) fn endpoints_at_hosts_of(&self, others: &Self) -> Vec<String> {
+        let at_host_of = |other: Address| {
+            let is_there = |text: &&String| {
+                Options::parse_endpoint(text).is_ok_and(|it| it.host() == other.host())
+            };
+            self.endpoints.iter().find(is_there).cloned()
+        };
+        let found = others.parsed().map(at_host_of).collect::<Option<_>>();
+        found.unwrap_or_default()
+    }
+
+    /// Whether this is one of the servers, with either of its ports.
+    fn has(&self, address: &Address) -> bool {
+        let is_same =
+            |it: Address| it.host() == address.host() && it.port().abs_diff(address.port()) <= 1;
+        self.parsed().any(is_same)
+    }
+
+    fn parsed(&self) -> impl Iterator<Item = Address> {
+        self.all().filter_map(|it| Options::parse_endpoint(it).ok())
+    }
+}
+
+pub(super) enum ApiKeySetting {
+    Key(String),
+    File(PathBuf),
+}
+
+impl ApiKeySetting {
+    /// Reads a key or `@FILE`. A relative path counts from `folder`.
+    pub(super) fn parse(text: &str, folder: &Path) -> Option<Self> {
+        let text = Some(trim_pasted_value(text)).filter(|text| !text.is_empty())?;
+        Some(match text.strip_prefix('@') {
+            Some(file) => Self::File(folder.join(file)),
+            None => Self::Key(text.to_owned()),
+        })
+    }
+
+    /// The file, unless it can be read only once.
+    pub(super) fn regular_file(&self) -> Option<PathBuf> {
+        match self {
+            Self::File(file) if file.is_file() => Some(file.clone()),
+            Self::File(_) | Self::Key(_) => None,
+        }
+    }
+}
+
+pub(super) struct Layer {
+    pub(super) origin: Origin,
+    pub(super) addresses: Addresses,
+    pub(super) api_key: Option<ApiKeySetting>,
+    pub(super) zone: Option<String>,
+    pub(super) discovery: Option<bool>,
+    pub(super) warnings: Vec<String>,
+}
+
+impl Layer {
+    pub(super) fn empty(origin: Origin) -> Self {
+        Self {
+            origin,
+            addresses: Addresses::default(),
+            api_key: None,
+            zone: None,
+            discovery: None,
+            warnings: Vec::new(),
+        }
+    }
+
+    pub(super) fn from_variables(variable: impl Fn(&str) -> Option<OsString>) -> io::Result<Self> {
+        let mut layer = Self::empty(Origin::Variables);
+        for (name, variable_name) in SETTINGS {
+            // A value that is not text counts as a wrong one, and not as none.
+            if let Some(value) = variable(variable_name) {
+                let value = Value::from(&*value.to_string_lossy());
+                let set = layer.set(name, &value, Path::new(""));
+                set.map_err(|reason| invalid(variable_name, reason))?;
+            }
+        }
+        Ok(layer)
+    }
+
+    pub(super) fn from_file(origin: Origin, path: &Path, bytes: &[u8]) -> io::Result<Self> {
+        let file = path.display();
+        let text = decode_text(bytes).map_err(|error| invalid(&file, error))?;
+        // The error itself would show the line, which may have the key.
+        let table = text.parse::<Table>().map_err(|error| {
+            let before = error.span().and_then(|span| text.get(..span.start));
+            let line = before.unwrap_or_default().matches('\n').count() + 1;
+            invalid(format_args!("{file}, line {line}"), error.message())
+        })?;
+        let mut layer = Self::empty(origin);
+        for (name, value) in &table {
+            let set = layer.set(name, value, path.parent().unwrap_or(path));
+            set.map_err(|reason| invalid(format_args!("{file}: `{name}`"), reason))?;
+        }
+        for warning in &mut layer.warnings {
+            *warning = format!("{file}: {warning}");
+        }
+        Ok(layer)
+    }
+
+    fn set(&mut self, name: &str, value: &Value, folder: &Path) -> Result<(), String> {
+        let text = || value.as_str().ok_or("write a string, in quotes");
+        match name {
+            "endpoints" => self.addresses.endpoints = parse_addresses(value)?,
+            "urls" => self.addresses.urls = parse_addresses(value)?,
+            "api_key" => self.api_key = ApiKeySetting::parse(text()?, folder),
+            "zone" => {
+                let zone = trim_pasted_value(text()?);
+                self.zone = (!zone.is_empty()).then(|| zone.to_owned());
+            }
+            "discovery" => {
+                let is_on = value.as_bool().or_else(|| parse_bool(value.as_str()?));
+                self.discovery = Some(is_on.ok_or("write true or false")?);
+            }
+            _ => {
+                let name = if may_be_secret(name) { "…" } else { name };
+                let known = SETTINGS.map(|(name, _)| name).join(", ");
+                self.warnings
+                    .push(format!("`{name}` is ignored: the settings are {known}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// The API key of this source. Only a program's own argument may have another form than usual.
+    pub(super) fn read_api_key(&self, read: &KeyReader) -> io::Result<Option<String>> {
+        let subject = match &self.origin {
+            Origin::Arguments => "the API key".to_owned(),
+            Origin::Variables => "TENURE_API_KEY".to_owned(),
+            Origin::Login(file) | Origin::Machine(file) => format!("{}: `api_key`", file.display()),
+        };
+        let key = match &self.api_key {
+            None => return Ok(None),
+            Some(ApiKeySetting::Key(key)) => key.clone(),
+            Some(ApiKeySetting::File(file)) => read(file)
+                .map_err(|error| io::Error::new(error.kind(), format!("{subject}: {error}")))?,
+        };
+        match authority_in_api_key(&key).is_some() || self.origin == Origin::Arguments {
+            true => Ok(Some(key)),
+            false => Err(invalid(subject, NO_API_KEY)),
+        }
+    }
+}
+
+/// Reads a list of addresses, or one text that has them all.
+fn parse_addresses(value: &Value) -> Result<Vec<String>, String> {
+    let texts = value
+        .as_array()
+        .map_or(std::slice::from_ref(value), |all| all);
+    let mut addresses = Vec::new();
+    for text in texts {
+        let text = text
+            .as_str()
+            .ok_or(r#"write a list of strings: ["HOST:PORT"]"#)?;
+        let words = text.split([',', ' ']).map(trim_pasted_value);
+        for address in words.filter(|word| !word.is_empty()) {
+            let parsed = Options::parse_endpoint(address);
+            parsed.map_err(|error| {
+                format!("an address is invalid: {error}; write HOST, HOST:PORT or a URL")
+            })?;
+            addresses.push(address.to_owned());
+        }
+    }
+    Ok(addresses)
+}
+
+fn invalid(subject: impl Display, reason: impl Display) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("{subject}: {reason}"))
+}

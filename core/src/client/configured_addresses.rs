@@ -1,0 +1,102 @@
+//! The addresses of the settings, in the order in which the client tries them.
+
+use super::link::Target;
+use crate::base::ids::ClusterId;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+/// One address of an endpoint. It is the endpoint's name until that is resolved.
+#[derive(Debug)]
+struct Entry {
+    endpoint: String,
+    address: String,
+}
+
+/// Each address of a name counts as a server of its own, since a server that hangs or is drained
+/// still accepts connections.
+#[derive(Debug)]
+pub(super) struct ConfiguredAddresses {
+    /// Never empty. The addresses of one endpoint follow each other.
+    entries: Vec<Entry>,
+    /// The index of the entry that was tried last.
+    cursor: usize,
+    /// The group whose server has last greeted at one of the addresses.
+    group: Option<ClusterId>,
+}
+
+impl ConfiguredAddresses {
+    pub(super) fn new(endpoints: &[String], first: usize) -> Self {
+        let entry = |endpoint: &String| Entry {
+            endpoint: endpoint.clone(),
+            address: endpoint.clone(),
+        };
+        Self {
+            entries: endpoints.iter().map(entry).collect(),
+            cursor: first,
+            group: None,
+        }
+    }
+
+    pub(super) const fn group(&self) -> Option<ClusterId> {
+        self.group
+    }
+
+    pub(super) const fn set_group(&mut self, group: ClusterId) {
+        self.group = Some(group);
+    }
+
+    pub(super) const fn count(&self) -> usize {
+        self.entries.len()
+    }
+
+    pub(super) fn addresses(&self) -> impl Iterator<Item = &String> {
+        self.entries.iter().map(|entry| &entry.address)
+    }
+
+    /// The endpoint that is this text, or has it as an address.
+    pub(super) fn endpoint_of(&self, address: &str) -> Option<&String> {
+        let mut entries = self.entries.iter();
+        let entry = entries.find(|it| it.address == address || it.endpoint == address)?;
+        Some(&entry.endpoint)
+    }
+
+    pub(super) fn has_address(&self, address: &str) -> bool {
+        self.addresses().any(|known| known == address)
+    }
+
+    pub(super) fn current(&self) -> Target {
+        let entry = self.entries.get(self.cursor);
+        Target::configured(&entry.expect("the cursor is at an entry").address)
+    }
+
+    pub(super) fn advance(&mut self) -> Target {
+        self.cursor = (self.cursor + 1) % self.entries.len();
+        self.current()
+    }
+
+    /// Goes on from this address, if it is a configured one.
+    pub(super) fn move_to(&mut self, address: &str) {
+        let position = self.addresses().position(|known| known == address);
+        self.cursor = position.unwrap_or(self.cursor);
+    }
+
+    /// Replaces the addresses of an endpoint. Those that stay keep their order, so that a round
+    /// reaches each one even if the name server rotates them.
+    pub(super) fn resolve(&mut self, endpoint: &str, mut addresses: Vec<String>) {
+        let start = self.entries.iter().position(|it| it.endpoint == endpoint);
+        let Some(start) = start.filter(|_| !addresses.is_empty()) else {
+            return;
+        };
+        let current = self.current().address;
+        let old = self.entries.extract_if(.., |it| it.endpoint == endpoint);
+        let old: Vec<String> = old.map(|entry| entry.address).collect();
+        addresses.sort_by_key(|new| old.iter().position(|it| it == new).unwrap_or(old.len()));
+        let entries = addresses.into_iter().map(|address| Entry {
+            endpoint: endpoint.into(),
+            address,
+        });
+        self.entries.splice(start..start, entries);
+        self.cursor = start;
+        self.move_to(&current);
+    }
+}
