@@ -1,4 +1,4 @@
-package tenure
+package transport
 
 import (
 	"context"
@@ -20,6 +20,7 @@ var errReplace = errors.New("the connection is old")
 // then, so checks of the server take the place of a timeout. A proxy may also
 // lose the connection without closing it, so that is replaced now and then.
 func (c *call) await(ctx context.Context, s *server, e exchange) (res *response, err error) {
+	now := c.t.Now() // read once in each turn, so that no pause of the client goes unnoticed
 	outcomes, hangUp := c.open(ctx, s, e)
 	defer func() {
 		if err == errReplace {
@@ -29,12 +30,11 @@ func (c *call) await(ctx context.Context, s *server, e exchange) (res *response,
 		}
 	}()
 	replace := time.After(c.connAge)
-	healthy := c.t.now()
+	healthy := now
 	var check *probe
 	for {
 		// A check is due in time to save the rest of the patience.
 		due := healthy + min(checkInterval, max(min(c.patience/3, (c.deadline-healthy)/2), firstPause))
-		now := c.t.now()
 		if now >= c.deadline {
 			return nil, errTimeout
 		}
@@ -48,6 +48,8 @@ func (c *call) await(ctx context.Context, s *server, e exchange) (res *response,
 		select {
 		case o := <-outcomes:
 			return o.res, o.err
+		case <-ctx.Done():
+			return nil, ctx.Err()
 		case <-replace:
 			if check == nil {
 				c.connAge = min(2*c.connAge, maxConnAge)
@@ -64,8 +66,9 @@ func (c *call) await(ctx context.Context, s *server, e exchange) (res *response,
 		if answered := time.Duration(s.answered.Load()); answered > healthy {
 			healthy = answered
 			c.renewPatience(healthy)
+			c.t.KeepMembersCurrent()
 		}
-		if now := c.t.now(); now > wake+time.Second { // the client was paused, which is no fault of the server
+		if now = c.t.Now(); now > wake+time.Second { // the client was paused, which is no fault of the server
 			c.renewPatience(now)
 		}
 	}
@@ -73,7 +76,7 @@ func (c *call) await(ctx context.Context, s *server, e exchange) (res *response,
 
 // renewPatience lets the patience of a waiting claim count from a later time.
 func (c *call) renewPatience(from time.Duration) {
-	c.deadline = max(c.deadline, min(from, c.r.claim.until)+c.patience)
+	c.deadline = max(c.deadline, min(from, c.r.WaitsUntil)+c.patience)
 }
 
 type outcome struct {
@@ -91,7 +94,7 @@ func (c *call) open(ctx context.Context, s *server, e exchange) (_ <-chan outcom
 	}
 	onSend := e.onSend
 	e.onSend = func() { onSend(); time.AfterFunc(handoverTime, closeOld) }
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	outcomes, ended := make(chan outcome, 1), make(chan struct{})
 	go func() {
 		defer close(ended)
