@@ -62,20 +62,18 @@ impl Client {
         claim: RequestId,
         reply: ServerMessage,
     ) {
-        match reply {
-            ServerMessage::Rejected(no) if is_retryable_code(no.code) => {
-                let code = no.code;
-                if self.on_withdrawal_postponed(claim) {
-                    self.schedule_retry(id, pending, no);
-                }
-                self.judge_server(code, false);
-            }
-            ServerMessage::Rejected(_) => self.on_withdrawal_answered(claim, false),
-            reply => {
-                self.on_quorum_confirmed();
-                self.on_withdrawal_answered(claim, proves_quorum(&reply));
-            }
+        let ServerMessage::Rejected(no) = reply else {
+            self.on_quorum_confirmed();
+            return self.on_withdrawal_answered(claim, true);
+        };
+        let code = no.code;
+        if !is_retryable_code(code) {
+            return self.on_withdrawal_answered(claim, false);
         }
+        if self.on_withdrawal_postponed(claim) {
+            self.schedule_retry(id, pending, no);
+        }
+        self.judge_server(code, false);
     }
 
     /// Handles an answer that cannot be decoded. A later version may answer a question in a form

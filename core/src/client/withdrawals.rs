@@ -43,11 +43,9 @@ impl Withdrawals {
 
 impl PendingRequest {
     /// The claim that this request withdraws, if the client has made it by itself.
-    pub(super) const fn withdrawn_claim(&self) -> Option<RequestId> {
-        match self.request {
-            ClientRequest::Withdraw { .. } => self.options.cancels,
-            _ => None,
-        }
+    pub(super) fn withdrawn_claim(&self) -> Option<RequestId> {
+        let is_withdrawal = matches!(self.request, ClientRequest::Withdraw { .. });
+        self.options.cancels.filter(|_| is_withdrawal)
     }
 }
 
