@@ -280,15 +280,16 @@ impl ClientSettings {
             }
             return Ok(());
         };
-        let is_same_cluster = || -> io::Result<Option<bool>> {
-            let key = file.read_api_key(read_key)?;
-            Ok(key.map(|key| authority_in_api_key(&key) == authority_in_api_key(&own_key)))
+        // The file's key may be for another account alone. Then its cluster is unknown.
+        let is_same_cluster = || {
+            let key = file.read_api_key(read_key).ok()??;
+            Some(authority_in_api_key(&key) == authority_in_api_key(&own_key))
         };
         // An earlier version has issued such a key. Only the file tells that it needs TLS.
         if has_tls && !is_key_for_tls(&own_key) {
-            self.is_tls_noted |= matches!(is_same_cluster(), Ok(Some(true)));
+            self.is_tls_noted |= is_same_cluster() == Some(true);
         }
-        if !is_local_elsewhere && self.lacks_something_of(file) && is_same_cluster()? != Some(false)
+        if !is_local_elsewhere && self.lacks_something_of(file) && is_same_cluster() != Some(false)
         {
             self.add(file, read_key)?;
         }

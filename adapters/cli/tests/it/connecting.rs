@@ -46,7 +46,7 @@ fn the_default_address_gets_one_warning_unless_its_server_is_for_development() {
             "lock a --quiet -- true",
             "push q -d 1",
             "push q -d 2",
-            "work q --wait 0s -- true",
+            "work q --wait 0s -- true; test $? = 73",
             "member ls",
         ] {
             assert_eq!(warnings(line), 1, "{line}");

@@ -137,10 +137,10 @@ fn the_key_of_a_file_goes_without_tls_only_to_its_own_plain_addresses() {
 }
 
 #[test]
-fn the_file_of_a_key_counts_from_the_folder_and_is_read_only_if_it_matters() {
+fn the_file_of_a_key_counts_from_the_folder_and_is_needed_only_without_another_key() {
     let files = Machine::new("", "endpoints = 'a'\napi_key = '@job.key'");
     assert!(files.error(&[]).contains("job.key"));
-    files.read(&[("ENDPOINTS", "b"), ("API_KEY", KEY)]);
+    assert_eq!(files.read(&[("API_KEY", KEY)]).endpoints(), ["a:7601"]);
     files.write("job.key", format!("{KEY}\n"));
     let settings = files.read(&[]);
     assert_eq!(settings.api_key(), Some(KEY));
