@@ -18,15 +18,7 @@ use core::time::Duration;
 impl Client {
     pub(super) fn on_response(&mut self, id: RequestId, reply: ServerMessage) {
         if let ServerMessage::Hello { cluster, .. } = &reply {
-            if !self
-                .nearest
-                .accepts_group(self.link.server_index(), self.connection.group())
-            {
-                return self.drop_link();
-            }
-            let meant = self.settings.cluster.unwrap_or(*cluster);
-            self.nearest.set_cluster(meant);
-            return match meant == *cluster {
+            return match self.accept_server(*cluster) {
                 true => self.on_server_hello(),
                 false => self.drop_link(),
             };
@@ -43,6 +35,9 @@ impl Client {
             return; // a pong, or the answer to a request that was given up
         };
         let seq = pending.seq();
+        if let Some(claim) = pending.withdrawn_claim() {
+            return self.on_withdrawal_reply(id, pending, claim, reply);
+        }
         if let Some(claim) = pending.options.cancels
             && is_ticket_gone(&reply)
         {
@@ -58,6 +53,27 @@ impl Client {
             self.on_request_settled(id, seq);
             self.on_success_reply(id, &pending, reply);
         }
+    }
+
+    fn on_withdrawal_reply(
+        &mut self,
+        id: RequestId,
+        pending: PendingRequest,
+        claim: RequestId,
+        reply: ServerMessage,
+    ) {
+        let ServerMessage::Rejected(no) = reply else {
+            self.on_quorum_confirmed();
+            return self.on_withdrawal_answered(claim, true);
+        };
+        let code = no.code;
+        if !is_retryable_code(code) {
+            return self.on_withdrawal_answered(claim, false);
+        }
+        if self.on_withdrawal_postponed(claim) {
+            self.schedule_retry(id, pending, no);
+        }
+        self.judge_server(code, false);
     }
 
     /// Handles an answer that cannot be decoded. A later version may answer a question in a form
@@ -84,6 +100,9 @@ impl Client {
         let Some(pending) = self.pending.remove(&id) else {
             return; // it answers a request that was given up
         };
+        if let Some(claim) = pending.withdrawn_claim() {
+            return self.on_withdrawal_answered(claim, false);
+        }
         let no = Rejection {
             code: codes::UNSUPPORTED.number,
             retryable: codes::UNSUPPORTED.retryable,
@@ -111,7 +130,7 @@ impl Client {
         if let Some(pending) = self.pending.get_mut(&id) {
             pending.is_queued = true;
             let first = pending.ticket.replace(ticket).is_none();
-            if first && pending.purpose == RequestPurpose::Background {
+            if first && pending.purpose == RequestPurpose::Background && !pending.is_withdrawn {
                 let is_of_session = pending.seq().is_some();
                 self.cancel_abandoned_claim(id, ticket, is_of_session);
             }
@@ -307,6 +326,11 @@ impl Client {
                 }
             }
         }
+        self.judge_server(code, is_from_log);
+    }
+
+    /// Handles what a refusal says about the server.
+    fn judge_server(&mut self, code: u16, is_from_log: bool) {
         if is_server_unavailable(code) {
             self.drop_link();
         } else if is_server_full(code) {
