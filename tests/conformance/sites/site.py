@@ -1,6 +1,7 @@
 """What a scenario works with: a cluster, and a machine for each client."""
 
 import asyncio
+import time
 import traceback
 from collections.abc import Awaitable, Callable
 from pathlib import Path
@@ -43,32 +44,30 @@ class Client:
         return list(view["holders"])
 
     async def lease(self) -> Json:
-        """Its grant at the servers, with the times of its last renewal and its end as ages."""
+        """Its grant at the servers, with its age at the last renewal, and its end on our clock."""
         assert await self.holder.is_held(), "it reports the loss of its lock"
         holders = await self._holders()
         assert [holder["fence"] for holder in holders] == [self._fence], "its lock has ended"
-        ends_ms = holders[0]["held_ms"] + holders[0]["remaining_ms"]
-        return holders[0] | {"ends_ms": ends_ms, "renewed_ms": ends_ms - TTL_MS}
-
-    async def sees(self, wanted: Callable[[Json], bool]) -> Json:
-        """Waits until its lease is as wanted."""
-
-        async def look() -> Json | None:
-            lease = await self.lease()
-            return lease if wanted(lease) else None
-
-        return await until(look, pause=1)
+        [grant] = holders
+        renewed_ms = grant["held_ms"] + grant["remaining_ms"] - TTL_MS
+        ends = time.monotonic() + grant["remaining_ms"] / 1000
+        return grant | {"renewed_ms": renewed_ms, "ends": ends}
 
     async def renews(self) -> None:
         """Waits until the servers have got a further renewal."""
         now = (await self.lease())["held_ms"]
-        await self.sees(lambda lease: lease["renewed_ms"] > now)
+
+        async def is_renewed() -> bool:
+            return bool((await self.lease())["renewed_ms"] > now)
+
+        await until(is_renewed, pause=1)
 
     async def outlasts(self, before: Json) -> None:
         """It renews its lock, still relies on it when the lease `before` is over, and frees it."""
         await self.renews()
-        await self.sees(lambda lease: lease["held_ms"] > before["ends_ms"])
-        assert await self.holder.is_held(), "it reports the loss of its lock"
+        # By the client's clock, since the servers' time stands still while they have no leader.
+        await asyncio.sleep(before["ends"] - time.monotonic())
+        await self.lease()
         await self.finish()
 
     async def finish(self) -> None:
