@@ -28,7 +28,7 @@ use tenure_core::wire::peer::PeerHandshake;
 use tenure_disk::{CounterReader, DirectoryOwner, Disk, SnapshotFiles};
 use tenure_host::metrics::register;
 use tenure_host::{
-    Host, HostError, HostOptions, Metrics, NodeSender, PublishedConfig, Status, SyncMode,
+    Host, HostError, HostOptions, Metrics, NodeSender, PublishedConfig, Publisher, Status, SyncMode,
 };
 use tenure_http::{HttpServerConfig, SnapshotPath};
 use tenure_rt::connection_limit::ConnectionLimit;
@@ -105,10 +105,8 @@ impl Server {
         report.record_config_and_boot(config, &disk, recovered.boot);
         let contacts = known_peer_addresses(settings, newest.as_ref());
         let (handshake, store) = build_peer_admission(settings, &disk, config, recovered.boot)?;
-        let (publisher, published) = tenure_host::config_channel(config.clone());
-        let published = published.with_dev(settings.is_dev);
         let level = disk.superblock().map_or(Level::LATEST, |block| block.level);
-        publisher.set_stored_level(level);
+        let (publisher, published) = publish_config(config, level, settings);
         let mesh = Mesh::start(
             (contacts, security.dialer()),
             published.clone(),
@@ -142,7 +140,7 @@ impl Server {
             history,
             on_readiness: report.readiness_callback(),
         };
-        let web = listening.http.serve(served, rotation);
+        let http = listening.http.serve(served, rotation);
         check_token_key_with_peers(settings, config, (&secrets, &security)).await?;
 
         let is_new = recovered.promised == Ballot::ZERO && recovered.decided == Slot::default();
@@ -159,7 +157,7 @@ impl Server {
             host,
             sender,
             disk_counters,
-            http: web,
+            http,
             has_tls: listening.has_tls,
             data: settings.data.clone(),
         })
@@ -210,6 +208,16 @@ impl Server {
 fn spawn_members_file_writer(settings: &Settings, config: &PublishedConfig) {
     let writer = members_file::persist_config_changes(settings.data.clone(), config.clone());
     drop(spawn(writer));
+}
+
+fn publish_config(
+    config: &Config,
+    stored_level: Level,
+    settings: &Settings,
+) -> (Publisher, PublishedConfig) {
+    let (publisher, published) = tenure_host::config_channel(config.clone());
+    publisher.set_stored_level(stored_level);
+    (publisher, published.with_dev(settings.is_dev))
 }
 
 fn host_options(config: &Config, metrics: Metrics) -> HostOptions {
