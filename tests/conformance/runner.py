@@ -35,7 +35,8 @@ RELEASES = ROOT / "tests/released/releases.txt"
 CASE_SECONDS = 150
 CHECK_SECONDS = 300
 CASES_AT_ONCE = 40
-SITES_AT_ONCE = 8
+# A site takes about a quarter of a core.
+SITES_AT_ONCE = 5
 # The factors of the ttls in the rounds of the cases.
 PACES = (1, 2, 5)
 # A driver's name, a case, and whether it uses TLS.
@@ -308,7 +309,8 @@ async def main(room: Path, drivers: list[str], data: Path) -> bool:
             await run.cases(plays)
             for cluster in (clusters.plain, clusters.secure):
                 cluster.stop()  # even idle servers take processor time
-        await asyncio.gather(run.cases(run.plays(SLOW, drivers)), run.sites(drivers))
+        await run.cases(run.plays(SLOW, drivers))
+        await run.sites(drivers)  # alone, since servers without processor time lose their quorum
     finally:
         for name, cluster in vars(clusters).items():
             cluster.stop()
