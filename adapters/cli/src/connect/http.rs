@@ -12,7 +12,7 @@ use std::fmt;
 use std::fs::File;
 use std::io::{self, Seek as _, Write as _};
 use std::time::Duration;
-use tenure_client::{Servers, codes};
+use tenure_client::{Client, Servers, codes};
 use tenure_core::base::time::HostTime;
 use tenure_core::base::value_parsers::Address;
 use tenure_rt::net::{Dialer, resolve_all};
@@ -210,10 +210,9 @@ pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<Stri
         None if !explicit.is_empty() => return Ok(explicit),
         // A server may be starting, or slow.
         None => {
-            let servers = native_client::await_with_slow_notice(
-                native_client::connect_client(service)?.servers(),
-            )
-            .await?;
+            // The zone of the command may be a pattern, or may not exist yet.
+            let client = Client::connect(native_client::client_options(service, None).zone(""))?;
+            let servers = native_client::await_with_slow_notice(client.servers()).await?;
             (
                 configured_addresses(&servers),
                 credentials::settings().urls(),

@@ -36,3 +36,15 @@ fn a_user_needs_only_the_addresses_of_the_balancer() {
     // A slow disk or a busy machine causes only warnings.
     assert!(checks.iter().all(|it| it["state"] != "wrong"), "{found}");
 }
+
+#[test]
+fn a_command_with_a_pattern_of_zones_works_if_its_first_connection_fails() {
+    let server = SecureServer::start();
+    let [dead, native] =
+        [10, 1].map(|it| SocketAddr::from((Ipv4Addr::LOCALHOST, server.port + it)));
+    let balancer = Balancer::start(&[dead, native]);
+    let add = format!("tenure user add ci --allow 'lock *' --zone '*' {ROOT}");
+    let add = format!("{add} --endpoints {}", balancer.name());
+    succeeds(server.folder.path(), &add);
+    assert_eq!(balancer.chosen_servers()[0], dead);
+}
