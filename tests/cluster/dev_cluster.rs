@@ -195,6 +195,7 @@ fn the_command_is_dead_before_another_gets_its_lock() {
     let mut command = Command::new(tenure());
     command.args(["lock", "wrapped", "--ttl", "2s", "--endpoints", &endpoint]);
     command.args(["--", "sh", "-c", script]);
+    command.env("TENURE_DISCOVERY", "off"); // or it would keep the lock at another server
     let mut wrapper = Process::start(&mut command);
     let number = |word: &str| {
         wrapper.wait_for_line(PATIENCE, word, |line| {

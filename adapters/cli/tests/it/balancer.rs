@@ -42,7 +42,8 @@ fn a_command_with_a_pattern_of_zones_works_if_its_first_connection_fails() {
     let server = SecureServer::start();
     let [dead, native] =
         [10, 1].map(|it| SocketAddr::from((Ipv4Addr::LOCALHOST, server.port + it)));
-    let balancer = Balancer::start(&[dead, native]);
+    // On loopback, a failed handshake is followed by an attempt without TLS.
+    let balancer = Balancer::start(&[dead, native, native]);
     let add = format!("tenure user add ci --allow 'lock *' --zone '*' {ROOT}");
     let add = format!("{add} --endpoints {}", balancer.name());
     succeeds(server.folder.path(), &add);
