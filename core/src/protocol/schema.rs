@@ -101,7 +101,7 @@ macro_rules! schema {
                 }
                 /// Ends the wait or the grant of the claim with a request id.
                 native: WITHDRAW = 0x7047, log: [43], since: VERSION_0_3, check: Ok(()),
-                needs: RequiredRight::Identity, counted: false;
+                needs: right_for_locks(Verb::Lock, []), counted: false;
 
                 /// Open a session.
                 OpenSession {

@@ -264,7 +264,7 @@ fn allowed(operation: &str) -> [bool; 4] {
             [true; 4]
         }
         "showLock" | "listLocks" | "verifyLock" | "listTickets" | "showTicket" | "listEvents"
-        | "listSessions" | "withdrawClaim" => [true; 4],
+        | "listSessions" => [true; 4],
         "acquireLock" | "acquireLocks" | "renewLock" | "transferLock" | "writeOnLock"
         | "passGate" | "resizeLock" | "cancelTicket" | "openSession" | "keepSessionAlive" => {
             [false, true, false, true]
@@ -275,7 +275,7 @@ fn allowed(operation: &str) -> [bool; 4] {
         "listGroups" | "setGroupAddress" | "moveZones" | "forgetGroup" => {
             [false, false, false, true]
         }
-        "pushItem" | "takeItem" => [false, true, false, true],
+        "pushItem" | "takeItem" | "withdrawClaim" => [false, true, false, true],
         "putLimit" | "removeLimit" | "putOverride" | "removeOverride" => {
             [false, false, false, true]
         }
@@ -309,6 +309,7 @@ fn every_operation_is_allowed_exactly_to_users_with_the_right() {
         let session = world.post("/v1/sessions").await;
         let values = BTreeMap::from([
             ("Lock-Token", token),
+            ("Idempotency-Key", "job-1".to_owned()),
             ("Lock-Session", session.str("secret")),
             ("session", session.str("session")),
             ("member", "1".to_owned()),

@@ -1,7 +1,7 @@
 //! Users do what rules allow, and see nothing else.
 
 use super::*;
-use crate::base::ids::{ChangeId, SessionId, TicketId};
+use crate::base::ids::{ChangeId, RequestId, SessionId, TicketId};
 use crate::config::{Enforcement, KeyHash, Quota, Right, Role, Rule, UserQuota, Verb};
 use crate::node::input::{Admin, Proof, Token, Verify, Watch, WatchTarget};
 use crate::node::output::AuditReason;
@@ -228,6 +228,9 @@ pub(super) fn samples(lock: &str) -> Vec<ClientRequest> {
         },
         ClientRequest::Convert(proof().convert(LockSet::one(key(), Mode::Shared), 0)),
         ClientRequest::Cancel { ticket },
+        ClientRequest::Withdraw {
+            claim: RequestId::new(1),
+        },
         ClientRequest::OpenSession {
             ttl_ms: 10_000,
             identifier: Bytes::new(),
@@ -286,10 +289,10 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
         | ClientRequest::ReportFailure { .. } => (ANY, false),
         ClientRequest::SetLimit { .. } | ClientRequest::RemoveLimit { .. } => (ADMIN, false),
         ClientRequest::Cancel { .. }
+        | ClientRequest::Withdraw { .. }
         | ClientRequest::OpenSession { .. }
         | ClientRequest::KeepAlive { .. } => (LOCK, false),
         ClientRequest::Release { .. }
-        | ClientRequest::Withdraw { .. }
         | ClientRequest::Resume { .. }
         | ClientRequest::CloseSession { .. } => (ANY, false),
         ClientRequest::Servers | ClientRequest::Me => (ANY, false),
@@ -337,7 +340,7 @@ fn every_command_is_allowed_exactly_to_users_with_the_right() {
     let mut world = world();
     assert_eq!(
         count_variants(&samples("deploy/prod")),
-        55,
+        56,
         "each command is tried"
     );
     for lock in ["deploy/prod", "billing/7"] {

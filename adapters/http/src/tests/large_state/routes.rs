@@ -72,6 +72,7 @@ const CALLS: &[(Cost, &str)] = &[
     (Sliced, "GET /v1/tickets?prefix=none"),
     (Sliced, "GET /v1/tickets/<last>"),
     (Point, "DELETE /v1/tickets/<last>"),
+    (Point, "POST /v1/claims:withdraw"),
     (Sliced, "GET /v1/events?prefix=none"),
     (Point, "GET /v1/history"),
     (Sliced, "GET /v1/history/grants?at=now&limit=1000"),
@@ -196,8 +197,14 @@ async fn call(world: &World, known: &mut Placeholders, line: &str) -> Result<&'s
     let path = address.split('?').next().unwrap_or_default();
     let found = find_operation(&method, path).ok().flatten();
     let (operation, _) = found.filter(|_| !line.contains('<')).ok_or(&line)?;
-    let proofs = [("Lock-Token", "token"), ("Lock-Session", "secret")].into_iter();
-    let proofs = proofs.filter(|(header, _)| operation.required.contains(header));
+    let proofs = [
+        ("Lock-Token", "token"),
+        ("Lock-Session", "secret"),
+        ("Idempotency-Key", "last"),
+    ];
+    let proofs = proofs
+        .into_iter()
+        .filter(|(header, _)| operation.required.contains(header));
     let headers = proofs.map(|(header, name)| known.fill_in(&format!("{header}: <{name}>")));
     let headers: Vec<String> = headers.collect();
     let headers: Vec<&str> = headers.iter().map(String::as_str).collect();
