@@ -22,9 +22,15 @@ after(async () => {
 
 /// A test with a page of its own, on which nothing may go wrong unseen.
 function onPage(name, view, look, options) {
-  test(name, async () => {
+  test(name, async (context) => {
     const page = await openPage(browser, server, view, options);
-    await look(page);
+    try {
+      await look(page);
+    } catch (error) {
+      const state = () => ({ focus: document.activeElement?.cloneNode().outerHTML, text: document.body.innerText.slice(0, 2000) });
+      context.diagnostic(JSON.stringify({ errors: page.errors, page: await page.evaluate(state).catch(String) }));
+      throw error;
+    }
     assert.deepEqual(page.errors, []);
     await page.context().close();
   });
