@@ -112,7 +112,8 @@ pub(super) async fn check_cluster(service: &ServiceArgs) -> Vec<Check> {
     let Some((known, one)) = first else {
         return answers.iter().filter_map(check_silent_endpoint).collect();
     };
-    let (cluster, balancer) = (one.cluster, http::balancer_addresses(one));
+    let cluster = one.cluster;
+    let balancer = http::balancer_addresses(one);
     let found = match collect_findings(
         service,
         cluster,
