@@ -194,7 +194,7 @@ fn a_grant_is_delivered_only_after_a_renewal_that_leaves_enough_time() {
             let refused = world.post(&format!("{LOCK}?ttl=connection")).await;
             assert_eq!(refused.json()["code"], code);
             let next = world.post(&format!("{LOCK}?wait=5s")).await;
-            assert_eq!(next.status, 200, "a grant that nobody got is released");
+            assert_eq!(next.status, 200, "a grant that no client got is released");
         });
     }
 }
