@@ -1,7 +1,8 @@
 //! A minimal HTTP/1.1 client: one connection, one request at a time.
 //!
 //! It owns its socket, which hyper's client would hide: tests pipeline requests, send broken ones,
-//! and close one half of the connection.
+//! and close one half of the connection. After an answer with `Connection: close`, such as a 503, the
+//! next request connects again.
 
 use std::fmt::Write as _;
 use std::io::{self, ErrorKind, Read as _, Write as _};
@@ -13,7 +14,10 @@ use std::time::{Duration, Instant};
 pub struct Http {
     stream: TcpStream,
     address: SocketAddr,
+    connect_timeout: Duration,
     inbox: Vec<u8>,
+    /// Whether the last answer said that the server closes the connection.
+    is_closing: bool,
 }
 
 /// An answer.
@@ -57,7 +61,9 @@ impl Http {
         Ok(Self {
             stream,
             address,
+            connect_timeout: timeout,
             inbox: Vec::new(),
+            is_closing: false,
         })
     }
 
@@ -90,6 +96,9 @@ impl Http {
         headers: &[(&str, &str)],
         body: &str,
     ) -> io::Result<()> {
+        if self.is_closing {
+            *self = Self::connect(self.address, self.connect_timeout)?;
+        }
         let address = self.address;
         let mut text = format!("{method} {target} HTTP/1.1\r\nHost: {address}\r\n");
         for (name, value) in headers {
@@ -145,6 +154,7 @@ impl Http {
         let body = &self.inbox[head_end..head_end + length];
         response.body = String::from_utf8_lossy(body).into_owned();
         self.inbox.drain(..head_end + length);
+        self.is_closing = response.header("connection") == Some("close");
         Ok(response)
     }
 
