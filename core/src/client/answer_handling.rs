@@ -73,7 +73,7 @@ impl Client {
         if self.on_withdrawal_postponed(claim) {
             self.schedule_retry(id, pending, no);
         }
-        self.judge_server(code, false);
+        self.update_server_health(code, false);
     }
 
     /// Handles an answer that cannot be decoded. A later version may answer a question in a form
@@ -326,11 +326,11 @@ impl Client {
                 }
             }
         }
-        self.judge_server(code, is_from_log);
+        self.update_server_health(code, is_from_log);
     }
 
     /// Handles what a refusal says about the server.
-    fn judge_server(&mut self, code: u16, is_from_log: bool) {
+    fn update_server_health(&mut self, code: u16, is_from_log: bool) {
         if is_server_unavailable(code) {
             self.drop_link();
         } else if is_server_full(code) {

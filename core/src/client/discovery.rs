@@ -54,21 +54,23 @@ pub(super) struct OwnerSearch {
     owner: Option<ClusterId>,
     /// When its addresses are to be probed. `None` once that has begun.
     begin_at: Option<HostTime>,
-    /// When the last search was planned, and its pause.
-    last: Option<(HostTime, Duration)>,
+    /// When the last search was planned.
+    planned_at: Option<HostTime>,
+    /// The pause before the last search.
+    pause: Duration,
 }
 
 impl OwnerSearch {
     fn plan(&mut self, owner: ClusterId, now: HostTime) -> HostTime {
-        let is_recent = |(at, _): &(HostTime, Duration)| now.since(*at) < 2 * SEARCH_PAUSE_MAX;
-        let doubled = |(_, pause): (HostTime, Duration)| SEARCH_PAUSE_MAX.min(2 * pause);
-        let pause = self
-            .last
-            .filter(is_recent)
-            .map_or(SEARCH_PAUSE_MIN, doubled);
-        self.last = Some((now, pause));
+        let is_recent = |at| now.since(at) < 2 * SEARCH_PAUSE_MAX;
+        self.pause = if self.planned_at.is_some_and(is_recent) {
+            SEARCH_PAUSE_MAX.min(2 * self.pause)
+        } else {
+            SEARCH_PAUSE_MIN
+        };
+        self.planned_at = Some(now);
         self.owner = Some(owner);
-        *self.begin_at.insert(now.plus(pause))
+        *self.begin_at.insert(now.plus(self.pause))
     }
 
     pub(super) const fn cancel(&mut self) {

@@ -52,11 +52,14 @@ impl QueryReader<'_> {
     /// is no such session. If that grant has ended, the start of the page is searched in slices.
     pub(crate) fn poll_session_contents(
         self,
-        (id, after): (SessionId, Fence),
+        id: SessionId,
+        after: Fence,
         progress: &mut QueryProgress,
         budget: &mut ReadBudget,
     ) -> Poll<Result<SessionContents, Refusal>> {
-        let (machine, zone, now) = (self.machine, self.zone, self.now);
+        let machine = self.machine;
+        let zone = self.zone;
+        let now = self.now;
         let next = machine.next_request_seq(zone, id)?;
         let (_, last) = progress.grant.get_or_insert((id, after));
         let grants = machine.session_held_locks_after((zone, id), *last);

@@ -544,10 +544,10 @@ fn a_session_hears_of_all_that_it_waits_with() {
         &claims.collect::<Vec<_>>(),
     );
     machine.apply(Slot::new(2), &entry, &mut Vec::new());
-    let (sight, first) = (PermittedLocks::ALL, (session, Fence::default()));
+    let sight = PermittedLocks::ALL;
     let reader = QueryReader::new(&machine, zone, &sight, ClusterTime::ZERO);
     let of = QueryProgress::run_to_completion(|progress, budget| {
-        reader.poll_session_contents(first, progress, budget)
+        reader.poll_session_contents(session, Fence::default(), progress, budget)
     });
     assert_eq!(of.unwrap().waiting.len(), 40);
 }

@@ -393,7 +393,7 @@ fn holders_stop_first_if_one_thread_of_their_server_pauses() {
 }
 
 #[test]
-fn a_grant_that_has_ended_during_a_pause_lets_nobody_work() {
+fn a_grant_that_has_ended_during_a_pause_is_not_trusted() {
     assert_no_overlap(&[
         Fault::PauseBeforeGrant(HOME, Paused::Process),
         Fault::PauseBeforeGrant(2, Paused::Process),

@@ -274,7 +274,7 @@ async fn route_to_operation(
     };
     check_size_and_path(&head.parts)?;
     let mut context = Context::new(Arc::clone(state), head, name)?;
-    context.look_up_unknown_zone().await?;
+    context.resolve_unknown_zone().await?;
     let head = context.head();
     let path = head.parts.uri.path();
     let config = state.config.current();

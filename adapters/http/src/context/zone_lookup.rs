@@ -14,7 +14,7 @@ impl Context {
     /// This precedes the choice of a group. Call it before the context is cloned.
     ///
     /// A forwarded request needs no lookup: its sender knows the zone, and gets a retryable error.
-    pub(crate) async fn look_up_unknown_zone(&mut self) -> Result<(), Problem> {
+    pub(crate) async fn resolve_unknown_zone(&mut self) -> Result<(), Problem> {
         let Some(name) = self.unknown_zone_name().filter(|_| !self.is_forwarded()) else {
             return Ok(());
         };

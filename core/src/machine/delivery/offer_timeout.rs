@@ -1,4 +1,4 @@
-//! Ends offers that nobody answers (rule 32).
+//! Ends unanswered offers (rule 32).
 //!
 //! No server can know of an offer before its entry is decided, and the log does not tell when that
 //! was. If the time for the answer began at the entry's stamp, one slow sync would use it up. So from

@@ -94,7 +94,7 @@ impl Node {
             }
             Query::SessionContents { session, after } => {
                 let contents =
-                    ready!(reader.poll_session_contents((*session, *after), progress, budget));
+                    ready!(reader.poll_session_contents(*session, *after, progress, budget));
                 self.session_contents_reply(contents, budget)
             }
             Query::Waiting(query) => {
