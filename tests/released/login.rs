@@ -58,7 +58,7 @@ fn a_released_login_is_converted_or_else_used_as_it_is() {
         let text = fs::read_to_string(&converted).expect("it was converted");
         assert!(text.contains(&format!("https://127.0.0.1:{port}")));
         succeeds(new, "$0 lock a -- /bin/true");
-        succeeds(old, "$0 whoami");
+        succeeds(old, "$0 ls");
         succeeds(new, "$0 logout");
         assert!(!converted.exists() && !converted.with_file_name("login").exists());
     }
