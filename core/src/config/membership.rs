@@ -145,6 +145,12 @@ impl Member {
         !matches!(self.next, Some(PlannedRole::Ask(_)))
     }
 
+    /// Whether clients may be told its addresses. Those of a server that waits for approval are
+    /// chosen by whoever has the invitation.
+    pub const fn is_advertised(&self) -> bool {
+        self.is_in() && !matches!(self.role, Role::QuorumOnly)
+    }
+
     const fn is_voter(&self) -> bool {
         !matches!(self.role, Role::Observer)
     }

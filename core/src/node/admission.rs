@@ -336,7 +336,7 @@ impl Node {
     }
 
     fn server_list_reply(&self) -> Reply {
-        let members = self.config.members().iter();
+        let members = self.config.members().iter().filter(|it| it.is_in());
         Reply::Servers {
             nodes: members.map(|member| member.node).collect(),
             leader: self.replica.leader(),

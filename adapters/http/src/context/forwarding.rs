@@ -134,6 +134,7 @@ pub(crate) fn add_owner_header(
     owner: ServerGroupId,
 ) {
     let servers = shared.directory().servers_of(owner).iter();
+    let servers = servers.filter(|it| it.is_advertised());
     let addresses = Vec::from_iter(servers.map(|it| it.http.as_str())).join(", ");
     let is_refused = [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&response.status());
     let addresses = HeaderValue::try_from(addresses).ok();

@@ -6,7 +6,7 @@ use crate::transport::body::Response;
 use http::{HeaderMap, HeaderName, HeaderValue};
 use serde::Serialize;
 use std::hash::{Hash as _, Hasher as _};
-use tenure_core::config::{Config, Role};
+use tenure_core::config::Config;
 use tenure_host::PublishedConfig;
 
 /// In a request, the version of the list that the client has. In an answer, another list.
@@ -49,7 +49,7 @@ pub(crate) fn add_member_list(response: &mut Response, list: HeaderValue) {
 /// The addresses of the members that serve clients.
 fn http_addresses(config: &Config) -> impl Iterator<Item = &str> {
     let members = config.members().iter();
-    let serving = members.filter(|member| member.role != Role::QuorumOnly);
+    let serving = members.filter(|member| member.is_advertised());
     serving.map(|member| member.http.as_str())
 }
 

@@ -104,8 +104,19 @@ fn an_invitation_can_be_taken_back_and_ask_for_approval() {
             members["members"][1]["next"]["ask"], "observer",
             "{members}"
         );
+        let is_told_to_clients = async || {
+            let headers = ["Tenure-Members: 0"];
+            let got = world
+                .request(Method::GET, "/v1/cluster", &headers, "")
+                .await;
+            let address = members["members"][1]["http"].as_str();
+            let address = address.expect("it is a text");
+            [got.text.as_str(), got.header("tenure-members")].map(|it| it.contains(address))
+        };
+        assert_eq!(is_told_to_clients().await, [false; 2]);
         let got = world.post("/v1/members/2:approve").await;
         assert_eq!(got.status, 200, "{}", got.text);
+        assert_eq!(is_told_to_clients().await, [true; 2]);
         let members = world.get("/v1/members").await.json();
         assert!(members["members"][1]["next"].is_null(), "{members}");
         let got = world.post("/v1/members/2:approve").await;

@@ -133,11 +133,8 @@ impl Handover {
 
     /// Writes what the client gets before the owner's first answer: where it can connect without a detour.
     pub fn write_owner_addresses(servers: &[Member], out: &mut BytesMut) {
-        put_addresses(
-            out,
-            n::OWNER_ADDRESSES,
-            servers.iter().map(|it| &*it.client),
-        );
+        let servers = servers.iter().filter(|it| it.is_advertised());
+        put_addresses(out, n::OWNER_ADDRESSES, servers.map(|it| &*it.client));
     }
 
     /// Removes up to `count` answers from the front of `bytes`. Returns how many are still to come. The

@@ -4,7 +4,7 @@
 use super::{Command, Param, opcodes as n, put_flag, put_text, truncate_text};
 use crate::base::ids::ClusterId;
 use crate::base::limits::MEMBERS_MAX;
-use crate::config::{Config, ConfigVersion, Member};
+use crate::config::{Config, ConfigVersion};
 use crate::node::output::{Failure, Reply};
 use alloc::collections::VecDeque;
 use alloc::string::String;
@@ -64,9 +64,7 @@ impl MemberListWriter {
         if self.sent.replace(version) == Some(version) {
             return;
         }
-        let serves =
-            |member: &&Member| member.is_in() && config.shared().takes_clients(member.node);
-        let members = config.members().iter().filter(serves);
+        let members = config.members().iter().filter(|it| it.is_advertised());
         put_flag(out, n::DEV, self.is_dev);
         put_addresses(
             out,
