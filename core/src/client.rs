@@ -403,6 +403,8 @@ pub struct Client {
     link: Link,
     configured: ConfiguredAddresses,
     learned: LearnedAddresses,
+    /// What was last reported in an [`Output::Members`], or inherited.
+    members: Option<Members>,
     owner_search: OwnerSearch,
     /// The cluster of the last server that the client accepted.
     cluster: Option<ClusterId>,
@@ -458,6 +460,7 @@ impl Client {
             link: Link::new(configured.current(), now),
             configured,
             learned: LearnedAddresses::default(),
+            members: None,
             owner_search: OwnerSearch::default(),
             cluster: None,
             is_dev: false,

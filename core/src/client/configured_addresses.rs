@@ -45,8 +45,19 @@ impl ConfiguredAddresses {
         self.group = Some(group);
     }
 
-    pub(super) const fn count(&self) -> usize {
-        self.entries.len()
+    pub(super) fn count(&self) -> usize {
+        self.distinct_indexes().count()
+    }
+
+    /// The index of the first entry of each address. Several endpoints may have the same one.
+    fn distinct_indexes(&self) -> impl Iterator<Item = usize> {
+        let first = self.addresses().map(|address| self.index_of(address));
+        let first = first.enumerate();
+        first.filter_map(|(index, first)| first.filter(|it| *it == index))
+    }
+
+    fn index_of(&self, address: &str) -> Option<usize> {
+        self.addresses().position(|known| known == address)
     }
 
     pub(super) fn addresses(&self) -> impl Iterator<Item = &String> {
@@ -70,14 +81,15 @@ impl ConfiguredAddresses {
     }
 
     pub(super) fn advance(&mut self) -> Target {
-        self.cursor = (self.cursor + 1) % self.entries.len();
+        let current = self.index_of(&self.current().address);
+        let next = self.distinct_indexes().find(|it| Some(*it) > current);
+        self.cursor = next.unwrap_or(0);
         self.current()
     }
 
     /// Goes on from this address, if it is a configured one.
     pub(super) fn move_to(&mut self, address: &str) {
-        let position = self.addresses().position(|known| known == address);
-        self.cursor = position.unwrap_or(self.cursor);
+        self.cursor = self.index_of(address).unwrap_or(self.cursor);
     }
 
     /// Replaces the addresses of an endpoint. Those that stay keep their order, so that a round

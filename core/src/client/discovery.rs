@@ -45,6 +45,22 @@ pub struct Members {
     pub http: Vec<String>,
     /// The configured endpoint at which the client is connected. `None` if it uses a learned address.
     pub endpoint: Option<String>,
+    route: Option<Route>,
+}
+
+/// How a client has last reached its zone.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+struct Route {
+    zone: String,
+    server: Target,
+    /// `None` if the zone belongs to the group at the configured addresses.
+    owner: Option<OwnerAddresses>,
+}
+
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+struct OwnerAddresses {
+    group: ClusterId,
+    native: Vec<String>,
 }
 
 /// The searches for a server of the group that owns the zone.
@@ -80,14 +96,24 @@ impl OwnerSearch {
 }
 
 impl Client {
-    /// Begins with the members that an earlier client with the same settings has learned.
+    /// Begins with the members that an earlier client with the same settings has learned, and at the
+    /// server that it has used for this zone. Call it before the first step.
     pub fn inherit_members(&mut self, members: Members) {
         let is_expected = self.settings.cluster.is_none_or(|it| it == members.cluster);
-        if is_expected && self.settings.discovery != Discovery::Off {
-            self.cluster = Some(members.cluster);
-            self.configured.set_group(members.group);
-            self.learned.learn(members.group, members.native);
+        if !is_expected || self.settings.discovery == Discovery::Off {
+            return;
         }
+        self.cluster = Some(members.cluster);
+        self.configured.set_group(members.group);
+        self.learned.learn(members.group, members.native.clone());
+        let route = members.route.clone();
+        if let Some(route) = route.filter(|it| it.zone == self.settings.zone) {
+            if let Some(owner) = route.owner {
+                self.learned.learn(owner.group, owner.native);
+            }
+            self.switch_to_server(route.server);
+        }
+        self.members = Some(members);
     }
 
     /// Whether a server has said that it runs with `--dev`. It says so before it serves a request.
@@ -96,7 +122,7 @@ impl Client {
     }
 
     /// The number of configured addresses, counting each address of a resolved name.
-    pub const fn configured_address_count(&self) -> usize {
+    pub fn configured_address_count(&self) -> usize {
         self.configured.count()
     }
 
@@ -117,6 +143,7 @@ impl Client {
         }
         if self.cluster.replace(cluster) != Some(cluster) {
             self.learned = LearnedAddresses::default();
+            self.members = None;
         }
         self.configured.set_group(group);
         true
@@ -144,16 +171,32 @@ impl Client {
         if list.is_owner && self.settings.discovery == Discovery::Full {
             let begin_at = self.owner_search.plan(group, self.now);
             self.schedule_wake(begin_at);
-        } else if !list.is_owner && self.configured.group() == Some(group) {
-            let endpoint = self.configured.endpoint_of(&self.link.target().address);
-            self.out.push(Output::Members(Members {
+        }
+        self.report_members(cluster, list);
+    }
+
+    fn report_members(&mut self, cluster: ClusterId, list: MemberList) {
+        let group = list.group.unwrap_or(cluster);
+        let mut route = Route {
+            zone: self.settings.zone.clone(),
+            server: self.link.target().clone(),
+            owner: None,
+        };
+        if !list.is_owner && self.configured.group() == Some(group) {
+            self.members = Some(Members {
                 cluster,
                 group,
                 native: list.native,
                 http: list.http,
-                endpoint: endpoint.cloned(),
-            }));
+                endpoint: self.configured.endpoint_of(&route.server.address).cloned(),
+                route: Some(route),
+            });
+        } else if let Some(members) = &mut self.members {
+            let native = list.native;
+            route.owner = Some(OwnerAddresses { group, native });
+            members.route = Some(route);
         }
+        self.out.extend(self.members.clone().map(Output::Members));
     }
 
     pub(super) fn tick_owner_search(&mut self) {
@@ -200,8 +243,12 @@ impl Client {
     pub(super) fn on_resolved(&mut self, name: &str, addresses: Vec<String>) {
         self.configured.resolve(name, addresses);
         let target = self.link.target();
-        if target.group.is_none() && !self.configured.has_address(&target.address) {
-            self.replace_outdated_target(self.configured.current());
+        if target.group.is_some() {
+            return;
+        }
+        match self.configured.has_address(&target.address) {
+            true => self.configured.move_to(&target.address),
+            false => self.replace_outdated_target(self.configured.current()),
         }
     }
 }

@@ -7,6 +7,7 @@ use crate::base::time::HostTime;
 use crate::base::token::ApiKey;
 use alloc::string::String;
 use core::time::Duration;
+use serde::{Deserialize, Serialize};
 
 /// How long making a connection may take, and then how long the server may take to send its hello.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -39,7 +40,7 @@ pub(super) enum LinkPhase {
 }
 
 /// Where a connection leads.
-#[derive(Clone, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) struct Target {
     pub(super) address: String,
     /// The group that must answer at a learned address. `None` for a configured one.
@@ -70,6 +71,8 @@ pub(super) struct Link {
     open_ping: Option<(RequestId, HostTime)>,
     /// The number of pings since the server last sent anything.
     missed_pings: u32,
+    /// Whether a request was sent since then. Its caller may have given up.
+    is_answer_due: bool,
     /// The number of failed attempts since a connection was made.
     failures: u32,
     /// The number of short connections since a quorum answered.
@@ -93,6 +96,7 @@ impl Link {
             pinged_at: now,
             open_ping: None,
             missed_pings: 0,
+            is_answer_due: false,
             failures: 0,
             short_lived: 0,
             ready_at: None,
@@ -134,6 +138,11 @@ impl Link {
     pub(super) fn on_received(&mut self, now: HostTime) {
         self.received_at = now;
         self.missed_pings = 0;
+        self.is_answer_due = false;
+    }
+
+    pub(super) const fn on_request_sent(&mut self) {
+        self.is_answer_due = true;
     }
 }
 
@@ -352,7 +361,9 @@ impl Client {
         if now < ping_at {
             return self.schedule_wake(ping_at);
         }
-        if self.pending.is_empty() && self.grants.is_empty() && self.session.open.is_none() {
+        let is_idle =
+            self.pending.is_empty() && self.grants.is_empty() && self.session.open.is_none();
+        if is_idle && !self.link.is_answer_due {
             self.link.on_received(now);
             return self.schedule_wake(now.plus(PING_AFTER));
         }

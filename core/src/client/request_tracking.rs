@@ -387,6 +387,7 @@ impl Client {
             sent_after: pending.sent_after,
             follows: pending.options.follows,
         };
+        self.link.on_request_sent();
         self.connection.write_timed_request(
             id,
             &client,

@@ -110,23 +110,25 @@ fn a_client_moves_to_the_nearer_endpoint_with_its_session_and_locks() {
 #[test]
 fn a_client_with_one_endpoint_or_without_the_option_measures_nothing() {
     test(async {
-        let (quiet, measured) = (Server::start().await, Server::start().await);
-        let connect = |server: &Server, endpoints, every| {
-            let options = Options::new(vec![server.address(); endpoints]);
+        let quiet = [Server::start().await, Server::start().await];
+        let measured = [Server::start().await, Server::start().await];
+        let connections = |all: &[Server; 2]| all[0].connections() + all[1].connections();
+        let connect = |servers: &[Server], every| {
+            let options = Options::new(servers.iter().map(Server::address));
             Client::connect(options.measure_every(every)).expect("the options are good")
         };
         let often = Some(Duration::ZERO);
         let clients = [
-            connect(&quiet, 1, often),
-            connect(&quiet, 2, None),
-            connect(&measured, 2, often),
+            connect(&quiet[..1], often),
+            connect(&quiet, None),
+            connect(&measured, often),
         ];
         // The third client tells when the others would have measured several times.
-        while measured.connections() < 8 {
+        while connections(&measured) < 8 {
             for client in &clients {
                 client.inspect(path("a")).await.expect("it is served");
             }
         }
-        assert_eq!(quiet.connections(), 2);
+        assert_eq!(connections(&quiet), 2);
     });
 }

@@ -300,3 +300,50 @@ fn the_pause_before_a_search_for_the_owner_doubles_while_searches_follow_each_ot
     });
     assert_eq!(pauses, [1, 2, 4, 8, 16, 32, 60, 1]);
 }
+
+#[test]
+fn an_address_that_two_endpoints_have_gets_one_turn() {
+    let mut world = World::with_name();
+    let settings = Settings {
+        endpoints: ["9", "1", "2", "3"].map(String::from).into(),
+        ..settings(1, None)
+    };
+    world.client = Client::new(settings, Seed::new(1), BEGAN);
+    world.resolve("9", &["1"]);
+    world.servers.clear();
+    for _ in 0..6 {
+        world.advance(6_000);
+        world.fail_over();
+        world.resolve("9", &["1"]);
+    }
+    for round in world.servers.chunks(3) {
+        assert!([1, 2, 3].iter().all(|it| round.contains(it)), "{round:?}");
+    }
+}
+
+#[test]
+fn a_client_begins_at_the_server_and_with_the_owner_of_an_earlier_one_in_its_zone() {
+    let mut world = World::of_three(Discovery::AfterFailure);
+    world.dead = vec![0];
+    world.fail_over();
+    world.end_probe(2, true);
+    world.call(acquire(LEASE, 0));
+    world.answer(&granted(LEASE));
+    world.forward_to(OTHER);
+    let Some(Output::Members(members)) = world.take_outputs().pop() else {
+        panic!("the owner is reported");
+    };
+    for (zone, first, probes) in [("", 2, &[1, 2, 5, 6][..]), ("other", 0, &[1, 2])] {
+        let settings = Settings {
+            zone: zone.into(),
+            ..settings(1, None)
+        };
+        world.client = Client::new(settings, Seed::new(2), world.now);
+        world.client.inherit_members(members.clone());
+        world.servers.clear();
+        world.dead = vec![0, 2];
+        world.advance(2_000);
+        assert_eq!(world.servers[0], first);
+        assert_eq!(world.take_probes(), probes);
+    }
+}

@@ -128,3 +128,14 @@ fn a_connection_that_lasted_has_not_failed() {
         );
     }
 }
+
+#[test]
+fn a_silent_server_is_left_although_each_caller_gives_up_early() {
+    let mut world = World::without_session();
+    world.is_deaf = true;
+    let call = world.call(ClientCall::Request(ClientRequest::Servers));
+    world.advance(100);
+    world.step(Input::Abandon { call });
+    world.advance(2_500);
+    assert_eq!(world.servers.len(), 2);
+}
