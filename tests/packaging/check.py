@@ -147,7 +147,8 @@ def test_host_with_the_server_package_is_told_that_its_cluster_is_local() -> Non
         assert "no cluster is configured" in host.execute("tenure lock first --quiet -- true", "job")
         host.execute(f"umask 077; {advice}")
         assert host.execute("tenure lock first --quiet -- true", "job") == ""
-    host.execute("sed -i s/127.0.0.1/10.0.0.1/ /etc/tenure/tenure.toml")
+    assert notice not in host.install("tenure"), "the advice would overwrite client.toml"
+    host.execute("rm /etc/tenure/client.toml; sed -i s/127.0.0.1/10.0.0.1/ /etc/tenure/tenure.toml")
     assert notice not in host.install("tenure")
 
 
