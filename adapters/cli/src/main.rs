@@ -65,7 +65,9 @@ fn main() -> ExitCode {
     );
     let explicit = endpoints_from_args(&words);
     let begun = match &explicit {
-        Some(explicit) if !has_file => connect::credentials::init(root.as_deref(), explicit),
+        Some(explicit) if !has_file => {
+            connect::credentials::init(root.as_deref(), explicit, has_zone_option(&words))
+        }
         _ => Ok(()),
     };
     let done = begun.and_then(|()| {
@@ -112,6 +114,11 @@ fn innermost_matches(mut words: &ArgMatches) -> &ArgMatches {
         words = more;
     }
     words
+}
+
+fn has_zone_option(words: &ArgMatches) -> bool {
+    let zone = innermost_matches(words).try_get_one::<String>("zone");
+    matches!(zone, Ok(Some(_)))
 }
 
 /// The addresses that the user gave. None if the command takes none.

@@ -258,6 +258,8 @@ fn check_options(options: &Options, dialing: &Dialing) -> Result<(), Error> {
         "no endpoints were given"
     } else if session.is_some_and(|it| it.identifier.len() > IDENTIFIER_BYTES_MAX) {
         "the session's identifier is longer than 1 KiB"
+    } else if dialing.has_malformed_key() {
+        "the API key is not of the form tnr_…_… that `tenure user add` prints: copy it again, or call `Options::api_key_file` for a file"
     } else if dialing.lacks_authority() && options.api_key_file.is_none() {
         "an https:// address needs an API key, by which the client recognizes the servers: set TENURE_API_KEY, or call `Options::api_key`"
     } else {

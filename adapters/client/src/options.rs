@@ -14,7 +14,6 @@ use tenure_core::client::{Discovery, Members, SessionSettings, Settings};
 use tenure_rt::clock::millis;
 use tenure_rt::net::Dialer;
 
-pub(crate) use endpoints::is_https;
 pub(crate) use listeners::Listeners;
 
 mod endpoints;
@@ -81,7 +80,7 @@ impl Options {
     pub fn new<E: Into<String>>(endpoints: impl IntoIterator<Item = E>) -> Self {
         let endpoints: Vec<String> = endpoints.into_iter().map(Into::into).collect();
         Self {
-            requires_tls: endpoints.iter().any(|it| is_https(it)),
+            requires_tls: endpoints.iter().any(|it| Self::is_https(it)),
             settings: Settings {
                 endpoints,
                 discovery: Discovery::Full,
@@ -131,6 +130,7 @@ impl Options {
             None => self.settings.api_key.0.clone(),
         };
         let sources = Sources::of_process().endpoints(&self.settings.endpoints);
+        let sources = sources.has_zone(!self.settings.zone.is_empty());
         Ok(self.or_settings(&sources.api_key(&api_key).read()?))
     }
 
@@ -262,7 +262,7 @@ impl Options {
     /// client uses TLS, whatever [`Self::dialer`] says.
     #[must_use]
     pub fn api_key(mut self, api_key: impl Into<String>) -> Self {
-        self.settings.api_key = ApiKey(api_key.into());
+        self.settings.api_key = ApiKey(trim_pasted_value(&api_key.into()).to_owned());
         if std::mem::take(&mut self.is_key_inherited) {
             self.api_key_file = None;
         }

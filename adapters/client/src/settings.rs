@@ -4,8 +4,9 @@
 //! Each setting comes from the first source that has it: arguments, variables, the user's login, the
 //! machine's file. `docs/CLIENTS.md` has the rules.
 
-use crate::options::{Options, api_key_in, is_https};
+use crate::options::{Options, api_key_in};
 use layer::{Addresses, ApiKeySetting, Layer};
+use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
 use std::fmt::{self, Debug, Formatter};
 use std::io;
@@ -24,7 +25,7 @@ pub const NO_API_KEY: &str = "not an API key: `tenure user add` prints one, tnr_
 const MACHINE_FILE: &str = "/etc/tenure/client.toml";
 
 /// Where a setting comes from.
-#[derive(Clone, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Origin {
     /// The program or its command line.
     Arguments,
@@ -46,6 +47,7 @@ pub struct Sources {
     read_key: Box<KeyReader>,
     login_text: Option<String>,
     reads_user: bool,
+    has_zone: bool,
 }
 
 impl Debug for Sources {
@@ -67,6 +69,7 @@ impl Sources {
             read_key: Box::new(api_key_in),
             login_text: None,
             reads_user: true,
+            has_zone: false,
         }
     }
 
@@ -81,6 +84,13 @@ impl Sources {
     #[must_use]
     pub fn api_key(mut self, api_key: &str) -> Self {
         self.arguments.api_key = ApiKeySetting::parse(api_key, Path::new(""));
+        self
+    }
+
+    /// Whether the program has chosen its zone, so that the zone of a skipped file needs no warning.
+    #[must_use]
+    pub const fn has_zone(mut self, has_zone: bool) -> Self {
+        self.has_zone = has_zone;
         self
     }
 
@@ -134,11 +144,12 @@ impl Sources {
         settings.add(&self.arguments, &self.read_key)?;
         settings.add(&variables, &self.read_key)?;
         if self.reads_user {
-            for file in [self.read_login()?, self.read_machine_file()?]
-                .iter()
-                .flatten()
-            {
+            let files = [self.read_login()?, self.read_machine_file()?];
+            for file in files.iter().flatten() {
                 settings.add_file(file, &self.read_key)?;
+            }
+            for file in files.iter().flatten().filter(|_| !self.has_zone) {
+                settings.warn_of_skipped_zone(file);
             }
         }
         Ok(settings)
@@ -177,8 +188,8 @@ impl Sources {
     }
 }
 
-/// The settings that the [`Sources`] have given.
-#[derive(Clone, Debug, Default)]
+/// The settings that the [`Sources`] have given. Their serialized form contains the API key.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct ClientSettings {
     addresses: Addresses,
     addresses_origin: Option<Origin>,
@@ -222,6 +233,15 @@ impl ClientSettings {
         self.api_key_file.as_deref()
     }
 
+    /// Reads the file of the API key again. The key stays if the file has no valid one, as while it
+    /// is being replaced.
+    pub fn reload_api_key(&mut self) {
+        let key = self.api_key_file().and_then(|file| api_key_in(file).ok());
+        if let Some(key) = key.filter(|it| authority_in_api_key(it).is_some()) {
+            self.api_key = Some(ApiKey(key));
+        }
+    }
+
     /// The zone of the locks.
     pub fn zone(&self) -> Option<&str> {
         self.zone.as_deref()
@@ -252,7 +272,7 @@ impl ClientSettings {
         if self.addresses_origin.is_none() && !layer.addresses.is_empty() {
             self.addresses = layer.addresses.clone();
             self.addresses_origin = Some(layer.origin.clone());
-            self.requires_tls |= layer.addresses.all().any(|it| is_https(it));
+            self.requires_tls |= layer.addresses.all().any(|it| Options::is_https(it));
         } else if self.addresses.endpoints.is_empty() {
             // A URL may only tell the HTTP port of a balancer whose native port the login knows.
             self.addresses.endpoints = layer.addresses.endpoints_at_hosts_of(&self.addresses);
@@ -269,7 +289,7 @@ impl ClientSettings {
     /// Like [`Self::add`], unless the file is about another cluster.
     fn add_file(&mut self, file: &Layer, read_key: &KeyReader) -> io::Result<()> {
         self.warnings.extend_from_slice(&file.warnings);
-        let has_tls = file.addresses.all().any(|it| is_https(it));
+        let has_tls = file.addresses.all().any(|it| Options::is_https(it));
         let is_local_elsewhere = self.addresses.has_loopback_outside(&file.addresses);
         let Some(own_key) = self.api_key().map(str::to_owned) else {
             if !is_local_elsewhere {
@@ -289,11 +309,29 @@ impl ClientSettings {
         if has_tls && !is_key_for_tls(&own_key) {
             self.is_tls_noted |= is_same_cluster() == Some(true);
         }
-        if !is_local_elsewhere && self.lacks_something_of(file) && is_same_cluster() != Some(false)
+        // During a rotation of the token key, the keys of one cluster name two authorities.
+        if !is_local_elsewhere
+            && self.lacks_something_of(file)
+            && (self.addresses.is_any_in(&file.addresses) || is_same_cluster() != Some(false))
         {
             self.add(file, read_key)?;
         }
         Ok(())
+    }
+
+    /// A lock in the wrong zone excludes no other holder.
+    fn warn_of_skipped_zone(&mut self, file: &Layer) {
+        let is_skipped =
+            self.zone.is_none() && !self.addresses.has_loopback_outside(&file.addresses);
+        if let (Origin::Login(path) | Origin::Machine(path), Some(zone)) =
+            (&file.origin, &file.zone)
+            && is_skipped
+        {
+            self.warnings.push(format!(
+                "{} is skipped, because its API key is of another cluster: its zone {zone} does not apply. Set TENURE_ZONE to choose the zone",
+                path.display()
+            ));
+        }
     }
 
     fn lacks_something_of(&self, layer: &Layer) -> bool {

@@ -2,9 +2,10 @@
 
 use alloc::string::String;
 use core::fmt;
+use serde::{Deserialize, Serialize};
 
 /// The API key that proves a user. Empty if there is none.
-#[derive(Clone, Default, Eq, PartialEq)]
+#[derive(Clone, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub struct ApiKey(pub String);
 
 impl fmt::Debug for ApiKey {

@@ -80,15 +80,19 @@ pub(crate) fn parse_lock_prefix(text: &str) -> Result<String, Infallible> {
     Ok(text.strip_suffix('*').unwrap_or(text).to_owned())
 }
 
-/// Parses the address of a server, as one of a list that may contain spaces.
+/// Parses the address of a server, as one of a list that may contain spaces. `https://` stays,
+/// because it forbids a connection without TLS.
 pub(crate) fn parse_endpoint(text: &str) -> Result<String, String> {
     let text = trim_pasted_value(text);
     if text.contains([' ', ';']) {
         return Err("separate addresses by commas".to_owned());
     }
     let address = tenure_client::Options::parse_endpoint(text)
-        .map_err(|error| format!("{error}; write HOST, HOST:PORT or a URL: 127.0.0.1:7601"));
-    address.map(String::from)
+        .map_err(|error| format!("{error}; write HOST, HOST:PORT or a URL: 127.0.0.1:7601"))?;
+    Ok(match tenure_client::Options::is_https(text) {
+        true => format!("https://{address}"),
+        false => address.into(),
+    })
 }
 
 /// Parses the address of a server for HTTP.
@@ -247,7 +251,7 @@ mod tests {
         for (short, full) in [
             ("a", "a:7601"),
             ("[::1]", "[::1]:7601"),
-            ("HTTPS://a/", "a:443"),
+            ("HTTPS://a/", "https://a:443"),
         ] {
             assert_eq!(parse_endpoint(short).as_deref(), Ok(full));
         }

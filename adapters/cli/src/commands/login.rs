@@ -42,7 +42,8 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
     let api_key = prompt_for_api_key()?;
     let settings = settings_for(&api_key, &login.at);
     let dialer = dialer_for(&settings).ok_or_else(|| Exit::usage(NO_API_KEY))?;
-    let (at, native) = split_http_and_native(&dialer, &settings, &login.at).await?;
+    let given = Vec::from_iter(login.at.iter().map(|it| Options::normalize_endpoint(it)));
+    let (at, native) = split_http_and_native(&dialer, &settings, &given).await?;
     let request = |path| HttpRequest {
         api_key: Some(&api_key),
         ..HttpRequest::get(path)
@@ -68,9 +69,10 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
     let cluster = read("/v1/cluster").await?;
     let certificate = fetch_text(&dialer, &at, &request("/ca.crt")).await;
     let (status, authority) = certificate.map_err(&silent)?;
-    let servers = array_or_empty(&cluster["servers"]);
-    let native = endpoints_to_save(&dialer, &at, native, servers).await;
-    let http = http_addresses_to_save(&at, servers, !native.own.is_empty());
+    let mut servers = array_or_empty(&cluster["servers"]).to_vec();
+    servers.retain(|it| settings.discovery() != Some(false) || it["http"] == at);
+    let native = endpoints_to_save(&dialer, &at, native, &servers).await;
+    let http = http_addresses_to_save(&at, &servers, !native.own.is_empty());
     let mut known = SavedLogin::new(&api_key, native, &http, status == 200);
     known.keep_settings_of(&file);
     // The certificate of the cluster contains this name at every address, and each client that asks

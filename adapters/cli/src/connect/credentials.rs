@@ -35,11 +35,12 @@ struct Credentials {
 
 /// Chooses the identity of this process. With `root` it is an operator who can read the servers'
 /// token key. Otherwise it is the user of an API key, from the environment or from a file of
-/// settings, if there is one. `explicit` has the addresses that the user gave.
-pub(crate) fn init(root: Option<&Path>, explicit: &[String]) -> Result<(), Exit> {
+/// settings, if there is one. `explicit` has the addresses that the user gave, and `has_zone` tells
+/// whether they gave a zone.
+pub(crate) fn init(root: Option<&Path>, explicit: &[String], has_zone: bool) -> Result<(), Exit> {
     let access = match root {
         Some(root) => root_credentials(root, explicit)?,
-        None => user_credentials(explicit)?,
+        None => user_credentials(read_user_settings(explicit, has_zone)?),
     };
     for warning in access.settings.warnings() {
         notes::warn_once(warning);
@@ -84,25 +85,37 @@ fn root_credentials(root: &Path, explicit: &[String]) -> Result<Credentials, Exi
     })
 }
 
-fn user_credentials(explicit: &[String]) -> Result<Credentials, Exit> {
+/// A keeper has the settings of its wrapper, with the current content of the key's file.
+fn read_user_settings(explicit: &[String], has_zone: bool) -> Result<ClientSettings, Exit> {
+    if let Some(mut settings) = notes::settings() {
+        if rereadable_key_file(&settings).is_some() {
+            settings.reload_api_key();
+        }
+        return Ok(settings);
+    }
     let sources = saved_login::sources().map_err(Exit::config)?;
     let sources = sources.endpoints(explicit).key_reader(read_api_key);
-    let settings = sources.read().map_err(Exit::config)?;
+    sources.has_zone(has_zone).read().map_err(Exit::config)
+}
+
+fn rereadable_key_file(settings: &ClientSettings) -> Option<&Path> {
+    let file = settings.api_key_file();
+    file.filter(|file| !piped_secrets::is_piped(&file.to_string_lossy()))
+}
+
+fn user_credentials(settings: ClientSettings) -> Credentials {
+    notes::set_settings(&settings);
     let api_key = settings.api_key().unwrap_or_default();
-    let can_be_read_again = |file: &&Path| !piped_secrets::is_piped(&file.to_string_lossy());
-    Ok(Credentials {
+    Credentials {
         dialer: dialer_for(&settings).unwrap_or(Dialer::PLAIN),
         authorities: authority_in_api_key(api_key)
             .iter()
             .map(ToString::to_string)
             .collect(),
-        api_key_file: settings
-            .api_key_file()
-            .filter(can_be_read_again)
-            .map(Path::to_owned),
+        api_key_file: rereadable_key_file(&settings).map(Path::to_owned),
         settings,
         ..Credentials::default()
-    })
+    }
 }
 
 /// The dialer for the user of these settings. `None` if they have no valid API key.
@@ -230,6 +243,6 @@ pub(crate) fn http_addresses() -> Vec<String> {
 pub(crate) fn endpoints(explicit: &[String]) -> Vec<String> {
     match explicit.is_empty() {
         true => settings().endpoints(),
-        false => explicit.to_vec(),
+        false => Vec::from_iter(explicit.iter().map(|it| Options::normalize_endpoint(it))),
     }
 }

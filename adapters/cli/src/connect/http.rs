@@ -206,7 +206,10 @@ pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<Stri
         .iter()
         .find_map(|one| Some((one, one.answer.as_ref().ok()?)));
     let (own, balancer) = match first {
-        Some((one, servers)) => (configured_addresses(servers), balancer_addresses(one)),
+        Some((one, servers)) => (
+            usable_addresses(servers, &endpoints),
+            balancer_addresses(one),
+        ),
         None if !explicit.is_empty() => return Ok(explicit),
         // A server may be starting, or slow.
         None => {
@@ -214,7 +217,7 @@ pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<Stri
             let client = Client::connect(native_client::client_options(service, None).zone(""))?;
             let servers = native_client::await_with_slow_notice(client.servers()).await?;
             (
-                configured_addresses(&servers),
+                usable_addresses(&servers, &endpoints),
                 credentials::settings().urls(),
             )
         }
@@ -234,6 +237,15 @@ pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<Stri
         }
     }
     Ok(addresses)
+}
+
+/// The servers' own HTTP addresses. Without discovery, only those of servers among the `endpoints`.
+fn usable_addresses(servers: &Servers, endpoints: &[String]) -> Vec<String> {
+    let may_discover = credentials::settings().discovery() != Some(false);
+    let usable = servers.servers.iter().filter(|it| {
+        may_discover || endpoints.contains(&it.client) || endpoints.contains(&it.http)
+    });
+    usable.map(|server| server.http.clone()).collect()
 }
 
 /// The HTTP addresses that the servers have in the shared configuration.

@@ -24,6 +24,7 @@ impl ServiceArgs {
         credentials::init(
             resolve_root_path(self.root.clone()).as_deref(),
             &self.endpoints,
+            self.zone.is_some(),
         )
     }
 

@@ -1,7 +1,9 @@
-//! What the clients of one command have found out: the members, and the warnings that were printed.
+//! What the processes of one command have found out: the settings, the members, and the warnings that
+//! were printed.
 //!
 //! `lock` and `work` share the notes with their keepers, in a file in memory. So a worker's next
-//! keeper finds the cluster although the configured server is gone, and repeats no warning.
+//! keeper stays with its cluster and zone although the login has changed or the configured server is
+//! gone, and repeats no warning.
 
 use crate::output::server_log;
 use rustix::fs::{MemfdFlags, memfd_create};
@@ -12,9 +14,11 @@ use std::io::{self, Seek as _};
 use std::os::unix::fs::FileExt as _;
 use std::sync::Mutex;
 use tenure_client::Members;
+use tenure_client::settings::ClientSettings;
 use tenure_rt::lock;
 
 static NOTES: Mutex<Notes> = Mutex::new(Notes {
+    settings: None,
     members: None,
     warnings: BTreeSet::new(),
     file: None,
@@ -22,6 +26,7 @@ static NOTES: Mutex<Notes> = Mutex::new(Notes {
 
 #[derive(Default, Deserialize, Serialize)]
 struct Notes {
+    settings: Option<ClientSettings>,
     members: Option<Members>,
     warnings: BTreeSet<String>,
     #[serde(skip)]
@@ -60,18 +65,30 @@ pub(crate) fn import(mut file: File) -> io::Result<()> {
     Ok(())
 }
 
+pub(super) fn settings() -> Option<ClientSettings> {
+    lock(&NOTES).settings.clone()
+}
+
+pub(super) fn set_settings(settings: &ClientSettings) {
+    let mut notes = lock(&NOTES);
+    notes.settings = Some(settings.clone());
+    notes.save();
+}
+
 pub(super) fn members() -> Option<Members> {
     lock(&NOTES).members.clone()
 }
 
-/// Notes the members, and returns whether they are news.
+/// Notes the members, and returns whether a saved login may have other addresses.
 pub(super) fn set_members(members: &Members) -> bool {
     let mut notes = lock(&NOTES);
-    let is_new = notes.members.replace(members.clone()).as_ref() != Some(members);
-    if is_new {
+    let earlier = notes.members.replace(members.clone());
+    if earlier.as_ref() != Some(members) {
         notes.save();
     }
-    is_new
+    earlier.is_none_or(|it| {
+        it.native != members.native || it.http != members.http || it.endpoint != members.endpoint
+    })
 }
 
 /// Prints a warning about the settings, unless that was done before.

@@ -10,7 +10,7 @@ use tenure_client::{Client, Options, Servers};
 use tenure_core::base::ids::ClusterId;
 use tenure_core::base::value_parsers::Address;
 use tenure_core::wire::client::{ClientConnection, ServerMessage};
-use tenure_rt::net::{Dialer, Stream};
+use tenure_rt::net::{Dialer, Stream, resolve_all};
 use tenure_rt::sync::mpsc;
 use tenure_rt::tls::{AuthenticatedUser, is_other_cluster_error};
 use tenure_rt::{clock, spawn};
@@ -68,15 +68,41 @@ pub(crate) async fn probe_until_answer(endpoints: &[String]) -> Vec<EndpointAnsw
     answers
 }
 
+/// Probes all addresses of a name at once, since the first one may be that of a server that hangs.
 async fn probe_endpoint(endpoint: String) -> EndpointAnswer {
-    let direct = probe_port(endpoint).await;
-    let http = Address::parse(&direct.endpoint)
-        .ok()
-        .filter(|_| direct.is_http);
+    let found = clock::timeout(TIMEOUT, resolve_all(&endpoint)).await;
+    let found = found.and_then(Result::ok).filter(|it| it.len() > 1);
+    let addresses = match found {
+        Some(found) => found.iter().map(ToString::to_string).collect(),
+        None => vec![endpoint.clone()],
+    };
+    let (sender, mut receiver) = mpsc::channel(addresses.len());
+    for address in addresses {
+        let sender = sender.clone();
+        let endpoint = endpoint.clone();
+        drop(spawn(async move {
+            drop(sender.send(probe_address(endpoint, &address).await).await);
+        }));
+    }
+    drop(sender);
+    let mut failures = Vec::new();
+    while let Some(one) = receiver.recv().await {
+        if one.answer.is_ok() {
+            return one;
+        }
+        failures.push(one);
+    }
+    let most_telling = failures.into_iter().min_by_key(|it| it.is_refused);
+    most_telling.expect("each probe has a result")
+}
+
+async fn probe_address(endpoint: String, address: &str) -> EndpointAnswer {
+    let direct = probe_port(endpoint, address).await;
+    let http = Address::parse(address).ok().filter(|_| direct.is_http);
     let Some(native) = http.as_ref().and_then(Options::native_beside) else {
         return direct;
     };
-    let beside = probe_port(native.to_string()).await;
+    let beside = probe_port(native.to_string(), &native.to_string()).await;
     let explained = |reason| {
         format!(
             "is a port for HTTP, and the native port is not {native} ({reason}): set --endpoints or TENURE_ENDPOINTS to the native address"
@@ -90,10 +116,12 @@ async fn probe_endpoint(endpoint: String) -> EndpointAnswer {
     }
 }
 
-async fn probe_port(endpoint: String) -> EndpointAnswer {
-    let (mut is_refused, mut is_http, mut cluster) = (false, false, None);
+async fn probe_port(endpoint: String, address: &str) -> EndpointAnswer {
+    let mut is_refused = false;
+    let mut is_http = false;
+    let mut cluster = None;
     let mut lacks_credentials = false;
-    let answer = match credentials::dialer().dial(&endpoint, TIMEOUT).await {
+    let answer = match credentials::dialer().dial(address, TIMEOUT).await {
         Err(error) => {
             is_refused = error.kind() == ErrorKind::ConnectionRefused;
             lacks_credentials = is_other_cluster_error(&error);
@@ -116,9 +144,9 @@ async fn probe_port(endpoint: String) -> EndpointAnswer {
             }
             Greeting::Hello(named) => {
                 cluster = Some(named);
-                discover_servers(&endpoint).await
+                discover_servers(address).await
             }
-            Greeting::Unknown => discover_servers(&endpoint).await,
+            Greeting::Unknown => discover_servers(address).await,
         },
     };
     EndpointAnswer {

@@ -66,12 +66,17 @@ impl SavedLogin {
     }
 
     /// Keeps what the user has added to the earlier login in this file, if it is for the same cluster.
+    /// After a rotation of the token key, only the addresses show that.
     pub(crate) fn keep_settings_of(&mut self, file: &Path) {
         let earlier = fs::read_to_string(file)
             .ok()
             .and_then(|text| Self::parse(&text));
-        let earlier =
-            earlier.filter(|it| it.authority().is_none() || it.authority() == self.authority());
+        let earlier = earlier.filter(|it| {
+            let mut addresses = it.endpoints.iter().chain(&it.urls);
+            it.authority().is_none()
+                || it.authority() == self.authority()
+                || addresses.any(|at| self.has_address(at))
+        });
         for (name, value) in earlier.unwrap_or_default().others {
             self.others.entry(name).or_insert(value);
         }
@@ -79,6 +84,12 @@ impl SavedLogin {
 
     pub(crate) fn write(&self, file: &Path) -> io::Result<()> {
         write_private_file(file, self.to_text().as_bytes())
+    }
+
+    fn has_address(&self, address: &str) -> bool {
+        let address = Options::normalize_endpoint(address);
+        let mut own = self.endpoints.iter().chain(&self.urls);
+        own.any(|it| Options::normalize_endpoint(it) == address)
     }
 
     fn authority(&self) -> Option<AuthorityId> {
@@ -127,7 +138,9 @@ impl SavedLogin {
         let http = valid_addresses(&members.http)
             .into_iter()
             .filter(|_| !self.urls.is_empty());
-        let urls = Vec::from_iter(http.map(|at| url(&at, has_tls)));
+        // The cluster may have got TLS since the login. Without it, servers listen only on loopback.
+        let is_remote = |at: &str| Options::parse_endpoint(at).is_ok_and(|it| !it.is_loopback());
+        let urls = Vec::from_iter(http.map(|at| url(&at, has_tls || is_remote(&at))));
         let earlier = self
             .own
             .clone()

@@ -2,7 +2,7 @@
 
 use crate::commands::wait_until;
 use crate::runner::{RunningProcess, free_ports};
-use crate::suggested_commands::{ROOT, SecureServer, printed, run, shell, succeeds};
+use crate::suggested_commands::{ROOT, SecureServer, fails, printed, run, shell, succeeds};
 use std::fs;
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
@@ -136,6 +136,78 @@ fn a_worker_that_was_given_one_server_goes_on_at_the_others() {
     }
 }
 
+#[test]
+fn a_worker_keeps_its_settings_while_their_files_are_replaced() {
+    let server = SecureServer::start();
+    let here = server.folder.path();
+    succeeds(here, &format!("tenure zone prod locks=none {ROOT}"));
+    succeeds(here, &format!("tenure user add ann --admin {ROOT} >key"));
+    let settings = format!(
+        "urls = '127.0.0.1:{}'\napi_key = '@~/key'\nzone = 'prod'",
+        server.port
+    );
+    fs::create_dir(here.join("etc")).expect("there is room");
+    fs::write(here.join("etc/client.toml"), settings).expect("there is room");
+    let mut worker = start(
+        here,
+        "TENURE_CLIENT_FILE=etc/client.toml tenure work q -- sh -c ': >key; : >etc/client.toml; cat; echo'",
+    );
+    for item in ["before", "after"] {
+        succeeds(here, &format!("tenure push q -d {item} --zone prod {ROOT}"));
+        worker.line_with(item);
+    }
+}
+
+#[test]
+fn a_lock_closes_its_session_before_it_exits() {
+    let server = SecureServer::start();
+    let here = server.folder.path();
+    let lock = format!("tenure lock a --grace 60s --ttl 90s --holder job {ROOT} -- true");
+    succeeds(here, &format!("{lock} && {lock}"));
+}
+
+#[test]
+fn https_forbids_a_plain_connection_wherever_the_address_is_given() {
+    let mut members = Members::new(1);
+    members.start_all();
+    let here = &members.path().to_owned();
+    let at = members.client(1);
+    let key = succeeds(
+        here,
+        &format!("tenure user add ann --admin --endpoints {at}"),
+    );
+    for line in [
+        "TENURE_API_KEY=$KEY tenure ls --endpoints $AT --patience 2s",
+        "TENURE_API_KEY=$KEY TENURE_ENDPOINTS=$AT tenure ls --patience 2s",
+        "echo $KEY | tenure login $AT",
+    ] {
+        let refusal = fails(here, &format!("KEY={key} AT=https://{at}; {line}"));
+        assert!(refusal.contains("the address has https://"), "{refusal}");
+    }
+}
+
+#[test]
+fn without_discovery_commands_and_the_login_use_only_the_given_addresses() {
+    let server = SecureServer::start();
+    let here = server.folder.path();
+    let key = succeeds(here, &format!("tenure user add ann --admin {ROOT}"));
+    let at = |port| [([127, 0, 0, 1], port).into()];
+    let balancers = [server.port, server.port + 1].map(|port| Balancer::start(&at(port)));
+    let [http, native] = balancers.each_ref().map(Balancer::name);
+    let bypass = TcpListener::bind((private_address(), 0)).expect("the address is this test's");
+    let own = bypass.local_addr().expect("it is bound");
+    succeeds(here, &format!("tenure member set 1 http={own} {ROOT}"));
+    let login = format!("echo {key} | tenure login {http},{native}");
+    succeeds(
+        here,
+        &format!("export TENURE_DISCOVERY=off; {login} && tenure user ls"),
+    );
+    let saved = succeeds(here, "cat .config/tenure/client.toml");
+    assert!(!saved.contains(&own.to_string()), "{saved}");
+    bypass.set_nonblocking(true).expect("it is a socket");
+    bypass.accept().expect_err("no command has connected");
+}
+
 /// A library that gives every name the addresses in `$ADDRESSES`, always in one order.
 const RESOLVER: &str = r#"
 #define _GNU_SOURCE
@@ -177,4 +249,9 @@ fn commands_go_on_at_the_next_address_of_a_name() {
         members.run_member_command(&["set"], &[&member.to_string(), &nowhere]);
     }
     succeeds(here, &format!("{tenure} zone new locks=1 --patience 30s"));
+    let report = printed(&run(here, &format!("{tenure} doctor")));
+    assert!(
+        !report.contains("no server answers at locks.test"),
+        "{report}"
+    );
 }

@@ -20,6 +20,8 @@ pub(super) struct Dialing {
     /// Whether the program has chosen the dialer. Otherwise it follows from the API key.
     is_chosen: bool,
     requires_tls: bool,
+    /// Whether the API key is damaged, so that it does not tell which servers may get it.
+    has_malformed_key: bool,
     /// Whether a configured address has had TLS. Then the learned ones need it too.
     has_seen_tls: bool,
     /// The native address for each configured one that has answered.
@@ -34,6 +36,7 @@ impl Dialing {
             dialer: options.dialer.clone().unwrap_or(Dialer::PLAIN),
             is_chosen: options.dialer.is_some(),
             requires_tls: options.requires_tls,
+            has_malformed_key: false,
             has_seen_tls: false,
             native: BTreeMap::new(),
             unknown_port: None,
@@ -47,6 +50,10 @@ impl Dialing {
         self.requires_tls && !self.is_chosen && !self.dialer.has_tls()
     }
 
+    pub(super) const fn has_malformed_key(&self) -> bool {
+        self.has_malformed_key
+    }
+
     /// Recognizes the servers by this API key from now on.
     pub(super) fn use_api_key(&mut self, api_key: &str) {
         if let Some(authority) = authority_in_api_key(api_key) {
@@ -58,6 +65,8 @@ impl Dialing {
     fn protect(&mut self, api_key: &str) {
         let is_open = !self.is_chosen && !self.dialer.has_tls();
         let dialer = Dialer::for_api_key(api_key).filter(|_| is_open);
+        let is_meant_as_key = api_key.contains("tnr_") || api_key.starts_with('@');
+        self.has_malformed_key = is_open && dialer.is_none() && is_meant_as_key;
         let dialer = dialer
             .unwrap_or_else(|| self.dialer.clone())
             .protecting(api_key);
@@ -86,8 +95,8 @@ impl Dialing {
     ) -> BoxFuture<io::Result<Stream>> {
         let is_known = is_learned || self.native.contains_key(address);
         self.unknown_port = (!is_known).then(|| address.to_owned());
-        if self.lacks_authority() {
-            return Box::pin(async { Err(io::Error::other("TLS needs an API key")) });
+        if self.lacks_authority() || self.has_malformed_key {
+            return Box::pin(async { Err(io::Error::other("TLS needs a valid API key")) });
         }
         let address = self.native_address(address);
         tracing::debug!(%address, "connecting");

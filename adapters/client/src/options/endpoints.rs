@@ -36,7 +36,7 @@ impl Options {
     }
 
     /// The `HOST:PORT` of an endpoint. An invalid one stays as it is, and fails when it is dialed.
-    pub(crate) fn normalize_endpoint(text: &str) -> String {
+    pub fn normalize_endpoint(text: &str) -> String {
         Self::parse_endpoint(text).map_or_else(|_| text.to_owned(), String::from)
     }
 
@@ -48,10 +48,10 @@ impl Options {
             _ => http.above(1),
         }
     }
-}
 
-/// Whether an address is a URL that asks for TLS.
-pub(crate) fn is_https(address: &str) -> bool {
-    let parts = trim_pasted_value(address).split_once("://");
-    parts.is_some_and(|(scheme, _)| scheme.eq_ignore_ascii_case("https"))
+    /// Whether an address is a URL that asks for TLS.
+    pub fn is_https(address: &str) -> bool {
+        let parts = trim_pasted_value(address).split_once("://");
+        parts.is_some_and(|(scheme, _)| scheme.eq_ignore_ascii_case("https"))
+    }
 }

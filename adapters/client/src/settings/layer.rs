@@ -2,6 +2,7 @@
 
 use super::{KeyReader, NO_API_KEY, Origin};
 use crate::options::Options;
+use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
 use std::fmt::Display;
 use std::io;
@@ -22,7 +23,7 @@ const SETTINGS: [(&str, &str); 5] = [
 ];
 
 /// The addresses as the user wrote them. The two lists are one setting.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub(super) struct Addresses {
     pub(super) endpoints: Vec<String>,
     pub(super) urls: Vec<String>,
@@ -45,6 +46,11 @@ impl Addresses {
     /// Whether there are addresses, and `others` has them all.
     pub(super) fn are_all_in(&self, others: &Self) -> bool {
         !self.is_empty() && self.parsed().all(|it| others.has(&it))
+    }
+
+    /// Whether `others` has one of these.
+    pub(super) fn is_any_in(&self, others: &Self) -> bool {
+        self.parsed().any(|it| others.has(&it))
     }
 
     /// The native addresses, if they are at all the hosts of `others`, and else none.
@@ -81,7 +87,7 @@ impl ApiKeySetting {
     pub(super) fn parse(text: &str, folder: &Path) -> Option<Self> {
         let text = Some(trim_pasted_value(text)).filter(|text| !text.is_empty())?;
         Some(match text.strip_prefix('@') {
-            Some(file) => Self::File(folder.join(file)),
+            Some(file) => Self::File(in_home(file).unwrap_or_else(|| folder.join(file))),
             None => Self::Key(text.to_owned()),
         })
     }
@@ -193,6 +199,11 @@ impl Layer {
     }
 }
 
+/// The path that begins with `~/`. No shell expands that after `@`, or in a file.
+fn in_home(path: &str) -> Option<PathBuf> {
+    Some(std::env::home_dir()?.join(path.strip_prefix("~/")?))
+}
+
 /// Reads a list of addresses, or one text that has them all.
 fn parse_addresses(value: &Value) -> Result<Vec<String>, String> {
     let texts = value
@@ -205,6 +216,9 @@ fn parse_addresses(value: &Value) -> Result<Vec<String>, String> {
             .ok_or(r#"write a list of strings: ["HOST:PORT"]"#)?;
         let words = text.split([',', ' ']).map(trim_pasted_value);
         for address in words.filter(|word| !word.is_empty()) {
+            if address.starts_with("tnr_") && may_be_secret(address) {
+                return Err("an address is an API key: give that as `api_key`".to_owned());
+            }
             let parsed = Options::parse_endpoint(address);
             parsed.map_err(|error| {
                 format!("an address is invalid: {error}; write HOST, HOST:PORT or a URL")

@@ -110,6 +110,25 @@ fn a_file_about_another_cluster_is_skipped_as_a_whole() {
 }
 
 #[test]
+fn a_key_with_another_authority_keeps_the_zone_at_the_same_address_and_else_gets_a_warning() {
+    let files = Machine::new("", &login("endpoints = ['a', 'b']"));
+    let key = ("API_KEY", OTHER_CLUSTER);
+    let rotated = files.read(&[key, ("URLS", "https://b:7600")]);
+    assert_eq!(rotated.zone(), Some("mine"));
+    assert_eq!(rotated.warnings(), [""; 0]);
+    for variables in [&[key][..], &[key, ("ENDPOINTS", "c")]] {
+        let settings = files.read(variables);
+        assert_eq!(settings.zone(), None);
+        assert!(settings.warnings()[0].contains("its zone mine does not apply"));
+    }
+    for variable in [("ZONE", "default"), ("ENDPOINTS", "127.0.0.1:9000")] {
+        assert_eq!(files.read(&[key, variable]).warnings(), [""; 0]);
+    }
+    let with_zone = files.sources(&[key]).has_zone(true).read();
+    assert_eq!(with_zone.expect("they are valid").warnings(), [""; 0]);
+}
+
+#[test]
 fn the_key_of_a_file_goes_without_tls_only_to_its_own_plain_addresses() {
     let plain = Machine::new(&login("endpoints = 'localhost'"), "");
     assert!(!plain.read(&[]).requires_tls());
@@ -166,6 +185,7 @@ fn an_error_names_its_place_and_shows_no_secret() {
         ("api_key = 'tnr_5ec7e7'".into(), "`api_key`: not an API key"),
         ("endpoints = [7601]".into(), "`endpoints`: write a list"),
         ("urls = 'a:b'".into(), "`urls`: an address is invalid"),
+        (format!("endpoints = '{KEY}'"), "an address is an API key"),
         ("discovery = 'maybe'".into(), "write true or false"),
     ] {
         let error = Machine::new("", &text).error(&[]);

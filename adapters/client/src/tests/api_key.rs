@@ -83,13 +83,13 @@ fn a_key_file_that_blocks_stops_neither_the_client_nor_its_next_connection() {
         let listener = Listener::bind(any).await.expect("a port is free");
         let address = listener.local_addr().expect("it listens").to_string();
         let file = std::env::temp_dir().join(format!("tenure-key-pipe-{}", std::process::id()));
-        std::fs::write(&file, "tnr_0_1").expect("there is room");
+        std::fs::write(&file, "the-key").expect("there is room");
         let mut options = Options::new([address]).api_key_file(&file);
         options.key_poll_interval = Duration::from_millis(5);
         let client = Client::connect(options).expect("the options are good");
         drop(spawn(async move { client.servers().await }));
         let (open, first) = accept_principal(&listener).await;
-        assert_eq!(first, Principal::Key(KeyHash::of("tnr_0_1")));
+        assert_eq!(first, Principal::Key(KeyHash::of("the-key")));
 
         std::fs::remove_file(&file).expect("it is there");
         let made = std::process::Command::new("mkfifo").arg(&file).status();

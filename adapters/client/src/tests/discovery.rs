@@ -124,3 +124,25 @@ fn https_needs_a_key_and_never_goes_without_tls() {
         }
     });
 }
+
+#[test]
+fn a_damaged_api_key_is_never_sent() {
+    test(async {
+        let server = Server::start().await;
+        let key = format!("tnr_0_{}", "1".repeat(32));
+        let connect = |key: &str| Client::connect(Options::new([server.address()]).api_key(key));
+        for damaged in [&format!("Bearer {key}"), &key[..37], "@job.key"] {
+            let error = connect(damaged).expect_err("it names no cluster");
+            assert!(error.to_string().contains("copy it again"), "{error}");
+        }
+        let folder = tempfile::tempdir().expect("there is room");
+        let file = folder.path().join("key");
+        std::fs::write(&file, &key[..37]).expect("there is room");
+        let options = Options::new([server.address()]).api_key_file(file);
+        let client = Client::connect(options.patience(Duration::from_millis(300)));
+        let client = client.expect("the file may still be replaced");
+        client.servers().await.expect_err("it does not connect");
+        assert_eq!(server.connections(), 0);
+        connect(&format!(" {key}\r\n")).expect("spaces are no damage");
+    });
+}

@@ -108,9 +108,11 @@ async fn hold_lock(
         Some(_) => request.in_session(),
         None => request,
     };
+    // The closure owns the request, whose handle of the client would keep that from finishing.
+    let claim = async move |wait| request.clone().wait(wait).acquire().await;
     let outcome = select! { biased;
         never = print_holder_while_waiting(dry_run, &lock.claim) => match never {},
-        outcome = claim_within(wait, async |wait| request.clone().wait(wait).acquire().await) => outcome,
+        outcome = claim_within(wait, claim) => outcome,
         result = supervisor.wait_until_finished() => {
             close_client(client).await; // leaves the queue
             return match result {

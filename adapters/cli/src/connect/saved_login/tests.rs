@@ -75,3 +75,26 @@ fn only_a_file_that_tenure_has_written_for_this_cluster_is_changed() {
         assert_eq!(after != text, is_changed, "{text}");
     }
 }
+
+#[test]
+fn a_login_without_tls_gets_no_plain_url_of_another_machine() {
+    let text = login("127.0.0.1").to_text().replace("https:", "http:");
+    let plain = SavedLogin::parse(&text).expect("it is a login");
+    let refreshed = plain.with_members(&members("127.0.0.2 10.0.0.1", "lb:2"));
+    let own = ["http://127.0.0.2:1", "https://10.0.0.1:1"];
+    assert_eq!(refreshed.urls[1..], own);
+}
+
+#[test]
+fn a_new_login_with_another_authority_keeps_the_zone_only_at_a_known_address() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let file = folder.path().join("client.toml");
+    let key = format!("tnr_0_{}", "1".repeat(32));
+    for (address, is_kept) in [("a:2", true), ("other:2", false)] {
+        let earlier = format!("endpoints = '{address}'\napi_key = '{key}'\nzone = 'prod'");
+        fs::write(&file, earlier).expect("there is room");
+        let mut new = login("a");
+        new.keep_settings_of(&file);
+        assert_eq!(new.others.contains_key("zone"), is_kept);
+    }
+}
