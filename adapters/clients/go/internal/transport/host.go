@@ -131,6 +131,7 @@ func (t *Transport) configured() []*server {
 
 // noteServed takes note of the server that told the outcome of a request.
 func (t *Transport) noteServed(s *server) {
+	t.hasServed.Store(true)
 	t.owner.noteServed(s)
 	t.members.noteServed(s)
 	if !s.isLearned() {

@@ -220,7 +220,10 @@ func (c *call) lastingFailure() error {
 	if at := slices.IndexFunc(failures, isUnauthenticated); at >= 0 && !slices.Contains(failures, nil) {
 		return failures[at] // no other server has accepted the API key
 	}
-	if all(failures, isPermanent) {
+	// If the settings have worked, an untrusted server has probably got a former address of
+	// the cluster, which a member or the next lookup may still reach.
+	mayHaveMoved := c.t.hasServed.Load() && slices.ContainsFunc(failures, isUntrusted)
+	if all(failures, isPermanent) && !mayHaveMoved && !c.r.IsRenewal {
 		return c.unavailable()
 	}
 	return nil

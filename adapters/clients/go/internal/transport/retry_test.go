@@ -49,6 +49,10 @@ func TestAProxysRefusalFailsAtOnce(t *testing.T) {
 	Expect(t, err, ErrUnavailable)
 }
 
+func TestARenewalOutlastsAProxysRefusal(t *testing.T) {
+	Expect(t, clientOf(t, 0, NewMock(t, Reply(403, "text/html", ""), served)).renew(FirstTimeout), nil)
+}
+
 func TestAnImpatientClientLeavesAFrozenServer(t *testing.T) {
 	t.Parallel()
 	frozen, healthy := NewMock(t, Silence), NewMock(t, OK(Granted))

@@ -56,6 +56,7 @@ type Transport struct {
 	index     atomic.Uint64          // the Lock-Index of the last answer
 	rawIndex  atomic.Uint64          // the same for raw requests, which may concern a group with another log
 	latency   atomic.Int64           // how long the last answered attempt took
+	hasServed atomic.Bool            // a server has told the outcome of a request
 
 	mu     sync.Mutex
 	warned map[string]bool

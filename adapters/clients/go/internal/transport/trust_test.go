@@ -68,7 +68,7 @@ func newSecure(t *testing.T, chain ...*certificate) *secure {
 	for _, c := range chain {
 		shown.Certificate = append(shown.Certificate, c.Raw)
 	}
-	s.Server = httptest.NewUnstartedServer(counting(&s.requests, served))
+	s.Server = httptest.NewUnstartedServer(counting(&s.requests, hinting("", "Home", served)))
 	s.EnableHTTP2, s.Config.ErrorLog = true, log.New(io.Discard, "", 0)
 	s.TLS = &tls.Config{Certificates: []tls.Certificate{shown}, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		s.handshakes.Add(1)
@@ -166,8 +166,21 @@ func TestAReplacedKeyChangesTheAuthority(t *testing.T) {
 	client := s.client(t, "@"+file, "")
 	Expect(t, client.push(), nil)
 	writeFile(t, file, issue("other", true, nil).apiKey())
-	Expect(t, client.push(), ErrUnavailable)
+	Expect(t, client.do(ctx, &Request{Method: "GET", Path: "/v1/me", triesOnce: true}), ErrUnavailable)
 	Equal(t, s.requests.Load(), 1)
+}
+
+func TestAnotherClusterAtAFormerAddressFailsNoRequest(t *testing.T) {
+	t.Parallel()
+	authority, other := issue("authority", true, nil), issue("other", true, nil)
+	first := newSecure(t, issue(clusterName, false, other), other)
+	member := newSecure(t, issue(clusterName, false, authority), authority)
+	client := first.client(t, authority.apiKey(), "")
+	client.noteServed(client.configured()[0]) // when it was one of the cluster
+	addresses, _ := parseHint("Home", []string{member.Listener.Addr().String()}, maxMembers, client.hosts[0].Address)
+	client.members.learn("Home", addresses)
+	Expect(t, client.push(), nil)
+	Equal(t, first.requests.Load(), 0)
 }
 
 func TestAKeyFromAFileGoesToAnUnlistedAddressOnlyAfterAProof(t *testing.T) {
