@@ -65,7 +65,7 @@ func TestEachAddressOfANameIsAServer(t *testing.T) {
 }
 
 func TestAnAddressThatRefusesCostsNoPauseAndHidesNoError(t *testing.T) {
-	call := newCall(newNamed(t, nil, served).Transport, &Request{Method: "GET", Path: "/v1/me"})
+	call := newCall(ctx, newNamed(t, nil, served).Transport, &Request{Method: "GET", Path: "/v1/me"})
 	Must(call.do(ctx))
 	Equal(t, call.pause, firstPause)
 
@@ -106,10 +106,14 @@ func TestANameIsResolvedAgainAfterAFailureButNotWaitedFor(t *testing.T) {
 
 func TestANameWithoutAnAnswerLeavesTimeForTheNext(t *testing.T) {
 	t.Parallel()
-	client := newClient(t, settings.Arguments{URLs: []string{"http://locks.invalid", NewMock(t, served).URL}}, Options{})
-	client.resolve = func(context.Context, string) ([]string, error) {
-		<-t.Context().Done()
-		return nil, errors.New("no answer")
+	fresh := func() *client {
+		client := newClient(t, settings.Arguments{URLs: []string{"http://locks.invalid", NewMock(t, served).URL}}, Options{})
+		client.resolve = func(context.Context, string) ([]string, error) {
+			<-t.Context().Done()
+			return nil, errors.New("no answer")
+		}
+		return client
 	}
-	Expect(t, client.push(), nil)
+	Expect(t, fresh().push(), nil)
+	fresh().sendUntilServed(t, newRead)
 }

@@ -188,6 +188,7 @@ func (l *learned) check(s *server) {
 
 func (l *learned) noteFailedCheck(s *server, err error) {
 	if l.t.background.Err() == nil {
+		s.suspect()
 		s.host.refresh()
 		l.t.options.Log.Debug("tenure: check failed", "server", s.String(), "error", err)
 	}

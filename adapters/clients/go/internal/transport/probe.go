@@ -30,12 +30,30 @@ func (p *probe) isDone() bool {
 	}
 }
 
-// check starts a check of a server for the waiting claims, unless one is running.
+// noteInterruption checks a server whose attempt the program has ended early. If it
+// is silent, and all calls end before their timeout, no attempt would ever fail.
+func (t *Transport) noteInterruption(s *server) {
+	if s.ip == "" { // the name server is silent
+		t.noteFailure(s)
+	} else if t.Now() >= time.Duration(s.answered.Load())+checkInterval && !t.IsShut() {
+		t.check(s, min(max(FirstTimeout, 2*t.Latency()), maxTimeout))
+	}
+}
+
+// check starts a check of a server, unless one is running. If it fails, later
+// requests begin at another server.
 func (t *Transport) check(s *server, timeout time.Duration) *probe {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.probe == nil || s.probe.isDone() {
-		s.probe = startProbe(func() error { return t.askReady(s, timeout) })
+		s.probe = startProbe(func() error {
+			err := t.askReady(s, timeout)
+			if err != nil && !t.IsShut() {
+				s.suspect()
+				t.noteFailure(s)
+			}
+			return err
+		})
 	}
 	return s.probe
 }

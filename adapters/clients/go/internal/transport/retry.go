@@ -16,7 +16,9 @@ const (
 	// FirstTimeout is how long an attempt usually waits for its answer.
 	FirstTimeout = 2 * time.Second
 	maxTimeout   = 20 * time.Second
-	firstPause   = 50 * time.Millisecond
+	// minSilence is the least time that a short deadline leaves to the first server.
+	minSilence = time.Second
+	firstPause = 50 * time.Millisecond
 	// MaxPause is the longest pause after a round through all servers.
 	MaxPause = 500 * time.Millisecond
 	// The servers remember a key for 60 s, and an attempt takes effect within 10 s.
@@ -30,6 +32,7 @@ type call struct {
 
 	patience  time.Duration
 	deadline  time.Duration // when the patience ends
+	silence   time.Duration // how long a silent server may take, if there is another
 	doublings int           // of the timeout
 	pause     time.Duration // after this round
 	round     round
@@ -52,10 +55,13 @@ type round struct {
 
 type attemptFunc func(ctx context.Context, s *server, index uint64) (*Answer, error)
 
-func newCall(t *Transport, r *Request) *call {
+func newCall(ctx context.Context, t *Transport, r *Request) *call {
 	c := &call{t: t, r: r, pause: firstPause, connAge: firstConnAge, failures: map[*server]error{}}
 	c.patience = cmp.Or(r.Patience, t.Patience())
-	c.deadline = t.Now() + c.patience
+	c.deadline, c.silence = t.Now()+c.patience, c.patience/3
+	if deadline, ok := ctx.Deadline(); ok {
+		c.silence = min(c.silence, max(time.Until(deadline)/3, minSilence))
+	}
 	return c
 }
 
@@ -97,7 +103,7 @@ func (c *call) attemptUntilFound(ctx context.Context, s *server, index uint64) (
 func (c *call) firstTimeout() time.Duration {
 	usual := min(cmp.Or(c.r.Timeout, FirstTimeout), FirstTimeout)
 	if len(c.t.configured()) > 1 || c.t.owner.hasHosts() || c.t.members.hasHosts() { // a silent one must leave time for the next
-		usual = min(usual, c.patience/3)
+		usual = min(usual, c.silence)
 	}
 	return min(max(usual, 2*c.t.Latency()), maxTimeout)
 }
@@ -124,13 +130,14 @@ func (c *call) run(ctx context.Context, attempt attemptFunc) (*Answer, error) {
 			s = c.nextConfigured(ctx)
 			continue
 		}
-		// A server that is silent until each deadline must not get all later calls.
-		isSilent := err == errTimeout && ctx.Err() == context.DeadlineExceeded && c.r.Poll == 0
 		switch {
 		case err == nil || c.isFinal(err):
 			c.t.noteServed(s)
 			return a, err
-		case ctx.Err() != nil && !isSilent, err == errReplace, hasCode(err, "late") && c.index().Load() != index:
+		case ctx.Err() != nil:
+			c.t.noteInterruption(s)
+			continue
+		case err == errReplace, hasCode(err, "late") && c.index().Load() != index:
 			continue
 		}
 		c.noteFailure(ctx, s, a, err)
@@ -183,12 +190,13 @@ func (c *call) noteFailure(ctx context.Context, s *server, a *Answer, err error)
 		c.round.asked = max(c.round.asked, a.retryAfter)
 	}
 	c.t.noteFailure(s)
+	c.silence = c.patience / 3 // on a slow network, the next attempt needs all that is left of a deadline
 	if s.isLearned() {
 		return
 	}
 	c.round.tried = append(c.round.tried, s)
-	// An attempt that the end of the call cuts short says less about the server than the one before it.
-	if err != errTimeout || !c.isOver() && ctx.Err() == nil || c.failures[s] == nil {
+	// An attempt that the end of the patience cuts short says less about the server than the one before it.
+	if err != errTimeout || !c.isOver() || c.failures[s] == nil {
 		c.failures[s] = err
 	}
 }

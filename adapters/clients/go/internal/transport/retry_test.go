@@ -147,7 +147,7 @@ func TestNoIdleConnectionIsUsedAfterAFailure(t *testing.T) {
 }
 
 func TestTheTimeoutDoublesOnceInARound(t *testing.T) {
-	call := newCall(clientOf(t, 0, NewMock(t, served), NewMock(t, served), NewMock(t, served)).Transport, &Request{})
+	call := newCall(ctx, clientOf(t, 0, NewMock(t, served), NewMock(t, served), NewMock(t, served)).Transport, &Request{})
 	var timeouts []time.Duration
 	call.run(ctx, func(context.Context, *server, uint64) (*Answer, error) {
 		if timeouts = append(timeouts, call.timeout()); len(timeouts) < 7 {
@@ -158,14 +158,59 @@ func TestTheTimeoutDoublesOnceInARound(t *testing.T) {
 	Mentions(t, timeouts, "[2s 2s 2s 4s 4s 4s 8s]")
 }
 
-func TestCallsWithShortDeadlinesLeaveAFrozenServer(t *testing.T) {
-	frozen := NewMock(t, Silence)
-	client := clientOf(t, 0, frozen, NewMock(t, served))
+// sendUntilServed gives each of its requests 200 ms.
+func (c *client) sendUntilServed(t *testing.T, newRequest func() *Request) {
+	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); {
+		short, cancel := context.WithCancel(ctx)
+		time.AfterFunc(200*time.Millisecond, cancel)
+		if c.do(short, newRequest()) == nil {
+			return
+		}
+	}
+	t.Fatal("no request was served")
+}
+
+func newRead() *Request { return &Request{Method: "GET", Path: "/v1/locks/a"} }
+
+func TestShortCallsLeaveAFrozenServer(t *testing.T) {
+	t.Parallel()
+	client := clientOf(t, 0, NewMock(t, Silence), NewMock(t, served))
+	client.sendUntilServed(t, client.newClaim)
+	clientOf(t, 0, NewMock(t, Silence), NewMock(t, served)).sendUntilServed(t, newRead)
+}
+
+func TestAMissedDeadlineIsNoFailureOfTheServer(t *testing.T) {
+	t.Parallel()
+	client := clientOf(t, 0, NewMock(t, Silence), NewMock(t, served))
+	first := client.configured()[0]
+	first.answered.Store(int64(Forever)) // it serves other calls
 	short, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 	defer cancel()
-	_, err := client.Send(short, &Request{Method: "GET", Path: "/v1/locks/a"}, nil)
-	Expect(t, err, context.DeadlineExceeded)
-	Equal(t, client.configured()[0].String() == frozen.URL, false)
+	Expect(t, client.do(short, newRead()), context.DeadlineExceeded)
+	Equal(t, client.configured()[0], first)
+	Equal(t, first.isSuspect.Load(), false)
+}
+
+// A distantDeadline is always this far away.
+type distantDeadline struct {
+	context.Context
+	distance time.Duration
+}
+
+func (d distantDeadline) Deadline() (time.Time, bool) { return time.Now().Add(d.distance), true }
+
+func TestTheFirstAttemptLeavesTimeBeforeADeadline(t *testing.T) {
+	for distance, want := range map[time.Duration]string{time.Second: "[1s 2s]", 4500 * time.Millisecond: "[1.5s 2s]", time.Hour: "[2s 2s]"} {
+		call := newCall(distantDeadline{ctx, distance}, clientOf(t, 0, NewMock(t, served), NewMock(t, served)).Transport, &Request{})
+		var timeouts []time.Duration
+		call.run(ctx, func(context.Context, *server, uint64) (*Answer, error) {
+			if timeouts = append(timeouts, call.timeout().Round(500*time.Millisecond)); len(timeouts) < 2 {
+				return nil, errTimeout
+			}
+			return &Answer{}, nil
+		})
+		Mentions(t, timeouts, want)
+	}
 }
 
 func TestMistakesAreNamed(t *testing.T) {

@@ -107,7 +107,7 @@ func (s *server) roundTripAt(ctx context.Context, port int, e exchange) (res *re
 	switch {
 	case err == nil && res.status < 500:
 		s.answered.Store(int64(h.t.Now()))
-	case err == nil || ctx.Err() != context.Canceled || context.Cause(ctx) == errBroken:
+	case err == nil || ctx.Err() == nil || context.Cause(ctx) == errBroken:
 		s.suspect()
 	}
 	if err == nil && res.header.Get("Lock-Index") != "" {

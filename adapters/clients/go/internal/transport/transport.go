@@ -151,7 +151,7 @@ func (t *Transport) Send(ctx context.Context, r *Request, result any) (*Answer, 
 		}
 		defer context.AfterFunc(t.life, func() { cancel(ErrClosed) })()
 	}
-	a, err := newCall(t, r).do(ctx)
+	a, err := newCall(ctx, t, r).do(ctx)
 	if err != nil || result == nil {
 		return a, err
 	}

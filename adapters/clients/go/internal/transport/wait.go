@@ -34,7 +34,7 @@ func (c *call) await(ctx context.Context, s *server, e exchange) (res *response,
 	var check *probe
 	for {
 		// A check is due in time to save the rest of the patience.
-		due := healthy + min(checkInterval, max(min(c.patience/3, (c.deadline-healthy)/2), firstPause))
+		due := healthy + min(checkInterval, max(min(c.silence, (c.deadline-healthy)/2), firstPause))
 		if now >= c.deadline {
 			return nil, errTimeout
 		}
