@@ -56,6 +56,9 @@ func (c *call) attempt(ctx context.Context, s *server, index uint64) (*Answer, e
 			c.log(ctx, slog.LevelWarn, noCluster)
 		}
 	}
+	if isUnauthenticated(err) && res.key != c.t.apiKey() { // its file was replaced, as during a long wait
+		return nil, errReplace
+	}
 	if s.isLearned() && isUnauthenticated(err) { // not final: a configured server may need no API key
 		return a, errors.New(err.Error())
 	}

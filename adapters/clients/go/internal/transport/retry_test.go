@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -100,6 +101,40 @@ func TestARequestFailsOnlyIfAllServersRefuseItsAPIKey(t *testing.T) {
 	Expect(t, client.push(), nil)
 	Expect(t, client.renew(100*time.Millisecond), nil)
 	Equal(t, errors.As(client.renew(100*time.Millisecond), new(*Refusal)), true)
+}
+
+func TestARefusalOfAReplacedAPIKeyIsRepeatedWithTheNewOne(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "key")
+	writeFile(t, file, "tnr_old")
+	m := NewMock(t, func(w http.ResponseWriter, r *http.Request) {
+		writeFile(t, file, "tnr_new")
+		Refuse(401, "unauthenticated")(w, r)
+	}, served)
+	Expect(t, newClient(t, settings.Arguments{URLs: []string{m.URL}, APIKey: "@" + file}, Options{}).wait(ctx), nil)
+}
+
+func TestAHealthyWaitForgetsEarlierFailures(t *testing.T) {
+	t.Parallel()
+	checks := make(chan struct{}, 100)
+	lagging := NewMock(t, Refuse(401, "unauthenticated"), served)
+	restarting := NewMock(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/readyz" {
+			checks <- struct{}{}
+			served(w, r)
+			return
+		}
+		for range 2 { // the second follows only after the first has passed
+			select {
+			case <-checks:
+			case <-r.Context().Done():
+				return
+			}
+		}
+		HangUp(w, r)
+	})
+	client := newClient(t, settings.Arguments{URLs: []string{lagging.URL, restarting.URL}, APIKey: "tnr_new", Discovery: new(bool)}, Options{})
+	client.latency.Store(int64(maxTimeout)) // so that no check times out
+	Expect(t, client.wait(ctx), nil)
 }
 
 func TestAWaitOutlastsItsPatienceAndASuspend(t *testing.T) {

@@ -11,6 +11,8 @@ import (
 	"net/http/httptrace"
 	"sync"
 	"sync/atomic"
+
+	"tenure.invalid/tenure.git/adapters/clients/go/internal/settings"
 )
 
 const maxBody = 64 << 20
@@ -45,6 +47,7 @@ type response struct {
 	status int
 	header http.Header
 	body   []byte
+	key    settings.Key // the client's API key when the request was sent
 }
 
 // isLearned reports whether it comes from an answer, and not from the settings.
@@ -103,7 +106,9 @@ func (s *server) roundTripAt(ctx context.Context, port int, e exchange) (res *re
 	}
 	pool := s.poolFor(key.Authority(), e.needsNewConn)
 	defer s.closeIfDone(pool)
-	res, err = readAll(pool.RoundTrip(req))
+	if res, err = readAll(pool.RoundTrip(req)); err == nil {
+		res.key = key
+	}
 	switch {
 	case err == nil && res.status < 500:
 		s.answered.Store(int64(h.t.Now()))
@@ -125,7 +130,7 @@ func readAll(res *http.Response, err error) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &response{res.StatusCode, res.Header, body}, nil
+	return &response{status: res.StatusCode, header: res.Header, body: body}, nil
 }
 
 // suspect gives the next request a new connection. What broke one connection has

@@ -13,8 +13,8 @@ const (
 	handoverTime  = 50 * time.Millisecond // for which a claim has both connections
 )
 
-// errReplace asks for another attempt at the same server, on a new connection.
-var errReplace = errors.New("the connection is old")
+// errReplace asks for another attempt at the same server.
+var errReplace = errors.New("the connection or the API key is old")
 
 // await is the attempt of a claim that may wait. A healthy server is silent
 // then, so checks of the server take the place of a timeout. A proxy may also
@@ -65,6 +65,7 @@ func (c *call) await(ctx context.Context, s *server, e exchange) (res *response,
 		}
 		if answered := time.Duration(s.answered.Load()); answered > healthy {
 			healthy = answered
+			clear(c.failures) // they must not decide a later round
 			c.renewPatience(healthy)
 			c.t.KeepMembersCurrent()
 		}
