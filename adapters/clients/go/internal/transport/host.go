@@ -97,12 +97,15 @@ func (h *host) update() error {
 			s.close()
 		}
 	}
+	known := len(next)
 	for _, ip := range ips {
 		if !slices.ContainsFunc(next, func(s *server) bool { return s.ip == ip }) {
 			next = append(next, &server{host: h, ip: ip, isClosed: h.isClosed})
 		}
 	}
-	h.resolved = next
+	if h.resolved = next; len(next) > known && h.list == nil {
+		h.t.noteFound()
+	}
 	return nil
 }
 
@@ -127,6 +130,21 @@ func (t *Transport) configured() []*server {
 		at = max(0, slices.IndexFunc(all, func(s *server) bool { return preferred != nil && s.host == preferred.host }))
 	}
 	return slices.Concat(all[at:], all[:at])
+}
+
+// nextFound returns a channel that is closed when there is a further server to try:
+// a learned one has passed its check, or a configured name has a new address.
+func (t *Transport) nextFound() <-chan struct{} {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.found
+}
+
+func (t *Transport) noteFound() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	close(t.found)
+	t.found = make(chan struct{})
 }
 
 // noteServed takes note of the server that told the outcome of a request.

@@ -104,6 +104,29 @@ func TestANameIsResolvedAgainAfterAFailureButNotWaitedFor(t *testing.T) {
 	Equal(t, attempts.Load(), 3)
 }
 
+func TestARequestLeavesASilentAddressWhenItsNameHasAnother(t *testing.T) {
+	t.Parallel()
+	for _, isRenewal := range []bool{false, true} {
+		repeated := make(chan struct{})
+		var attempts atomic.Int64
+		n := newNamed(t, func(w http.ResponseWriter, r *http.Request) {
+			if attempts.Add(1) == 1 {
+				close(repeated)
+			}
+			Silence(w, r)
+		}, served)
+		n.ips.Store([]string{"127.0.0.1"})
+		Expect(t, n.hosts[0].update(), nil)
+		n.resolve = func(context.Context, string) ([]string, error) { <-repeated; return []string{"127.0.0.2"}, nil }
+		n.hosts[0].refresh()
+		n.latency.Store(int64(maxTimeout))
+		call := newCall(ctx, n.Transport, &Request{Method: "PATCH", Path: "/v1/locks/a", IsRenewal: isRenewal, Patience: maxTimeout})
+		call.failures[n.configured()[0]] = errTimeout // its first attempt; the second would use up the patience
+		_, err := call.do(t.Context())
+		Expect(t, err, nil)
+	}
+}
+
 func TestANameWithoutAnAnswerLeavesTimeForTheNext(t *testing.T) {
 	t.Parallel()
 	fresh := func() *client {

@@ -39,7 +39,6 @@ type learned struct {
 	checked     time.Duration // when the last check began, or 0
 	urgentUntil time.Duration // a check that began before this time is repeated, because requests fail
 	current     *server       // the first one that passed its check, unless it has failed since
-	found       chan struct{} // closed when a server has passed its check and there was none, or nil
 }
 
 // server returns the server that gets the next request, or nil.
@@ -47,17 +46,6 @@ func (l *learned) server() *server {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.current
-}
-
-// nextFound returns a channel that is closed when a server has passed its check
-// and there was none.
-func (l *learned) nextFound() <-chan struct{} {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.found == nil {
-		l.found = make(chan struct{})
-	}
-	return l.found
 }
 
 func (l *learned) hasHosts() bool {
@@ -179,10 +167,7 @@ func (l *learned) check(s *server) {
 	isNeeded := l.current == nil && (l.isPreferred || l.urgentUntil != 0)
 	if isNeeded && slices.Contains(l.hosts, s.host) { // or a later list has replaced it
 		l.current = s
-		if l.found != nil {
-			close(l.found)
-			l.found = nil
-		}
+		l.t.noteFound()
 	}
 }
 

@@ -51,17 +51,15 @@ func (o *overlap) attempt(ctx context.Context, s *server, index uint64) (*Answer
 		}
 		own <- verdict{a, err}
 	}()
-	// After a failure, a renewal goes to a learned server as soon as one is found.
-	var owner, member <-chan struct{}
+	// After a failure, a renewal goes to another server as soon as one is found.
+	var found <-chan struct{}
 	if !s.isLearned() && !o.hasLeft && len(o.failures) > 0 {
-		owner, member = o.t.owner.nextFound(), o.t.members.nextFound()
+		found = o.t.nextFound()
 	}
 	select {
 	case v := <-own:
 		return v.answer, v.err
-	case <-owner:
-		o.hasLeft = true
-	case <-member:
+	case <-found:
 		o.hasLeft = true
 	case <-time.After(min(o.timeout(), o.deadline-o.t.Now())):
 	}

@@ -37,8 +37,8 @@ type call struct {
 	pause     time.Duration // after this round
 	round     round
 	failures  map[*server]error // the last one of each configured server
-	// It has left an attempt for a learned server. It does so only once, since one
-	// that fails requests would leave a slow server no time to answer.
+	// It has left an attempt for a server that was found. It does so only once,
+	// since one that fails requests would leave a slow server no time to answer.
 	hasLeft bool
 
 	// For a waiting claim:
@@ -77,18 +77,17 @@ func (c *call) do(ctx context.Context) (*Answer, error) {
 	return c.run(ctx, c.attemptUntilFound)
 }
 
-// attemptUntilFound does not wait again for a silent server, once a learned one has passed its check.
+// attemptUntilFound does not wait again for a silent server, once another is found.
 func (c *call) attemptUntilFound(ctx context.Context, s *server, index uint64) (*Answer, error) {
 	if c.failures[s] != errTimeout || c.hasLeft {
 		return c.attempt(ctx, s, index)
 	}
-	owner, member := c.t.owner.nextFound(), c.t.members.nextFound()
+	found := c.t.nextFound()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
 		select {
-		case <-owner:
-		case <-member:
+		case <-found:
 		case <-ctx.Done():
 		}
 		cancel(errTimeout)

@@ -60,6 +60,7 @@ type Transport struct {
 
 	mu     sync.Mutex
 	warned map[string]bool
+	found  chan struct{} // see nextFound
 }
 
 // A Request is what all its attempts have in common.
@@ -99,6 +100,7 @@ func New(s *settings.Settings, options Options) (*Transport, error) {
 		return nil, err
 	}
 	t := &Transport{Now: uptime, options: options, apiKey: s.APIKey, trust: trust, resolve: lookUp, warned: map[string]bool{}}
+	t.found = make(chan struct{})
 	t.owner, t.members = &learned{t: t, isPreferred: true}, &learned{t: t}
 	t.memberList.isUsed, t.memberList.needsDev = s.Discovery, s.IsDefault
 	for _, a := range s.Addresses {
