@@ -171,8 +171,7 @@ func (c *call) isFinal(err error) bool {
 	case invalidRequest:
 		return true
 	case *Refusal:
-		isUnsupported := c.r.isWithdrawal && err.Status == http.StatusNotImplemented
-		return isUnsupported || err.Code == "quota" || err.Code != "late" && err.Status != 429 && err.Status < 500
+		return err.Code == "quota" || err.Code != "late" && err.Status != 429 && err.Status < 500
 	}
 	return false
 }

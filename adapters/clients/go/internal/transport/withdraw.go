@@ -3,7 +3,6 @@ package transport
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"sync"
 	"time"
 )
@@ -21,11 +20,13 @@ const (
 // A withdrawal cancels the ticket of a claim, or releases its grant. Closing the
 // connection is not enough: a claim with a key keeps its position and grant.
 type withdrawal struct {
-	ctx   context.Context // the values of the claim's
-	path  string
-	key   Key
-	until time.Duration // when it is given up
-	end   func()
+	ctx         context.Context // the values of the claim's
+	description string
+	isStatic    bool
+	path        string
+	key         Key
+	until       time.Duration // when it is given up
+	end         func()
 }
 
 // withdrawals is a client's queue. One goroutine works on it while it is not empty.
@@ -42,7 +43,8 @@ func (t *Transport) Withdraw(ctx context.Context, claim *Request, path, descript
 		return
 	}
 	ended, endTask := make(chan struct{}), t.Begin(description)
-	w := &withdrawal{ctx: context.WithoutCancel(ctx), path: path, key: claim.Key, until: t.Now() + CleanupPatience}
+	w := &withdrawal{ctx: context.WithoutCancel(ctx), description: description, isStatic: isStatic, path: path, key: claim.Key}
+	w.until = t.Now() + CleanupPatience
 	w.end = func() { endTask(); close(ended) }
 	if isStatic {
 		w.until += Forever
@@ -119,10 +121,14 @@ func (t *Transport) withdraw(w *withdrawal, triesOnce bool) withdrawalOutcome {
 	return answered
 }
 
+// giveUp waits for the log, because the program may exit as soon as the withdrawal has ended.
 func (t *Transport) giveUp(w *withdrawal, reason string) {
-	const message = "tenure: a cancelled claim could not be withdrawn, so it ends by itself; servers of version 0.2 cannot withdraw claims"
+	message := "tenure: a cancelled claim could not be withdrawn, so it ends by itself"
+	if w.isStatic {
+		message = "tenure: " + w.description + " failed: if the static lock was granted, it needs `tenure force-unlock`"
+	}
 	if t.IsNewWarning(message) {
-		t.LogAside(w.ctx, slog.LevelWarn, message, "reason", reason)
+		t.options.Log.WarnContext(w.ctx, message+"; servers of version 0.2 cannot withdraw claims", "reason", reason)
 	}
 }
 

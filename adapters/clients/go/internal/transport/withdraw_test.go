@@ -109,14 +109,26 @@ func TestOnlyTheWithdrawalOfAStaticLockOutlastsAMinute(t *testing.T) {
 }
 
 func TestServersThatCannotWithdrawCauseOneWarning(t *testing.T) {
-	for _, refusal := range []http.HandlerFunc{Refuse(404, "no-such-route"), Refuse(501, "unsupported")} {
+	for _, refusal := range []http.HandlerFunc{Refuse(404, "not-found"), Refuse(400, "invalid")} {
 		m, lines := NewMock(t, refusal), make(LogLines, 10)
 		client := newClient(t, settings.Arguments{URLs: []string{m.URL}}, Options{Log: lines.Logger()})
-		client.abandon(3, true)
+		client.abandon(3, false)
 		Equal(t, len(client.Close(time.Minute)), 0)
 		Equal(t, len(m.Requests), 3)
 		Mentions(t, <-lines, "could not be withdrawn")
 		Equal(t, len(lines), 0)
+	}
+}
+
+func TestAStaticLockThatMayBeLeftIsNamedBeforeItsWithdrawalEnds(t *testing.T) {
+	lines := make(LogLines) // it blocks until the test reads it
+	client := newClient(t, settings.Arguments{URLs: []string{NewMock(t, Refuse(404, "not-found")).URL}}, Options{Log: lines.Logger()})
+	for _, name := range []string{"a claim for x", "a claim for y"} {
+		claim := client.newClaim()
+		claim.unsettled.Store(1)
+		client.Withdraw(ctx, claim, withdrawPath, name, true)
+		Mentions(t, client.tasks.await(0), name)
+		Mentions(t, <-lines, name, "force-unlock")
 	}
 }
 
