@@ -160,6 +160,8 @@ func TestTheFormatOfAFile(t *testing.T) {
 	}
 	m.write(m.login, "\xff\xfez\x00")
 	m.fails(Arguments{}, "UTF-16")
+	m.write(m.login, "# a comment\rzone = 'prod'\r")
+	m.fails(Arguments{}, "line 1", "CRLF")
 }
 
 func TestBadSettingsAreRefused(t *testing.T) {

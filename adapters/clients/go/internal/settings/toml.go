@@ -26,6 +26,8 @@ var (
 	lineEndToken = regexp.MustCompile(`^[ \t]*(#.*)?(\r?\n|$)`)
 )
 
+var loneReturn = regexp.MustCompile(`\r[^\n]`)
+
 // A parser's errors quote nothing of the text, which may have a secret.
 type parser struct {
 	text string
@@ -34,6 +36,10 @@ type parser struct {
 
 func parseTOML(text string) ([]entry, error) {
 	p := &parser{text: strings.TrimPrefix(text, "\ufeff")}
+	if found := loneReturn.FindStringIndex(p.text); found != nil { // a comment would hide all further lines
+		p.at = found[0]
+		return nil, p.fail("it ends with CR alone: save the file with LF or CRLF")
+	}
 	var entries []entry
 	for p.take(blankToken); p.at < len(p.text); p.take(blankToken) {
 		e := entry{line: p.line()}
