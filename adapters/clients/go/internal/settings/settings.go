@@ -56,12 +56,19 @@ func merge(arguments Arguments) (*Settings, error) {
 		return nil, err
 	}
 	s := &Settings{APIKey: func() Key { return "" }}
-	var keySource *source
+	var keySource, skippedZone *source
 	var discovery *bool
 	for _, from := range sources {
 		s.Warnings = append(s.Warnings, from.warnings...)
 		addsMore := s.Addresses == nil || s.Zone == "" && from.zone != "" || discovery == nil && from.discovery != nil
-		if from.file != "" && (s.isTestServerFor(from) || addsMore && s.hasAnotherAuthorityThan(from)) {
+		if from.file != "" && s.isTestServerFor(from) {
+			continue
+		}
+		// While the token key is rotated, the keys of one cluster name two authorities.
+		if from.file != "" && addsMore && !slices.ContainsFunc(s.Addresses, from.lists) && s.hasAnotherAuthorityThan(from) {
+			if skippedZone == nil && from.zone != "" {
+				skippedZone = from
+			}
 			continue
 		}
 		if s.Addresses == nil {
@@ -74,6 +81,10 @@ func merge(arguments Arguments) (*Settings, error) {
 			}
 		}
 		s.CA, s.Zone, discovery = cmp.Or(s.CA, from.ca), cmp.Or(s.Zone, from.zone), cmp.Or(discovery, from.discovery)
+	}
+	if skippedZone != nil && s.Zone == "" {
+		const skipped = "%s is skipped, because its API key is of another cluster: its zone %s does not apply. Set TENURE_ZONE to choose the zone"
+		s.Warnings = append(s.Warnings, withoutSecrets(fmt.Sprintf(skipped, skippedZone.file, skippedZone.zone)))
 	}
 	s.Discovery = discovery == nil || *discovery
 	if s.IsDefault = s.Addresses == nil; s.IsDefault {

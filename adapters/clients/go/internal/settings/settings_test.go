@@ -113,7 +113,10 @@ func TestAFileAboutAnotherClusterIsSkipped(t *testing.T) {
 	m := newMachine(t)
 	m.write(m.login, `endpoints = ["a:7601", "127.0.0.1:7601"]`, `api_key = "`+keyOfA+`"`, `zone = "prod"`)
 	m.gives(Arguments{APIKey: secondOfA}, "a:7600", secondOfA, "prod", true)
-	m.gives(Arguments{APIKey: keyOfB}, "127.0.0.1:7600", keyOfB, "", true)
+	Mentions(t, m.gives(Arguments{APIKey: keyOfB}, "127.0.0.1:7600", keyOfB, "", true).Warnings, m.login, "its zone prod does not apply")
+	Equal(t, len(m.gives(Arguments{APIKey: keyOfB, Zone: "own"}, "127.0.0.1:7600", keyOfB, "own", true).Warnings), 0)
+	m.gives(Arguments{URLs: []string{"b"}, APIKey: keyOfB}, "b:7600", keyOfB, "", true)
+	m.gives(Arguments{URLs: []string{"b", "a"}, APIKey: keyOfB}, "b:7600", keyOfB, "prod", true) // as during a rotation
 	m.gives(urls("a", "127.0.0.1:9000"), "a:7600", "", "", true)
 	Equal(t, m.gives(urls("http://127.0.0.1:7600"), "127.0.0.1:7600", keyOfA, "prod", true).Addresses[0].IsUnlisted, false)
 	Equal(t, m.gives(urls("b"), "b:7600", keyOfA, "prod", true).Addresses[0].IsUnlisted, true)
