@@ -64,7 +64,8 @@ type Config struct {
 	Zone string
 
 	// Discovery lets the client use the cluster's other members when the
-	// configured addresses fail. Default: TENURE_DISCOVERY, else [On].
+	// configured addresses fail, and the group that owns its zone.
+	// Default: TENURE_DISCOVERY, else [On].
 	Discovery Switch
 
 	// IgnoreEnv keeps the client from reading these variables and both files.

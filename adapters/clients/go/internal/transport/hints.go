@@ -33,8 +33,6 @@ var (
 
 // A memberList is what the client knows of the header Tenure-Members.
 type memberList struct {
-	isUsed bool // discovery is on
-
 	mu           sync.Mutex
 	version      string
 	currentUntil time.Duration
@@ -63,7 +61,7 @@ func (t *Transport) KeepMembersCurrent() {
 	m := &t.memberList
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if now := t.Now(); m.isUsed && now >= m.currentUntil {
+	if now := t.Now(); t.discovery && now >= m.currentUntil {
 		m.currentUntil = now + maxListAge
 		go t.Send(t.life, &Request{Method: "GET", Path: "/v1/me", IsRaw: true, isForMembers: true}, nil)
 	}
@@ -83,7 +81,7 @@ func (t *Transport) followMembers(from *server, res *response) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.version, m.currentUntil, m.needsDev = list.Version, t.Now()+maxListAge, m.needsDev && !list.Dev
-	if addresses, ok := parseHint(list.Group, list.Addresses, maxMembers, from.host.Address); ok && m.isUsed {
+	if addresses, ok := parseHint(list.Group, list.Addresses, maxMembers, from.host.Address); ok && t.discovery {
 		t.members.learn(list.Group, slices.DeleteFunc(addresses, t.isConfigured))
 	}
 }
@@ -91,7 +89,7 @@ func (t *Transport) followMembers(from *server, res *response) {
 // followOwner takes note of the zone's owner that a forwarded response names.
 func (t *Transport) followOwner(from *server, res *response) {
 	hint, group := res.header.Get("Tenure-Owner"), res.header.Get("Tenure-Group")
-	if addresses, ok := parseHint(group, strings.Split(hint, ","), maxOwners, from.host.Address); ok {
+	if addresses, ok := parseHint(group, strings.Split(hint, ","), maxOwners, from.host.Address); ok && t.discovery {
 		t.owner.learn(group, addresses)
 	}
 }

@@ -397,6 +397,12 @@ func TestWithoutDiscoveryNoMemberIsChecked(t *testing.T) {
 	Equal(t, other.checks.Load(), 0)
 }
 
+func TestWithoutDiscoveryTheOwnerIsNotUsed(t *testing.T) {
+	client := clientOf(t, 0, NewMock(t, hinting(memberOf(t, "Perth").address(), "Perth", served)))
+	Expect(t, client.push(), nil)
+	Equal(t, client.owner.hasHosts(), false)
+}
+
 func TestAWaitingClaimAsksForTheMembers(t *testing.T) {
 	t.Parallel()
 	asked := make(chan struct{})

@@ -41,6 +41,7 @@ type Transport struct {
 	trust      *trust
 	resolve    func(ctx context.Context, name string) ([]string, error)
 	hosts      []*host // the configured ones
+	discovery  bool    // it may use others
 	owner      *learned
 	members    *learned
 	memberList memberList
@@ -102,7 +103,7 @@ func New(s *settings.Settings, options Options) (*Transport, error) {
 	t := &Transport{Now: uptime, options: options, apiKey: s.APIKey, trust: trust, resolve: lookUp, warned: map[string]bool{}}
 	t.found = make(chan struct{})
 	t.owner, t.members = &learned{t: t, isPreferred: true}, &learned{t: t}
-	t.memberList.isUsed, t.memberList.needsDev = s.Discovery, s.IsDefault
+	t.discovery, t.memberList.needsDev = s.Discovery, s.IsDefault
 	for _, a := range s.Addresses {
 		t.hosts = append(t.hosts, newHost(t, a, nil, ""))
 	}
