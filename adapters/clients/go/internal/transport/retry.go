@@ -16,7 +16,9 @@ const (
 	// FirstTimeout is how long an attempt usually waits for its answer.
 	FirstTimeout = 2 * time.Second
 	maxTimeout   = 20 * time.Second
-	firstPause   = 50 * time.Millisecond
+	// minSilence is the least time that a short deadline leaves to the first server.
+	minSilence = time.Second
+	firstPause = 50 * time.Millisecond
 	// MaxPause is the longest pause after a round through all servers.
 	MaxPause = 500 * time.Millisecond
 	// The servers remember a key for 60 s, and an attempt takes effect within 10 s.
@@ -30,12 +32,13 @@ type call struct {
 
 	patience  time.Duration
 	deadline  time.Duration // when the patience ends
+	silence   time.Duration // how long a silent server may take, if there is another
 	doublings int           // of the timeout
 	pause     time.Duration // after this round
 	round     round
 	failures  map[*server]error // the last one of each configured server
-	// It has left an attempt for a learned server. It does so only once, since one
-	// that fails requests would leave a slow server no time to answer.
+	// It has left an attempt for a server that was found. It does so only once,
+	// since one that fails requests would leave a slow server no time to answer.
 	hasLeft bool
 
 	// For a waiting claim:
@@ -52,10 +55,13 @@ type round struct {
 
 type attemptFunc func(ctx context.Context, s *server, index uint64) (*Answer, error)
 
-func newCall(t *Transport, r *Request) *call {
+func newCall(ctx context.Context, t *Transport, r *Request) *call {
 	c := &call{t: t, r: r, pause: firstPause, connAge: firstConnAge, failures: map[*server]error{}}
 	c.patience = cmp.Or(r.Patience, t.Patience())
-	c.deadline = t.Now() + c.patience
+	c.deadline, c.silence = t.Now()+c.patience, c.patience/3
+	if deadline, ok := ctx.Deadline(); ok {
+		c.silence = min(c.silence, max(time.Until(deadline)/3, minSilence))
+	}
 	return c
 }
 
@@ -71,18 +77,17 @@ func (c *call) do(ctx context.Context) (*Answer, error) {
 	return c.run(ctx, c.attemptUntilFound)
 }
 
-// attemptUntilFound does not wait again for a silent server, once a learned one has passed its check.
+// attemptUntilFound does not wait again for a silent server, once another is found.
 func (c *call) attemptUntilFound(ctx context.Context, s *server, index uint64) (*Answer, error) {
 	if c.failures[s] != errTimeout || c.hasLeft {
 		return c.attempt(ctx, s, index)
 	}
-	owner, member := c.t.owner.nextFound(), c.t.members.nextFound()
+	found := c.t.nextFound()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
 		select {
-		case <-owner:
-		case <-member:
+		case <-found:
 		case <-ctx.Done():
 		}
 		cancel(errTimeout)
@@ -97,7 +102,7 @@ func (c *call) attemptUntilFound(ctx context.Context, s *server, index uint64) (
 func (c *call) firstTimeout() time.Duration {
 	usual := min(cmp.Or(c.r.Timeout, FirstTimeout), FirstTimeout)
 	if len(c.t.configured()) > 1 || c.t.owner.hasHosts() || c.t.members.hasHosts() { // a silent one must leave time for the next
-		usual = min(usual, c.patience/3)
+		usual = min(usual, c.silence)
 	}
 	return min(max(usual, 2*c.t.Latency()), maxTimeout)
 }
@@ -124,13 +129,14 @@ func (c *call) run(ctx context.Context, attempt attemptFunc) (*Answer, error) {
 			s = c.nextConfigured(ctx)
 			continue
 		}
-		// A server that is silent until each deadline must not get all later calls.
-		isSilent := err == errTimeout && ctx.Err() == context.DeadlineExceeded && c.r.Poll == 0
 		switch {
 		case err == nil || c.isFinal(err):
 			c.t.noteServed(s)
 			return a, err
-		case ctx.Err() != nil && !isSilent, err == errReplace, hasCode(err, "late") && c.index().Load() != index:
+		case ctx.Err() != nil:
+			c.t.noteInterruption(s)
+			continue
+		case err == errReplace, hasCode(err, "late") && c.index().Load() != index:
 			continue
 		}
 		c.noteFailure(ctx, s, a, err)
@@ -183,12 +189,13 @@ func (c *call) noteFailure(ctx context.Context, s *server, a *Answer, err error)
 		c.round.asked = max(c.round.asked, a.retryAfter)
 	}
 	c.t.noteFailure(s)
+	c.silence = c.patience / 3 // on a slow network, the next attempt needs all that is left of a deadline
 	if s.isLearned() {
 		return
 	}
 	c.round.tried = append(c.round.tried, s)
-	// An attempt that the end of the call cuts short says less about the server than the one before it.
-	if err != errTimeout || !c.isOver() && ctx.Err() == nil || c.failures[s] == nil {
+	// An attempt that the end of the patience cuts short says less about the server than the one before it.
+	if err != errTimeout || !c.isOver() || c.failures[s] == nil {
 		c.failures[s] = err
 	}
 }
@@ -220,7 +227,10 @@ func (c *call) lastingFailure() error {
 	if at := slices.IndexFunc(failures, isUnauthenticated); at >= 0 && !slices.Contains(failures, nil) {
 		return failures[at] // no other server has accepted the API key
 	}
-	if all(failures, isPermanent) {
+	// If the settings have worked, an untrusted server has probably got a former address of
+	// the cluster, which a member or the next lookup may still reach.
+	mayHaveMoved := c.t.hasServed.Load() && slices.ContainsFunc(failures, isUntrusted)
+	if all(failures, isPermanent) && !mayHaveMoved && !c.r.IsRenewal {
 		return c.unavailable()
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -47,6 +48,10 @@ func TestAProxysRefusalFailsAtOnce(t *testing.T) {
 	m := NewMock(t, Reply(401, "text/html", ""), OK(`{}`))
 	err := clientOf(t, 0, m).push()
 	Expect(t, err, ErrUnavailable)
+}
+
+func TestARenewalOutlastsAProxysRefusal(t *testing.T) {
+	Expect(t, clientOf(t, 0, NewMock(t, Reply(403, "text/html", ""), served)).renew(FirstTimeout), nil)
 }
 
 func TestAnImpatientClientLeavesAFrozenServer(t *testing.T) {
@@ -98,6 +103,40 @@ func TestARequestFailsOnlyIfAllServersRefuseItsAPIKey(t *testing.T) {
 	Equal(t, errors.As(client.renew(100*time.Millisecond), new(*Refusal)), true)
 }
 
+func TestARefusalOfAReplacedAPIKeyIsRepeatedWithTheNewOne(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "key")
+	writeFile(t, file, "tnr_old")
+	m := NewMock(t, func(w http.ResponseWriter, r *http.Request) {
+		writeFile(t, file, "tnr_new")
+		Refuse(401, "unauthenticated")(w, r)
+	}, served)
+	Expect(t, newClient(t, settings.Arguments{URLs: []string{m.URL}, APIKey: "@" + file}, Options{}).wait(ctx), nil)
+}
+
+func TestAHealthyWaitForgetsEarlierFailures(t *testing.T) {
+	t.Parallel()
+	checks := make(chan struct{}, 100)
+	lagging := NewMock(t, Refuse(401, "unauthenticated"), served)
+	restarting := NewMock(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/readyz" {
+			checks <- struct{}{}
+			served(w, r)
+			return
+		}
+		for range 2 { // the second follows only after the first has passed
+			select {
+			case <-checks:
+			case <-r.Context().Done():
+				return
+			}
+		}
+		HangUp(w, r)
+	})
+	client := newClient(t, settings.Arguments{URLs: []string{lagging.URL, restarting.URL}, APIKey: "tnr_new", Discovery: new(bool)}, Options{})
+	client.latency.Store(int64(maxTimeout)) // so that no check times out
+	Expect(t, client.wait(ctx), nil)
+}
+
 func TestAWaitOutlastsItsPatienceAndASuspend(t *testing.T) {
 	t.Parallel()
 	checks, suspends := make(chan *http.Request, 100), make(chan func(time.Duration), 1)
@@ -143,7 +182,7 @@ func TestNoIdleConnectionIsUsedAfterAFailure(t *testing.T) {
 }
 
 func TestTheTimeoutDoublesOnceInARound(t *testing.T) {
-	call := newCall(clientOf(t, 0, NewMock(t, served), NewMock(t, served), NewMock(t, served)).Transport, &Request{})
+	call := newCall(ctx, clientOf(t, 0, NewMock(t, served), NewMock(t, served), NewMock(t, served)).Transport, &Request{})
 	var timeouts []time.Duration
 	call.run(ctx, func(context.Context, *server, uint64) (*Answer, error) {
 		if timeouts = append(timeouts, call.timeout()); len(timeouts) < 7 {
@@ -154,14 +193,59 @@ func TestTheTimeoutDoublesOnceInARound(t *testing.T) {
 	Mentions(t, timeouts, "[2s 2s 2s 4s 4s 4s 8s]")
 }
 
-func TestCallsWithShortDeadlinesLeaveAFrozenServer(t *testing.T) {
-	frozen := NewMock(t, Silence)
-	client := clientOf(t, 0, frozen, NewMock(t, served))
+// sendUntilServed gives each of its requests 200 ms.
+func (c *client) sendUntilServed(t *testing.T, newRequest func() *Request) {
+	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); {
+		short, cancel := context.WithCancel(ctx)
+		time.AfterFunc(200*time.Millisecond, cancel)
+		if c.do(short, newRequest()) == nil {
+			return
+		}
+	}
+	t.Fatal("no request was served")
+}
+
+func newRead() *Request { return &Request{Method: "GET", Path: "/v1/locks/a"} }
+
+func TestShortCallsLeaveAFrozenServer(t *testing.T) {
+	t.Parallel()
+	client := clientOf(t, 0, NewMock(t, Silence), NewMock(t, served))
+	client.sendUntilServed(t, client.newClaim)
+	clientOf(t, 0, NewMock(t, Silence), NewMock(t, served)).sendUntilServed(t, newRead)
+}
+
+func TestAMissedDeadlineIsNoFailureOfTheServer(t *testing.T) {
+	t.Parallel()
+	client := clientOf(t, 0, NewMock(t, Silence), NewMock(t, served))
+	first := client.configured()[0]
+	first.answered.Store(int64(Forever)) // it serves other calls
 	short, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 	defer cancel()
-	_, err := client.Send(short, &Request{Method: "GET", Path: "/v1/locks/a"}, nil)
-	Expect(t, err, context.DeadlineExceeded)
-	Equal(t, client.configured()[0].String() == frozen.URL, false)
+	Expect(t, client.do(short, newRead()), context.DeadlineExceeded)
+	Equal(t, client.configured()[0], first)
+	Equal(t, first.isSuspect.Load(), false)
+}
+
+// A distantDeadline is always this far away.
+type distantDeadline struct {
+	context.Context
+	distance time.Duration
+}
+
+func (d distantDeadline) Deadline() (time.Time, bool) { return time.Now().Add(d.distance), true }
+
+func TestTheFirstAttemptLeavesTimeBeforeADeadline(t *testing.T) {
+	for distance, want := range map[time.Duration]string{time.Second: "[1s 2s]", 4500 * time.Millisecond: "[1.5s 2s]", time.Hour: "[2s 2s]"} {
+		call := newCall(distantDeadline{ctx, distance}, clientOf(t, 0, NewMock(t, served), NewMock(t, served)).Transport, &Request{})
+		var timeouts []time.Duration
+		call.run(ctx, func(context.Context, *server, uint64) (*Answer, error) {
+			if timeouts = append(timeouts, call.timeout().Round(500*time.Millisecond)); len(timeouts) < 2 {
+				return nil, errTimeout
+			}
+			return &Answer{}, nil
+		})
+		Mentions(t, timeouts, want)
+	}
 }
 
 func TestMistakesAreNamed(t *testing.T) {

@@ -41,6 +41,7 @@ type Transport struct {
 	trust      *trust
 	resolve    func(ctx context.Context, name string) ([]string, error)
 	hosts      []*host // the configured ones
+	discovery  bool    // it may use others
 	owner      *learned
 	members    *learned
 	memberList memberList
@@ -56,9 +57,11 @@ type Transport struct {
 	index     atomic.Uint64          // the Lock-Index of the last answer
 	rawIndex  atomic.Uint64          // the same for raw requests, which may concern a group with another log
 	latency   atomic.Int64           // how long the last answered attempt took
+	hasServed atomic.Bool            // a server has told the outcome of a request
 
 	mu     sync.Mutex
 	warned map[string]bool
+	found  chan struct{} // see nextFound
 }
 
 // A Request is what all its attempts have in common.
@@ -98,8 +101,9 @@ func New(s *settings.Settings, options Options) (*Transport, error) {
 		return nil, err
 	}
 	t := &Transport{Now: uptime, options: options, apiKey: s.APIKey, trust: trust, resolve: lookUp, warned: map[string]bool{}}
+	t.found = make(chan struct{})
 	t.owner, t.members = &learned{t: t, isPreferred: true}, &learned{t: t}
-	t.memberList.isUsed, t.memberList.needsDev = s.Discovery, s.IsDefault
+	t.discovery, t.memberList.needsDev = s.Discovery, s.IsDefault
 	for _, a := range s.Addresses {
 		t.hosts = append(t.hosts, newHost(t, a, nil, ""))
 	}
@@ -150,7 +154,7 @@ func (t *Transport) Send(ctx context.Context, r *Request, result any) (*Answer, 
 		}
 		defer context.AfterFunc(t.life, func() { cancel(ErrClosed) })()
 	}
-	a, err := newCall(t, r).do(ctx)
+	a, err := newCall(ctx, t, r).do(ctx)
 	if err != nil || result == nil {
 		return a, err
 	}
