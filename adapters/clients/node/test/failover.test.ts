@@ -6,8 +6,9 @@ import { promises as dns } from "node:dns";
 import { EventEmitter, once } from "node:events";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { Client } from "tenure";
-import { GRANT, type Reply, folderOf, mock, problem, runProgram, suspender, variablesOf } from "./mock.js";
+import { GRANT, type Reply, folderOf, mock, problem, recorder, runProgram, suspender, variablesOf } from "./mock.js";
 
 const PUSHED: Reply = [200, { item: "1" }];
 
@@ -63,6 +64,30 @@ test("an address that its name has lost during a pause gets no further attempt",
     await new Client({ urls: `http://${name.host}:${old.port}` }).push("q", "x");
     assert.equal(old.seen.length, 1);
 });
+
+for (const fate of ["hangs", "belongs to a stranger"]) {
+    test(`a slow resolver's result counts at once if the name's old address ${fate}`, async (t) => {
+        const suspend = suspender(t);
+        const name = named(t, "127.0.0.1");
+        const events = new EventEmitter();
+        const logger = recorder();
+        const old = await mock(t, ({ response }, count) => {
+            if (count === 1) return PUSHED;
+            if (fate !== "hangs") return void response.writeHead(403).end();
+            return count === 2 ? problem(503, "not-ready") : void events.emit("hangs");
+        });
+        await mock(t, () => PUSHED, { ip: "127.0.0.2", port: old.port });
+        const client = new Client({ urls: `http://${name.host}:${old.port}`, logger });
+        old.server.prependOnceListener("request", () => suspend(10_000)); // so each attempt may take 20 s
+        await client.push("q", "x");
+        name.lookup.mockImplementation(async () => {
+            await (fate === "hangs" ? once(events, "hangs") : setImmediate());
+            return [{ address: "127.0.0.2" }];
+        });
+        await client.push("q", "x");
+        assert.equal(logger.details.length, 1);
+    });
+}
 
 test("DNS is asked directly if the system's resolver stalls", async (t) => {
     const { port } = await mock(t, () => PUSHED);

@@ -54,6 +54,11 @@ export class Directory {
         for (const { name } of this.hosts) name.refresh();
     }
 
+    /** Resolves when the configured names have the results that were asked for. */
+    async namesSettled(): Promise<void> {
+        await Promise.all(this.hosts.map(({ name }) => name.settled));
+    }
+
     /** Returns the next server. Later requests avoid the failed one too, since this one may have no time left. */
     moveOnFrom(failed: Server): Server {
         const servers = this.configured;
@@ -67,9 +72,10 @@ export class Directory {
         return this.#groupsFor(request).find(({ server }) => server)?.server;
     }
 
-    /** Calls `listener` when `learned` gets a server. Returns a function that ends this. */
-    onFound(request: Routed, listener: () => void): () => void {
+    /** Calls `listener` when `learned` gets a server, or this one's name a new address. Returns a function that ends this. */
+    onFound({ name }: Server, request: Routed, listener: () => void): () => void {
         const registrations = this.#groupsFor(request).map((group) => group.onFound(listener));
+        registrations.push(name.onNewAddress(listener));
         return () => registrations.forEach((unregister) => unregister());
     }
 

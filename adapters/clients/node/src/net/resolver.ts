@@ -21,6 +21,7 @@ export class HostName {
     #isResolving = false;
     /** The call of the system's resolver that is under way. */
     #lookup: Promise<true> | undefined;
+    readonly #listeners = new Set<() => void>();
 
     static of({ hostname }: URL): HostName {
         const name = known.get(hostname) ?? new HostName(hostname.replace(/^\[|\]$/g, ""));
@@ -38,6 +39,17 @@ export class HostName {
     /** The last result, which is empty at first. */
     get ips(): readonly string[] {
         return this.#ips;
+    }
+
+    /** Resolves when no resolution is under way. */
+    get settled(): Promise<void> {
+        return this.#resolution.catch(() => {});
+    }
+
+    /** Calls `listener` when a later result has a new address. Returns a function that ends this. */
+    onNewAddress(listener: () => void): () => void {
+        this.#listeners.add(listener);
+        return () => this.#listeners.delete(listener);
     }
 
     /** Resolves the name in the background, unless its result is recent. */
@@ -69,14 +81,20 @@ export class HostName {
         const lookup = (this.#lookup ??= this.#askSystem().finally(() => (this.#lookup = undefined)));
         if (await within(STALL_MS, [lookup], { background: true })) return;
         const spare = await Promise.race([lookup, resolveWithoutThreads(this.#name)]);
-        if (spare !== true && spare.length > 0) this.#ips = spare;
+        if (spare !== true && spare.length > 0) this.#keep(spare);
         else await lookup;
     }
 
     async #askSystem(): Promise<true> {
         const found = await dns.lookup(this.#name, { all: true, hints: ADDRCONFIG });
-        this.#ips = [...new Set(found.map(({ address }) => address))];
+        this.#keep([...new Set(found.map(({ address }) => address))]);
         return true;
+    }
+
+    #keep(ips: string[]): void {
+        const hasNew = this.#ips.length > 0 && ips.some((ip) => !this.#ips.includes(ip));
+        this.#ips = ips;
+        if (hasNew) for (const listener of this.#listeners) listener();
     }
 }
 

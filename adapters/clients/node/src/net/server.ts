@@ -64,8 +64,12 @@ export class Server {
         return this.#host.place;
     }
 
+    get name(): HostName {
+        return this.#host.name;
+    }
+
     get ip(): string | undefined {
-        return (this.#ip ??= this.#host.name.ips[0]);
+        return (this.#ip ??= this.name.ips[0]);
     }
 
     /** Its name in messages. */
@@ -81,7 +85,7 @@ export class Server {
     /** A balancer chooses a server only for a new connection, and the name may have other addresses by now. */
     onFailure(): void {
         this.closeIdleConnections();
-        this.#host.name.onFailure();
+        this.name.onFailure();
     }
 
     /** Sends one request, with the API key if the server may have it. */
@@ -97,7 +101,7 @@ export class Server {
             ...outgoing.headers,
         };
         return new Exchange({ ...outgoing, headers }, async (transmit) => {
-            if (!this.ip) await this.#host.name.resolved();
+            if (!this.ip) await this.name.resolved();
             return this.#sendToEitherPort(async (url) => {
                 const incoming = await this.#sendWithEitherTrust({ url, ip: this.ip!, ca, authority }, transmit);
                 this.healthyAt = incoming.status < 500 ? now() : -Infinity;

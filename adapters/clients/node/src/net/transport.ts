@@ -20,7 +20,7 @@ import { checkInterval, waitAt } from "./wait.js";
 const MEMBERS_MS = 60_000;
 /** A share of a nearer deadline would be too short for a new connection. */
 const SHARED_MS_MIN = 1500;
-/** The outcome of an attempt that the client has left for a server that has just passed its check. */
+/** The outcome of an attempt that the client has left for a server that it has just found. */
 const LEFT: Failure = { ...TIMEOUT };
 
 /** What the attempts of one request share. */
@@ -123,8 +123,8 @@ export class Transport {
             if (schedule.left <= 0) throw failures.error();
 
             const isCutShort = schedule.left < schedule.timeout;
-            // After a failure, a request goes to a learned server as soon as that is found. It does so only once,
-            // since one that fails requests would leave a slow server no time to answer.
+            // After a failure, a request goes to a learned server or a new address as soon as that is found. It does
+            // so only once, since one that fails requests would leave a slow server no time to answer.
             const mayLeave: boolean = !learned && !failures.isEmpty && !hasLeft;
             const outcome = await this.#try(server, request, index, progress, mayLeave);
             if (isFinal(outcome)) return outcome;
@@ -141,9 +141,13 @@ export class Transport {
                     schedule.startPatience();
                     continue;
                 }
-                const { problem } = failures;
-                if (problem && (failures.isComplete || !this.#settings.apiKey())) return { kind: "refusal", problem };
-                if (failures.areFinal && !this.#persists(request)) throw failures.error();
+                // A name may have moved, and left its address to a stranger.
+                if (this.#isRejected(request, failures))
+                    await within(Math.min(schedule.timeout, schedule.left), [directory.namesSettled()], options);
+                if (this.#isRejected(request, failures)) {
+                    if (failures.problem) return { kind: "refusal", problem: failures.problem };
+                    throw failures.error();
+                }
             }
             configured = directory.moveOnFrom(server);
             const pause = outcome === LEFT ? 0 : schedule.onFailure(outcome, directory.configured.length);
@@ -158,6 +162,12 @@ export class Transport {
         this.log.write("debug", `${method} ${path} failed at ${server.label}: ${message}`);
         if (kind !== "busy" && kind !== "late") server.onFailure(); // new connections would add to its load
         this.#directory.onFailure(server);
+    }
+
+    /** Whether further attempts would fail in the same way. */
+    #isRejected(request: Request, failures: Failures): boolean {
+        if (failures.problem && (failures.isComplete || !this.#settings.apiKey())) return true;
+        return failures.areFinal && !this.#persists(request);
     }
 
     /** The configured addresses may have passed to another cluster, while the members still serve. */
@@ -217,7 +227,7 @@ export class Transport {
         let outcome: Outcome | undefined;
         let stopListening: (() => void) | undefined;
         const found = new Promise<Failure>((resolve) => {
-            if (mayLeave) stopListening = this.#directory.onFound(request, () => resolve(LEFT));
+            if (mayLeave) stopListening = this.#directory.onFound(server, request, () => resolve(LEFT));
         });
         try {
             outcome = (await within(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? TIMEOUT;

@@ -19,12 +19,14 @@ export declare class Directory {
     get preferred(): Server;
     /** Resolves all configured names ahead of a failure, in which the resolver may not answer. */
     resolveNames(): void;
+    /** Resolves when the configured names have the results that were asked for. */
+    namesSettled(): Promise<void>;
     /** Returns the next server. Later requests avoid the failed one too, since this one may have no time left. */
     moveOnFrom(failed: Server): Server;
     /** The server that gets an attempt before the next configured one, if any. */
     learned(request: Routed): Server | undefined;
-    /** Calls `listener` when `learned` gets a server. Returns a function that ends this. */
-    onFound(request: Routed, listener: () => void): () => void;
+    /** Calls `listener` when `learned` gets a server, or this one's name a new address. Returns a function that ends this. */
+    onFound({ name }: Server, request: Routed, listener: () => void): () => void;
     /** The header that asks for the members, if they have changed. */
     headersFor({ place }: Server): Record<string, string>;
     /** Takes note of the servers that an answer names. */

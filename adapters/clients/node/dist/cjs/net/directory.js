@@ -41,6 +41,10 @@ class Directory {
         for (const { name } of this.hosts)
             name.refresh();
     }
+    /** Resolves when the configured names have the results that were asked for. */
+    async namesSettled() {
+        await Promise.all(this.hosts.map(({ name }) => name.settled));
+    }
     /** Returns the next server. Later requests avoid the failed one too, since this one may have no time left. */
     moveOnFrom(failed) {
         const servers = this.configured;
@@ -53,9 +57,10 @@ class Directory {
     learned(request) {
         return this.#groupsFor(request).find(({ server }) => server)?.server;
     }
-    /** Calls `listener` when `learned` gets a server. Returns a function that ends this. */
-    onFound(request, listener) {
+    /** Calls `listener` when `learned` gets a server, or this one's name a new address. Returns a function that ends this. */
+    onFound({ name }, request, listener) {
         const registrations = this.#groupsFor(request).map((group) => group.onFound(listener));
+        registrations.push(name.onNewAddress(listener));
         return () => registrations.forEach((unregister) => unregister());
     }
     /** The header that asks for the members, if they have changed. */

@@ -21,6 +21,7 @@ class HostName {
     #isResolving = false;
     /** The call of the system's resolver that is under way. */
     #lookup;
+    #listeners = new Set();
     static of({ hostname }) {
         const name = known.get(hostname) ?? new HostName(hostname.replace(/^\[|\]$/g, ""));
         known.set(hostname, name);
@@ -36,6 +37,15 @@ class HostName {
     /** The last result, which is empty at first. */
     get ips() {
         return this.#ips;
+    }
+    /** Resolves when no resolution is under way. */
+    get settled() {
+        return this.#resolution.catch(() => { });
+    }
+    /** Calls `listener` when a later result has a new address. Returns a function that ends this. */
+    onNewAddress(listener) {
+        this.#listeners.add(listener);
+        return () => this.#listeners.delete(listener);
     }
     /** Resolves the name in the background, unless its result is recent. */
     refresh() {
@@ -66,14 +76,21 @@ class HostName {
             return;
         const spare = await Promise.race([lookup, resolveWithoutThreads(this.#name)]);
         if (spare !== true && spare.length > 0)
-            this.#ips = spare;
+            this.#keep(spare);
         else
             await lookup;
     }
     async #askSystem() {
         const found = await node_dns_1.promises.lookup(this.#name, { all: true, hints: node_dns_1.ADDRCONFIG });
-        this.#ips = [...new Set(found.map(({ address }) => address))];
+        this.#keep([...new Set(found.map(({ address }) => address))]);
         return true;
+    }
+    #keep(ips) {
+        const hasNew = this.#ips.length > 0 && ips.some((ip) => !this.#ips.includes(ip));
+        this.#ips = ips;
+        if (hasNew)
+            for (const listener of this.#listeners)
+                listener();
     }
 }
 exports.HostName = HostName;

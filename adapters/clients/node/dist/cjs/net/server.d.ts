@@ -27,6 +27,7 @@ export declare class Server {
     healthyAt: number;
     constructor(host: Host, ip?: string);
     get place(): Place;
+    get name(): HostName;
     get ip(): string | undefined;
     /** Its name in messages. */
     get label(): string;

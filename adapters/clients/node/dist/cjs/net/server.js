@@ -53,8 +53,11 @@ class Server {
     get place() {
         return this.#host.place;
     }
+    get name() {
+        return this.#host.name;
+    }
     get ip() {
-        return (this.#ip ??= this.#host.name.ips[0]);
+        return (this.#ip ??= this.name.ips[0]);
     }
     /** Its name in messages. */
     get label() {
@@ -68,7 +71,7 @@ class Server {
     /** A balancer chooses a server only for a new connection, and the name may have other addresses by now. */
     onFailure() {
         this.closeIdleConnections();
-        this.#host.name.onFailure();
+        this.name.onFailure();
     }
     /** Sends one request, with the API key if the server may have it. */
     send(outgoing) {
@@ -84,7 +87,7 @@ class Server {
         };
         return new exchange_js_1.Exchange({ ...outgoing, headers }, async (transmit) => {
             if (!this.ip)
-                await this.#host.name.resolved();
+                await this.name.resolved();
             return this.#sendToEitherPort(async (url) => {
                 const incoming = await this.#sendWithEitherTrust({ url, ip: this.ip, ca, authority }, transmit);
                 this.healthyAt = incoming.status < 500 ? (0, time_js_1.now)() : -Infinity;

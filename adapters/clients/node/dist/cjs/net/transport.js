@@ -16,7 +16,7 @@ const wait_js_1 = require("./wait.js");
 const MEMBERS_MS = 60_000;
 /** A share of a nearer deadline would be too short for a new connection. */
 const SHARED_MS_MIN = 1500;
-/** The outcome of an attempt that the client has left for a server that has just passed its check. */
+/** The outcome of an attempt that the client has left for a server that it has just found. */
 const LEFT = { ...outcome_js_1.TIMEOUT };
 /** Sends a request to one server after another, until one knows its outcome. */
 class Transport {
@@ -105,8 +105,8 @@ class Transport {
             if (schedule.left <= 0)
                 throw failures.error();
             const isCutShort = schedule.left < schedule.timeout;
-            // After a failure, a request goes to a learned server as soon as that is found. It does so only once,
-            // since one that fails requests would leave a slow server no time to answer.
+            // After a failure, a request goes to a learned server or a new address as soon as that is found. It does
+            // so only once, since one that fails requests would leave a slow server no time to answer.
             const mayLeave = !learned && !failures.isEmpty && !hasLeft;
             const outcome = await this.#try(server, request, index, progress, mayLeave);
             if ((0, outcome_js_1.isFinal)(outcome))
@@ -128,11 +128,14 @@ class Transport {
                     schedule.startPatience();
                     continue;
                 }
-                const { problem } = failures;
-                if (problem && (failures.isComplete || !this.#settings.apiKey()))
-                    return { kind: "refusal", problem };
-                if (failures.areFinal && !this.#persists(request))
+                // A name may have moved, and left its address to a stranger.
+                if (this.#isRejected(request, failures))
+                    await (0, abort_js_1.within)(Math.min(schedule.timeout, schedule.left), [directory.namesSettled()], options);
+                if (this.#isRejected(request, failures)) {
+                    if (failures.problem)
+                        return { kind: "refusal", problem: failures.problem };
                     throw failures.error();
+                }
             }
             configured = directory.moveOnFrom(server);
             const pause = outcome === LEFT ? 0 : schedule.onFailure(outcome, directory.configured.length);
@@ -149,6 +152,12 @@ class Transport {
         if (kind !== "busy" && kind !== "late")
             server.onFailure(); // new connections would add to its load
         this.#directory.onFailure(server);
+    }
+    /** Whether further attempts would fail in the same way. */
+    #isRejected(request, failures) {
+        if (failures.problem && (failures.isComplete || !this.#settings.apiKey()))
+            return true;
+        return failures.areFinal && !this.#persists(request);
     }
     /** The configured addresses may have passed to another cluster, while the members still serve. */
     #persists({ isPersistent, isRenewal }) {
@@ -202,7 +211,7 @@ class Transport {
         let stopListening;
         const found = new Promise((resolve) => {
             if (mayLeave)
-                stopListening = this.#directory.onFound(request, () => resolve(LEFT));
+                stopListening = this.#directory.onFound(server, request, () => resolve(LEFT));
         });
         try {
             outcome = (await (0, abort_js_1.within)(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? outcome_js_1.TIMEOUT;

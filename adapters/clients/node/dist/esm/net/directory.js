@@ -33,6 +33,9 @@ export class Directory {
         for (const { name } of this.hosts)
             name.refresh();
     }
+    async namesSettled() {
+        await Promise.all(this.hosts.map(({ name }) => name.settled));
+    }
     moveOnFrom(failed) {
         const servers = this.configured;
         const next = servers[servers.indexOf(failed) + 1] ?? servers[0];
@@ -43,8 +46,9 @@ export class Directory {
     learned(request) {
         return this.#groupsFor(request).find(({ server }) => server)?.server;
     }
-    onFound(request, listener) {
+    onFound({ name }, request, listener) {
         const registrations = this.#groupsFor(request).map((group) => group.onFound(listener));
+        registrations.push(name.onNewAddress(listener));
         return () => registrations.forEach((unregister) => unregister());
     }
     headersFor({ place }) {

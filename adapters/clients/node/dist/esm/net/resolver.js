@@ -13,6 +13,7 @@ export class HostName {
     #resolution = Promise.resolve();
     #isResolving = false;
     #lookup;
+    #listeners = new Set();
     static of({ hostname }) {
         const name = known.get(hostname) ?? new HostName(hostname.replace(/^\[|\]$/g, ""));
         known.set(hostname, name);
@@ -27,6 +28,13 @@ export class HostName {
     }
     get ips() {
         return this.#ips;
+    }
+    get settled() {
+        return this.#resolution.catch(() => { });
+    }
+    onNewAddress(listener) {
+        this.#listeners.add(listener);
+        return () => this.#listeners.delete(listener);
     }
     refresh() {
         this.#resolveAfter(INTERVAL_MS.usual);
@@ -54,14 +62,21 @@ export class HostName {
             return;
         const spare = await Promise.race([lookup, resolveWithoutThreads(this.#name)]);
         if (spare !== true && spare.length > 0)
-            this.#ips = spare;
+            this.#keep(spare);
         else
             await lookup;
     }
     async #askSystem() {
         const found = await dns.lookup(this.#name, { all: true, hints: ADDRCONFIG });
-        this.#ips = [...new Set(found.map(({ address }) => address))];
+        this.#keep([...new Set(found.map(({ address }) => address))]);
         return true;
+    }
+    #keep(ips) {
+        const hasNew = this.#ips.length > 0 && ips.some((ip) => !this.#ips.includes(ip));
+        this.#ips = ips;
+        if (hasNew)
+            for (const listener of this.#listeners)
+                listener();
     }
 }
 async function resolveWithoutThreads(name) {

@@ -41,8 +41,11 @@ export class Server {
     get place() {
         return this.#host.place;
     }
+    get name() {
+        return this.#host.name;
+    }
     get ip() {
-        return (this.#ip ??= this.#host.name.ips[0]);
+        return (this.#ip ??= this.name.ips[0]);
     }
     get label() {
         const { origin, hostname } = this.#known ?? this.place.address;
@@ -54,7 +57,7 @@ export class Server {
     }
     onFailure() {
         this.closeIdleConnections();
-        this.#host.name.onFailure();
+        this.name.onFailure();
     }
     send(outgoing) {
         const { address, group } = this.place;
@@ -69,7 +72,7 @@ export class Server {
         };
         return new Exchange({ ...outgoing, headers }, async (transmit) => {
             if (!this.ip)
-                await this.#host.name.resolved();
+                await this.name.resolved();
             return this.#sendToEitherPort(async (url) => {
                 const incoming = await this.#sendWithEitherTrust({ url, ip: this.ip, ca, authority }, transmit);
                 this.healthyAt = incoming.status < 500 ? now() : -Infinity;

@@ -111,11 +111,13 @@ export class Transport {
                     schedule.startPatience();
                     continue;
                 }
-                const { problem } = failures;
-                if (problem && (failures.isComplete || !this.#settings.apiKey()))
-                    return { kind: "refusal", problem };
-                if (failures.areFinal && !this.#persists(request))
+                if (this.#isRejected(request, failures))
+                    await within(Math.min(schedule.timeout, schedule.left), [directory.namesSettled()], options);
+                if (this.#isRejected(request, failures)) {
+                    if (failures.problem)
+                        return { kind: "refusal", problem: failures.problem };
                     throw failures.error();
+                }
             }
             configured = directory.moveOnFrom(server);
             const pause = outcome === LEFT ? 0 : schedule.onFailure(outcome, directory.configured.length);
@@ -132,6 +134,11 @@ export class Transport {
         if (kind !== "busy" && kind !== "late")
             server.onFailure();
         this.#directory.onFailure(server);
+    }
+    #isRejected(request, failures) {
+        if (failures.problem && (failures.isComplete || !this.#settings.apiKey()))
+            return true;
+        return failures.areFinal && !this.#persists(request);
     }
     #persists({ isPersistent, isRenewal }) {
         const { members } = this.#directory;
@@ -181,7 +188,7 @@ export class Transport {
         let stopListening;
         const found = new Promise((resolve) => {
             if (mayLeave)
-                stopListening = this.#directory.onFound(request, () => resolve(LEFT));
+                stopListening = this.#directory.onFound(server, request, () => resolve(LEFT));
         });
         try {
             outcome = (await within(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? TIMEOUT;
