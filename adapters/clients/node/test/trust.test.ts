@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { createHash, generateKeyPairSync } from "node:crypto";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import type { Server, ServerOptions } from "node:https";
+import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, after, test } from "node:test";
@@ -63,6 +65,56 @@ test("the authority of the key is enough, and later connections try it first", a
         assert.equal(await client.push("q", "x"), `Bearer ${apiKeyOf(ours)}`);
     }
     assert.deepEqual([connections, seen[0]!.headers.host], [4, urls]);
+});
+
+test("the authority of the key is tried first also after a request without an answer", async (t) => {
+    const cancel = new AbortController();
+    const { key, pem } = leafOf(ours);
+    const { urls, server } = await mock(t, (_, count) => (count === 1 ? cancel.abort() : [200, {}]), {
+        tls: { key, cert: pem + ours.pem },
+    });
+    const client = new Client({ urls, apiKey: apiKeyOf(ours) });
+    await assert.rejects(client.push("q", "x", { signal: cancel.signal }), { name: "AbortError" });
+    let connections = 0;
+    server.on("connection", () => (connections += 1));
+    await client.push("q", "x");
+    assert.equal(connections, 1);
+});
+
+test("a proxy that refuses the cluster's name can take the address of a server", async (t) => {
+    const [own, proxy] = [leafOf(ours), leafOf(theirs, "IP:127.0.0.1")];
+    let isProxy = false;
+    const tls: ServerOptions = {
+        key: own.key,
+        cert: own.pem + ours.pem,
+        SNICallback: (_, choose) => choose(isProxy ? new Error("unknown name") : null),
+    };
+    const { urls, server } = await mock(
+        t,
+        ({ response }) => {
+            isProxy = true;
+            (server as Server).setSecureContext({ key: proxy.key, cert: proxy.pem });
+            response.setHeader("connection", "close");
+            return [200, { item: "1" }];
+        },
+        { tls },
+    );
+    variablesOf(t)({ NODE_EXTRA_CA_CERTS: fileOf(theirs.pem) });
+    const program = `
+    const client = new tenure.Client({ urls: "${urls}", apiKey: "${apiKeyOf(ours)}", patience: "20s" });
+    console.log(await client.push("q", "x"), await client.push("q", "x"));`;
+    assert.equal(await runProgram(program), "1 1\n");
+});
+
+test("a broken handshake does not make a server untrusted", async (t) => {
+    const { urls, server } = await serve(t, leafOf(ours), ours);
+    const push = async () => {
+        await using client = new Client({ urls, apiKey: apiKeyOf(ours) });
+        await client.push("q", "x");
+    };
+    await push();
+    server.prependOnceListener("connection", (socket: Socket) => socket.end());
+    await push();
 });
 
 test("during a rotation a key may name either authority", async (t) => {

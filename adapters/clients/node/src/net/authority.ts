@@ -8,8 +8,11 @@ const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
 /** During a rotation of the token key, the new authority stands between a server and the old one. */
 const ISSUERS_MAX = 2;
 
+/** The server has accepted the connection, but TLS has failed. A proxy may refuse a name that it does not serve. */
+export class HandshakeFailure extends Error {}
+
 /** The server's certificate is not from a trusted authority, or not for its host. */
-export class Untrusted extends Error {}
+export class Untrusted extends HandshakeFailure {}
 
 /** Whether the authority has signed this certificate for a server. Dates do not count, as for `tenure`. */
 export function isCertifiedBy(authority: string, leaf: DetailedPeerCertificate): boolean {

@@ -1,7 +1,7 @@
 import * as http from "node:http";
 import type { TLSSocket } from "node:tls";
 import { urlToHttpOptions } from "node:url";
-import { Untrusted } from "./authority.js";
+import { HandshakeFailure, Untrusted } from "./authority.js";
 import { type Route, connectionFor, whenReady } from "./pool.js";
 
 export interface Outgoing {
@@ -78,8 +78,9 @@ export class Exchange {
                 request.end(body);
             });
         });
-        const incoming = await answerTo(request).catch((error: Error) => {
-            throw isTrusted || route.authority ? error : explained(error, request.socket as TLSSocket | null);
+        const incoming = await answerTo(request).catch((error: NodeJS.ErrnoException) => {
+            const isOfHandshake = !isTrusted && !this.#isClosed && error.syscall !== "connect";
+            throw isOfHandshake ? explained(error, route, request.socket as TLSSocket | null) : error;
         });
         this.#request = undefined;
         return incoming;
@@ -97,9 +98,10 @@ function answerTo(request: http.ClientRequest): Promise<Incoming> {
     });
 }
 
-/** An `Untrusted` if Node.js has refused the socket's certificate, else the error itself. */
-function explained(error: Error, socket: TLSSocket | null): Error {
-    if (!socket?.authorizationError) return error;
+/** The error for a failed handshake. It is an `Untrusted` if the client has refused the certificate. */
+function explained(error: Error, { authority }: Route, socket: TLSSocket | null): HandshakeFailure {
+    if (error instanceof Untrusted) return error;
+    if (authority || !socket?.authorizationError) return new HandshakeFailure(error.message);
     const reason = String(socket.authorizationError);
     const isForOtherHost = reason === "ERR_TLS_CERT_ALTNAME_INVALID";
     const advice = isForOtherHost

@@ -2,7 +2,7 @@ import { type Address, portOf } from "../settings/address.js";
 import { authorityIn } from "../settings/credentials.js";
 import type { Settings } from "../settings/settings.js";
 import { now } from "../time.js";
-import { Untrusted } from "./authority.js";
+import { HandshakeFailure, Untrusted } from "./authority.js";
 import { Exchange, type Incoming, type Outgoing, type Transmit } from "./exchange.js";
 import { type Route, closeIdleConnections } from "./pool.js";
 import { HostName } from "./resolver.js";
@@ -15,7 +15,7 @@ export interface Place {
     group?: string;
 }
 
-/** The origins at which the authority of an API key has worked last. All clients of a process try it first there. */
+/** The origins at which the system's authorities have failed last. All clients of a process try them second there. */
 const clusterOrigins = new Set<string>();
 
 /** One address, and a server for each IP address of its name. */
@@ -131,12 +131,15 @@ export class Server {
         const { origin } = route.url;
         const bySystem = { ...route, authority: undefined };
         const isOfCluster = clusterOrigins.has(origin);
-        return transmit(isOfCluster ? route : bySystem).catch(async (error: unknown) => {
-            if (!(error instanceof Untrusted)) throw error;
-            const incoming = await transmit(isOfCluster ? bySystem : route);
+        return transmit(isOfCluster ? route : bySystem).catch((first: unknown) => {
+            if (!(first instanceof HandshakeFailure)) throw first;
+            // Before the answer, since many requests at once may all time out for their two handshakes.
             if (isOfCluster) clusterOrigins.delete(origin);
             else clusterOrigins.add(origin);
-            return incoming;
+            return transmit(isOfCluster ? bySystem : route).catch((second: unknown) => {
+                // A server is untrusted only if both have refused it. The error for the API key says more.
+                throw second instanceof Untrusted && (isOfCluster || !(first instanceof Untrusted)) ? first : second;
+            });
         });
     }
 }

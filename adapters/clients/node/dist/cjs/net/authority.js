@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Untrusted = exports.CLUSTER_NAME = void 0;
+exports.Untrusted = exports.HandshakeFailure = exports.CLUSTER_NAME = void 0;
 exports.isCertifiedBy = isCertifiedBy;
 // Checks a server against the certificate authority that an API key names.
 const node_crypto_1 = require("node:crypto");
@@ -9,8 +9,12 @@ exports.CLUSTER_NAME = "tenure.internal";
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
 /** During a rotation of the token key, the new authority stands between a server and the old one. */
 const ISSUERS_MAX = 2;
+/** The server has accepted the connection, but TLS has failed. A proxy may refuse a name that it does not serve. */
+class HandshakeFailure extends Error {
+}
+exports.HandshakeFailure = HandshakeFailure;
 /** The server's certificate is not from a trusted authority, or not for its host. */
-class Untrusted extends Error {
+class Untrusted extends HandshakeFailure {
 }
 exports.Untrusted = Untrusted;
 /** Whether the authority has signed this certificate for a server. Dates do not count, as for `tenure`. */

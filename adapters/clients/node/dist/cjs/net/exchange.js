@@ -57,7 +57,8 @@ class Exchange {
             });
         });
         const incoming = await answerTo(request).catch((error) => {
-            throw isTrusted || route.authority ? error : explained(error, request.socket);
+            const isOfHandshake = !isTrusted && !this.#isClosed && error.syscall !== "connect";
+            throw isOfHandshake ? explained(error, route, request.socket) : error;
         });
         this.#request = undefined;
         return incoming;
@@ -74,10 +75,12 @@ function answerTo(request) {
         });
     });
 }
-/** An `Untrusted` if Node.js has refused the socket's certificate, else the error itself. */
-function explained(error, socket) {
-    if (!socket?.authorizationError)
+/** The error for a failed handshake. It is an `Untrusted` if the client has refused the certificate. */
+function explained(error, { authority }, socket) {
+    if (error instanceof authority_js_1.Untrusted)
         return error;
+    if (authority || !socket?.authorizationError)
+        return new authority_js_1.HandshakeFailure(error.message);
     const reason = String(socket.authorizationError);
     const isForOtherHost = reason === "ERR_TLS_CERT_ALTNAME_INVALID";
     const advice = isForOtherHost

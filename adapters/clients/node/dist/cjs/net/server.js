@@ -9,7 +9,7 @@ const authority_js_1 = require("./authority.js");
 const exchange_js_1 = require("./exchange.js");
 const pool_js_1 = require("./pool.js");
 const resolver_js_1 = require("./resolver.js");
-/** The origins at which the authority of an API key has worked last. All clients of a process try it first there. */
+/** The origins at which the system's authorities have failed last. All clients of a process try them second there. */
 const clusterOrigins = new Set();
 /** One address, and a server for each IP address of its name. */
 class Host {
@@ -119,15 +119,18 @@ class Server {
         const { origin } = route.url;
         const bySystem = { ...route, authority: undefined };
         const isOfCluster = clusterOrigins.has(origin);
-        return transmit(isOfCluster ? route : bySystem).catch(async (error) => {
-            if (!(error instanceof authority_js_1.Untrusted))
-                throw error;
-            const incoming = await transmit(isOfCluster ? bySystem : route);
+        return transmit(isOfCluster ? route : bySystem).catch((first) => {
+            if (!(first instanceof authority_js_1.HandshakeFailure))
+                throw first;
+            // Before the answer, since many requests at once may all time out for their two handshakes.
             if (isOfCluster)
                 clusterOrigins.delete(origin);
             else
                 clusterOrigins.add(origin);
-            return incoming;
+            return transmit(isOfCluster ? bySystem : route).catch((second) => {
+                // A server is untrusted only if both have refused it. The error for the API key says more.
+                throw second instanceof authority_js_1.Untrusted && (isOfCluster || !(first instanceof authority_js_1.Untrusted)) ? first : second;
+            });
         });
     }
 }

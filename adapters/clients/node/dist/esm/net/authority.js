@@ -2,7 +2,9 @@ import { X509Certificate, createHash } from "node:crypto";
 export const CLUSTER_NAME = "tenure.internal";
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
 const ISSUERS_MAX = 2;
-export class Untrusted extends Error {
+export class HandshakeFailure extends Error {
+}
+export class Untrusted extends HandshakeFailure {
 }
 export function isCertifiedBy(authority, leaf) {
     try {

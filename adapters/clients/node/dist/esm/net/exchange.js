@@ -1,6 +1,6 @@
 import * as http from "node:http";
 import { urlToHttpOptions } from "node:url";
-import { Untrusted } from "./authority.js";
+import { HandshakeFailure, Untrusted } from "./authority.js";
 import { connectionFor, whenReady } from "./pool.js";
 export class Exchange {
     answer;
@@ -49,7 +49,8 @@ export class Exchange {
             });
         });
         const incoming = await answerTo(request).catch((error) => {
-            throw isTrusted || route.authority ? error : explained(error, request.socket);
+            const isOfHandshake = !isTrusted && !this.#isClosed && error.syscall !== "connect";
+            throw isOfHandshake ? explained(error, route, request.socket) : error;
         });
         this.#request = undefined;
         return incoming;
@@ -65,9 +66,11 @@ function answerTo(request) {
         });
     });
 }
-function explained(error, socket) {
-    if (!socket?.authorizationError)
+function explained(error, { authority }, socket) {
+    if (error instanceof Untrusted)
         return error;
+    if (authority || !socket?.authorizationError)
+        return new HandshakeFailure(error.message);
     const reason = String(socket.authorizationError);
     const isForOtherHost = reason === "ERR_TLS_CERT_ALTNAME_INVALID";
     const advice = isForOtherHost

@@ -1,7 +1,7 @@
 import { portOf } from "../settings/address.js";
 import { authorityIn } from "../settings/credentials.js";
 import { now } from "../time.js";
-import { Untrusted } from "./authority.js";
+import { HandshakeFailure, Untrusted } from "./authority.js";
 import { Exchange } from "./exchange.js";
 import { closeIdleConnections } from "./pool.js";
 import { HostName } from "./resolver.js";
@@ -102,15 +102,16 @@ export class Server {
         const { origin } = route.url;
         const bySystem = { ...route, authority: undefined };
         const isOfCluster = clusterOrigins.has(origin);
-        return transmit(isOfCluster ? route : bySystem).catch(async (error) => {
-            if (!(error instanceof Untrusted))
-                throw error;
-            const incoming = await transmit(isOfCluster ? bySystem : route);
+        return transmit(isOfCluster ? route : bySystem).catch((first) => {
+            if (!(first instanceof HandshakeFailure))
+                throw first;
             if (isOfCluster)
                 clusterOrigins.delete(origin);
             else
                 clusterOrigins.add(origin);
-            return incoming;
+            return transmit(isOfCluster ? bySystem : route).catch((second) => {
+                throw second instanceof Untrusted && (isOfCluster || !(first instanceof Untrusted)) ? first : second;
+            });
         });
     }
 }
