@@ -237,7 +237,7 @@ export class Client implements AsyncDisposable {
         this.#transport.close();
         await Promise.allSettled(this.#claims);
         await this.#transport.cleanups.settle();
-        this.#transport.closeIdleConnections();
+        this.#transport.disconnect();
     }
 
     async [Symbol.asyncDispose](): Promise<void> {

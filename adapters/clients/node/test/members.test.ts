@@ -99,6 +99,18 @@ test("a renewal goes to a member if a stranger has the configured address", asyn
     assert(lock.held);
 });
 
+test("a client that is being closed finds a member for its withdrawals", async (t) => {
+    const { events, home, member, client } = await cluster(t);
+    await client.push("q", "x");
+    home.does.reply = undefined;
+    const claim = assert.rejects(client.lock("a"), { code: "closed" });
+    await once(home.server, "request");
+    home.does.reply = NOT_READY;
+    await Promise.all([client.close(), claim]);
+    while (!member.requests().some(({ url }) => url === "/v1/claims:withdraw"))
+        await once(events, "/v1/claims:withdraw", { signal: AbortSignal.timeout(20_000) });
+});
+
 test("no member is used without discovery, or from a malformed list", async (t) => {
     const setVariables = variablesOf(t);
     for (const [TENURE_DISCOVERY, further] of [

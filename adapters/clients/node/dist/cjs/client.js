@@ -187,7 +187,7 @@ class Client {
         this.#transport.close();
         await Promise.allSettled(this.#claims);
         await this.#transport.cleanups.settle();
-        this.#transport.closeIdleConnections();
+        this.#transport.disconnect();
     }
     async [Symbol.asyncDispose]() {
         await this.close();

@@ -147,7 +147,7 @@ export class Client {
         this.#transport.close();
         await Promise.allSettled(this.#claims);
         await this.#transport.cleanups.settle();
-        this.#transport.closeIdleConnections();
+        this.#transport.disconnect();
     }
     async [Symbol.asyncDispose]() {
         await this.close();

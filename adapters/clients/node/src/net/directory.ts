@@ -27,10 +27,10 @@ export class Directory {
     /** The client uses loopback by default, and has neither warned of that nor heard that the server is for tests. */
     #owesWarning: boolean;
 
-    constructor(settings: Settings, closed: AbortSignal) {
+    constructor(settings: Settings) {
         this.hosts = settings.urls.map((address) => new Host({ address, role: "configured" }, settings));
-        this.members = new Learned("member", settings, closed);
-        this.#owner = new Learned("owner", settings, closed);
+        this.members = new Learned("member", settings);
+        this.#owner = new Learned("owner", settings);
         this.#settings = settings;
         this.#owesWarning = !settings.isConfigured;
     }
@@ -112,8 +112,10 @@ export class Directory {
         if (server.place.role !== "owner") this.members.onFailure(server);
     }
 
-    closeIdleConnections(): void {
-        for (const each of [...this.hosts, this.#owner, this.members]) each.closeIdleConnections();
+    disconnect(): void {
+        for (const host of this.hosts) host.closeIdleConnections();
+        this.#owner.disconnect();
+        this.members.disconnect();
     }
 
     #groupsFor({ isRaw }: Routed): Learned[] {

@@ -38,15 +38,15 @@ interface Group {
 export class Learned {
     readonly #role: "owner" | "member";
     readonly #settings: Settings;
-    readonly #closed: AbortSignal;
     readonly #listeners = new Set<() => void>();
+    /** Ends the checks that are under way. */
+    #checks = new AbortController();
     #group: Group | undefined;
     #isWanted: boolean;
 
-    constructor(role: "owner" | "member", settings: Settings, closed: AbortSignal) {
+    constructor(role: "owner" | "member", settings: Settings) {
         this.#role = role;
         this.#settings = settings;
-        this.#closed = closed;
         this.#isWanted = role === "owner";
     }
 
@@ -102,15 +102,19 @@ export class Learned {
         if (!group.server && now() >= group.checked + interval) this.#checkAll(group);
     }
 
-    closeIdleConnections(): void {
+    /** Ends the checks, and closes idle connections. A later failure, as of a release, starts new checks. */
+    disconnect(): void {
+        this.#checks.abort();
+        this.#checks = new AbortController();
+        if (this.#group) this.#group.urgentUntil = 0;
         for (const host of this.#group?.hosts ?? []) host.closeIdleConnections();
     }
 
     #checkAll(group: Group): void {
-        if (this.#closed.aborted) return;
+        const { signal } = this.#checks;
         group.checked = now();
         for (const host of group.hosts) {
-            const checkEach = () => host.servers.forEach((server) => void this.#check(group, server));
+            const checkEach = () => host.servers.forEach((server) => void this.#check(group, server, signal));
             // If the name has no address, the check of its one server reports that.
             if (host.name.ips.length > 0) checkEach();
             else host.name.resolved().then(checkEach, checkEach);
@@ -123,8 +127,8 @@ export class Learned {
         if (isLatest && this.#isWanted && !group.server && checked < group.urgentUntil) this.#checkAll(group);
     }
 
-    async #check(group: Group, server: Server): Promise<void> {
-        const options = { signals: [this.#closed], background: true };
+    async #check(group: Group, server: Server, signal: AbortSignal): Promise<void> {
+        const options = { signals: [signal], background: true };
         const exchange = server.send({ method: "GET", path: "/readyz", isAnonymous: true, background: true });
         exchange.answer.catch(() => {}); // a closed client does not wait for it
         try {

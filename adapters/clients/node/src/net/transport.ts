@@ -49,7 +49,7 @@ export class Transport {
     constructor(settings: Settings) {
         this.cleanups = new Cleanups(settings.log);
         this.#settings = settings;
-        this.#directory = new Directory(settings, this.closed);
+        this.#directory = new Directory(settings);
     }
 
     get patience(): number {
@@ -70,8 +70,9 @@ export class Transport {
         this.#closer.abort(new TenureError("closed", "the client is closed: make a new one"));
     }
 
-    closeIdleConnections(): void {
-        this.#directory.closeIdleConnections();
+    /** Ends the checks of learned servers, and closes idle connections. */
+    disconnect(): void {
+        this.#directory.disconnect();
     }
 
     /** Keeps the list of members current, until the returned function is called. */

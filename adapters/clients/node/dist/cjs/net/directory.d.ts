@@ -12,7 +12,7 @@ export declare class Directory {
     #private;
     readonly hosts: readonly Host[];
     readonly members: Learned;
-    constructor(settings: Settings, closed: AbortSignal);
+    constructor(settings: Settings);
     get configured(): Server[];
     get hasSeveral(): boolean;
     /** The configured server at which a request begins. */
@@ -34,5 +34,5 @@ export declare class Directory {
     /** `isApi`: the request was for a path under /v1, whose answer tells whether the server runs with `--dev`. */
     onServed(server: Server, isApi: boolean): void;
     onFailure(server: Server): void;
-    closeIdleConnections(): void;
+    disconnect(): void;
 }

@@ -18,10 +18,10 @@ class Directory {
     #membersVersion = "0";
     /** The client uses loopback by default, and has neither warned of that nor heard that the server is for tests. */
     #owesWarning;
-    constructor(settings, closed) {
+    constructor(settings) {
         this.hosts = settings.urls.map((address) => new server_js_1.Host({ address, role: "configured" }, settings));
-        this.members = new learned_js_1.Learned("member", settings, closed);
-        this.#owner = new learned_js_1.Learned("owner", settings, closed);
+        this.members = new learned_js_1.Learned("member", settings);
+        this.#owner = new learned_js_1.Learned("owner", settings);
         this.#settings = settings;
         this.#owesWarning = !settings.isConfigured;
     }
@@ -99,9 +99,11 @@ class Directory {
         if (server.place.role !== "owner")
             this.members.onFailure(server);
     }
-    closeIdleConnections() {
-        for (const each of [...this.hosts, this.#owner, this.members])
-            each.closeIdleConnections();
+    disconnect() {
+        for (const host of this.hosts)
+            host.closeIdleConnections();
+        this.#owner.disconnect();
+        this.members.disconnect();
     }
     #groupsFor({ isRaw }) {
         return isRaw ? [this.members] : [this.#owner, this.members];

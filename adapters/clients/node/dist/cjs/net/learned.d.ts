@@ -11,7 +11,7 @@ import { type Server } from "./server.js";
  */
 export declare class Learned {
     #private;
-    constructor(role: "owner" | "member", settings: Settings, closed: AbortSignal);
+    constructor(role: "owner" | "member", settings: Settings);
     get isKnown(): boolean;
     get hasServed(): boolean;
     /** The server that gets the next request, if any. */
@@ -22,5 +22,6 @@ export declare class Learned {
     onServed(server: Server): void;
     /** Stops using the group's server if that has failed, and looks for one if there is none. */
     onFailure(server: Server): void;
-    closeIdleConnections(): void;
+    /** Ends the checks, and closes idle connections. A later failure, as of a release, starts new checks. */
+    disconnect(): void;
 }

@@ -23,14 +23,14 @@ const INTERVAL_MS = { usual: 60_000, recovery: 1000, repetition: CHECK_MS.connec
 class Learned {
     #role;
     #settings;
-    #closed;
     #listeners = new Set();
+    /** Ends the checks that are under way. */
+    #checks = new AbortController();
     #group;
     #isWanted;
-    constructor(role, settings, closed) {
+    constructor(role, settings) {
         this.#role = role;
         this.#settings = settings;
-        this.#closed = closed;
         this.#isWanted = role === "owner";
     }
     get isKnown() {
@@ -86,16 +86,20 @@ class Learned {
         if (!group.server && (0, time_js_1.now)() >= group.checked + interval)
             this.#checkAll(group);
     }
-    closeIdleConnections() {
+    /** Ends the checks, and closes idle connections. A later failure, as of a release, starts new checks. */
+    disconnect() {
+        this.#checks.abort();
+        this.#checks = new AbortController();
+        if (this.#group)
+            this.#group.urgentUntil = 0;
         for (const host of this.#group?.hosts ?? [])
             host.closeIdleConnections();
     }
     #checkAll(group) {
-        if (this.#closed.aborted)
-            return;
+        const { signal } = this.#checks;
         group.checked = (0, time_js_1.now)();
         for (const host of group.hosts) {
-            const checkEach = () => host.servers.forEach((server) => void this.#check(group, server));
+            const checkEach = () => host.servers.forEach((server) => void this.#check(group, server, signal));
             // If the name has no address, the check of its one server reports that.
             if (host.name.ips.length > 0)
                 checkEach();
@@ -109,8 +113,8 @@ class Learned {
         if (isLatest && this.#isWanted && !group.server && checked < group.urgentUntil)
             this.#checkAll(group);
     }
-    async #check(group, server) {
-        const options = { signals: [this.#closed], background: true };
+    async #check(group, server, signal) {
+        const options = { signals: [signal], background: true };
         const exchange = server.send({ method: "GET", path: "/readyz", isAnonymous: true, background: true });
         exchange.answer.catch(() => { }); // a closed client does not wait for it
         try {

@@ -14,7 +14,8 @@ export declare class Transport {
     get closed(): AbortSignal;
     /** Cancels all requests except cleanups, and refuses new ones. */
     close(): void;
-    closeIdleConnections(): void;
+    /** Ends the checks of learned servers, and closes idle connections. */
+    disconnect(): void;
     /** Keeps the list of members current, until the returned function is called. */
     followMembers(): () => void;
     send<Body>(request: Request): Promise<Answer<Body>>;

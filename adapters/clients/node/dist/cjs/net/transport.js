@@ -36,7 +36,7 @@ class Transport {
     constructor(settings) {
         this.cleanups = new cleanups_js_1.Cleanups(settings.log);
         this.#settings = settings;
-        this.#directory = new directory_js_1.Directory(settings, this.closed);
+        this.#directory = new directory_js_1.Directory(settings);
     }
     get patience() {
         return this.#settings.patience;
@@ -52,8 +52,9 @@ class Transport {
     close() {
         this.#closer.abort(new errors_js_1.TenureError("closed", "the client is closed: make a new one"));
     }
-    closeIdleConnections() {
-        this.#directory.closeIdleConnections();
+    /** Ends the checks of learned servers, and closes idle connections. */
+    disconnect() {
+        this.#directory.disconnect();
     }
     /** Keeps the list of members current, until the returned function is called. */
     followMembers() {

@@ -12,10 +12,10 @@ export class Directory {
     #preferred;
     #membersVersion = "0";
     #owesWarning;
-    constructor(settings, closed) {
+    constructor(settings) {
         this.hosts = settings.urls.map((address) => new Host({ address, role: "configured" }, settings));
-        this.members = new Learned("member", settings, closed);
-        this.#owner = new Learned("owner", settings, closed);
+        this.members = new Learned("member", settings);
+        this.#owner = new Learned("owner", settings);
         this.#settings = settings;
         this.#owesWarning = !settings.isConfigured;
     }
@@ -84,9 +84,11 @@ export class Directory {
         if (server.place.role !== "owner")
             this.members.onFailure(server);
     }
-    closeIdleConnections() {
-        for (const each of [...this.hosts, this.#owner, this.members])
-            each.closeIdleConnections();
+    disconnect() {
+        for (const host of this.hosts)
+            host.closeIdleConnections();
+        this.#owner.disconnect();
+        this.members.disconnect();
     }
     #groupsFor({ isRaw }) {
         return isRaw ? [this.members] : [this.#owner, this.members];

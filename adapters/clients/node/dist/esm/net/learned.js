@@ -7,14 +7,13 @@ const INTERVAL_MS = { usual: 60_000, recovery: 1000, repetition: CHECK_MS.connec
 export class Learned {
     #role;
     #settings;
-    #closed;
     #listeners = new Set();
+    #checks = new AbortController();
     #group;
     #isWanted;
-    constructor(role, settings, closed) {
+    constructor(role, settings) {
         this.#role = role;
         this.#settings = settings;
-        this.#closed = closed;
         this.#isWanted = role === "owner";
     }
     get isKnown() {
@@ -65,16 +64,19 @@ export class Learned {
         if (!group.server && now() >= group.checked + interval)
             this.#checkAll(group);
     }
-    closeIdleConnections() {
+    disconnect() {
+        this.#checks.abort();
+        this.#checks = new AbortController();
+        if (this.#group)
+            this.#group.urgentUntil = 0;
         for (const host of this.#group?.hosts ?? [])
             host.closeIdleConnections();
     }
     #checkAll(group) {
-        if (this.#closed.aborted)
-            return;
+        const { signal } = this.#checks;
         group.checked = now();
         for (const host of group.hosts) {
-            const checkEach = () => host.servers.forEach((server) => void this.#check(group, server));
+            const checkEach = () => host.servers.forEach((server) => void this.#check(group, server, signal));
             if (host.name.ips.length > 0)
                 checkEach();
             else
@@ -87,8 +89,8 @@ export class Learned {
         if (isLatest && this.#isWanted && !group.server && checked < group.urgentUntil)
             this.#checkAll(group);
     }
-    async #check(group, server) {
-        const options = { signals: [this.#closed], background: true };
+    async #check(group, server, signal) {
+        const options = { signals: [signal], background: true };
         const exchange = server.send({ method: "GET", path: "/readyz", isAnonymous: true, background: true });
         exchange.answer.catch(() => { });
         try {

@@ -24,7 +24,7 @@ export class Transport {
     constructor(settings) {
         this.cleanups = new Cleanups(settings.log);
         this.#settings = settings;
-        this.#directory = new Directory(settings, this.closed);
+        this.#directory = new Directory(settings);
     }
     get patience() {
         return this.#settings.patience;
@@ -38,8 +38,8 @@ export class Transport {
     close() {
         this.#closer.abort(new TenureError("closed", "the client is closed: make a new one"));
     }
-    closeIdleConnections() {
-        this.#directory.closeIdleConnections();
+    disconnect() {
+        this.#directory.disconnect();
     }
     followMembers() {
         if (!this.#settings.discovery)
