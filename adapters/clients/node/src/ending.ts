@@ -80,7 +80,9 @@ export class Ending {
         const lease = this.#lease;
         // When the lease is over, a release has nothing left to do.
         const patience = Math.min(lease.patience, Math.max(lease.left, CLEANUP_MS));
-        const { body } = await lease.send<ReleasedBody>("", { method: "DELETE", key, patience, isCleanup: true });
+        // The program's wait for it keeps the process alive.
+        const cleanup = { key, patience, isCleanup: true, background: true };
+        const { body } = await lease.send<ReleasedBody>("", { method: "DELETE", ...cleanup });
         if (body.already && isFirstCall && lease.left > 0) lease.lose("it had ended before its release");
     }
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { Client, LockLost, Unavailable } from "tenure";
-import { GRANT, type Reply, mock, problem, recorder, suspender } from "./mock.js";
+import { GRANT, type Reply, mock, problem, recorder, runProgram, suspender } from "./mock.js";
 
 /** A client of a server that grants each claim, and gives `server.reply` to each request with a token. */
 async function scene(t: TestContext) {
@@ -159,4 +159,13 @@ test("a signal, or the timeout of the claim, ends the wait for a release, and `c
     outage.abort();
     await client.close();
     assert.equal(seen.filter(({ method, response }) => method === "DELETE" && response.statusCode === 200).length, 2);
+});
+
+test("a release that the program no longer awaits keeps it alive only for a while", async (t) => {
+    const { urls } = await mock(t, ({ method }) => (method === "POST" ? GRANT : problem(503, "no-quorum")));
+    const program = `
+    const client = new tenure.Client({ urls: "${urls}", patience: "1h", logger: { warn: console.log } });
+    const lock = await client.lock("a", { ttl: "1h" });
+    await lock.release({ signal: AbortSignal.timeout(100) }).catch((error) => console.log(error.name));`;
+    assert.match(await runProgram(program), /^TimeoutError\nno server has confirmed 1 of/);
 });

@@ -57,7 +57,8 @@ export class Ending {
     async #release(key, isFirstCall) {
         const lease = this.#lease;
         const patience = Math.min(lease.patience, Math.max(lease.left, CLEANUP_MS));
-        const { body } = await lease.send("", { method: "DELETE", key, patience, isCleanup: true });
+        const cleanup = { key, patience, isCleanup: true, background: true };
+        const { body } = await lease.send("", { method: "DELETE", ...cleanup });
         if (body.already && isFirstCall && lease.left > 0)
             lease.lose("it had ended before its release");
     }

@@ -48,6 +48,6 @@ export interface Request extends Accepted, Routed {
     signal?: AbortSignal;
     /** The request gives something back, so it also works after `close()`. */
     isCleanup?: boolean;
-    /** The request keeps no process alive, and belongs to no trace. */
+    /** The request keeps no process alive. Unless it has a `key`, it belongs to no trace. */
     background?: boolean;
 }

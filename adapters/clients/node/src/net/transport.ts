@@ -183,7 +183,7 @@ export class Transport {
 
     #traced(request: Request): Request {
         try {
-            const traceparent = request.background ? undefined : this.#settings.traceparent();
+            const traceparent = request.background && !request.key ? undefined : this.#settings.traceparent();
             return traceparent ? { ...request, headers: { traceparent, ...request.headers } } : request;
         } catch (error) {
             this.log.warnOnce(`a request has no trace context, because traceparent failed: ${String(error)}`);

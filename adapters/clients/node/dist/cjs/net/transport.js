@@ -170,7 +170,7 @@ class Transport {
     }
     #traced(request) {
         try {
-            const traceparent = request.background ? undefined : this.#settings.traceparent();
+            const traceparent = request.background && !request.key ? undefined : this.#settings.traceparent();
             return traceparent ? { ...request, headers: { traceparent, ...request.headers } } : request;
         }
         catch (error) {
