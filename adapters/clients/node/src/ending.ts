@@ -15,9 +15,18 @@ const REASON_BYTES = 255;
 /** The text of a reason or an exception, cut to what the servers keep. */
 function reasonText(reason: unknown): string | undefined {
     if (reason === undefined || reason === null) return undefined;
-    const text = typeof reason === "string" || types.isNativeError(reason) ? String(reason) : inspect(reason);
     const bytes = Buffer.alloc(REASON_BYTES);
-    return bytes.toString("utf8", 0, new TextEncoder().encodeInto(text, bytes).written) || undefined;
+    return bytes.toString("utf8", 0, new TextEncoder().encodeInto(textOf(reason), bytes).written) || undefined;
+}
+
+function textOf(reason: unknown): string {
+    try {
+        // A `DOMException` is not a native error, and an error of another realm is not an `Error`.
+        const isError = reason instanceof Error || types.isNativeError(reason);
+        return isError || typeof reason === "string" ? String(reason) : inspect(reason);
+    } catch {
+        return ""; // the attempt must end even so
+    }
 }
 
 /** A call that ends a lease. Its repetition has the same key, and therefore the same reason. */

@@ -145,6 +145,20 @@ test("a reason is cut between characters, and stays the same while its key does"
     assert.deepEqual([...new Set(ends().map(({ body }) => body["reason"]))], [`\ufffd${"😀".repeat(63)}`]);
 });
 
+test("an item fails with any exception, and its reason has no stack trace", async (t) => {
+    const { client, server, ends } = await scene(t);
+    server.reply = [200, {}];
+    const unprintable = Object.assign(new Error(), { message: Object.create(null) as unknown });
+    for (const error of [new DOMException("too slow", "TimeoutError"), unprintable]) {
+        const failed = client.withItem("q", () => Promise.reject(error));
+        await assert.rejects(failed, (thrown) => thrown === error);
+    }
+    assert.deepEqual(
+        ends().map(({ body }) => body["reason"]),
+        ["TimeoutError: too slow", undefined],
+    );
+});
+
 test("a signal, or the timeout of the claim, ends the wait for a release, and `close` awaits that", async (t) => {
     const outage = new AbortController();
     const { urls, seen } = await mock(t, ({ method }) =>

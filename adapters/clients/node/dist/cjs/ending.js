@@ -13,9 +13,18 @@ const REASON_BYTES = 255;
 function reasonText(reason) {
     if (reason === undefined || reason === null)
         return undefined;
-    const text = typeof reason === "string" || node_util_1.types.isNativeError(reason) ? String(reason) : (0, node_util_1.inspect)(reason);
     const bytes = Buffer.alloc(REASON_BYTES);
-    return bytes.toString("utf8", 0, new TextEncoder().encodeInto(text, bytes).written) || undefined;
+    return bytes.toString("utf8", 0, new TextEncoder().encodeInto(textOf(reason), bytes).written) || undefined;
+}
+function textOf(reason) {
+    try {
+        // A `DOMException` is not a native error, and an error of another realm is not an `Error`.
+        const isError = reason instanceof Error || node_util_1.types.isNativeError(reason);
+        return isError || typeof reason === "string" ? String(reason) : (0, node_util_1.inspect)(reason);
+    }
+    catch {
+        return ""; // the attempt must end even so
+    }
 }
 /** Ends one lease. A call can be repeated after an error. */
 class Ending {

@@ -7,9 +7,17 @@ const REASON_BYTES = 255;
 function reasonText(reason) {
     if (reason === undefined || reason === null)
         return undefined;
-    const text = typeof reason === "string" || types.isNativeError(reason) ? String(reason) : inspect(reason);
     const bytes = Buffer.alloc(REASON_BYTES);
-    return bytes.toString("utf8", 0, new TextEncoder().encodeInto(text, bytes).written) || undefined;
+    return bytes.toString("utf8", 0, new TextEncoder().encodeInto(textOf(reason), bytes).written) || undefined;
+}
+function textOf(reason) {
+    try {
+        const isError = reason instanceof Error || types.isNativeError(reason);
+        return isError || typeof reason === "string" ? String(reason) : inspect(reason);
+    }
+    catch {
+        return "";
+    }
 }
 export class Ending {
     #lease;
