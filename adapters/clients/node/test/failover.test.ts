@@ -130,6 +130,20 @@ test("after a status from 500 no idle connection is used, since a balancer would
     assert(!ports.includes(seen[4]!.response.req.socket.remotePort));
 });
 
+test("calls that are cancelled before their timeout leave a server that has answered none for 2 s", async (t) => {
+    const suspend = suspender(t);
+    let cancel: AbortController | undefined;
+    const first = await mock(t, () => (cancel ? cancel.abort() : PUSHED));
+    const second = await mock(t, () => PUSHED);
+    const client = new Client({ urls: [first.urls, second.urls] });
+    for (const isCancelled of [true, false, true, true, false]) {
+        cancel = isCancelled ? new AbortController() : undefined;
+        await client.push("q", "x", { signal: cancel?.signal }).catch(() => {});
+        suspend(2000);
+    }
+    assert.deepEqual([first.seen.length, second.seen.length], [4, 1]);
+});
+
 test("the timeout doubles only after a round through all servers", async (t) => {
     const silent = await Promise.all([1, 2, 3, 4].map(() => mock(t, () => {})));
     const ready = await mock(t, () => GRANT);

@@ -50,6 +50,8 @@ export class Host {
 export class Server {
     /** When it last answered with a status below 500, unless it has since answered with another. */
     healthyAt = -Infinity;
+    /** When a program first cancelled an attempt here, since the last answer or failure. */
+    #cancelledAt: number | undefined;
     readonly #host: Host;
     #ip: string | undefined;
     /** The address with the port that has answered. */
@@ -84,8 +86,14 @@ export class Server {
 
     /** A balancer chooses a server only for a new connection, and the name may have other addresses by now. */
     onFailure(): void {
+        this.#cancelledAt = undefined;
         this.closeIdleConnections();
         this.name.onFailure();
+    }
+
+    /** Takes note of a cancelled attempt. Returns the time for which the server has got such, and answered nothing. */
+    onCancelled(): number {
+        return now() - (this.#cancelledAt ??= now());
     }
 
     /** Sends one request, with the API key if the server may have it. */
@@ -104,6 +112,7 @@ export class Server {
             if (!this.ip) await this.name.resolved();
             return this.#sendToEitherPort(async (url) => {
                 const incoming = await this.#sendWithEitherTrust({ url, ip: this.ip!, ca, authority }, transmit);
+                this.#cancelledAt = undefined;
                 this.healthyAt = incoming.status < 500 ? now() : -Infinity;
                 if (incoming.headers["lock-index"] !== undefined) this.#known = url;
                 return incoming;

@@ -127,7 +127,10 @@ export class Transport {
             // After a failure, a request goes to a learned server or a new address as soon as that is found. It does
             // so only once, since one that fails requests would leave a slow server no time to answer.
             const mayLeave: boolean = !learned && !failures.isEmpty && !hasLeft;
-            const outcome = await this.#try(server, request, index, progress, mayLeave);
+            const outcome = await this.#try(server, request, index, progress, mayLeave).catch((reason: unknown) => {
+                this.#onCancelled(server, request);
+                throw reason;
+            });
             if (isFinal(outcome)) return outcome;
             if (outcome.mistake) throw outcome.mistake;
             if (outcome === LEFT) {
@@ -163,6 +166,13 @@ export class Transport {
         this.log.write("debug", `${method} ${path} failed at ${server.label}: ${message}`);
         if (kind !== "busy" && kind !== "late") server.onFailure(); // new connections would add to its load
         this.#directory.onFailure(server);
+    }
+
+    /** Calls that are all cancelled before their timeout would never leave a silent server. */
+    #onCancelled(server: Server, request: Request): void {
+        if (!request.signal?.aborted || server.onCancelled() < TIMEOUT_MS.first) return;
+        this.#onFailure(server, request, TIMEOUT);
+        this.#directory.moveOnFrom(server);
     }
 
     /** Whether further attempts would fail in the same way. */

@@ -34,6 +34,8 @@ export declare class Server {
     closeIdleConnections(): void;
     /** A balancer chooses a server only for a new connection, and the name may have other addresses by now. */
     onFailure(): void;
+    /** Takes note of a cancelled attempt. Returns the time for which the server has got such, and answered nothing. */
+    onCancelled(): number;
     /** Sends one request, with the API key if the server may have it. */
     send(outgoing: Outgoing): Exchange;
 }

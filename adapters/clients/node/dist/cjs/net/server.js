@@ -42,6 +42,8 @@ exports.Host = Host;
 class Server {
     /** When it last answered with a status below 500, unless it has since answered with another. */
     healthyAt = -Infinity;
+    /** When a program first cancelled an attempt here, since the last answer or failure. */
+    #cancelledAt;
     #host;
     #ip;
     /** The address with the port that has answered. */
@@ -70,8 +72,13 @@ class Server {
     }
     /** A balancer chooses a server only for a new connection, and the name may have other addresses by now. */
     onFailure() {
+        this.#cancelledAt = undefined;
         this.closeIdleConnections();
         this.name.onFailure();
+    }
+    /** Takes note of a cancelled attempt. Returns the time for which the server has got such, and answered nothing. */
+    onCancelled() {
+        return (0, time_js_1.now)() - (this.#cancelledAt ??= (0, time_js_1.now)());
     }
     /** Sends one request, with the API key if the server may have it. */
     send(outgoing) {
@@ -90,6 +97,7 @@ class Server {
                 await this.name.resolved();
             return this.#sendToEitherPort(async (url) => {
                 const incoming = await this.#sendWithEitherTrust({ url, ip: this.ip, ca, authority }, transmit);
+                this.#cancelledAt = undefined;
                 this.healthyAt = incoming.status < 500 ? (0, time_js_1.now)() : -Infinity;
                 if (incoming.headers["lock-index"] !== undefined)
                     this.#known = url;

@@ -109,7 +109,10 @@ class Transport {
             // After a failure, a request goes to a learned server or a new address as soon as that is found. It does
             // so only once, since one that fails requests would leave a slow server no time to answer.
             const mayLeave = !learned && !failures.isEmpty && !hasLeft;
-            const outcome = await this.#try(server, request, index, progress, mayLeave);
+            const outcome = await this.#try(server, request, index, progress, mayLeave).catch((reason) => {
+                this.#onCancelled(server, request);
+                throw reason;
+            });
             if ((0, outcome_js_1.isFinal)(outcome))
                 return outcome;
             if (outcome.mistake)
@@ -153,6 +156,13 @@ class Transport {
         if (kind !== "busy" && kind !== "late")
             server.onFailure(); // new connections would add to its load
         this.#directory.onFailure(server);
+    }
+    /** Calls that are all cancelled before their timeout would never leave a silent server. */
+    #onCancelled(server, request) {
+        if (!request.signal?.aborted || server.onCancelled() < schedule_js_1.TIMEOUT_MS.first)
+            return;
+        this.#onFailure(server, request, outcome_js_1.TIMEOUT);
+        this.#directory.moveOnFrom(server);
     }
     /** Whether further attempts would fail in the same way. */
     #isRejected(request, failures) {

@@ -31,6 +31,7 @@ export class Host {
 }
 export class Server {
     healthyAt = -Infinity;
+    #cancelledAt;
     #host;
     #ip;
     #known;
@@ -56,8 +57,12 @@ export class Server {
             closeIdleConnections(this.ip, portOf(this.#known ?? this.place.address));
     }
     onFailure() {
+        this.#cancelledAt = undefined;
         this.closeIdleConnections();
         this.name.onFailure();
+    }
+    onCancelled() {
+        return now() - (this.#cancelledAt ??= now());
     }
     send(outgoing) {
         const { address, group } = this.place;
@@ -75,6 +80,7 @@ export class Server {
                 await this.name.resolved();
             return this.#sendToEitherPort(async (url) => {
                 const incoming = await this.#sendWithEitherTrust({ url, ip: this.ip, ca, authority }, transmit);
+                this.#cancelledAt = undefined;
                 this.healthyAt = incoming.status < 500 ? now() : -Infinity;
                 if (incoming.headers["lock-index"] !== undefined)
                     this.#known = url;

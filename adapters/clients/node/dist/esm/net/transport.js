@@ -91,7 +91,10 @@ export class Transport {
                 throw failures.error();
             const isCutShort = schedule.left < schedule.timeout;
             const mayLeave = !learned && !failures.isEmpty && !hasLeft;
-            const outcome = await this.#try(server, request, index, progress, mayLeave);
+            const outcome = await this.#try(server, request, index, progress, mayLeave).catch((reason) => {
+                this.#onCancelled(server, request);
+                throw reason;
+            });
             if (isFinal(outcome))
                 return outcome;
             if (outcome.mistake)
@@ -134,6 +137,12 @@ export class Transport {
         if (kind !== "busy" && kind !== "late")
             server.onFailure();
         this.#directory.onFailure(server);
+    }
+    #onCancelled(server, request) {
+        if (!request.signal?.aborted || server.onCancelled() < TIMEOUT_MS.first)
+            return;
+        this.#onFailure(server, request, TIMEOUT);
+        this.#directory.moveOnFrom(server);
     }
     #isRejected(request, failures) {
         if (failures.problem && (failures.isComplete || !this.#settings.apiKey()))
