@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { Client, LockLost } from "tenure";
-import { GRANT, PEM, mock, problem, runProgram, suspender } from "./mock.js";
+import { GRANT, PEM, folderOf, mock, problem, runProgram, suspender } from "./mock.js";
 
 test("a suspend counts, and the signal knows it before any timer", async (t) => {
     const suspend = suspender(t);
@@ -110,6 +110,16 @@ test("a new API key in the file is used at once, and the last one while there is
         writeFileSync(file, text);
         assert.equal(await client.push("q", "x"), "Bearer tnr_b_1");
     }
+});
+
+test("a claim goes on with the new API key if the old one ends while it waits", async (t) => {
+    const file = join(folderOf(t), "key");
+    writeFileSync(file, "tnr_old");
+    const { urls } = await mock(t, ({ headers }) => {
+        writeFileSync(file, "tnr_new");
+        return headers.authorization === "Bearer tnr_new" ? GRANT : problem(401, "unauthenticated");
+    });
+    assert.equal(await new Client({ urls, apiKey: `@${file}` }).withLock("a", ({ fence }) => fence), 7);
 });
 
 test("a new authority in the file is used at once, and the last one while there is none", async (t) => {

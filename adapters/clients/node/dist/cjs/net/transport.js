@@ -105,6 +105,7 @@ class Transport {
             const index = this.#indexOf(request); // before the clock: one from after a long pause would let a late copy pass
             if (schedule.left <= 0)
                 throw failures.error();
+            const apiKey = this.#settings.apiKey();
             const isCutShort = schedule.left < schedule.timeout;
             // After a failure, a request goes to a learned server or a new address as soon as that is found. It does
             // so only once, since one that fails requests would leave a slow server no time to answer.
@@ -117,6 +118,8 @@ class Transport {
                 return outcome;
             if (outcome.mistake)
                 throw outcome.mistake;
+            if (outcome.problem && this.#settings.apiKey() !== apiKey)
+                continue; // its file has been replaced
             if (outcome === LEFT) {
                 hasLeft = true;
             }

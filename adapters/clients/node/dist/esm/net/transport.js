@@ -89,6 +89,7 @@ export class Transport {
             const index = this.#indexOf(request);
             if (schedule.left <= 0)
                 throw failures.error();
+            const apiKey = this.#settings.apiKey();
             const isCutShort = schedule.left < schedule.timeout;
             const mayLeave = !learned && !failures.isEmpty && !hasLeft;
             const outcome = await this.#try(server, request, index, progress, mayLeave).catch((reason) => {
@@ -99,6 +100,8 @@ export class Transport {
                 return outcome;
             if (outcome.mistake)
                 throw outcome.mistake;
+            if (outcome.problem && this.#settings.apiKey() !== apiKey)
+                continue;
             if (outcome === LEFT) {
                 hasLeft = true;
             }
