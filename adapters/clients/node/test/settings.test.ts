@@ -54,12 +54,27 @@ test("a file about another cluster gives nothing", async (t) => {
     assert.equal(await push({}), `/v1/zones/shop/queues/q/items Bearer ${keyOf("1", "a")}`);
     assert.equal(await push({ apiKey: "", zone: "" }), "/v1/queues/q/items undefined");
     assert.match(await push({ apiKey: keyOf("2", "a") }), /zones\/shop/);
-    assert.doesNotMatch(await push({ apiKey: keyOf("2", "b") }), /zones/);
     assert.doesNotMatch(await push({ urls: other.urls }), /zones/);
     assert.equal(other.seen[0]!.headers.authorization, undefined);
     rmSync(join(home, ".config/tenure/key"));
     assert.match(await push({ apiKey: keyOf("2", "a") }), /zones\/shop/);
     assert.throws(() => client(), /cannot read .*tenure\/key \(ENOENT\)/);
+});
+
+test("a file whose key names another authority counts only if it lists the address, else its zone gets a warning", async (t) => {
+    const { machine, client } = account(t);
+    const { urls } = await mirror(t);
+    writeFileSync(machine, `urls = "${urls}"\napi_key = "${keyOf("1", "a")}"\nzone = "shop"`);
+    const apiKey = keyOf("2", "b");
+    const logger = recorder();
+    assert.equal(
+        await client({}, { urls, apiKey, logger }).push("q", "x"),
+        `/v1/zones/shop/queues/q/items Bearer ${apiKey}`,
+    );
+    assert(!client({}, { apiKey, zone: "ci", logger }).urls.includes(`http://${urls}/`));
+    assert.equal(logger.warnings.length, 0);
+    client({}, { urls: "other.example", apiKey, logger });
+    assert.match(logger.warnings.join(), /machine.toml is skipped.*its zone shop does not apply/);
 });
 
 test("a key from a file goes without TLS only to an address of that file", async (t) => {

@@ -34,8 +34,21 @@ export function lists(source: Source, address: Address): boolean {
 /** The sources that count, the most important first. */
 export function sourcesOf(given: Source, env: NodeJS.ProcessEnv, log: Log): Source[] {
     const sources = [given, variables(env)];
+    const ofOtherClusters: Source[] = [];
     for (const file of [login(env, log), machineFile(env, log)]) {
-        if (file && addsTo(sources, file) && !isAboutOtherCluster(file, sources)) sources.push(file);
+        if (!file || !addsTo(sources, file)) continue;
+        const addresses = addressesIn(sources.find(hasAddresses) ?? {});
+        if (addresses.some((address) => address.isLoopback && !lists(file, address))) continue;
+        // During a rotation of the token key, the API keys of one cluster name two authorities.
+        const isOurs = addresses.some((address) => lists(file, address)) || !namesOtherAuthority(file, sources);
+        (isOurs ? sources : ofOtherClusters).push(file);
+    }
+    const skipped = ofOtherClusters.find(({ zone }) => zone !== undefined);
+    if (skipped && sources.every(({ zone }) => zone === undefined)) {
+        log.warnOnce(
+            `${skipped.file} is skipped, because its API key is of another cluster: its zone ${skipped.zone} does not ` +
+                "apply. Set TENURE_ZONE to choose the zone",
+        );
     }
     return sources;
 }
@@ -50,9 +63,7 @@ function addsTo(earlier: Source[], file: Source): boolean {
     return adds(hasAddresses) || names.some((name) => adds((source) => source[name] !== undefined));
 }
 
-function isAboutOtherCluster(file: Source, earlier: Source[]): boolean {
-    const addresses = addressesIn(earlier.find(hasAddresses) ?? {});
-    if (addresses.some((address) => address.isLoopback && !lists(file, address))) return true;
+function namesOtherAuthority(file: Source, earlier: Source[]): boolean {
     const ours = authorityOf(earlier.find(({ apiKey }) => apiKey !== undefined));
     return ours !== undefined && ours !== (authorityOf(file) ?? ours);
 }

@@ -25,9 +25,21 @@ function lists(source, address) {
 /** The sources that count, the most important first. */
 function sourcesOf(given, env, log) {
     const sources = [given, variables(env)];
+    const ofOtherClusters = [];
     for (const file of [login(env, log), machineFile(env, log)]) {
-        if (file && addsTo(sources, file) && !isAboutOtherCluster(file, sources))
-            sources.push(file);
+        if (!file || !addsTo(sources, file))
+            continue;
+        const addresses = addressesIn(sources.find(hasAddresses) ?? {});
+        if (addresses.some((address) => address.isLoopback && !lists(file, address)))
+            continue;
+        // During a rotation of the token key, the API keys of one cluster name two authorities.
+        const isOurs = addresses.some((address) => lists(file, address)) || !namesOtherAuthority(file, sources);
+        (isOurs ? sources : ofOtherClusters).push(file);
+    }
+    const skipped = ofOtherClusters.find(({ zone }) => zone !== undefined);
+    if (skipped && sources.every(({ zone }) => zone === undefined)) {
+        log.warnOnce(`${skipped.file} is skipped, because its API key is of another cluster: its zone ${skipped.zone} does not ` +
+            "apply. Set TENURE_ZONE to choose the zone");
     }
     return sources;
 }
@@ -39,10 +51,7 @@ function addsTo(earlier, file) {
     const names = ["apiKey", "zone", "discovery"];
     return adds(hasAddresses) || names.some((name) => adds((source) => source[name] !== undefined));
 }
-function isAboutOtherCluster(file, earlier) {
-    const addresses = addressesIn(earlier.find(hasAddresses) ?? {});
-    if (addresses.some((address) => address.isLoopback && !lists(file, address)))
-        return true;
+function namesOtherAuthority(file, earlier) {
     const ours = authorityOf(earlier.find(({ apiKey }) => apiKey !== undefined));
     return ours !== undefined && ours !== (authorityOf(file) ?? ours);
 }
