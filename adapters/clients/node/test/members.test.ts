@@ -141,3 +141,25 @@ test("a client asks for the members after a minute of silence, but only while it
     await lock.release();
     assert.equal(stopped.mock.callCount(), 2); // the other timer looks for a suspend
 });
+
+test("the request for the members leaves the index of raw requests alone", async (t) => {
+    const { setInterval } = globalThis;
+    t.mock.method(globalThis, "setInterval", (callback: () => void, ms: number) =>
+        setInterval(callback, ms === 60_000 ? 50 : ms),
+    );
+    const events = new EventEmitter();
+    const { urls, seen } = await mock(t, ({ url, headers, response }) => {
+        // Only a client that has read an answer sends this version.
+        if (url === "/v1/me") response.setHeader("tenure-members", '{"version":"1","group":"Perth","addresses":[]}');
+        if (headers["tenure-members"] === "1") events.emit("has read the members");
+        response.setHeader("lock-index", url === "/v1/me" ? "491" : "17");
+        return GRANT;
+    });
+    const client = new Client({ urls, logger: { warn() {} } });
+    t.after(() => client.close());
+    await client.request("GET", "/v1/zones/far/locks");
+    await client.lock("a", { ttl: "1h", wait: 0 });
+    await once(events, "has read the members");
+    await client.request("POST", "/v1/zones/far/locks/b");
+    assert.equal(seen.findLast(({ method }) => method === "POST")!.headers["sent-after"], "17");
+});

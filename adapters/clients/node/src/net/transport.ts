@@ -82,6 +82,7 @@ export class Transport {
             method: "GET",
             path: "/v1/me",
             isRaw: true,
+            ignoresIndex: true,
             background: true,
             patience: TIMEOUT_MS.most,
         } as const;
@@ -272,7 +273,7 @@ export class Transport {
         const exchange = server.send({ method, path, headers, body, background, needsNewConnection, onWrite });
         const outcome = exchange.answer.then((incoming): Outcome => {
             if (!request.wait && !request.silence) this.#latency = now() - sent;
-            this.#keepIndex(incoming, request.isRaw);
+            if (!request.ignoresIndex) this.#keepIndex(incoming, request.isRaw);
             this.#directory.onAnswer(server, incoming, request);
             const outcome = outcomeOf(incoming, sent, request);
             if (isFinal(outcome)) this.#onServed(server, path);

@@ -31,6 +31,8 @@ export interface Request extends Accepted, Routed {
     patience?: number;
     /** The time at which it fails, even if patience is left. */
     deadline?: number;
+    /** Its answer may be of another group's log than the program's requests, so its `Lock-Index` is not kept. */
+    ignoresIndex?: boolean;
     /** It fails with its first attempt. */
     isSingle?: boolean;
     /** It goes on although all servers are untrusted, or a proxy refuses it. */

@@ -64,6 +64,7 @@ class Transport {
             method: "GET",
             path: "/v1/me",
             isRaw: true,
+            ignoresIndex: true,
             background: true,
             patience: schedule_js_1.TIMEOUT_MS.most,
         };
@@ -260,7 +261,8 @@ class Transport {
         const outcome = exchange.answer.then((incoming) => {
             if (!request.wait && !request.silence)
                 this.#latency = (0, time_js_1.now)() - sent;
-            this.#keepIndex(incoming, request.isRaw);
+            if (!request.ignoresIndex)
+                this.#keepIndex(incoming, request.isRaw);
             this.#directory.onAnswer(server, incoming, request);
             const outcome = (0, outcome_js_1.outcomeOf)(incoming, sent, request);
             if ((0, outcome_js_1.isFinal)(outcome))

@@ -48,6 +48,7 @@ export class Transport {
             method: "GET",
             path: "/v1/me",
             isRaw: true,
+            ignoresIndex: true,
             background: true,
             patience: TIMEOUT_MS.most,
         };
@@ -235,7 +236,8 @@ export class Transport {
         const outcome = exchange.answer.then((incoming) => {
             if (!request.wait && !request.silence)
                 this.#latency = now() - sent;
-            this.#keepIndex(incoming, request.isRaw);
+            if (!request.ignoresIndex)
+                this.#keepIndex(incoming, request.isRaw);
             this.#directory.onAnswer(server, incoming, request);
             const outcome = outcomeOf(incoming, sent, request);
             if (isFinal(outcome))
