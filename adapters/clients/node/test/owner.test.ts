@@ -228,6 +228,13 @@ test("a renewal leaves a hanging server when the owner is found, but only once",
     owner.does.reply = first.does.reply = second.does.reply = GRANT;
 });
 
+test("without discovery the owner is not checked", async (t) => {
+    const { client } = await forwarded(t, [await member(t)], { discovery: false });
+    const sockets = countSockets(t);
+    await client.push("q", "x");
+    assert.equal(sockets(), 1);
+});
+
 test("a second move is followed", async (t) => {
     const [perth, oslo] = [await member(t), await member(t, { group: "Oslo" })];
     const { home, client } = await forwarded(t, [perth]);

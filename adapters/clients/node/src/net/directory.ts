@@ -86,13 +86,13 @@ export class Directory {
 
     /** Takes note of the servers that an answer names. */
     onAnswer({ place }: Server, incoming: Incoming, { isRaw }: Routed): void {
-        const owner = isRaw ? undefined : ownerIn(incoming, place.address);
+        const { urls, discovery } = this.#settings;
+        const owner = discovery && !isRaw ? ownerIn(incoming, place.address) : undefined;
         if (owner) this.#owner.learn(owner);
         const members = place.role === "owner" ? undefined : membersIn(incoming, place.address);
         if (!members) return;
         this.#membersVersion = members.version;
         if (members.isDev) this.#owesWarning = false;
-        const { urls, discovery } = this.#settings;
         const addresses = members.addresses.filter(({ origin }) => !urls.some((url) => url.origin === origin));
         if (discovery) this.members.learn({ group: members.group, addresses });
     }

@@ -69,7 +69,8 @@ class Directory {
     }
     /** Takes note of the servers that an answer names. */
     onAnswer({ place }, incoming, { isRaw }) {
-        const owner = isRaw ? undefined : (0, hints_js_1.ownerIn)(incoming, place.address);
+        const { urls, discovery } = this.#settings;
+        const owner = discovery && !isRaw ? (0, hints_js_1.ownerIn)(incoming, place.address) : undefined;
         if (owner)
             this.#owner.learn(owner);
         const members = place.role === "owner" ? undefined : (0, hints_js_1.membersIn)(incoming, place.address);
@@ -78,7 +79,6 @@ class Directory {
         this.#membersVersion = members.version;
         if (members.isDev)
             this.#owesWarning = false;
-        const { urls, discovery } = this.#settings;
         const addresses = members.addresses.filter(({ origin }) => !urls.some((url) => url.origin === origin));
         if (discovery)
             this.members.learn({ group: members.group, addresses });

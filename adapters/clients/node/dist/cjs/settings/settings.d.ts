@@ -14,7 +14,7 @@ export interface ClientOptions {
     ca?: string | Uint8Array;
     /** Default: `TENURE_ZONE`, else `default`. */
     zone?: string;
-    /** Whether the client uses the cluster's other members after a failure. Default: `TENURE_DISCOVERY`, else true. */
+    /** With `false` the client uses only the given addresses. Default: `TENURE_DISCOVERY`, else true. */
     discovery?: boolean;
     /** The holder's name, for people. Default: the host and the process. */
     holder?: string;

@@ -55,7 +55,8 @@ export class Directory {
         return place.role === "owner" ? {} : { "tenure-members": this.#membersVersion };
     }
     onAnswer({ place }, incoming, { isRaw }) {
-        const owner = isRaw ? undefined : ownerIn(incoming, place.address);
+        const { urls, discovery } = this.#settings;
+        const owner = discovery && !isRaw ? ownerIn(incoming, place.address) : undefined;
         if (owner)
             this.#owner.learn(owner);
         const members = place.role === "owner" ? undefined : membersIn(incoming, place.address);
@@ -64,7 +65,6 @@ export class Directory {
         this.#membersVersion = members.version;
         if (members.isDev)
             this.#owesWarning = false;
-        const { urls, discovery } = this.#settings;
         const addresses = members.addresses.filter(({ origin }) => !urls.some((url) => url.origin === origin));
         if (discovery)
             this.members.learn({ group: members.group, addresses });
