@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { Client, LockLost, Unavailable } from "tenure";
-import { GRANT, type Reply, mock, problem, recorder, suspender } from "./mock.js";
+import { GRANT, type Reply, mock, problem, recorder, runProgram, suspender } from "./mock.js";
 
 /** A client of a server that grants each claim, and gives `server.reply` to each request with a token. */
 async function scene(t: TestContext) {
@@ -145,6 +145,20 @@ test("a reason is cut between characters, and stays the same while its key does"
     assert.deepEqual([...new Set(ends().map(({ body }) => body["reason"]))], [`\ufffd${"😀".repeat(63)}`]);
 });
 
+test("an item fails with any exception, and its reason has no stack trace", async (t) => {
+    const { client, server, ends } = await scene(t);
+    server.reply = [200, {}];
+    const unprintable = Object.assign(new Error(), { message: Object.create(null) as unknown });
+    for (const error of [new DOMException("too slow", "TimeoutError"), unprintable]) {
+        const failed = client.withItem("q", () => Promise.reject(error));
+        await assert.rejects(failed, (thrown) => thrown === error);
+    }
+    assert.deepEqual(
+        ends().map(({ body }) => body["reason"]),
+        ["TimeoutError: too slow", undefined],
+    );
+});
+
 test("a signal, or the timeout of the claim, ends the wait for a release, and `close` awaits that", async (t) => {
     const outage = new AbortController();
     const { urls, seen } = await mock(t, ({ method }) =>
@@ -159,4 +173,13 @@ test("a signal, or the timeout of the claim, ends the wait for a release, and `c
     outage.abort();
     await client.close();
     assert.equal(seen.filter(({ method, response }) => method === "DELETE" && response.statusCode === 200).length, 2);
+});
+
+test("a release that the program no longer awaits keeps it alive only for a while", async (t) => {
+    const { urls } = await mock(t, ({ method }) => (method === "POST" ? GRANT : problem(503, "no-quorum")));
+    const program = `
+    const client = new tenure.Client({ urls: "${urls}", patience: "1h", logger: { warn: console.log } });
+    const lock = await client.lock("a", { ttl: "1h" });
+    await lock.release({ signal: AbortSignal.timeout(100) }).catch((error) => console.log(error.name));`;
+    assert.match(await runProgram(program), /^TimeoutError\nno server has confirmed 1 of/);
 });

@@ -6,8 +6,9 @@ import { promises as dns } from "node:dns";
 import { EventEmitter, once } from "node:events";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { Client } from "tenure";
-import { GRANT, type Reply, folderOf, mock, problem, runProgram, suspender, variablesOf } from "./mock.js";
+import { GRANT, type Reply, folderOf, mock, problem, recorder, runProgram, suspender, variablesOf } from "./mock.js";
 
 const PUSHED: Reply = [200, { item: "1" }];
 
@@ -64,6 +65,30 @@ test("an address that its name has lost during a pause gets no further attempt",
     assert.equal(old.seen.length, 1);
 });
 
+for (const fate of ["hangs", "belongs to a stranger"]) {
+    test(`a slow resolver's result counts at once if the name's old address ${fate}`, async (t) => {
+        const suspend = suspender(t);
+        const name = named(t, "127.0.0.1");
+        const events = new EventEmitter();
+        const logger = recorder();
+        const old = await mock(t, ({ response }, count) => {
+            if (count === 1) return PUSHED;
+            if (fate !== "hangs") return void response.writeHead(403).end();
+            return count === 2 ? problem(503, "not-ready") : void events.emit("hangs");
+        });
+        await mock(t, () => PUSHED, { ip: "127.0.0.2", port: old.port });
+        const client = new Client({ urls: `http://${name.host}:${old.port}`, logger });
+        old.server.prependOnceListener("request", () => suspend(10_000)); // so each attempt may take 20 s
+        await client.push("q", "x");
+        name.lookup.mockImplementation(async () => {
+            await (fate === "hangs" ? once(events, "hangs") : setImmediate());
+            return [{ address: "127.0.0.2" }];
+        });
+        await client.push("q", "x");
+        assert.equal(logger.details.length, 1);
+    });
+}
+
 test("DNS is asked directly if the system's resolver stalls", async (t) => {
     const { port } = await mock(t, () => PUSHED);
     const { host, resolve4 } = named(t);
@@ -103,6 +128,20 @@ test("after a status from 500 no idle connection is used, since a balancer would
     for (const { response } of seen) ports.push(response.req.socket.remotePort);
     await client.push("q", "x");
     assert(!ports.includes(seen[4]!.response.req.socket.remotePort));
+});
+
+test("calls that are cancelled before their timeout leave a server that has answered none for 2 s", async (t) => {
+    const suspend = suspender(t);
+    let cancel: AbortController | undefined;
+    const first = await mock(t, () => (cancel ? cancel.abort() : PUSHED));
+    const second = await mock(t, () => PUSHED);
+    const client = new Client({ urls: [first.urls, second.urls] });
+    for (const isCancelled of [true, false, true, true, false]) {
+        cancel = isCancelled ? new AbortController() : undefined;
+        await client.push("q", "x", { signal: cancel?.signal }).catch(() => {});
+        suspend(2000);
+    }
+    assert.deepEqual([first.seen.length, second.seen.length], [4, 1]);
 });
 
 test("the timeout doubles only after a round through all servers", async (t) => {

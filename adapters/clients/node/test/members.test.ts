@@ -99,6 +99,18 @@ test("a renewal goes to a member if a stranger has the configured address", asyn
     assert(lock.held);
 });
 
+test("a client that is being closed finds a member for its withdrawals", async (t) => {
+    const { events, home, member, client } = await cluster(t);
+    await client.push("q", "x");
+    home.does.reply = undefined;
+    const claim = assert.rejects(client.lock("a"), { code: "closed" });
+    await once(home.server, "request");
+    home.does.reply = NOT_READY;
+    await Promise.all([client.close(), claim]);
+    while (!member.requests().some(({ url }) => url === "/v1/claims:withdraw"))
+        await once(events, "/v1/claims:withdraw", { signal: AbortSignal.timeout(20_000) });
+});
+
 test("no member is used without discovery, or from a malformed list", async (t) => {
     const setVariables = variablesOf(t);
     for (const [TENURE_DISCOVERY, further] of [
@@ -128,4 +140,26 @@ test("a client asks for the members after a minute of silence, but only while it
     assert.equal(home.seen.at(-1)!.headers["tenure-members"], "1");
     await lock.release();
     assert.equal(stopped.mock.callCount(), 2); // the other timer looks for a suspend
+});
+
+test("the request for the members leaves the index of raw requests alone", async (t) => {
+    const { setInterval } = globalThis;
+    t.mock.method(globalThis, "setInterval", (callback: () => void, ms: number) =>
+        setInterval(callback, ms === 60_000 ? 50 : ms),
+    );
+    const events = new EventEmitter();
+    const { urls, seen } = await mock(t, ({ url, headers, response }) => {
+        // Only a client that has read an answer sends this version.
+        if (url === "/v1/me") response.setHeader("tenure-members", '{"version":"1","group":"Perth","addresses":[]}');
+        if (headers["tenure-members"] === "1") events.emit("has read the members");
+        response.setHeader("lock-index", url === "/v1/me" ? "491" : "17");
+        return GRANT;
+    });
+    const client = new Client({ urls, logger: { warn() {} } });
+    t.after(() => client.close());
+    await client.request("GET", "/v1/zones/far/locks");
+    await client.lock("a", { ttl: "1h", wait: 0 });
+    await once(events, "has read the members");
+    await client.request("POST", "/v1/zones/far/locks/b");
+    assert.equal(seen.findLast(({ method }) => method === "POST")!.headers["sent-after"], "17");
 });

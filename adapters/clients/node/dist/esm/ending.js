@@ -7,9 +7,17 @@ const REASON_BYTES = 255;
 function reasonText(reason) {
     if (reason === undefined || reason === null)
         return undefined;
-    const text = typeof reason === "string" || types.isNativeError(reason) ? String(reason) : inspect(reason);
     const bytes = Buffer.alloc(REASON_BYTES);
-    return bytes.toString("utf8", 0, new TextEncoder().encodeInto(text, bytes).written) || undefined;
+    return bytes.toString("utf8", 0, new TextEncoder().encodeInto(textOf(reason), bytes).written) || undefined;
+}
+function textOf(reason) {
+    try {
+        const isError = reason instanceof Error || types.isNativeError(reason);
+        return isError || typeof reason === "string" ? String(reason) : inspect(reason);
+    }
+    catch {
+        return "";
+    }
 }
 export class Ending {
     #lease;
@@ -57,7 +65,8 @@ export class Ending {
     async #release(key, isFirstCall) {
         const lease = this.#lease;
         const patience = Math.min(lease.patience, Math.max(lease.left, CLEANUP_MS));
-        const { body } = await lease.send("", { method: "DELETE", key, patience, isCleanup: true });
+        const cleanup = { key, patience, isCleanup: true, background: true };
+        const { body } = await lease.send("", { method: "DELETE", ...cleanup });
         if (body.already && isFirstCall && lease.left > 0)
             lease.lose("it had ended before its release");
     }

@@ -27,10 +27,10 @@ export class Directory {
     /** The client uses loopback by default, and has neither warned of that nor heard that the server is for tests. */
     #owesWarning: boolean;
 
-    constructor(settings: Settings, closed: AbortSignal) {
+    constructor(settings: Settings) {
         this.hosts = settings.urls.map((address) => new Host({ address, role: "configured" }, settings));
-        this.members = new Learned("member", settings, closed);
-        this.#owner = new Learned("owner", settings, closed);
+        this.members = new Learned("member", settings);
+        this.#owner = new Learned("owner", settings);
         this.#settings = settings;
         this.#owesWarning = !settings.isConfigured;
     }
@@ -54,6 +54,11 @@ export class Directory {
         for (const { name } of this.hosts) name.refresh();
     }
 
+    /** Resolves when the configured names have the results that were asked for. */
+    async namesSettled(): Promise<void> {
+        await Promise.all(this.hosts.map(({ name }) => name.settled));
+    }
+
     /** Returns the next server. Later requests avoid the failed one too, since this one may have no time left. */
     moveOnFrom(failed: Server): Server {
         const servers = this.configured;
@@ -67,9 +72,10 @@ export class Directory {
         return this.#groupsFor(request).find(({ server }) => server)?.server;
     }
 
-    /** Calls `listener` when `learned` gets a server. Returns a function that ends this. */
-    onFound(request: Routed, listener: () => void): () => void {
+    /** Calls `listener` when `learned` gets a server, or this one's name a new address. Returns a function that ends this. */
+    onFound({ name }: Server, request: Routed, listener: () => void): () => void {
         const registrations = this.#groupsFor(request).map((group) => group.onFound(listener));
+        registrations.push(name.onNewAddress(listener));
         return () => registrations.forEach((unregister) => unregister());
     }
 
@@ -80,13 +86,13 @@ export class Directory {
 
     /** Takes note of the servers that an answer names. */
     onAnswer({ place }: Server, incoming: Incoming, { isRaw }: Routed): void {
-        const owner = isRaw ? undefined : ownerIn(incoming, place.address);
+        const { urls, discovery } = this.#settings;
+        const owner = discovery && !isRaw ? ownerIn(incoming, place.address) : undefined;
         if (owner) this.#owner.learn(owner);
         const members = place.role === "owner" ? undefined : membersIn(incoming, place.address);
         if (!members) return;
         this.#membersVersion = members.version;
         if (members.isDev) this.#owesWarning = false;
-        const { urls, discovery } = this.#settings;
         const addresses = members.addresses.filter(({ origin }) => !urls.some((url) => url.origin === origin));
         if (discovery) this.members.learn({ group: members.group, addresses });
     }
@@ -106,8 +112,10 @@ export class Directory {
         if (server.place.role !== "owner") this.members.onFailure(server);
     }
 
-    closeIdleConnections(): void {
-        for (const each of [...this.hosts, this.#owner, this.members]) each.closeIdleConnections();
+    disconnect(): void {
+        for (const host of this.hosts) host.closeIdleConnections();
+        this.#owner.disconnect();
+        this.members.disconnect();
     }
 
     #groupsFor({ isRaw }: Routed): Learned[] {

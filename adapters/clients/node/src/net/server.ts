@@ -2,7 +2,7 @@ import { type Address, portOf } from "../settings/address.js";
 import { authorityIn } from "../settings/credentials.js";
 import type { Settings } from "../settings/settings.js";
 import { now } from "../time.js";
-import { Untrusted } from "./authority.js";
+import { HandshakeFailure, Untrusted } from "./authority.js";
 import { Exchange, type Incoming, type Outgoing, type Transmit } from "./exchange.js";
 import { type Route, closeIdleConnections } from "./pool.js";
 import { HostName } from "./resolver.js";
@@ -15,7 +15,7 @@ export interface Place {
     group?: string;
 }
 
-/** The origins at which the authority of an API key has worked last. All clients of a process try it first there. */
+/** The origins at which the system's authorities have failed last. All clients of a process try them second there. */
 const clusterOrigins = new Set<string>();
 
 /** One address, and a server for each IP address of its name. */
@@ -50,6 +50,8 @@ export class Host {
 export class Server {
     /** When it last answered with a status below 500, unless it has since answered with another. */
     healthyAt = -Infinity;
+    /** When a program first cancelled an attempt here, since the last answer or failure. */
+    #cancelledAt: number | undefined;
     readonly #host: Host;
     #ip: string | undefined;
     /** The address with the port that has answered. */
@@ -64,8 +66,12 @@ export class Server {
         return this.#host.place;
     }
 
+    get name(): HostName {
+        return this.#host.name;
+    }
+
     get ip(): string | undefined {
-        return (this.#ip ??= this.#host.name.ips[0]);
+        return (this.#ip ??= this.name.ips[0]);
     }
 
     /** Its name in messages. */
@@ -80,8 +86,14 @@ export class Server {
 
     /** A balancer chooses a server only for a new connection, and the name may have other addresses by now. */
     onFailure(): void {
+        this.#cancelledAt = undefined;
         this.closeIdleConnections();
-        this.#host.name.onFailure();
+        this.name.onFailure();
+    }
+
+    /** Takes note of a cancelled attempt. Returns the time for which the server has got such, and answered nothing. */
+    onCancelled(): number {
+        return now() - (this.#cancelledAt ??= now());
     }
 
     /** Sends one request, with the API key if the server may have it. */
@@ -97,9 +109,10 @@ export class Server {
             ...outgoing.headers,
         };
         return new Exchange({ ...outgoing, headers }, async (transmit) => {
-            if (!this.ip) await this.#host.name.resolved();
+            if (!this.ip) await this.name.resolved();
             return this.#sendToEitherPort(async (url) => {
                 const incoming = await this.#sendWithEitherTrust({ url, ip: this.ip!, ca, authority }, transmit);
+                this.#cancelledAt = undefined;
                 this.healthyAt = incoming.status < 500 ? now() : -Infinity;
                 if (incoming.headers["lock-index"] !== undefined) this.#known = url;
                 return incoming;
@@ -127,12 +140,15 @@ export class Server {
         const { origin } = route.url;
         const bySystem = { ...route, authority: undefined };
         const isOfCluster = clusterOrigins.has(origin);
-        return transmit(isOfCluster ? route : bySystem).catch(async (error: unknown) => {
-            if (!(error instanceof Untrusted)) throw error;
-            const incoming = await transmit(isOfCluster ? bySystem : route);
+        return transmit(isOfCluster ? route : bySystem).catch((first: unknown) => {
+            if (!(first instanceof HandshakeFailure)) throw first;
+            // Before the answer, since many requests at once may all time out for their two handshakes.
             if (isOfCluster) clusterOrigins.delete(origin);
             else clusterOrigins.add(origin);
-            return incoming;
+            return transmit(isOfCluster ? bySystem : route).catch((second: unknown) => {
+                // A server is untrusted only if both have refused it. The error for the API key says more.
+                throw second instanceof Untrusted && (isOfCluster || !(first instanceof Untrusted)) ? first : second;
+            });
         });
     }
 }

@@ -20,7 +20,7 @@ import { checkInterval, waitAt } from "./wait.js";
 const MEMBERS_MS = 60_000;
 /** A share of a nearer deadline would be too short for a new connection. */
 const SHARED_MS_MIN = 1500;
-/** The outcome of an attempt that the client has left for a server that has just passed its check. */
+/** The outcome of an attempt that the client has left for a server that it has just found. */
 const LEFT: Failure = { ...TIMEOUT };
 
 /** What the attempts of one request share. */
@@ -49,7 +49,7 @@ export class Transport {
     constructor(settings: Settings) {
         this.cleanups = new Cleanups(settings.log);
         this.#settings = settings;
-        this.#directory = new Directory(settings, this.closed);
+        this.#directory = new Directory(settings);
     }
 
     get patience(): number {
@@ -70,8 +70,9 @@ export class Transport {
         this.#closer.abort(new TenureError("closed", "the client is closed: make a new one"));
     }
 
-    closeIdleConnections(): void {
-        this.#directory.closeIdleConnections();
+    /** Ends the checks of learned servers, and closes idle connections. */
+    disconnect(): void {
+        this.#directory.disconnect();
     }
 
     /** Keeps the list of members current, until the returned function is called. */
@@ -81,6 +82,7 @@ export class Transport {
             method: "GET",
             path: "/v1/me",
             isRaw: true,
+            ignoresIndex: true,
             background: true,
             patience: TIMEOUT_MS.most,
         } as const;
@@ -122,13 +124,18 @@ export class Transport {
             const index = this.#indexOf(request); // before the clock: one from after a long pause would let a late copy pass
             if (schedule.left <= 0) throw failures.error();
 
+            const apiKey = this.#settings.apiKey();
             const isCutShort = schedule.left < schedule.timeout;
-            // After a failure, a request goes to a learned server as soon as that is found. It does so only once,
-            // since one that fails requests would leave a slow server no time to answer.
+            // After a failure, a request goes to a learned server or a new address as soon as that is found. It does
+            // so only once, since one that fails requests would leave a slow server no time to answer.
             const mayLeave: boolean = !learned && !failures.isEmpty && !hasLeft;
-            const outcome = await this.#try(server, request, index, progress, mayLeave);
+            const outcome = await this.#try(server, request, index, progress, mayLeave).catch((reason: unknown) => {
+                this.#onCancelled(server, request);
+                throw reason;
+            });
             if (isFinal(outcome)) return outcome;
             if (outcome.mistake) throw outcome.mistake;
+            if (outcome.problem && this.#settings.apiKey() !== apiKey) continue; // its file has been replaced
             if (outcome === LEFT) {
                 hasLeft = true;
             } else {
@@ -141,9 +148,13 @@ export class Transport {
                     schedule.startPatience();
                     continue;
                 }
-                const { problem } = failures;
-                if (problem && (failures.isComplete || !this.#settings.apiKey())) return { kind: "refusal", problem };
-                if (failures.areFinal && !this.#persists(request)) throw failures.error();
+                // A name may have moved, and left its address to a stranger.
+                if (this.#isRejected(request, failures))
+                    await within(Math.min(schedule.timeout, schedule.left), [directory.namesSettled()], options);
+                if (this.#isRejected(request, failures)) {
+                    if (failures.problem) return { kind: "refusal", problem: failures.problem };
+                    throw failures.error();
+                }
             }
             configured = directory.moveOnFrom(server);
             const pause = outcome === LEFT ? 0 : schedule.onFailure(outcome, directory.configured.length);
@@ -160,6 +171,19 @@ export class Transport {
         this.#directory.onFailure(server);
     }
 
+    /** Calls that are all cancelled before their timeout would never leave a silent server. */
+    #onCancelled(server: Server, request: Request): void {
+        if (!request.signal?.aborted || server.onCancelled() < TIMEOUT_MS.first) return;
+        this.#onFailure(server, request, TIMEOUT);
+        this.#directory.moveOnFrom(server);
+    }
+
+    /** Whether further attempts would fail in the same way. */
+    #isRejected(request: Request, failures: Failures): boolean {
+        if (failures.problem && (failures.isComplete || !this.#settings.apiKey())) return true;
+        return failures.areFinal && !this.#persists(request);
+    }
+
     /** The configured addresses may have passed to another cluster, while the members still serve. */
     #persists({ isPersistent, isRenewal }: Request): boolean {
         const { members } = this.#directory;
@@ -172,7 +196,7 @@ export class Transport {
 
     #traced(request: Request): Request {
         try {
-            const traceparent = request.background ? undefined : this.#settings.traceparent();
+            const traceparent = request.background && !request.key ? undefined : this.#settings.traceparent();
             return traceparent ? { ...request, headers: { traceparent, ...request.headers } } : request;
         } catch (error) {
             this.log.warnOnce(`a request has no trace context, because traceparent failed: ${String(error)}`);
@@ -217,7 +241,7 @@ export class Transport {
         let outcome: Outcome | undefined;
         let stopListening: (() => void) | undefined;
         const found = new Promise<Failure>((resolve) => {
-            if (mayLeave) stopListening = this.#directory.onFound(request, () => resolve(LEFT));
+            if (mayLeave) stopListening = this.#directory.onFound(server, request, () => resolve(LEFT));
         });
         try {
             outcome = (await within(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? TIMEOUT;
@@ -249,7 +273,7 @@ export class Transport {
         const exchange = server.send({ method, path, headers, body, background, needsNewConnection, onWrite });
         const outcome = exchange.answer.then((incoming): Outcome => {
             if (!request.wait && !request.silence) this.#latency = now() - sent;
-            this.#keepIndex(incoming, request.isRaw);
+            if (!request.ignoresIndex) this.#keepIndex(incoming, request.isRaw);
             this.#directory.onAnswer(server, incoming, request);
             const outcome = outcomeOf(incoming, sent, request);
             if (isFinal(outcome)) this.#onServed(server, path);

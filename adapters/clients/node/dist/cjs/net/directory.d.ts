@@ -12,19 +12,21 @@ export declare class Directory {
     #private;
     readonly hosts: readonly Host[];
     readonly members: Learned;
-    constructor(settings: Settings, closed: AbortSignal);
+    constructor(settings: Settings);
     get configured(): Server[];
     get hasSeveral(): boolean;
     /** The configured server at which a request begins. */
     get preferred(): Server;
     /** Resolves all configured names ahead of a failure, in which the resolver may not answer. */
     resolveNames(): void;
+    /** Resolves when the configured names have the results that were asked for. */
+    namesSettled(): Promise<void>;
     /** Returns the next server. Later requests avoid the failed one too, since this one may have no time left. */
     moveOnFrom(failed: Server): Server;
     /** The server that gets an attempt before the next configured one, if any. */
     learned(request: Routed): Server | undefined;
-    /** Calls `listener` when `learned` gets a server. Returns a function that ends this. */
-    onFound(request: Routed, listener: () => void): () => void;
+    /** Calls `listener` when `learned` gets a server, or this one's name a new address. Returns a function that ends this. */
+    onFound({ name }: Server, request: Routed, listener: () => void): () => void;
     /** The header that asks for the members, if they have changed. */
     headersFor({ place }: Server): Record<string, string>;
     /** Takes note of the servers that an answer names. */
@@ -32,5 +34,5 @@ export declare class Directory {
     /** `isApi`: the request was for a path under /v1, whose answer tells whether the server runs with `--dev`. */
     onServed(server: Server, isApi: boolean): void;
     onFailure(server: Server): void;
-    closeIdleConnections(): void;
+    disconnect(): void;
 }

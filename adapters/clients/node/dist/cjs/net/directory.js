@@ -18,10 +18,10 @@ class Directory {
     #membersVersion = "0";
     /** The client uses loopback by default, and has neither warned of that nor heard that the server is for tests. */
     #owesWarning;
-    constructor(settings, closed) {
+    constructor(settings) {
         this.hosts = settings.urls.map((address) => new server_js_1.Host({ address, role: "configured" }, settings));
-        this.members = new learned_js_1.Learned("member", settings, closed);
-        this.#owner = new learned_js_1.Learned("owner", settings, closed);
+        this.members = new learned_js_1.Learned("member", settings);
+        this.#owner = new learned_js_1.Learned("owner", settings);
         this.#settings = settings;
         this.#owesWarning = !settings.isConfigured;
     }
@@ -41,6 +41,10 @@ class Directory {
         for (const { name } of this.hosts)
             name.refresh();
     }
+    /** Resolves when the configured names have the results that were asked for. */
+    async namesSettled() {
+        await Promise.all(this.hosts.map(({ name }) => name.settled));
+    }
     /** Returns the next server. Later requests avoid the failed one too, since this one may have no time left. */
     moveOnFrom(failed) {
         const servers = this.configured;
@@ -53,9 +57,10 @@ class Directory {
     learned(request) {
         return this.#groupsFor(request).find(({ server }) => server)?.server;
     }
-    /** Calls `listener` when `learned` gets a server. Returns a function that ends this. */
-    onFound(request, listener) {
+    /** Calls `listener` when `learned` gets a server, or this one's name a new address. Returns a function that ends this. */
+    onFound({ name }, request, listener) {
         const registrations = this.#groupsFor(request).map((group) => group.onFound(listener));
+        registrations.push(name.onNewAddress(listener));
         return () => registrations.forEach((unregister) => unregister());
     }
     /** The header that asks for the members, if they have changed. */
@@ -64,7 +69,8 @@ class Directory {
     }
     /** Takes note of the servers that an answer names. */
     onAnswer({ place }, incoming, { isRaw }) {
-        const owner = isRaw ? undefined : (0, hints_js_1.ownerIn)(incoming, place.address);
+        const { urls, discovery } = this.#settings;
+        const owner = discovery && !isRaw ? (0, hints_js_1.ownerIn)(incoming, place.address) : undefined;
         if (owner)
             this.#owner.learn(owner);
         const members = place.role === "owner" ? undefined : (0, hints_js_1.membersIn)(incoming, place.address);
@@ -73,7 +79,6 @@ class Directory {
         this.#membersVersion = members.version;
         if (members.isDev)
             this.#owesWarning = false;
-        const { urls, discovery } = this.#settings;
         const addresses = members.addresses.filter(({ origin }) => !urls.some((url) => url.origin === origin));
         if (discovery)
             this.members.learn({ group: members.group, addresses });
@@ -94,9 +99,11 @@ class Directory {
         if (server.place.role !== "owner")
             this.members.onFailure(server);
     }
-    closeIdleConnections() {
-        for (const each of [...this.hosts, this.#owner, this.members])
-            each.closeIdleConnections();
+    disconnect() {
+        for (const host of this.hosts)
+            host.closeIdleConnections();
+        this.#owner.disconnect();
+        this.members.disconnect();
     }
     #groupsFor({ isRaw }) {
         return isRaw ? [this.members] : [this.#owner, this.members];

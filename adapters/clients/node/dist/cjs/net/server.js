@@ -9,7 +9,7 @@ const authority_js_1 = require("./authority.js");
 const exchange_js_1 = require("./exchange.js");
 const pool_js_1 = require("./pool.js");
 const resolver_js_1 = require("./resolver.js");
-/** The origins at which the authority of an API key has worked last. All clients of a process try it first there. */
+/** The origins at which the system's authorities have failed last. All clients of a process try them second there. */
 const clusterOrigins = new Set();
 /** One address, and a server for each IP address of its name. */
 class Host {
@@ -42,6 +42,8 @@ exports.Host = Host;
 class Server {
     /** When it last answered with a status below 500, unless it has since answered with another. */
     healthyAt = -Infinity;
+    /** When a program first cancelled an attempt here, since the last answer or failure. */
+    #cancelledAt;
     #host;
     #ip;
     /** The address with the port that has answered. */
@@ -53,8 +55,11 @@ class Server {
     get place() {
         return this.#host.place;
     }
+    get name() {
+        return this.#host.name;
+    }
     get ip() {
-        return (this.#ip ??= this.#host.name.ips[0]);
+        return (this.#ip ??= this.name.ips[0]);
     }
     /** Its name in messages. */
     get label() {
@@ -67,8 +72,13 @@ class Server {
     }
     /** A balancer chooses a server only for a new connection, and the name may have other addresses by now. */
     onFailure() {
+        this.#cancelledAt = undefined;
         this.closeIdleConnections();
-        this.#host.name.onFailure();
+        this.name.onFailure();
+    }
+    /** Takes note of a cancelled attempt. Returns the time for which the server has got such, and answered nothing. */
+    onCancelled() {
+        return (0, time_js_1.now)() - (this.#cancelledAt ??= (0, time_js_1.now)());
     }
     /** Sends one request, with the API key if the server may have it. */
     send(outgoing) {
@@ -84,9 +94,10 @@ class Server {
         };
         return new exchange_js_1.Exchange({ ...outgoing, headers }, async (transmit) => {
             if (!this.ip)
-                await this.#host.name.resolved();
+                await this.name.resolved();
             return this.#sendToEitherPort(async (url) => {
                 const incoming = await this.#sendWithEitherTrust({ url, ip: this.ip, ca, authority }, transmit);
+                this.#cancelledAt = undefined;
                 this.healthyAt = incoming.status < 500 ? (0, time_js_1.now)() : -Infinity;
                 if (incoming.headers["lock-index"] !== undefined)
                     this.#known = url;
@@ -116,15 +127,18 @@ class Server {
         const { origin } = route.url;
         const bySystem = { ...route, authority: undefined };
         const isOfCluster = clusterOrigins.has(origin);
-        return transmit(isOfCluster ? route : bySystem).catch(async (error) => {
-            if (!(error instanceof authority_js_1.Untrusted))
-                throw error;
-            const incoming = await transmit(isOfCluster ? bySystem : route);
+        return transmit(isOfCluster ? route : bySystem).catch((first) => {
+            if (!(first instanceof authority_js_1.HandshakeFailure))
+                throw first;
+            // Before the answer, since many requests at once may all time out for their two handshakes.
             if (isOfCluster)
                 clusterOrigins.delete(origin);
             else
                 clusterOrigins.add(origin);
-            return incoming;
+            return transmit(isOfCluster ? bySystem : route).catch((second) => {
+                // A server is untrusted only if both have refused it. The error for the API key says more.
+                throw second instanceof authority_js_1.Untrusted && (isOfCluster || !(first instanceof authority_js_1.Untrusted)) ? first : second;
+            });
         });
     }
 }

@@ -16,7 +16,7 @@ const wait_js_1 = require("./wait.js");
 const MEMBERS_MS = 60_000;
 /** A share of a nearer deadline would be too short for a new connection. */
 const SHARED_MS_MIN = 1500;
-/** The outcome of an attempt that the client has left for a server that has just passed its check. */
+/** The outcome of an attempt that the client has left for a server that it has just found. */
 const LEFT = { ...outcome_js_1.TIMEOUT };
 /** Sends a request to one server after another, until one knows its outcome. */
 class Transport {
@@ -36,7 +36,7 @@ class Transport {
     constructor(settings) {
         this.cleanups = new cleanups_js_1.Cleanups(settings.log);
         this.#settings = settings;
-        this.#directory = new directory_js_1.Directory(settings, this.closed);
+        this.#directory = new directory_js_1.Directory(settings);
     }
     get patience() {
         return this.#settings.patience;
@@ -52,8 +52,9 @@ class Transport {
     close() {
         this.#closer.abort(new errors_js_1.TenureError("closed", "the client is closed: make a new one"));
     }
-    closeIdleConnections() {
-        this.#directory.closeIdleConnections();
+    /** Ends the checks of learned servers, and closes idle connections. */
+    disconnect() {
+        this.#directory.disconnect();
     }
     /** Keeps the list of members current, until the returned function is called. */
     followMembers() {
@@ -63,6 +64,7 @@ class Transport {
             method: "GET",
             path: "/v1/me",
             isRaw: true,
+            ignoresIndex: true,
             background: true,
             patience: schedule_js_1.TIMEOUT_MS.most,
         };
@@ -104,15 +106,21 @@ class Transport {
             const index = this.#indexOf(request); // before the clock: one from after a long pause would let a late copy pass
             if (schedule.left <= 0)
                 throw failures.error();
+            const apiKey = this.#settings.apiKey();
             const isCutShort = schedule.left < schedule.timeout;
-            // After a failure, a request goes to a learned server as soon as that is found. It does so only once,
-            // since one that fails requests would leave a slow server no time to answer.
+            // After a failure, a request goes to a learned server or a new address as soon as that is found. It does
+            // so only once, since one that fails requests would leave a slow server no time to answer.
             const mayLeave = !learned && !failures.isEmpty && !hasLeft;
-            const outcome = await this.#try(server, request, index, progress, mayLeave);
+            const outcome = await this.#try(server, request, index, progress, mayLeave).catch((reason) => {
+                this.#onCancelled(server, request);
+                throw reason;
+            });
             if ((0, outcome_js_1.isFinal)(outcome))
                 return outcome;
             if (outcome.mistake)
                 throw outcome.mistake;
+            if (outcome.problem && this.#settings.apiKey() !== apiKey)
+                continue; // its file has been replaced
             if (outcome === LEFT) {
                 hasLeft = true;
             }
@@ -128,11 +136,14 @@ class Transport {
                     schedule.startPatience();
                     continue;
                 }
-                const { problem } = failures;
-                if (problem && (failures.isComplete || !this.#settings.apiKey()))
-                    return { kind: "refusal", problem };
-                if (failures.areFinal && !this.#persists(request))
+                // A name may have moved, and left its address to a stranger.
+                if (this.#isRejected(request, failures))
+                    await (0, abort_js_1.within)(Math.min(schedule.timeout, schedule.left), [directory.namesSettled()], options);
+                if (this.#isRejected(request, failures)) {
+                    if (failures.problem)
+                        return { kind: "refusal", problem: failures.problem };
                     throw failures.error();
+                }
             }
             configured = directory.moveOnFrom(server);
             const pause = outcome === LEFT ? 0 : schedule.onFailure(outcome, directory.configured.length);
@@ -150,6 +161,19 @@ class Transport {
             server.onFailure(); // new connections would add to its load
         this.#directory.onFailure(server);
     }
+    /** Calls that are all cancelled before their timeout would never leave a silent server. */
+    #onCancelled(server, request) {
+        if (!request.signal?.aborted || server.onCancelled() < schedule_js_1.TIMEOUT_MS.first)
+            return;
+        this.#onFailure(server, request, outcome_js_1.TIMEOUT);
+        this.#directory.moveOnFrom(server);
+    }
+    /** Whether further attempts would fail in the same way. */
+    #isRejected(request, failures) {
+        if (failures.problem && (failures.isComplete || !this.#settings.apiKey()))
+            return true;
+        return failures.areFinal && !this.#persists(request);
+    }
     /** The configured addresses may have passed to another cluster, while the members still serve. */
     #persists({ isPersistent, isRenewal }) {
         const { members } = this.#directory;
@@ -160,7 +184,7 @@ class Transport {
     }
     #traced(request) {
         try {
-            const traceparent = request.background ? undefined : this.#settings.traceparent();
+            const traceparent = request.background && !request.key ? undefined : this.#settings.traceparent();
             return traceparent ? { ...request, headers: { traceparent, ...request.headers } } : request;
         }
         catch (error) {
@@ -202,7 +226,7 @@ class Transport {
         let stopListening;
         const found = new Promise((resolve) => {
             if (mayLeave)
-                stopListening = this.#directory.onFound(request, () => resolve(LEFT));
+                stopListening = this.#directory.onFound(server, request, () => resolve(LEFT));
         });
         try {
             outcome = (await (0, abort_js_1.within)(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? outcome_js_1.TIMEOUT;
@@ -237,7 +261,8 @@ class Transport {
         const outcome = exchange.answer.then((incoming) => {
             if (!request.wait && !request.silence)
                 this.#latency = (0, time_js_1.now)() - sent;
-            this.#keepIndex(incoming, request.isRaw);
+            if (!request.ignoresIndex)
+                this.#keepIndex(incoming, request.isRaw);
             this.#directory.onAnswer(server, incoming, request);
             const outcome = (0, outcome_js_1.outcomeOf)(incoming, sent, request);
             if ((0, outcome_js_1.isFinal)(outcome))

@@ -12,10 +12,10 @@ export class Directory {
     #preferred;
     #membersVersion = "0";
     #owesWarning;
-    constructor(settings, closed) {
+    constructor(settings) {
         this.hosts = settings.urls.map((address) => new Host({ address, role: "configured" }, settings));
-        this.members = new Learned("member", settings, closed);
-        this.#owner = new Learned("owner", settings, closed);
+        this.members = new Learned("member", settings);
+        this.#owner = new Learned("owner", settings);
         this.#settings = settings;
         this.#owesWarning = !settings.isConfigured;
     }
@@ -33,6 +33,9 @@ export class Directory {
         for (const { name } of this.hosts)
             name.refresh();
     }
+    async namesSettled() {
+        await Promise.all(this.hosts.map(({ name }) => name.settled));
+    }
     moveOnFrom(failed) {
         const servers = this.configured;
         const next = servers[servers.indexOf(failed) + 1] ?? servers[0];
@@ -43,15 +46,17 @@ export class Directory {
     learned(request) {
         return this.#groupsFor(request).find(({ server }) => server)?.server;
     }
-    onFound(request, listener) {
+    onFound({ name }, request, listener) {
         const registrations = this.#groupsFor(request).map((group) => group.onFound(listener));
+        registrations.push(name.onNewAddress(listener));
         return () => registrations.forEach((unregister) => unregister());
     }
     headersFor({ place }) {
         return place.role === "owner" ? {} : { "tenure-members": this.#membersVersion };
     }
     onAnswer({ place }, incoming, { isRaw }) {
-        const owner = isRaw ? undefined : ownerIn(incoming, place.address);
+        const { urls, discovery } = this.#settings;
+        const owner = discovery && !isRaw ? ownerIn(incoming, place.address) : undefined;
         if (owner)
             this.#owner.learn(owner);
         const members = place.role === "owner" ? undefined : membersIn(incoming, place.address);
@@ -60,7 +65,6 @@ export class Directory {
         this.#membersVersion = members.version;
         if (members.isDev)
             this.#owesWarning = false;
-        const { urls, discovery } = this.#settings;
         const addresses = members.addresses.filter(({ origin }) => !urls.some((url) => url.origin === origin));
         if (discovery)
             this.members.learn({ group: members.group, addresses });
@@ -80,9 +84,11 @@ export class Directory {
         if (server.place.role !== "owner")
             this.members.onFailure(server);
     }
-    closeIdleConnections() {
-        for (const each of [...this.hosts, this.#owner, this.members])
-            each.closeIdleConnections();
+    disconnect() {
+        for (const host of this.hosts)
+            host.closeIdleConnections();
+        this.#owner.disconnect();
+        this.members.disconnect();
     }
     #groupsFor({ isRaw }) {
         return isRaw ? [this.members] : [this.#owner, this.members];

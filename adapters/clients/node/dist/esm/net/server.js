@@ -1,7 +1,7 @@
 import { portOf } from "../settings/address.js";
 import { authorityIn } from "../settings/credentials.js";
 import { now } from "../time.js";
-import { Untrusted } from "./authority.js";
+import { HandshakeFailure, Untrusted } from "./authority.js";
 import { Exchange } from "./exchange.js";
 import { closeIdleConnections } from "./pool.js";
 import { HostName } from "./resolver.js";
@@ -31,6 +31,7 @@ export class Host {
 }
 export class Server {
     healthyAt = -Infinity;
+    #cancelledAt;
     #host;
     #ip;
     #known;
@@ -41,8 +42,11 @@ export class Server {
     get place() {
         return this.#host.place;
     }
+    get name() {
+        return this.#host.name;
+    }
     get ip() {
-        return (this.#ip ??= this.#host.name.ips[0]);
+        return (this.#ip ??= this.name.ips[0]);
     }
     get label() {
         const { origin, hostname } = this.#known ?? this.place.address;
@@ -53,8 +57,12 @@ export class Server {
             closeIdleConnections(this.ip, portOf(this.#known ?? this.place.address));
     }
     onFailure() {
+        this.#cancelledAt = undefined;
         this.closeIdleConnections();
-        this.#host.name.onFailure();
+        this.name.onFailure();
+    }
+    onCancelled() {
+        return now() - (this.#cancelledAt ??= now());
     }
     send(outgoing) {
         const { address, group } = this.place;
@@ -69,9 +77,10 @@ export class Server {
         };
         return new Exchange({ ...outgoing, headers }, async (transmit) => {
             if (!this.ip)
-                await this.#host.name.resolved();
+                await this.name.resolved();
             return this.#sendToEitherPort(async (url) => {
                 const incoming = await this.#sendWithEitherTrust({ url, ip: this.ip, ca, authority }, transmit);
+                this.#cancelledAt = undefined;
                 this.healthyAt = incoming.status < 500 ? now() : -Infinity;
                 if (incoming.headers["lock-index"] !== undefined)
                     this.#known = url;
@@ -99,15 +108,16 @@ export class Server {
         const { origin } = route.url;
         const bySystem = { ...route, authority: undefined };
         const isOfCluster = clusterOrigins.has(origin);
-        return transmit(isOfCluster ? route : bySystem).catch(async (error) => {
-            if (!(error instanceof Untrusted))
-                throw error;
-            const incoming = await transmit(isOfCluster ? bySystem : route);
+        return transmit(isOfCluster ? route : bySystem).catch((first) => {
+            if (!(first instanceof HandshakeFailure))
+                throw first;
             if (isOfCluster)
                 clusterOrigins.delete(origin);
             else
                 clusterOrigins.add(origin);
-            return incoming;
+            return transmit(isOfCluster ? bySystem : route).catch((second) => {
+                throw second instanceof Untrusted && (isOfCluster || !(first instanceof Untrusted)) ? first : second;
+            });
         });
     }
 }

@@ -24,7 +24,7 @@ export class Transport {
     constructor(settings) {
         this.cleanups = new Cleanups(settings.log);
         this.#settings = settings;
-        this.#directory = new Directory(settings, this.closed);
+        this.#directory = new Directory(settings);
     }
     get patience() {
         return this.#settings.patience;
@@ -38,8 +38,8 @@ export class Transport {
     close() {
         this.#closer.abort(new TenureError("closed", "the client is closed: make a new one"));
     }
-    closeIdleConnections() {
-        this.#directory.closeIdleConnections();
+    disconnect() {
+        this.#directory.disconnect();
     }
     followMembers() {
         if (!this.#settings.discovery)
@@ -48,6 +48,7 @@ export class Transport {
             method: "GET",
             path: "/v1/me",
             isRaw: true,
+            ignoresIndex: true,
             background: true,
             patience: TIMEOUT_MS.most,
         };
@@ -89,13 +90,19 @@ export class Transport {
             const index = this.#indexOf(request);
             if (schedule.left <= 0)
                 throw failures.error();
+            const apiKey = this.#settings.apiKey();
             const isCutShort = schedule.left < schedule.timeout;
             const mayLeave = !learned && !failures.isEmpty && !hasLeft;
-            const outcome = await this.#try(server, request, index, progress, mayLeave);
+            const outcome = await this.#try(server, request, index, progress, mayLeave).catch((reason) => {
+                this.#onCancelled(server, request);
+                throw reason;
+            });
             if (isFinal(outcome))
                 return outcome;
             if (outcome.mistake)
                 throw outcome.mistake;
+            if (outcome.problem && this.#settings.apiKey() !== apiKey)
+                continue;
             if (outcome === LEFT) {
                 hasLeft = true;
             }
@@ -111,11 +118,13 @@ export class Transport {
                     schedule.startPatience();
                     continue;
                 }
-                const { problem } = failures;
-                if (problem && (failures.isComplete || !this.#settings.apiKey()))
-                    return { kind: "refusal", problem };
-                if (failures.areFinal && !this.#persists(request))
+                if (this.#isRejected(request, failures))
+                    await within(Math.min(schedule.timeout, schedule.left), [directory.namesSettled()], options);
+                if (this.#isRejected(request, failures)) {
+                    if (failures.problem)
+                        return { kind: "refusal", problem: failures.problem };
                     throw failures.error();
+                }
             }
             configured = directory.moveOnFrom(server);
             const pause = outcome === LEFT ? 0 : schedule.onFailure(outcome, directory.configured.length);
@@ -133,6 +142,17 @@ export class Transport {
             server.onFailure();
         this.#directory.onFailure(server);
     }
+    #onCancelled(server, request) {
+        if (!request.signal?.aborted || server.onCancelled() < TIMEOUT_MS.first)
+            return;
+        this.#onFailure(server, request, TIMEOUT);
+        this.#directory.moveOnFrom(server);
+    }
+    #isRejected(request, failures) {
+        if (failures.problem && (failures.isComplete || !this.#settings.apiKey()))
+            return true;
+        return failures.areFinal && !this.#persists(request);
+    }
     #persists({ isPersistent, isRenewal }) {
         const { members } = this.#directory;
         return isPersistent || (members.isKnown && (isRenewal || members.hasServed));
@@ -142,7 +162,7 @@ export class Transport {
     }
     #traced(request) {
         try {
-            const traceparent = request.background ? undefined : this.#settings.traceparent();
+            const traceparent = request.background && !request.key ? undefined : this.#settings.traceparent();
             return traceparent ? { ...request, headers: { traceparent, ...request.headers } } : request;
         }
         catch (error) {
@@ -181,7 +201,7 @@ export class Transport {
         let stopListening;
         const found = new Promise((resolve) => {
             if (mayLeave)
-                stopListening = this.#directory.onFound(request, () => resolve(LEFT));
+                stopListening = this.#directory.onFound(server, request, () => resolve(LEFT));
         });
         try {
             outcome = (await within(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? TIMEOUT;
@@ -216,7 +236,8 @@ export class Transport {
         const outcome = exchange.answer.then((incoming) => {
             if (!request.wait && !request.silence)
                 this.#latency = now() - sent;
-            this.#keepIndex(incoming, request.isRaw);
+            if (!request.ignoresIndex)
+                this.#keepIndex(incoming, request.isRaw);
             this.#directory.onAnswer(server, incoming, request);
             const outcome = outcomeOf(incoming, sent, request);
             if (isFinal(outcome))
