@@ -48,7 +48,10 @@ class Attempt:
 
 
 class Core(unittest.TestCase):
-    """The test is the runtime. `serve` decides each attempt; `None` is silence."""
+    """The test is the runtime. `serve` decides each attempt; `None` is silence.
+
+    If it raises `Failed`, the connection cannot be made.
+    """
 
     has_threads = False
 
@@ -120,7 +123,10 @@ class Core(unittest.TestCase):
 
     def step(self, step: Step) -> Any:
         if isinstance(step, Send):
-            self.attempts.append(Attempt(self.time, step, self.serve(step)))
+            try:
+                self.attempts.append(Attempt(self.time, step, self.serve(step)))
+            except Failed as failure:
+                return failure
             return self.attempts[-1]
         is_due = isinstance(step, Receive) and self.time >= step.exchange.at + self.delay
         if isinstance(step, Receive) and is_due and step.exchange.outcome:

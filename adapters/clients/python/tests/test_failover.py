@@ -5,6 +5,7 @@ import http.server
 import socket
 import threading
 import unittest
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 from unittest import mock
@@ -71,6 +72,41 @@ class Names(Core):
         with mock.patch("tenure._transport.background.start_thread", return_value=True):
             self.push()
         self.assertEqual(self.time, 10)
+
+    def renew_while_the_name_moves(self, blocks_in_connect: bool) -> None:
+        """The resolver names the new address during the second attempt at the old one."""
+        self.names["a"] = ["192.0.2.1"]
+        self.script(answer(ttl_ms=12_000))
+        lease = self.lease()
+        lease.start(self)
+        self.names["a"], self.time = ["192.0.2.2"], 4
+        lookups: list[Callable[[], object]] = []
+
+        def serve(send: Send) -> Outcome:
+            if send.ip == "192.0.2.2":
+                return answer(ttl_ms=12_000)
+            while lookups:
+                lookups.pop()()
+            if blocks_in_connect:
+                self.time += send.timeout
+                raise Failed("no answer", "timeout")
+            return None
+
+        def start_later(work: Callable[[], object], name: str) -> bool:
+            lookups.append(work)
+            return True
+
+        self.serve = serve
+        with mock.patch("tenure._transport.background.start_thread", start_later):
+            self.perform(lease.renew())
+        self.assertIsNone(lease.loss())
+
+    def test_a_renewal_leaves_a_silent_address_when_the_name_has_moved(self) -> None:
+        self.renew_while_the_name_moves(blocks_in_connect=False)
+        self.assertLess(self.time, 6.1)
+
+    def test_a_renewal_keeps_time_for_another_server_while_it_connects(self) -> None:
+        self.renew_while_the_name_moves(blocks_in_connect=True)
 
     def test_a_name_without_an_address_leaves_time_for_the_next(self) -> None:
         self.client = tenure.Client("http://a,http://192.0.2.9", discovery=False)

@@ -55,7 +55,7 @@ class Attempts:
         self._traceparent = servers.trace()
         # The last attempt that timed out, if attempts overlap.
         self._overdue: _Sent | None = None
-        self._has_failed = self._has_left_for_learned = self._has_waited = False
+        self._has_failed = self._has_left_early = self._has_waited = False
 
     def left(self) -> float:
         """The time until the request fails."""
@@ -145,24 +145,25 @@ class Attempts:
         if self._overdue and (answer := (yield from self._late_answer(0))):
             return answer
         timeout = self.timeout()
-        # A thread cannot read a late answer while it connects, so it must leave time for that.
-        to_connect = max(min(timeout, self.left() / 2), 0.001) if self._overdue else timeout
+        # After a failure, a renewal leaves as soon as a learned server is found or the name has
+        # moved. It does so only once, or a slow server might never have the time to answer.
+        is_retry = request.overlaps and self._has_failed
+        may_leave = is_retry and not self._has_left_early and not self.learned_server()
+        # A thread can neither leave nor read a late answer while it connects, so it keeps time.
+        to_connect = max(min(timeout, self.left() / 2), 0.001) if is_retry else timeout
         sent = _Sent((yield self._send(server, url, index, to_connect)), server, url, at)
-        # After a failure, a renewal goes to a learned server as soon as one is found. It does so
-        # only once, since one that fails requests would leave a slow server no time to answer.
-        may_leave = request.overlaps and self._has_failed and not self._has_left_for_learned
-        awaits_learned = may_leave and self._servers.has_learned() and not self.learned_server()
         try:
             while True:
                 left = min(at + request.poll + timeout, request.ends) - now()
-                seconds = min(left, _LATE_POLL) if self._overdue or awaits_learned else left
+                seconds = min(left, _LATE_POLL) if self._overdue or may_leave else left
                 if response := (yield Receive(sent.exchange, seconds)):
                     return self._answer(server, url, at, response)
                 if self._overdue and (answer := (yield from self._late_answer(0))):
                     return answer
-                is_found = bool(awaits_learned and self.learned_server())
-                if seconds == left or is_found:
-                    self._has_left_for_learned |= is_found
+                has_better = bool(self.learned_server()) or server not in server.host.servers
+                leaves = may_leave and has_better
+                if seconds == left or leaves:
+                    self._has_left_early |= leaves
                     self._keep_open(sent if request.overlaps else None)
                     raise Failed("no answer", "timeout")
         finally:
