@@ -259,6 +259,15 @@ class Members(Learning):
         self.rounds_in_background(1)
         self.assertEqual(self.pushed(), [OTHER])
 
+    def test_a_member_that_was_not_used_is_checked_again_at_the_next_failure(self) -> None:
+        self.push()
+        self.client._servers.note_failure(self.client._servers.configured()[0], self)
+        self.client._servers.note_served(self.client._servers.configured()[0])
+        self.assertEqual(self.pushed(), [HOME])
+        self.time += 3600
+        self.answers[HOME] = self.answers[ONE] = self.checks[ONE] = None
+        self.assertEqual(self.pushed(), [HOME, TWO])
+
     def test_configured_addresses_get_every_second_attempt(self) -> None:
         self.push()
         self.answers = {HOME: None, ONE: None}

@@ -56,6 +56,11 @@ class LearnedGroup:
         self._has_served = self._has_served or self.server is server
         self._urgent_until = min(self._urgent_until, now())
 
+    def forget_old_check(self) -> None:
+        """Makes the next failure start a check, unless one has just begun."""
+        if now() >= self._checked + _RECOVERY_INTERVAL:
+            self.server = None
+
     def note_failure(self, server: Server, spawner: Spawner) -> None:
         """Stops using its server if that has failed, and looks for one if there is none."""
         if self.server is server:

@@ -87,6 +87,8 @@ class Servers:
         server.failed = self.failed_at = now()
         if self._preferred is server:
             self._preferred = None
+            if self.members:  # an unused member may be gone by now, or be the same machine
+                self.members.forget_old_check()
         server.host.resolve_again()
         for group in filter(None, (self.owner, self.members)):
             group.note_failure(server, spawner)
