@@ -188,6 +188,20 @@ class Timeouts(Core):
         self.serve = lambda send: None if send.url == "http://a" else answer(holders=[])
         self.perform(_requests.leader(self.client._servers, self, "a", timeout=1))
 
+    def test_a_time_limit_of_the_program_leads_away_from_a_silent_server(self) -> None:
+        for call, limit, url in ((self.lease, 1, "a"), (self.push, 0.01, "a"), (self.push, 1, "b")):
+
+            def interrupt(send: Send, limit: float = limit) -> Outcome:
+                self.time += limit
+                return asyncio.CancelledError()
+
+            self.serve = interrupt
+            self.assertRaises(asyncio.CancelledError, call)
+            self.script(answer())
+            self.push()
+            self.assertEqual(self.attempts[0].send.url, f"http://{url}")
+            self.time += 1
+
     def test_a_timeout_bounds_a_request(self) -> None:
         self.script(None)
         pushing = _requests.push(self.client._servers, self, "q", "data", timeout="500ms")

@@ -14,6 +14,8 @@ from .messages import Answer, Request
 from .servers import Servers
 
 _PAUSE_MIN, _PAUSE_MAX = 0.05, 0.5
+# An attempt that the program interrupts earlier says nothing about its server.
+_SILENCE_MIN = 0.1
 _MEMBERS_INTERVAL, _MEMBERS_PATIENCE = 60.0, 10.0
 _NO_SERVER = "no server listens (set `urls` or TENURE_ENDPOINTS, or run `tenure serve --dev`)"
 
@@ -61,6 +63,7 @@ class _Rounds:
         # The index is read before the clock: one from after a long pause would let a copy pass.
         while (index := attempts.index()) and attempts.may_begin():
             server = learned or next(iter(self._untried() or self._servers.configured()))
+            began = now()
             try:
                 if not server.ip:
                     yield from server.host.resolve(self._spawner, attempts.timeout())
@@ -71,6 +74,10 @@ class _Rounds:
                 if failure.kind == "late" and attempts.index() != index:
                     continue
                 self._on_failure(server, failure)
+            except BaseException as error:
+                if not isinstance(error, TenureError | GeneratorExit):
+                    self._on_interruption(server, began)
+                raise
             if learned:  # the configured servers get at least every second attempt
                 learned = None
                 continue
@@ -98,6 +105,12 @@ class _Rounds:
         # An attempt that the end of the patience cuts short says less than the one before it.
         if failure.kind != "timeout" or self._attempts.left() > 0 or server not in self._failures:
             self._failures[server] = failure
+
+    def _on_interruption(self, server: Server, began: float) -> None:
+        """A program whose own time limit is short would otherwise never leave a silent server."""
+        may_be_silent = self._request.waits_until is not None or self._request.poll
+        if not may_be_silent and server.answered < began < now() - _SILENCE_MIN:
+            self._servers.note_failure(server, self._spawner)
 
     def _is_hopeless(self) -> bool:
         """Whether a further round would fail in the same way. Raises a refusal that all repeat."""
