@@ -14,14 +14,15 @@ from typing import Any
 from unittest import mock
 
 import tenure
-from support import only, until
+from support import PEM, only, until
 from tenure._cluster import trust
 from tenure._settings import files
 from tenure._settings.credentials import authority_of
+from tenure._steps import Response, Send
 from tenure._transport import tls
 from tenure._transport.connections import fetch_chain
 from tenure.testing import _free_port
-from test_core import Core
+from test_core import Core, answer
 
 KEY, OTHER_KEY = "tnr_secret_aa", "tnr_other_bb"
 PROGRAM = shutil.which(os.environ.get("TENURE") or "tenure") or "tenure"
@@ -81,6 +82,33 @@ class Files(WithFiles, Core):
         self.assertEqual(settings(api_key=KEY)[:2], ("https://m:7600", KEY))
         self.assertEqual(settings("localhost")[1], None)
         self.assertRaisesRegex(ValueError, "etc.toml: `api_key`.*missing.key", settings)
+
+    def test_a_refused_request_is_repeated_if_its_key_was_replaced_meanwhile(self) -> None:
+        file = self.home / "job.key"
+        file.write_text(KEY)
+        self.client = tenure.Client("a", api_key=f"@{file}")
+
+        def replace_key(send: Send) -> Response:
+            file.write_text(OTHER_KEY)
+            return answer(401, code="unauthenticated")
+
+        self.serve = replace_key
+        self.assertRaisesRegex(tenure.TenureError, "unauthenticated", self.lease)
+        self.assertEqual(self.headers("Authorization"), [f"Bearer {KEY}", f"Bearer {OTHER_KEY}"])
+
+    def test_replaced_files_are_found_after_a_change_of_directory(self) -> None:
+        self.enterContext(mock.patch("tenure._settings.credentials.tls_context"))
+        key, ca = self.home / "job.key", self.home / "ca.crt"
+        key.write_text(KEY)
+        ca.write_text(PEM)
+        with contextlib.chdir(self.home):
+            found = tenure.Client("a", api_key="@job.key", ca="ca.crt")._servers.settings
+        key.write_text(OTHER_KEY)
+        ca.write_text(2 * PEM)
+        assert found.api_key and found.ca
+        found.ca.reload()
+        self.assertEqual(found.api_key.current(), OTHER_KEY)
+        self.assertEqual(found.ca.trust.authorities, 2 * PEM)
 
     def test_which_files_count(self) -> None:
         self.login.write_text('zone = "l"')

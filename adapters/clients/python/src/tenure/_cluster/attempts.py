@@ -55,6 +55,7 @@ class Attempts:
         self._traceparent = servers.trace()
         # The last attempt that timed out, if attempts overlap.
         self._overdue: _Sent | None = None
+        self._sent_key: str | None = None
         self._has_failed = self._has_left_early = self._has_waited = False
 
     def left(self) -> float:
@@ -257,6 +258,8 @@ class Attempts:
         # A server that lags may not know a new key, and a configured one may need none.
         if response.status == 401 and (servers.settings.api_key or server.host.group):
             why = f"{body['detail']} ({body['code']})"
+            if key_for(servers.settings, server.host) != self._sent_key:  # its file was replaced
+                raise Failed(why, is_unapplied=True)
             raise Failed(why, "rejected", is_unapplied=True, problem=body)
         servers.note_served(server)
         if knows_members and response.status != 401:
@@ -267,7 +270,8 @@ class Attempts:
 
     def _send(self, server: Server, url: str, index: str, timeout: float) -> Send:
         servers, request = self._servers, self._request
-        send = self._authorized(server, url, timeout)
+        self._sent_key = key_for(servers.settings, server.host)
+        send = self._authorized(server, url, self._sent_key, timeout)
         send.method, headers = request.method, send.headers
         send.target, send.body = request.encode()
         if server.host.group:
@@ -289,16 +293,16 @@ class Attempts:
 
     def _readyz(self, server: Server, url: str) -> Send:
         """It has the API key, for a proxy that refuses requests without one."""
+        key = key_for(self._servers.settings, server.host)
         try:
-            return self._authorized(server, url, self._first_timeout(FIRST_TIMEOUT))
+            return self._authorized(server, url, key, self._first_timeout(FIRST_TIMEOUT))
         except Failed as failure:
             failure.is_unapplied = False  # the claim has been sent
             raise
 
-    def _authorized(self, server: Server, url: str, timeout: float) -> Send:
+    def _authorized(self, server: Server, url: str, key: str | None, timeout: float) -> Send:
         """A `GET /readyz` with the API key, and with what the server must prove to get that key."""
         servers = self._servers
-        key = key_for(servers.settings, server.host)
         trust = trust_for(servers.settings, server.host, url, key)
         headers = {"Authorization": f"Bearer {key}"} if key else {}
         return Send(

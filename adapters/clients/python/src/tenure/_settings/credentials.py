@@ -16,7 +16,7 @@ class ApiKey:
 
     def __init__(self, given: str, folder: Path = Path()) -> None:
         given = bare(given)
-        self._file = folder / Path(given[1:]).expanduser() if given.startswith("@") else None
+        self._file = _located(given[1:], folder) if given.startswith("@") else None
         self._key = _checked(read_file(self._file).decode() if self._file else given)
 
     def current(self) -> str:
@@ -29,6 +29,11 @@ class ApiKey:
     def needs_tls(self) -> bool:
         """Whether a cluster with TLS has issued it."""
         return self._key.startswith(_TLS_MARK)
+
+
+def _located(given: str, folder: Path = Path()) -> Path:
+    """The path of a file that is read again, perhaps after a change of the working directory."""
+    return (folder / os.path.expanduser(given)).absolute()
 
 
 def _checked(text: str) -> str:
@@ -49,6 +54,7 @@ class Ca:
 
     def __init__(self, given: str | os.PathLike[str]) -> None:
         self._given = os.fspath(given)
+        self._file = None if "-----BEGIN" in self._given else _located(self._given)
         self.trust = self._read()
 
     def reload(self) -> None:
@@ -59,7 +65,7 @@ class Ca:
     def _read(self) -> Trust:
         given = self._given
         try:
-            data = given.encode() if "-----BEGIN" in given else read_file(Path(given).expanduser())
+            data = read_file(self._file) if self._file else given.encode()
             # `ssl` takes only ASCII, but a byte order mark or a comment may be anything.
             text = data.decode("ascii", errors="ignore")
             if not text.strip():
