@@ -5,9 +5,11 @@ import contextlib
 import hashlib
 import os
 import shutil
+import socketserver
 import ssl
 import subprocess
 import tempfile
+import threading
 import unittest
 from pathlib import Path
 from typing import Any
@@ -16,6 +18,7 @@ from unittest import mock
 import tenure
 from support import PEM, only, until
 from tenure._cluster import trust
+from tenure._cluster.retries import _Rounds
 from tenure._settings import files
 from tenure._settings.credentials import authority_of
 from tenure._steps import Response, Send
@@ -255,6 +258,34 @@ class Authorities(WithFiles):
         self.assertEqual(user_at(self.one.address), "ann")
         self.login.write_text(f'api_key = "{self.one.key}"\nurls = "{self.other.address}"')
         self.assertEqual(user_at(self.other.address), "unauthenticated")
+
+    def test_the_system_is_asked_again_when_a_proxy_refuses_the_internal_name(self) -> None:
+        names: list[str | None] = []
+
+        def refuse(connection: object, name: str | None, context: object) -> int:
+            names.append(name)
+            return ssl.ALERT_DESCRIPTION_UNRECOGNIZED_NAME
+
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.sni_callback = refuse
+        proxy = socketserver.TCPServer(("127.0.0.1", 0), socketserver.BaseRequestHandler)
+        self.enterContext(proxy)
+        proxy.socket = context.wrap_socket(proxy.socket, server_side=True)
+        threading.Thread(target=proxy.serve_forever, args=(0.01,)).start()
+        self.addCleanup(proxy.shutdown)
+        url, authority = f"https://127.0.0.1:{proxy.server_address[1]}", authority_of(self.one.key)
+        remembered = tls.find_authority(self.one.chain(), authority)
+        assert remembered
+        self.enterContext(mock.patch.object(_Rounds, "_is_hopeless", return_value=True))  # no retry
+        self.enterContext(mock.patch("tenure._cluster.attempts.Attempts.timeout", return_value=25))
+        for call in (
+            lambda: tenure.Client(url, api_key=self.one.key).inspect("a"),
+            lambda: asyncio.run(tenure.AsyncClient(url, api_key=self.one.key).inspect("a")),
+        ):
+            trust._authorities[url, authority] = remembered
+            names.clear()
+            self.assertRaises(tenure.Unavailable, call)
+            self.assertEqual(names, [tls.INTERNAL_NAME, None])
 
     def test_a_replaced_key_file_changes_the_authority(self) -> None:
         file = self.home / "job.key"

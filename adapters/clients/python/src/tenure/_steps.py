@@ -7,6 +7,7 @@ performs each step, and sends its result or throws its exception into the genera
 import errno
 import logging
 import math
+import ssl
 from collections.abc import Callable, Generator
 from dataclasses import dataclass, field
 from typing import Any, Literal, Protocol, TypeVar
@@ -167,6 +168,13 @@ def untrusted(error: Exception, trust: Trust | None) -> Failed:
     elif trust and trust.authorities:
         advice = "`ca` or TENURE_CA must name the ca.crt of this cluster"
     return Failed(f"{error}; {advice}", "untrusted", is_unapplied=True, trust=trust)
+
+
+def is_untrusted(error: Exception, trust: Trust | None) -> bool:
+    """Whether a handshake has failed because of `trust`. A proxy may refuse its server name."""
+    if trust and trust.is_from_key:
+        return isinstance(error, ssl.SSLError) and not isinstance(error, ssl.SSLEOFError)
+    return isinstance(error, ssl.SSLCertVerificationError)
 
 
 def broken(error: Exception, is_unapplied: bool) -> Failed:

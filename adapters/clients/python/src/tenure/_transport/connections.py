@@ -16,7 +16,7 @@ from collections import deque
 from typing import Any
 
 from .._settings.addresses import split
-from .._steps import IDLE_MAX, Failed, Response, Send, broken, not_http, untrusted
+from .._steps import IDLE_MAX, Failed, Response, Send, broken, is_untrusted, not_http, untrusted
 from .._time import now
 from .sockets import close_on_fork, new_socket
 from .tls import INTERNAL_NAME, Trust, shown_chain, tls_context, unverified_context
@@ -132,9 +132,9 @@ class _Connection:
         name = trust.server_name(url.host) if trust else None
         try:
             self.socket = _connect(send.ip, url.port, send.timeout, context, name)
-        except ssl.SSLCertVerificationError as error:
-            raise untrusted(error, trust) from None
         except OSError as error:
+            if is_untrusted(error, trust):
+                raise untrusted(error, trust) from None
             raise _failure(error, is_unapplied=True) from None
         self._timeout = self.answer_timeout = send.timeout
         self.idle_since, self.hub = 0.0, _hub()

@@ -8,7 +8,7 @@ import aiohttp
 from yarl import URL
 
 from .._settings.addresses import bracketed, split
-from .._steps import IDLE_MAX, Failed, Response, Send, broken, not_http, untrusted
+from .._steps import IDLE_MAX, Failed, Response, Send, broken, is_untrusted, not_http, untrusted
 from .._time import now
 from .sockets import new_socket
 from .tls import tls_context
@@ -95,6 +95,10 @@ async def _request(session: aiohttp.ClientSession, send: Send) -> Response | Exc
             return Response.of(response.status, response.headers.get, content)
     except aiohttp.ClientConnectorCertificateError as error:
         return untrusted(error.certificate_error, trust)
+    except aiohttp.ClientConnectorSSLError as error:
+        if is_untrusted(error.os_error, trust):
+            return untrusted(error.os_error, trust)
+        return broken(error, is_unapplied=True)
     except aiohttp.ClientResponseError:
         return not_http()
     except (aiohttp.ClientError, OSError) as error:
