@@ -14,6 +14,7 @@ import tenure
 from tenure import _requests
 from tenure._endings import Ending
 from tenure._steps import Failed, Send
+from tenure._transport.connections import Pool
 from test_core import Core, Outcome, answer
 
 REFUSED = Failed("refused", "refused", is_unapplied=True)
@@ -161,6 +162,27 @@ class Connections(unittest.TestCase):
 
     def test_the_same_with_asyncio(self) -> None:
         asyncio.run(self.check(partial(tenure.AsyncClient(self.host).request, "GET", "/v1/a")))
+
+
+class FormerServers(unittest.TestCase):
+    def test_the_idle_connections_to_a_former_server_are_closed(self) -> None:
+        former, new = (self.enterContext(socket.create_server(("127.0.0.1", 0))) for _ in range(2))
+        pool = Pool()
+
+        def ask(server: socket.socket) -> socket.socket:
+            url = f"http://a:{server.getsockname()[1]}"
+            exchange = pool.send(Send(url, "127.0.0.1", None, "GET", "/", {}, None, 25))
+            accepted = self.enterContext(server.accept()[0])
+            accepted.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}")
+            self.assertTrue(exchange.receive(25))
+            return accepted
+
+        connection = ask(former)
+        with mock.patch("tenure._transport.connections.IDLE_MAX", 0):
+            ask(new)
+        connection.settimeout(25)
+        while connection.recv(1000):  # a timeout fails the test
+            pass
 
 
 class Timeouts(Core):

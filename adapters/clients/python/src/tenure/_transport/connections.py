@@ -13,6 +13,7 @@ import socket
 import ssl
 import sys
 from collections import deque
+from dataclasses import dataclass
 from typing import Any
 
 from .._settings.addresses import split
@@ -215,11 +216,19 @@ class Exchange:
             connection.close()
 
 
+@dataclass(slots=True)
+class _Server:
+    """The idle connections to one server, and when its last request began."""
+
+    idle: deque[_Connection]
+    used: float
+
+
 class Pool:
     """The idle connections of a process. It needs no mutex, since deques are atomic."""
 
     def __init__(self) -> None:
-        self._idle: dict[tuple[str, str, Trust | None], deque[_Connection]] = {}
+        self._servers: dict[tuple[str, str, Trust | None], _Server] = {}
 
     def send(self, send: Send) -> Exchange:
         """Connects if necessary, and sends the request."""
@@ -232,15 +241,25 @@ class Pool:
         if send.body or send.method not in ("GET", "DELETE"):
             writer.putheader("Content-Length", str(len(send.body or b"")))
         writer.endheaders(send.body)
-        key = (send.url, send.ip, send.trust)
-        if (idle := self._idle.get(key)) is None:
-            idle = self._idle.setdefault(key, deque(maxlen=_IDLE_CONNECTIONS_MAX))
+        idle = self._idle(send)
         connection = _reusable(idle, send) or _Connection(send)
         try:
             connection.send(writer.written, send.timeout)
         except OSError as error:
             raise _failure(error) from None
         return Exchange(connection, send.method, idle)
+
+    def _idle(self, send: Send) -> deque[_Connection]:
+        """A new server replaces the unused ones, since the addresses of a name come and go."""
+        key, present = (send.url, send.ip, send.trust), now()
+        if not (server := self._servers.get(key)):
+            for other, old in self._servers.copy().items():
+                if present - old.used > IDLE_MAX:
+                    self._servers.pop(other, None)
+            new = _Server(deque(maxlen=_IDLE_CONNECTIONS_MAX), present)
+            server = self._servers.setdefault(key, new)
+        server.used = present
+        return server.idle
 
 
 def _reusable(idle: deque[_Connection], send: Send) -> _Connection | None:
