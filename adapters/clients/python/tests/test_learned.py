@@ -73,6 +73,11 @@ class Hints(Learning):
         self.answers[HOME] = answer()
         self.assertEqual((self.pushed(), self.sent(is_check=True)), ([HOME], []))
 
+    def test_without_discovery_the_owner_is_not_used(self) -> None:
+        self.client = tenure.Client(HOME, discovery=False)
+        self.push()
+        self.assertEqual(self.pushed(), [HOME])
+
     def test_the_owner_gets_the_key_only_after_its_check(self) -> None:
         self.push()
         self.push()

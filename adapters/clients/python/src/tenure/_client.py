@@ -46,8 +46,8 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         """Connects at the first request.
 
         `urls` are the servers' addresses, `api_key` is a key or `@FILE`, and `ca` the file with the
-        cluster's certificate, or its text. With `discovery=False` the client does not use the other
-        members of the cluster. These and `zone` default to `TENURE_` variables and `client.toml`.
+        cluster's certificate, or its text. With `discovery=False` the client uses only the given
+        addresses. These and `zone` default to `TENURE_` variables and `client.toml`.
         `holder` names this client for people. A request fails after `patience` without an answer.
         `traceparent` is called for each request, and returns the value of that header.
         """

@@ -95,7 +95,7 @@ class Servers:
 
     def follow_owner(self, server: Server, response: Response, spawner: Spawner) -> None:
         """Takes note of the owner that a response names, if any."""
-        if hint := owner_in(response):
+        if self.settings.has_discovery and (hint := owner_in(response)):
             known = self.owner
             if not known or known.group != hint.group:
                 if known:

@@ -51,7 +51,7 @@ class Settings:
 
     @property
     def has_discovery(self) -> bool:
-        """Whether the client may use the members that the servers name."""
+        """Whether the client may use the servers that answers name."""
         return self._discovery is not False
 
     def is_meant_for_key(self, address: Address) -> bool:
