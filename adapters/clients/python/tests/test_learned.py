@@ -9,6 +9,7 @@ from unittest import mock
 import tenure
 from support import WithClient, only
 from tenure import _requests, _steps
+from tenure._cluster.retries import refresh_members
 from tenure._lease import Lease
 from tenure._steps import Failed, Response, Send, Step
 from tenure._transport.connections import _plain
@@ -317,6 +318,13 @@ class Members(Learning):
         self.assertEqual(len(self.jobs), 1)
         self.perform(self.jobs.pop())
         self.assertEqual([each.send.target for each in self.attempts], ["/v1/me"])
+
+    def test_the_request_for_the_members_gives_no_index_to_raw_requests(self) -> None:
+        self.time = 61
+        refresh_members(self.client._servers, self)
+        self.perform(self.jobs.pop())
+        self.perform(_requests.request(self.client._servers, self, "POST", "/v1/zones/z/locks/a"))
+        self.assertEqual(self.headers("Sent-After"), [None, "0"])
 
     def test_a_waiting_claim_asks_for_the_members_too(self) -> None:
         self.serve = lambda send: None if send.method == "POST" and self.time < 90 else answer()

@@ -13,7 +13,7 @@ from .._settings.addresses import Address
 from .._steps import Exchange, Failed, Receive, Response, Send, Sleep, Spawner, Steps
 from .._time import now
 from .hosts import Server
-from .messages import FIRST_TIMEOUT, TIMEOUT_MAX, Answer, Request, decode
+from .messages import FIRST_TIMEOUT, ME, TIMEOUT_MAX, Answer, Request, decode
 from .servers import Servers
 from .silence import CHECK_AFTER, Silence
 from .trust import key_for, trust_for, with_trust
@@ -239,10 +239,10 @@ class Attempts:
     def _answer(self, server: Server, url: str, sent: float, response: Response) -> Answer:
         """Raises `Failed` if the response does not tell the outcome, or else a refusal."""
         servers, request = self._servers, self._request
-        if request.is_raw:
-            servers.raw_index = response.index or servers.raw_index
-        else:
+        if not request.is_raw:
             servers.index = response.index or servers.index
+        elif request.path != ME:  # the program's requests may concern another group
+            servers.raw_index = response.index or servers.raw_index
         if response.index and server.host.address.fallback:
             server.host.address = Address(url)
         if response.status < 500:

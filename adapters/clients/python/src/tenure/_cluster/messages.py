@@ -17,7 +17,7 @@ TIMEOUT_MAX = 20.0
 WAIT_MAX = 24 * 3600.0
 # The servers remember a key for 60 s, and an attempt takes effect within 10 s.
 KEY_LIFETIME = 49.0
-WITHDRAW = "/claims:withdraw"
+WITHDRAW, ME = "/claims:withdraw", "/v1/me"
 # A proxy would refuse the same credentials or the same size again.
 _PROXY_REFUSALS = (401, 403, 413)
 _SHORT_TEXT = re.compile(rb"[A-Za-z][ -~]{0,99}")

@@ -10,7 +10,7 @@ from .._steps import Failed, Spawner, Steps, log
 from .._time import now
 from .attempts import Attempts
 from .hosts import Host, Server
-from .messages import Answer, Request
+from .messages import ME, Answer, Request
 from .servers import Servers
 
 _PAUSE_MIN, _PAUSE_MAX = 0.05, 0.5
@@ -40,7 +40,7 @@ def refresh_members(servers: Servers, spawner: Spawner) -> None:
 
     if servers.settings.has_discovery and now() >= servers.members_confirmed + _MEMBERS_INTERVAL:
         servers.members_confirmed = now()
-        request = Request("GET", "/v1/me", ends=now() + _MEMBERS_PATIENCE, is_raw=True)
+        request = Request("GET", ME, ends=now() + _MEMBERS_PATIENCE, is_raw=True)
         spawner.spawn(refresh(request), is_optional=True)
 
 
