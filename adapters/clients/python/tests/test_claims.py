@@ -330,6 +330,12 @@ class Options(WithClient):
         ask(f"locks/{self.name}:force-unlock", fence=lock.fence, hard=True, reason="test")
         self.assertEqual(self.view()["state"], "delayed")
 
+    def test_a_delay_in_the_fields_is_not_skipped_either(self) -> None:
+        lock = self.client.lock(self.name, fields={"lock_delay_ms": 60_000}, renew=False).acquire()
+        with suspended(30):
+            lock.release()
+        self.assertEqual(self.view()["state"], "held")
+
     def test_a_raw_request_has_its_fields_and_errors(self) -> None:
         path = f"/v1/locks/{self.name} ü"
         grant = self.client.request("post", path, {"ttl": "1h"})

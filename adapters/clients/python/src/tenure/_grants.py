@@ -102,7 +102,8 @@ def _lease(spec: ClaimSpec, runtime: Runtime, grant: GrantBody, sent: float) -> 
     is_set = "all" in spec.fields
     path = spec.servers.lock_path(lock_name(grant["lock"])) if is_set else spec.path
     lease = Lease(spec.servers, runtime, path, grant, sent)
-    lease.may_have_lock_delay = "lock_delay" in spec.fields or spec.token is not None
+    has_delay = "lock_delay" in spec.fields or "lock_delay_ms" in spec.fields
+    lease.may_have_lock_delay = has_delay or spec.token is not None
     return lease
 
 
