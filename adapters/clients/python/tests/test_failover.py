@@ -304,6 +304,7 @@ class Withdrawals(Core):
             for number in range(10_002):
                 self.queue.add(self.client._servers, self, str(number), is_static=True)
         self.assertEqual((len(self.queue), len(logs.output)), (10_000, 1))
+        self.assertIn("static lock, which needs `tenure force-unlock`", logs.output[0])
 
     def test_older_servers_cause_one_warning_and_no_retry(self) -> None:
         refusals = {"not-found": 404, "method-not-allowed": 405, "unsupported": 501}

@@ -106,4 +106,7 @@ class Withdrawals:
 
 def _give_up(withdrawal: _Withdrawal, why: str) -> None:
     withdrawal.ended.set()
-    log_once(f"a cancelled claim is not withdrawn, and ends with its wait or its ttl: {why}")
+    outcome = "ends with its wait or its ttl"
+    if withdrawal.deadline == math.inf:
+        outcome = "may hold a static lock, which needs `tenure force-unlock`"
+    log_once(f"a cancelled claim is not withdrawn, and {outcome}: {why}")
