@@ -74,11 +74,23 @@ class Files(WithFiles, Core):
 
     def test_a_file_about_another_cluster_is_skipped(self) -> None:
         self.login.write_text(f'endpoints = ["localhost:7601"]\napi_key = "{KEY}"\nzone = "l"')
-        self.assertEqual(settings("a", api_key=OTHER_KEY)[1:], (OTHER_KEY, None))
+        with self.assertLogs("tenure") as logs:
+            self.assertEqual(settings("a", api_key=OTHER_KEY)[1:], (OTHER_KEY, None))
+        self.assertIn("its zone l does not apply", logs.output[0])
         self.assertEqual(settings("a", api_key="tnr_mine_AA")[2], "l")
         self.assertEqual(settings("localhost:9000")[1:], (None, None))
         for port in (7600, 7601):
             self.assertEqual(settings(f"localhost:{port}")[1:], (KEY, "l"))
+
+    def test_a_file_that_lists_the_address_gives_its_zone_during_a_key_rotation(self) -> None:
+        self.machine.write_text(f'endpoints = ["m:7601"]\napi_key = "{KEY}"\nzone = "m"')
+        self.assertEqual(settings("a", "m", api_key=OTHER_KEY)[1:], (OTHER_KEY, "m"))
+
+    def test_a_skipped_file_causes_no_warning_if_another_gives_the_zone(self) -> None:
+        self.login.write_text(f'api_key = "{KEY}"\nzone = "l"')
+        self.machine.write_text('zone = "m"')
+        with self.assertNoLogs("tenure"):
+            self.assertEqual(settings("a", api_key=OTHER_KEY)[2], "m")
 
     def test_a_key_file_is_read_only_if_it_matters(self) -> None:
         self.machine.write_text('urls = ["m"]\napi_key = "@missing.key"')

@@ -27,7 +27,7 @@ class SettingsFile:
     """The settings in one file. An empty value counts as absent."""
 
     def __init__(self, path: Path, data: bytes) -> None:
-        self._path = path
+        self.path = path
         try:
             self._table = tomllib.loads(data.decode("utf-8-sig"))
             lists = (self._list("urls", is_native=False), self._list("endpoints", is_native=True))
@@ -66,6 +66,10 @@ class SettingsFile:
         """All of `urls` and `endpoints`."""
         return [address for each in self._lists for address in each.parse(needs_tls)]
 
+    def lists(self, address: Address) -> bool:
+        """Whether it names this server, with either port."""
+        return any(map(address.is_same_server, self.listed(needs_tls=False)))
+
     @property
     def has_api_key(self) -> bool:
         """Whether `read_api_key` has something to read."""
@@ -74,9 +78,9 @@ class SettingsFile:
     def read_api_key(self) -> ApiKey:
         """The key, or that in the file which it names."""
         try:
-            return ApiKey(self._api_key or "", self._path.absolute().parent)
+            return ApiKey(self._api_key or "", self.path.absolute().parent)
         except (OSError, ValueError) as error:
-            raise ValueError(_without_secrets(f"{self._path}: `api_key`: {error}")) from None
+            raise ValueError(_without_secrets(f"{self.path}: `api_key`: {error}")) from None
 
 
 def _without_secrets(message: str) -> str:

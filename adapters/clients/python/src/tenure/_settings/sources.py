@@ -3,6 +3,7 @@
 import os
 from collections.abc import Sequence
 
+from .._steps import log_once
 from .._transport.tls import Trust, tls_context
 from .addresses import Address, AddressList, is_loopback, split
 from .credentials import ApiKey, Ca, authority_of
@@ -31,9 +32,7 @@ class Settings:
             discovery = switch("TENURE_DISCOVERY", variable("TENURE_DISCOVERY"))
         self._discovery = discovery
         self._file_of_key: SettingsFile | None = None
-        for file in settings_files():
-            if self._lacks_something_of(file) and not self._is_about_another_cluster(file):
-                self._complete_from(file)
+        self._read_files()
         ca = ca or variable("TENURE_CA")
         self._needs_tls = bool(ca or (self.api_key and self.api_key.needs_tls()))
         self.addresses = (self._addresses or _DEV_SERVERS).parse(self._needs_tls)
@@ -63,6 +62,21 @@ class Settings:
             for listed in self._file_of_key.listed(self._needs_tls)
         )
 
+    def _read_files(self) -> None:
+        skipped: list[SettingsFile] = []
+        for file in settings_files():
+            if self._lacks_something_of(file) and not self._has_other_local_server(file):
+                if self._is_about_another_cluster(file):
+                    skipped.append(file)
+                else:
+                    self._complete_from(file)
+        for file in skipped:
+            if file.zone and not self.zone:
+                log_once(
+                    f"{file.path} is skipped, because its API key is of another cluster: its zone "
+                    f"{file.zone} does not apply. Set TENURE_ZONE to choose the zone"
+                )
+
     def _lacks_something_of(self, file: SettingsFile) -> bool:
         return bool(
             (file.addresses and not self._addresses)
@@ -71,13 +85,16 @@ class Settings:
             or (file.discovery is not None and self._discovery is None)
         )
 
+    def _given(self) -> list[Address]:
+        return self._addresses.parse(needs_tls=False) if self._addresses else []
+
+    def _has_other_local_server(self, file: SettingsFile) -> bool:
+        local = (each for each in self._given() if is_loopback(split(each.url).host))
+        return not all(map(file.lists, local))
+
     def _is_about_another_cluster(self, file: SettingsFile) -> bool:
-        listed = file.listed(needs_tls=False)
-        for address in self._addresses.parse(needs_tls=False) if self._addresses else ():
-            is_local = is_loopback(split(address.url).host)
-            if is_local and not any(map(address.is_same_server, listed)):
-                return True
-        if not self.api_key or not file.has_api_key:
+        """During a key rotation, the keys of one cluster name two authorities."""
+        if not self.api_key or not file.has_api_key or any(map(file.lists, self._given())):
             return False
         try:
             theirs = file.read_api_key().current()
