@@ -5,6 +5,7 @@ import http.server
 import socket
 import threading
 import unittest
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 from unittest import mock
@@ -13,6 +14,7 @@ import tenure
 from tenure import _requests
 from tenure._endings import Ending
 from tenure._steps import Failed, Send
+from tenure._transport.connections import Pool
 from test_core import Core, Outcome, answer
 
 REFUSED = Failed("refused", "refused", is_unapplied=True)
@@ -72,6 +74,41 @@ class Names(Core):
             self.push()
         self.assertEqual(self.time, 10)
 
+    def renew_while_the_name_moves(self, blocks_in_connect: bool) -> None:
+        """The resolver names the new address during the second attempt at the old one."""
+        self.names["a"] = ["192.0.2.1"]
+        self.script(answer(ttl_ms=12_000))
+        lease = self.lease()
+        lease.start(self)
+        self.names["a"], self.time = ["192.0.2.2"], 4
+        lookups: list[Callable[[], object]] = []
+
+        def serve(send: Send) -> Outcome:
+            if send.ip == "192.0.2.2":
+                return answer(ttl_ms=12_000)
+            while lookups:
+                lookups.pop()()
+            if blocks_in_connect:
+                self.time += send.timeout
+                raise Failed("no answer", "timeout")
+            return None
+
+        def start_later(work: Callable[[], object], name: str) -> bool:
+            lookups.append(work)
+            return True
+
+        self.serve = serve
+        with mock.patch("tenure._transport.background.start_thread", start_later):
+            self.perform(lease.renew())
+        self.assertIsNone(lease.loss())
+
+    def test_a_renewal_leaves_a_silent_address_when_the_name_has_moved(self) -> None:
+        self.renew_while_the_name_moves(blocks_in_connect=False)
+        self.assertLess(self.time, 6.1)
+
+    def test_a_renewal_keeps_time_for_another_server_while_it_connects(self) -> None:
+        self.renew_while_the_name_moves(blocks_in_connect=True)
+
     def test_a_name_without_an_address_leaves_time_for_the_next(self) -> None:
         self.client = tenure.Client("http://a,http://192.0.2.9", discovery=False)
         with mock.patch("tenure._transport.background.start_thread", return_value=True):
@@ -127,6 +164,27 @@ class Connections(unittest.TestCase):
         asyncio.run(self.check(partial(tenure.AsyncClient(self.host).request, "GET", "/v1/a")))
 
 
+class FormerServers(unittest.TestCase):
+    def test_the_idle_connections_to_a_former_server_are_closed(self) -> None:
+        former, new = (self.enterContext(socket.create_server(("127.0.0.1", 0))) for _ in range(2))
+        pool = Pool()
+
+        def ask(server: socket.socket) -> socket.socket:
+            url = f"http://a:{server.getsockname()[1]}"
+            exchange = pool.send(Send(url, "127.0.0.1", None, "GET", "/", {}, None, 25))
+            accepted = self.enterContext(server.accept()[0])
+            accepted.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}")
+            self.assertTrue(exchange.receive(25))
+            return accepted
+
+        connection = ask(former)
+        with mock.patch("tenure._transport.connections.IDLE_MAX", 0):
+            ask(new)
+        connection.settimeout(25)
+        while connection.recv(1000):  # a timeout fails the test
+            pass
+
+
 class Timeouts(Core):
     def test_a_timeout_bounds_a_claim_in_each_kind_of_outage(self) -> None:
         for outcome in (None, NO_QUORUM, REFUSED):
@@ -151,6 +209,20 @@ class Timeouts(Core):
     def test_a_silent_server_does_not_use_up_a_timeout(self) -> None:
         self.serve = lambda send: None if send.url == "http://a" else answer(holders=[])
         self.perform(_requests.leader(self.client._servers, self, "a", timeout=1))
+
+    def test_a_time_limit_of_the_program_leads_away_from_a_silent_server(self) -> None:
+        for call, limit, url in ((self.lease, 1, "a"), (self.push, 0.01, "a"), (self.push, 1, "b")):
+
+            def interrupt(send: Send, limit: float = limit) -> Outcome:
+                self.time += limit
+                return asyncio.CancelledError()
+
+            self.serve = interrupt
+            self.assertRaises(asyncio.CancelledError, call)
+            self.script(answer())
+            self.push()
+            self.assertEqual(self.attempts[0].send.url, f"http://{url}")
+            self.time += 1
 
     def test_a_timeout_bounds_a_request(self) -> None:
         self.script(None)
@@ -232,6 +304,7 @@ class Withdrawals(Core):
             for number in range(10_002):
                 self.queue.add(self.client._servers, self, str(number), is_static=True)
         self.assertEqual((len(self.queue), len(logs.output)), (10_000, 1))
+        self.assertIn("static lock, which needs `tenure force-unlock`", logs.output[0])
 
     def test_older_servers_cause_one_warning_and_no_retry(self) -> None:
         refusals = {"not-found": 404, "method-not-allowed": 405, "unsupported": 501}

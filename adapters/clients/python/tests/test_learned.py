@@ -9,6 +9,7 @@ from unittest import mock
 import tenure
 from support import WithClient, only
 from tenure import _requests, _steps
+from tenure._cluster.retries import refresh_members
 from tenure._lease import Lease
 from tenure._steps import Failed, Response, Send, Step
 from tenure._transport.connections import _plain
@@ -72,6 +73,11 @@ class Hints(Learning):
     def test_without_a_hint_there_is_no_check(self) -> None:
         self.answers[HOME] = answer()
         self.assertEqual((self.pushed(), self.sent(is_check=True)), ([HOME], []))
+
+    def test_without_discovery_the_owner_is_not_used(self) -> None:
+        self.client = tenure.Client(HOME, discovery=False)
+        self.push()
+        self.assertEqual(self.pushed(), [HOME])
 
     def test_the_owner_gets_the_key_only_after_its_check(self) -> None:
         self.push()
@@ -259,6 +265,15 @@ class Members(Learning):
         self.rounds_in_background(1)
         self.assertEqual(self.pushed(), [OTHER])
 
+    def test_a_member_that_was_not_used_is_checked_again_at_the_next_failure(self) -> None:
+        self.push()
+        self.client._servers.note_failure(self.client._servers.configured()[0], self)
+        self.client._servers.note_served(self.client._servers.configured()[0])
+        self.assertEqual(self.pushed(), [HOME])
+        self.time += 3600
+        self.answers[HOME] = self.answers[ONE] = self.checks[ONE] = None
+        self.assertEqual(self.pushed(), [HOME, TWO])
+
     def test_configured_addresses_get_every_second_attempt(self) -> None:
         self.push()
         self.answers = {HOME: None, ONE: None}
@@ -303,6 +318,13 @@ class Members(Learning):
         self.assertEqual(len(self.jobs), 1)
         self.perform(self.jobs.pop())
         self.assertEqual([each.send.target for each in self.attempts], ["/v1/me"])
+
+    def test_the_request_for_the_members_gives_no_index_to_raw_requests(self) -> None:
+        self.time = 61
+        refresh_members(self.client._servers, self)
+        self.perform(self.jobs.pop())
+        self.perform(_requests.request(self.client._servers, self, "POST", "/v1/zones/z/locks/a"))
+        self.assertEqual(self.headers("Sent-After"), [None, "0"])
 
     def test_a_waiting_claim_asks_for_the_members_too(self) -> None:
         self.serve = lambda send: None if send.method == "POST" and self.time < 90 else answer()

@@ -5,23 +5,27 @@ import contextlib
 import hashlib
 import os
 import shutil
+import socketserver
 import ssl
 import subprocess
 import tempfile
+import threading
 import unittest
 from pathlib import Path
 from typing import Any
 from unittest import mock
 
 import tenure
-from support import only, until
+from support import PEM, only, until
 from tenure._cluster import trust
+from tenure._cluster.retries import _Rounds
 from tenure._settings import files
 from tenure._settings.credentials import authority_of
+from tenure._steps import Response, Send
 from tenure._transport import tls
 from tenure._transport.connections import fetch_chain
 from tenure.testing import _free_port
-from test_core import Core
+from test_core import Core, answer
 
 KEY, OTHER_KEY = "tnr_secret_aa", "tnr_other_bb"
 PROGRAM = shutil.which(os.environ.get("TENURE") or "tenure") or "tenure"
@@ -70,17 +74,56 @@ class Files(WithFiles, Core):
 
     def test_a_file_about_another_cluster_is_skipped(self) -> None:
         self.login.write_text(f'endpoints = ["localhost:7601"]\napi_key = "{KEY}"\nzone = "l"')
-        self.assertEqual(settings("a", api_key=OTHER_KEY)[1:], (OTHER_KEY, None))
+        with self.assertLogs("tenure") as logs:
+            self.assertEqual(settings("a", api_key=OTHER_KEY)[1:], (OTHER_KEY, None))
+        self.assertIn("its zone l does not apply", logs.output[0])
         self.assertEqual(settings("a", api_key="tnr_mine_AA")[2], "l")
         self.assertEqual(settings("localhost:9000")[1:], (None, None))
         for port in (7600, 7601):
             self.assertEqual(settings(f"localhost:{port}")[1:], (KEY, "l"))
+
+    def test_a_file_that_lists_the_address_gives_its_zone_during_a_key_rotation(self) -> None:
+        self.machine.write_text(f'endpoints = ["m:7601"]\napi_key = "{KEY}"\nzone = "m"')
+        self.assertEqual(settings("a", "m", api_key=OTHER_KEY)[1:], (OTHER_KEY, "m"))
+
+    def test_a_skipped_file_causes_no_warning_if_another_gives_the_zone(self) -> None:
+        self.login.write_text(f'api_key = "{KEY}"\nzone = "l"')
+        self.machine.write_text('zone = "m"')
+        with self.assertNoLogs("tenure"):
+            self.assertEqual(settings("a", api_key=OTHER_KEY)[2], "m")
 
     def test_a_key_file_is_read_only_if_it_matters(self) -> None:
         self.machine.write_text('urls = ["m"]\napi_key = "@missing.key"')
         self.assertEqual(settings(api_key=KEY)[:2], ("https://m:7600", KEY))
         self.assertEqual(settings("localhost")[1], None)
         self.assertRaisesRegex(ValueError, "etc.toml: `api_key`.*missing.key", settings)
+
+    def test_a_refused_request_is_repeated_if_its_key_was_replaced_meanwhile(self) -> None:
+        file = self.home / "job.key"
+        file.write_text(KEY)
+        self.client = tenure.Client("a", api_key=f"@{file}")
+
+        def replace_key(send: Send) -> Response:
+            file.write_text(OTHER_KEY)
+            return answer(401, code="unauthenticated")
+
+        self.serve = replace_key
+        self.assertRaisesRegex(tenure.TenureError, "unauthenticated", self.lease)
+        self.assertEqual(self.headers("Authorization"), [f"Bearer {KEY}", f"Bearer {OTHER_KEY}"])
+
+    def test_replaced_files_are_found_after_a_change_of_directory(self) -> None:
+        self.enterContext(mock.patch("tenure._settings.credentials.tls_context"))
+        key, ca = self.home / "job.key", self.home / "ca.crt"
+        key.write_text(KEY)
+        ca.write_text(PEM)
+        with contextlib.chdir(self.home):
+            found = tenure.Client("a", api_key="@job.key", ca="ca.crt")._servers.settings
+        key.write_text(OTHER_KEY)
+        ca.write_text(2 * PEM)
+        assert found.api_key and found.ca
+        found.ca.reload()
+        self.assertEqual(found.api_key.current(), OTHER_KEY)
+        self.assertEqual(found.ca.trust.authorities, 2 * PEM)
 
     def test_which_files_count(self) -> None:
         self.login.write_text('zone = "l"')
@@ -227,6 +270,34 @@ class Authorities(WithFiles):
         self.assertEqual(user_at(self.one.address), "ann")
         self.login.write_text(f'api_key = "{self.one.key}"\nurls = "{self.other.address}"')
         self.assertEqual(user_at(self.other.address), "unauthenticated")
+
+    def test_the_system_is_asked_again_when_a_proxy_refuses_the_internal_name(self) -> None:
+        names: list[str | None] = []
+
+        def refuse(connection: object, name: str | None, context: object) -> int:
+            names.append(name)
+            return ssl.ALERT_DESCRIPTION_UNRECOGNIZED_NAME
+
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.sni_callback = refuse
+        proxy = socketserver.TCPServer(("127.0.0.1", 0), socketserver.BaseRequestHandler)
+        self.enterContext(proxy)
+        proxy.socket = context.wrap_socket(proxy.socket, server_side=True)
+        threading.Thread(target=proxy.serve_forever, args=(0.01,)).start()
+        self.addCleanup(proxy.shutdown)
+        url, authority = f"https://127.0.0.1:{proxy.server_address[1]}", authority_of(self.one.key)
+        remembered = tls.find_authority(self.one.chain(), authority)
+        assert remembered
+        self.enterContext(mock.patch.object(_Rounds, "_is_hopeless", return_value=True))  # no retry
+        self.enterContext(mock.patch("tenure._cluster.attempts.Attempts.timeout", return_value=25))
+        for call in (
+            lambda: tenure.Client(url, api_key=self.one.key).inspect("a"),
+            lambda: asyncio.run(tenure.AsyncClient(url, api_key=self.one.key).inspect("a")),
+        ):
+            trust._authorities[url, authority] = remembered
+            names.clear()
+            self.assertRaises(tenure.Unavailable, call)
+            self.assertEqual(names, [tls.INTERNAL_NAME, None])
 
     def test_a_replaced_key_file_changes_the_authority(self) -> None:
         file = self.home / "job.key"

@@ -13,7 +13,7 @@ from .._settings.addresses import Address
 from .._steps import Exchange, Failed, Receive, Response, Send, Sleep, Spawner, Steps
 from .._time import now
 from .hosts import Server
-from .messages import FIRST_TIMEOUT, TIMEOUT_MAX, Answer, Request, decode
+from .messages import FIRST_TIMEOUT, ME, TIMEOUT_MAX, Answer, Request, decode
 from .servers import Servers
 from .silence import CHECK_AFTER, Silence
 from .trust import key_for, trust_for, with_trust
@@ -55,7 +55,8 @@ class Attempts:
         self._traceparent = servers.trace()
         # The last attempt that timed out, if attempts overlap.
         self._overdue: _Sent | None = None
-        self._has_failed = self._has_left_for_learned = self._has_waited = False
+        self._sent_key: str | None = None
+        self._has_failed = self._has_left_early = self._has_waited = False
 
     def left(self) -> float:
         """The time until the request fails."""
@@ -145,24 +146,25 @@ class Attempts:
         if self._overdue and (answer := (yield from self._late_answer(0))):
             return answer
         timeout = self.timeout()
-        # A thread cannot read a late answer while it connects, so it must leave time for that.
-        to_connect = max(min(timeout, self.left() / 2), 0.001) if self._overdue else timeout
+        # After a failure, a renewal leaves as soon as a learned server is found or the name has
+        # moved. It does so only once, or a slow server might never have the time to answer.
+        is_retry = request.overlaps and self._has_failed
+        may_leave = is_retry and not self._has_left_early and not self.learned_server()
+        # A thread can neither leave nor read a late answer while it connects, so it keeps time.
+        to_connect = max(min(timeout, self.left() / 2), 0.001) if is_retry else timeout
         sent = _Sent((yield self._send(server, url, index, to_connect)), server, url, at)
-        # After a failure, a renewal goes to a learned server as soon as one is found. It does so
-        # only once, since one that fails requests would leave a slow server no time to answer.
-        may_leave = request.overlaps and self._has_failed and not self._has_left_for_learned
-        awaits_learned = may_leave and self._servers.has_learned() and not self.learned_server()
         try:
             while True:
                 left = min(at + request.poll + timeout, request.ends) - now()
-                seconds = min(left, _LATE_POLL) if self._overdue or awaits_learned else left
+                seconds = min(left, _LATE_POLL) if self._overdue or may_leave else left
                 if response := (yield Receive(sent.exchange, seconds)):
                     return self._answer(server, url, at, response)
                 if self._overdue and (answer := (yield from self._late_answer(0))):
                     return answer
-                is_found = bool(awaits_learned and self.learned_server())
-                if seconds == left or is_found:
-                    self._has_left_for_learned |= is_found
+                has_better = bool(self.learned_server()) or server not in server.host.servers
+                leaves = may_leave and has_better
+                if seconds == left or leaves:
+                    self._has_left_early |= leaves
                     self._keep_open(sent if request.overlaps else None)
                     raise Failed("no answer", "timeout")
         finally:
@@ -237,10 +239,10 @@ class Attempts:
     def _answer(self, server: Server, url: str, sent: float, response: Response) -> Answer:
         """Raises `Failed` if the response does not tell the outcome, or else a refusal."""
         servers, request = self._servers, self._request
-        if request.is_raw:
-            servers.raw_index = response.index or servers.raw_index
-        else:
+        if not request.is_raw:
             servers.index = response.index or servers.index
+        elif request.path != ME:  # the program's requests may concern another group
+            servers.raw_index = response.index or servers.raw_index
         if response.index and server.host.address.fallback:
             server.host.address = Address(url)
         if response.status < 500:
@@ -256,6 +258,8 @@ class Attempts:
         # A server that lags may not know a new key, and a configured one may need none.
         if response.status == 401 and (servers.settings.api_key or server.host.group):
             why = f"{body['detail']} ({body['code']})"
+            if key_for(servers.settings, server.host) != self._sent_key:  # its file was replaced
+                raise Failed(why, is_unapplied=True)
             raise Failed(why, "rejected", is_unapplied=True, problem=body)
         servers.note_served(server)
         if knows_members and response.status != 401:
@@ -266,7 +270,8 @@ class Attempts:
 
     def _send(self, server: Server, url: str, index: str, timeout: float) -> Send:
         servers, request = self._servers, self._request
-        send = self._authorized(server, url, timeout)
+        self._sent_key = key_for(servers.settings, server.host)
+        send = self._authorized(server, url, self._sent_key, timeout)
         send.method, headers = request.method, send.headers
         send.target, send.body = request.encode()
         if server.host.group:
@@ -288,16 +293,16 @@ class Attempts:
 
     def _readyz(self, server: Server, url: str) -> Send:
         """It has the API key, for a proxy that refuses requests without one."""
+        key = key_for(self._servers.settings, server.host)
         try:
-            return self._authorized(server, url, self._first_timeout(FIRST_TIMEOUT))
+            return self._authorized(server, url, key, self._first_timeout(FIRST_TIMEOUT))
         except Failed as failure:
             failure.is_unapplied = False  # the claim has been sent
             raise
 
-    def _authorized(self, server: Server, url: str, timeout: float) -> Send:
+    def _authorized(self, server: Server, url: str, key: str | None, timeout: float) -> Send:
         """A `GET /readyz` with the API key, and with what the server must prove to get that key."""
         servers = self._servers
-        key = key_for(servers.settings, server.host)
         trust = trust_for(servers.settings, server.host, url, key)
         headers = {"Authorization": f"Bearer {key}"} if key else {}
         return Send(

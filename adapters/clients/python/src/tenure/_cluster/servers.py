@@ -87,13 +87,15 @@ class Servers:
         server.failed = self.failed_at = now()
         if self._preferred is server:
             self._preferred = None
+            if self.members:  # an unused member may be gone by now, or be the same machine
+                self.members.forget_old_check()
         server.host.resolve_again()
         for group in filter(None, (self.owner, self.members)):
             group.note_failure(server, spawner)
 
     def follow_owner(self, server: Server, response: Response, spawner: Spawner) -> None:
         """Takes note of the owner that a response names, if any."""
-        if hint := owner_in(response):
+        if self.settings.has_discovery and (hint := owner_in(response)):
             known = self.owner
             if not known or known.group != hint.group:
                 if known:
