@@ -79,7 +79,7 @@ pub(crate) use delivery::offer_timeout::OpenOffer;
 pub use execute::dry_run::DryRun;
 pub use expiry::deferred_work::UnfinishedWork;
 pub use integrity::audit::Violation;
-pub(crate) use lock::locks_by_owner::LockOwnerRef;
+pub(crate) use lock::claim_locks::ClaimRef;
 pub use lock::metadata::MetadataView;
 pub use snapshot::from_backup::{RestoreClockError, RestoreTimes};
 pub(crate) use view::StoredLock;

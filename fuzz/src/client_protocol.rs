@@ -287,6 +287,7 @@ fn round_trip_message(message: &ServerMessage) -> Option<ServerMessage> {
         ServerMessage::Queues(ReadPoint { slot, stamp, .. }, page) => {
             Reply::Queues { page, slot, stamp }
         }
+        ServerMessage::OwnedGrant { proof, slot } => Reply::OwnedGrant { proof, slot },
         ServerMessage::Events { page, slot, stamp } => Reply::Events { page, slot, stamp },
         ServerMessage::SessionContents {
             contents,

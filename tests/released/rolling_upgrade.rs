@@ -5,7 +5,7 @@ use rustix::process::Signal;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 use tenure_client::{Client, Fence, GrantEvent, Options};
@@ -97,6 +97,7 @@ fn exercise_features(members: &mut Members, released: &Path) {
         command(&["renew", "old", "--token", token.trim()]);
         assert!(command(&["show", "old"]).contains("here"));
         command(&["release", "old", "--token", token.trim()]);
+        check_minimum_time_and_owner(members, member);
         // The exit code is 1 while the versions differ.
         let mut doctor = Command::new(released);
         let doctor = doctor.args(["doctor", "--endpoints", &one]).output();
@@ -114,6 +115,28 @@ fn exercise_features(members: &mut Members, released: &Path) {
             .map(|state| (state.applied, state.digest));
         states.iter().all(|one| *one == states[0])
     });
+}
+
+/// `lock --at-least` works at every level, and no server ignores an owner.
+fn check_minimum_time_and_owner(members: &Members, member: usize) {
+    static NEXT_JOB: AtomicU32 = AtomicU32::new(0);
+    let name = format!("job/{}", NEXT_JOB.fetch_add(1, Ordering::Relaxed));
+    let one = members.client(member).to_string();
+    let exit_code = |line: String| {
+        let mut command = Command::new(tenure_tests::binary::tenure());
+        let output = command
+            .args(["--endpoints", &one])
+            .args(line.split(' '))
+            .output();
+        output.expect("it runs").status.code()
+    };
+    for code in [0, 73] {
+        let job = format!("lock {name} --try --at-least 1h -- true");
+        assert_eq!(exit_code(job), Some(code), "at {member}");
+    }
+    let is_booked = exit_code(format!("acquire {name}/booked --ttl 1h --owner ann")) == Some(0);
+    let is_renewed = exit_code(format!("renew {name}/booked --owner ann")) == Some(0);
+    assert_eq!(is_booked, is_renewed, "at {member}");
 }
 
 /// A client of the release that holds a lock all the time, and ends if it loses the lock.

@@ -2,12 +2,14 @@
 
 use crate::output::print::OutputFormat;
 use clap::{Args, Subcommand};
-use parsers::{parse_endless_wait, parse_session_grace, parse_wait_timeout, parse_zone};
+use parsers::{parse_endless_wait, parse_pid, parse_session_grace, parse_wait_timeout, parse_zone};
+use rustix::process::Pid;
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::time::Duration;
 use tenure_client::{Key, Order, Selector, Tags};
 use tenure_core::base::limits::TTL_MS_MAX;
+use tenure_core::base::value_parsers::trim_pasted_value;
 
 pub(crate) use error_hints::add_hint;
 #[cfg(test)]
@@ -15,10 +17,13 @@ pub(crate) use error_hints::all_hint_texts;
 pub(crate) use list_parsers::{
     group_parser, pairs_parser, parse_short_name, selector_parser, sort_order_parser, tags_parser,
 };
-pub(crate) use lock_request::{ADVANCED, ClaimArgs, GrantProofArgs, ModeArgs};
+pub(crate) use lock_request::{
+    ADVANCED, ClaimArgs, GrantProofArgs, ModeArgs, NewestArgs, NewestRun,
+};
 pub(crate) use parsers::{
     parse_duration, parse_endpoint, parse_http_address, parse_lock_name, parse_lock_prefix,
-    parse_lock_with_mode, parse_number, parse_session_id, parse_token, parse_ttl, path_parser,
+    parse_lock_with_mode, parse_number, parse_owner, parse_session_id, parse_token, parse_ttl,
+    path_parser,
 };
 pub(crate) use serve::ServeArgs;
 pub(crate) use stop_signals::StopSignal;
@@ -100,6 +105,8 @@ pub(crate) struct LockArgs {
     /// Keep the lock until this long after it was granted, however soon the command ends; tenure itself exits at once. At most 24h.
     #[arg(long, value_name = "TIME", value_parser = parse_min_hold_time, conflicts_with_all = ["grace", "expires"])]
     pub(crate) at_least: Option<Duration>,
+    #[command(flatten)]
+    pub(crate) order: NewestArgs,
     /// If this process dies or is cut off, free the lock after this time instead of the ttl. At least 2s.
     #[arg(long, value_name = "TIME", value_parser = parse_session_grace, conflicts_with = "expires", help_heading = ADVANCED)]
     pub(crate) grace: Option<Duration>,
@@ -159,9 +166,27 @@ impl RunArgs {
 
 /// The arguments of `acquire`.
 #[derive(Debug, Args)]
+pub(crate) struct AcquireCommandArgs {
+    #[command(flatten)]
+    pub(crate) acquire: AcquireArgs,
+    /// Renew the lock in the background while this process lives, such as a CI job. Release it with the token.
+    #[arg(long = "while", value_name = "PID", value_parser = parse_pid, conflicts_with_all = ["owner", "expires"])]
+    pub(crate) while_pid: Option<Pid>,
+    /// Be the process that renews for --while. Standard input is a socket of its parent.
+    #[arg(long, hide = true, requires = "while_pid")]
+    pub(crate) attached: bool,
+    #[command(flatten)]
+    pub(crate) order: NewestArgs,
+}
+
+/// The arguments that `acquire` and `explain` share.
+#[derive(Debug, Args)]
 pub(crate) struct AcquireArgs {
     #[command(flatten)]
     pub(crate) claim: ClaimArgs,
+    /// Name with which you renew and release the lock from anywhere, without its token.
+    #[arg(long, value_name = "NAME", value_parser = parse_owner, conflicts_with = "key")]
+    pub(crate) owner: Option<String>,
     /// Maximum time to wait for the lock.
     #[arg(long, short, value_name = "TIME", default_value = "0s", value_parser = parse_wait_timeout)]
     pub(crate) wait: Duration,
@@ -187,6 +212,9 @@ pub(crate) struct ReleaseArgs {
     /// Hand the lock to this waiting client, ahead of the queue. `tenure show` prints the tickets.
     #[arg(long, value_name = "TICKET", value_parser = parse_number)]
     pub(crate) to: Option<u64>,
+    /// Keep the lock closed until this long after it was granted, but no longer than its ttl would have.
+    #[arg(long, value_name = "TIME", value_parser = parse_min_hold_time, conflicts_with = "to")]
+    pub(crate) at_least: Option<Duration>,
     #[command(flatten)]
     pub(crate) trial: DryRunArgs,
     #[command(flatten)]
@@ -241,6 +269,8 @@ pub(crate) struct LsArgs {
     /// Only locks with matching labels, such as kind=gpu.
     #[arg(long, value_name = "CONDITION", value_parser = selector_parser(), overrides_with = "labels")]
     pub(crate) labels: Option<Selector>,
+    #[command(flatten)]
+    pub(crate) held_by: HeldByArgs,
     /// Only locks with no other taints than these, such as broken=disk; '{}' for locks without taints.
     #[arg(long, value_name = "PAIRS", value_parser = tags_parser(), overrides_with = "tolerates")]
     pub(crate) tolerates: Option<Tags>,
@@ -253,6 +283,27 @@ pub(crate) struct LsArgs {
     pub(crate) freshness: FreshnessArgs,
     #[command(flatten)]
     pub(crate) view: ServiceOutputArgs,
+}
+
+/// Selects locks by one of their first 100 holders.
+#[derive(Debug, Args)]
+pub(crate) struct HeldByArgs {
+    /// Only locks that are held under this owner.
+    #[arg(long, value_name = "NAME", value_parser = parse_owner)]
+    owner: Option<String>,
+    /// Only locks that this user holds.
+    #[arg(long, value_name = "NAME", value_parser = |text: &str| Ok::<_, String>(trim_pasted_value(text).to_owned()))]
+    user: Option<String>,
+}
+
+impl HeldByArgs {
+    /// Whether a lock is listed. `holders` are the user and the owner of each of its holders.
+    pub(crate) fn selects<'a>(&self, mut holders: impl Iterator<Item = [&'a [u8]; 2]>) -> bool {
+        let fits =
+            |wanted: &Option<String>, name| wanted.as_ref().is_none_or(|it| it.as_bytes() == name);
+        self.owner.is_none() && self.user.is_none()
+            || holders.any(|[user, owner]| fits(&self.user, user) && fits(&self.owner, owner))
+    }
 }
 
 /// The subcommands of `config`.

@@ -2,7 +2,7 @@
 //! name, not by a flag.
 
 use crate::args::{
-    AcquireArgs, ConfigCommand, ExplainArgs, LockArgs, LsArgs, MemberCommand, ReleaseArgs,
+    AcquireCommandArgs, ConfigCommand, ExplainArgs, LockArgs, LsArgs, MemberCommand, ReleaseArgs,
     ServeArgs, ServiceOutputArgs, ShowArgs, WorkArgs, ZoneArgs,
 };
 use crate::commands::admin::{
@@ -64,11 +64,14 @@ Examples:
     Lock(LockArgs),
     /// Take a lock, and print the token that releases it.
     #[command(after_help = "\
-Example:  T=$(tenure acquire deploy); …; tenure release deploy --token \"$T\"")]
-    Acquire(AcquireArgs),
+Examples:
+  T=$(tenure acquire deploy); …; tenure release deploy --token \"$T\"
+  tenure acquire staging/1 --ttl 8h --owner ann --reason 'load test'   # book it
+  tenure release staging/1 --owner ann")]
+    Acquire(AcquireCommandArgs),
     /// Release a lock.
     Release(ReleaseArgs),
-    /// Renew a lock, or change its mode while it is held.
+    /// Renew a lock, change its mode, or adopt it from another process.
     Renew(renew::RenewArgs),
     /// Change the number of permits of a lock while it is in use.
     Resize(resize::ResizeArgs),

@@ -6,6 +6,7 @@ use crate::connection_task::{
 };
 use crate::election::Election;
 use crate::error::Error;
+use crate::guard::was_already_released;
 use crate::lock_request::LockRequest;
 use crate::options::Options;
 use bytes::Bytes;
@@ -152,10 +153,19 @@ impl Client {
     ///
     /// The proof is wrong, or no server answered.
     pub async fn release(&self, proof: Proof) -> Result<bool, Error> {
-        match self.submit_change(ClientRequest::release(proof)).await? {
-            Answer::Released { already, .. } => Ok(already),
-            _ => Err(Error::Confused),
-        }
+        was_already_released(&self.submit_change(ClientRequest::release(proof)).await?)
+    }
+
+    /// Like [`Self::release`], but no other client gets the lock until `time` after its grant, or until
+    /// its lease would have ended if that is earlier. See [`LockRequest::at_least`].
+    ///
+    /// # Errors
+    ///
+    /// The proof is wrong, the grant is no lease, or no server answered.
+    pub async fn release_at_least(&self, proof: Proof, time: Duration) -> Result<bool, Error> {
+        let at_least_ms = millis(time);
+        let request = ClientRequest::ReleaseAtLeast { proof, at_least_ms };
+        was_already_released(&self.submit_change(request).await?)
     }
 
     /// Releases a grant by its proof and gives the lock to the waiting client with this ticket,

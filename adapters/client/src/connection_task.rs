@@ -81,8 +81,8 @@ pub(crate) enum DriverMessage {
     Abandon(CallId),
     /// A guard was dropped, or the caller of a claim went away before it got the grant.
     Release(Fence),
-    /// The guard of an item was dropped: this request reports the attempt as failed.
-    Fail(Fence, Box<ClientRequest>),
+    /// A guard was dropped whose grant ends by this request instead of a plain release.
+    GiveBack(Fence, Box<ClientRequest>),
     /// An event reports a change of this grant, so the client checks it.
     Check(Fence),
     Forget(Fence),
@@ -363,7 +363,7 @@ impl Driver {
                 self.step_core(Input::Abandon { call });
             }
             DriverMessage::Release(fence) => self.release(fence),
-            DriverMessage::Fail(fence, client_request) => {
+            DriverMessage::GiveBack(fence, client_request) => {
                 self.end_grant_with_call(fence, ClientCall::Request(*client_request))
             }
             DriverMessage::Check(fence) => self.step_core(Input::Check { fence }),

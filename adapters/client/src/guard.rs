@@ -43,6 +43,8 @@ pub struct Guard {
     /// The events of the lock. Requested only when a task waits for news, since they cost a call.
     watch: Option<GuardWatch>,
     held: bool,
+    /// The minimum time that the release names.
+    at_least_ms: Option<u64>,
     /// The item of a resumed grant, until [`Self::into_item`] takes it.
     resumed_item: Option<Box<ItemView>>,
     _permit: OwnedSemaphorePermit,
@@ -64,9 +66,15 @@ impl Guard {
             events: news,
             watch: None,
             held: true,
+            at_least_ms: None,
             resumed_item: None,
             _permit: permit,
         }
+    }
+
+    pub(crate) const fn with_min_hold_time(mut self, at_least_ms: Option<u64>) -> Self {
+        self.at_least_ms = at_least_ms;
+        self
     }
 
     pub(crate) fn with_resumed_item(mut self, item: Option<&ItemView>) -> Self {
@@ -283,13 +291,11 @@ impl Guard {
     /// Releases one entry of the grant, or `all`.
     async fn release_one_or_all(self, all: bool) -> Result<bool, Error> {
         let proof = self.proof();
-        match self
-            .send_grant_end_request(ClientRequest::Release { proof, all })
-            .await?
-        {
-            Answer::Released { already, .. } => Ok(already),
-            _ => Err(Error::Confused),
-        }
+        let request = match self.at_least_ms {
+            Some(at_least_ms) => ClientRequest::ReleaseAtLeast { proof, at_least_ms },
+            None => ClientRequest::Release { proof, all },
+        };
+        was_already_released(&self.send_grant_end_request(request).await?)
     }
 
     /// Sends a request that gives the grant back.
@@ -348,6 +354,37 @@ impl Guard {
         self.client
             .notify_driver(DriverMessage::Forget(self.grant.fence));
         self.proof()
+    }
+}
+
+/// Reads the answer to a release.
+pub(crate) const fn was_already_released(answer: &Answer) -> Result<bool, Error> {
+    match answer {
+        Answer::Released { already, .. } => Ok(*already),
+        _ => Err(Error::Confused),
+    }
+}
+
+impl Client {
+    /// Makes a call that is answered with a grant. A claim for an item also gets that item.
+    pub(crate) async fn call_for_guard(
+        &self,
+        call: ClientCall,
+    ) -> Result<(Guard, Option<Box<ItemView>>), Error> {
+        let permit = self.take_guard_permit()?;
+        let mut reply = self.call(call).await?;
+        let ServerMessage::Decided {
+            answer: Answer::Granted(grant),
+            token: Some(token),
+            slot,
+            item,
+        } = reply.message
+        else {
+            return Err(Error::Confused);
+        };
+        let news = reply.grant_events.pop().ok_or(Error::Confused)?;
+        let of = (self.uncounted_clone(), permit);
+        Ok((Guard::new(of, grant, token, slot, news), item))
     }
 }
 
@@ -431,17 +468,22 @@ pub struct NotTransferred {
 impl Drop for Guard {
     fn drop(&mut self) {
         if self.held && !matches!(self.news(), GrantEvent::Lost(_)) {
-            // A release would retry an item at once and for ever, if its worker always gives up.
-            self.client.notify_driver(match self.grant.key().kind() {
-                KeyKind::Channel => {
-                    let proof = self.proof();
-                    DriverMessage::Fail(
-                        self.grant.fence,
-                        Box::new(ClientRequest::FailAttempt { proof }),
-                    )
-                }
-                _ => DriverMessage::Release(self.grant.fence),
-            });
+            let fence = self.grant.fence;
+            let give_back = |request| DriverMessage::GiveBack(fence, Box::new(request));
+            let message = if self.grant.key().kind() == KeyKind::Channel {
+                // A release would retry an item at once and for ever, if its worker always gives up.
+                give_back(ClientRequest::FailAttempt {
+                    proof: self.proof(),
+                })
+            } else if let Some(at_least_ms) = self.at_least_ms {
+                give_back(ClientRequest::ReleaseAtLeast {
+                    proof: self.proof(),
+                    at_least_ms,
+                })
+            } else {
+                DriverMessage::Release(fence)
+            };
+            self.client.notify_driver(message);
         }
     }
 }

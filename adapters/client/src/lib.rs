@@ -29,6 +29,7 @@ mod connection_task;
 mod election;
 mod error;
 mod guard;
+mod handover;
 mod limits;
 mod lock_request;
 mod options;

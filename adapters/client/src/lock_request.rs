@@ -3,19 +3,19 @@
 use crate::client_handle::Client;
 use crate::error::Error;
 use crate::guard::Guard;
+use crate::handover::owner_name;
 use crate::queries::Seen;
 use bytes::Bytes;
 use std::time::Duration;
 use tenure_core::base::limits::TTL_MS_DEFAULT;
 use tenure_core::client::{ClientCall, Failed, VERDICT_TIMEOUT};
 use tenure_core::node::input::ClientRequest;
-use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::{Acquire, Lifetime, Mode};
 use tenure_core::protocol::key::{Key, KeyError, KeyKind};
 use tenure_core::protocol::lock_set::{LockSet, Part};
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::ItemView;
-use tenure_core::wire::client::{Explained, ServerMessage};
+use tenure_core::wire::client::Explained;
 use tenure_core::wire::codes;
 use tenure_rt::clock::{self, millis};
 
@@ -42,6 +42,8 @@ pub struct LockRequest {
     alternatives: Vec<Result<Key, KeyError>>,
     overlaps: bool,
     value: Option<Bytes>,
+    owner: Option<Bytes>,
+    at_least_ms: Option<u64>,
 }
 
 impl LockRequest {
@@ -66,6 +68,8 @@ impl LockRequest {
             alternatives: Vec::new(),
             overlaps: false,
             value: None,
+            owner: None,
+            at_least_ms: None,
         }
     }
 
@@ -191,6 +195,22 @@ impl LockRequest {
         self
     }
 
+    /// Names an owner, of at most 128 bytes. Any client of the same user then finds the grant by
+    /// [`Client::find_owned`], without its token. A claim for a lock that its owner holds is refused
+    /// (`codes::OWNED`). A session lock cannot have an owner.
+    pub fn owner(mut self, owner: &str) -> Self {
+        self.owner = Some(owner_name(owner));
+        self
+    }
+
+    /// Keeps other clients out until `time` after the grant, however early the guard is released, so that a
+    /// scheduled job runs once. The lock is a lease whose ttl is raised to this time, at most 24 h, so that
+    /// also holds after a crash.
+    pub fn at_least(mut self, time: Duration) -> Self {
+        self.at_least_ms = Some(millis(time));
+        self
+    }
+
     /// A value of at most 4 KiB to write on the lock. Of several locks it is written on the one that
     /// sorts first, which [`Grant::key`](crate::Grant::key) names.
     ///
@@ -275,35 +295,22 @@ impl LockRequest {
 
     /// Makes the claim. A claim for an item of a work queue also gets that item.
     pub(crate) async fn send_claim(self) -> Result<(Guard, Option<Box<ItemView>>), Error> {
-        let (client, renew) = (self.client.clone(), self.renew);
+        let client = self.client.clone();
+        let renew = self.renew;
+        let at_least_ms = self.at_least_ms;
         let timeout = self.timeout;
         let value = self.value.clone().filter(|value| !value.is_empty());
         let mut acquire = self.into_acquire_request()?;
         if value.is_some() && acquire.may_have_value() {
             acquire.parts = acquire.parts.with_value(value);
         }
-        let permit = client.take_guard_permit()?;
-        let mut reply = client
-            .call(ClientCall::Acquire {
-                acquire,
-                renew,
-                timeout,
-            })
-            .await?;
-        let (
-            ServerMessage::Decided {
-                answer: Answer::Granted(grant),
-                token: Some(token),
-                slot,
-                item,
-            },
-            Some(news),
-        ) = (reply.message, reply.grant_events.pop())
-        else {
-            return Err(Error::Confused);
+        let call = ClientCall::Acquire {
+            acquire,
+            renew,
+            timeout,
         };
-        let of = (client.uncounted_clone(), permit);
-        Ok((Guard::new(of, grant, token, slot, news), item))
+        let (guard, item) = client.call_for_guard(call).await?;
+        Ok((guard.with_min_hold_time(at_least_ms), item))
     }
 
     /// Tells what this request would result in if a client without a session made it: whether it
@@ -323,8 +330,8 @@ impl LockRequest {
     fn into_acquire_request(self) -> Result<Acquire, Error> {
         Ok(Acquire {
             any: (!self.alternatives.is_empty()).then_some(0),
-            parts: self.lock_set()?,
-            life: self.lifetime,
+            life: self.effective_lifetime()?,
+            parts: self.lock_set()?.with_owner(self.owner),
             wait_ms: millis(self.wait),
             holder: self.holder,
             reentrant: self.reentrant,
@@ -332,6 +339,18 @@ impl LockRequest {
             priority: self.priority,
             tolerates: self.tolerates,
         })
+    }
+
+    fn effective_lifetime(&self) -> Result<Lifetime, Error> {
+        let lease = |ttl_ms| Ok(Lifetime::Lease { ttl_ms });
+        match (self.lifetime, self.at_least_ms) {
+            (lifetime, None) => Ok(lifetime),
+            (Lifetime::Lease { ttl_ms }, Some(ms)) => lease(ttl_ms.max(ms)),
+            (Lifetime::Session, Some(ms)) => lease(TTL_MS_DEFAULT.max(ms)),
+            (Lifetime::Static | Lifetime::Fixed { .. }, Some(_)) => {
+                Err(Failed::Invalid("a static lock can't have a minimum time").into())
+            }
+        }
     }
 
     /// The locks that the request names, each with its mode.

@@ -17,6 +17,7 @@ mod claims;
 mod convert;
 mod discovery;
 mod guard_events;
+mod handover;
 mod items;
 mod metadata;
 mod nearest;

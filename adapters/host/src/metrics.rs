@@ -305,12 +305,13 @@ impl RequestMetrics {
         match request {
             ClientRequest::Acquire(_) => &self.acquire,
             ClientRequest::Release { .. }
+            | ClientRequest::ReleaseAtLeast { .. }
             | ClientRequest::Complete { .. }
             | ClientRequest::FailAttempt { .. }
             | ClientRequest::ReportFailure { .. } => &self.release,
             ClientRequest::Push { .. } => &self.push,
             ClientRequest::Renew { .. } => &self.renew,
-            ClientRequest::Convert(_) => &self.convert,
+            ClientRequest::Convert(_) | ClientRequest::Adopt { .. } => &self.convert,
             ClientRequest::Cancel { .. } => &self.cancel,
             ClientRequest::OpenSession { .. } | ClientRequest::CloseSession { .. } => &self.session,
             ClientRequest::KeepAlive { .. } => &self.keep_alive,
@@ -354,6 +355,7 @@ const fn refusal_code(reply: &Reply) -> Option<Code> {
         | Reply::Config { .. }
         | Reply::Lock { .. }
         | Reply::Verdict { .. }
+        | Reply::OwnedGrant { .. }
         | Reply::Locks { .. }
         | Reply::Events { .. }
         | Reply::History(_)

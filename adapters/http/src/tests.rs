@@ -14,6 +14,7 @@ mod events;
 mod explain;
 mod failover;
 mod forwarding;
+mod handover;
 mod history;
 mod http2;
 mod invalid_requests;

@@ -53,6 +53,8 @@ function Trail({ lock }) {
 function Holders({ lock, holders, lost, grown, openDialog }) {
   const columns = [
     ["Holder", ({ holder, revoked_ms: revoked }) => html`${holder}${revoked !== undefined && html` <span class="warning">revoked</span>`}`, "main"],
+    holders.some(({ user }) => user) && ["User", ({ user }) => user],
+    holders.some(({ owner }) => owner) && ["Owner", ({ owner }) => owner],
     ["Mode", sharing],
     ["Fence", ({ fence }) => html`<code>${fence}</code>`, "num"],
     ["Held for", ({ held_ms: held }) => about(held + grown), "num"],
@@ -65,7 +67,7 @@ function Holders({ lock, holders, lost, grown, openDialog }) {
     ${holders.length > 0 && html`<${Table} label="Holders" columns=${columns} rows=${holders} keyOf=${({ fence }) => fence} />`}
     ${!holders.length && !lost.length && html`<${Empty}>None.<//>`}
     ${lost.map(({ holder, lock_delay_remaining_ms: left }) => html`
-      <p>${holder} lost the lock. It stays closed until the lock delay ends, in ${about(Math.max(0, left - grown))}.</p>`)}
+      <p>${holder} no longer holds the lock. A lock delay or a minimum time keeps it closed for another ${about(Math.max(0, left - grown))}.</p>`)}
   </section>`;
 }
 

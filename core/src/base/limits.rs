@@ -191,6 +191,8 @@ pub const METADATA_BYTES_MAX: usize = 64 << 20;
 pub const CLAIM_KEYS_MAX: usize = 64;
 /// Bytes of a holder's name.
 pub const HOLDER_BYTES_MAX: usize = 128;
+/// Bytes of an owner's name.
+pub const OWNER_BYTES_MAX: usize = 128;
 /// Bytes of the reason that an operator gives.
 pub const REASON_BYTES_MAX: usize = 255;
 /// Bytes of a user's name.

@@ -401,7 +401,9 @@ fn is_final_for_all_attempts(now: HostTime, pending: &PendingRequest, no: &Rejec
 /// Whether only a server that hears a quorum can give this answer.
 const fn proves_quorum(reply: &ServerMessage) -> bool {
     match reply {
-        ServerMessage::Decided { .. } | ServerMessage::SessionContents { .. } => true,
+        ServerMessage::Decided { .. }
+        | ServerMessage::OwnedGrant { .. }
+        | ServerMessage::SessionContents { .. } => true,
         ServerMessage::Lock(at, _)
         | ServerMessage::Verdict(at, _)
         | ServerMessage::Locks(at, _)

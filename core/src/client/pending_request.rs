@@ -117,7 +117,7 @@ impl PendingRequest {
     pub(super) const fn is_claim(&self) -> bool {
         matches!(
             self.request,
-            ClientRequest::Acquire(_) | ClientRequest::Convert(_)
+            ClientRequest::Acquire(_) | ClientRequest::Convert(_) | ClientRequest::Adopt { .. }
         )
     }
 

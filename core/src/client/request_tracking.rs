@@ -13,7 +13,7 @@ use crate::base::limits::{
 };
 use crate::base::time::HostTime;
 use crate::node::input::{ClientRequest, Convert, Proof, Query, RequestTiming};
-use crate::protocol::command::{self, Acquire, Force, Kill};
+use crate::protocol::command::{self, Acquire, Force, Kill, check_owner_name};
 use crate::protocol::lock_set::LockSet;
 use crate::wire::client::Rejection;
 use alloc::boxed::Box;
@@ -164,6 +164,11 @@ impl Client {
             }
             terms.by_proof = true;
             terms.wait = Duration::from_millis(convert.wait_ms);
+        } else if let ClientRequest::Adopt { proof } = request {
+            if self.grants.contains_key(&proof.fence) {
+                return Err(Failed::Invalid("this client holds the grant already"));
+            }
+            terms.renew = true;
         } else if let ClientRequest::Watch(watch) = request {
             terms.wait = Duration::from_millis(watch.wait_ms);
         }
@@ -592,7 +597,10 @@ const fn is_awaited_claim(pending: &PendingRequest) -> bool {
 const fn needs_dedup(request: &ClientRequest) -> bool {
     let may_repeat = matches!(
         request,
-        ClientRequest::Release { .. } | ClientRequest::Renew { .. } | ClientRequest::Convert(_)
+        ClientRequest::Release { .. }
+            | ClientRequest::ReleaseAtLeast { .. }
+            | ClientRequest::Renew { .. }
+            | ClientRequest::Convert(_)
     );
     !may_repeat && !request.is_query()
 }
@@ -607,6 +615,8 @@ fn find_invalid_argument(client_call: &ClientCall) -> Option<&'static str> {
             Some("the value is longer than 4 KiB")
         } else if acquire.delay_ms > LOCK_DELAY_MS_MAX {
             Some("the lock delay is longer than 60 s")
+        } else if let Some(Err(reason)) = acquire.parts.owner().map(|it| check_owner_name(it)) {
+            Some(reason)
         } else {
             (acquire.priority > PRIORITY_MAX).then_some("the priority is above 9")
         };
@@ -619,6 +629,9 @@ fn find_invalid_argument(client_call: &ClientCall) -> Option<&'static str> {
         && write.value.as_ref().map_or(0, Bytes::len) > VALUE_BYTES_MAX
     {
         return Some("the value is longer than 4 KiB");
+    }
+    if let ClientRequest::Read(Query::OwnedGrant { owner, .. }) = request {
+        return check_owner_name(owner).err();
     }
     if matches!(request, ClientRequest::Push { data, .. } if data.len() > ITEM_BYTES_MAX) {
         return Some("the item is longer than 16 KiB");

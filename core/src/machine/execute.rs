@@ -2,7 +2,6 @@
 //! dry run.
 
 use super::delivery::request_dedup::RequestSource;
-use super::lock::release::ReleasePlan;
 use super::store::records::{Grant, RequestOutcome};
 use super::work_queue::{FailureReport, PushFields};
 use super::{LogPosition, Machine};
@@ -46,6 +45,15 @@ impl Machine {
             }
             Operation::Release { key, fence, all } => {
                 self.execute_release(zone, key, *fence, *all, from, events)
+            }
+            Operation::ReleaseAtLeast {
+                key,
+                fence,
+                at_least_ms,
+            } => self.release_at_least(zone, key, *fence, *at_least_ms, events),
+            Operation::Adopt { key, fence } => {
+                let done = self.adopt_grant(zone, key, *fence, from, events);
+                return done.unwrap_or_else(refused);
             }
             Operation::Transfer { key, fence, to } => {
                 self.transfer_grant(zone, key, *fence, *to, events)
@@ -131,11 +139,15 @@ impl Machine {
             Operation::Convert(convert) => return self.dry_run_conversion(zone, convert, session),
             Operation::Release { key, fence, all } => {
                 let is_known = command.client != RetryIdentity::None;
-                match self.plan_release(zone, key, *fence, *all, is_known)? {
-                    ReleasePlan::Grant(at) => vec![at],
-                    ReleasePlan::Reentry(_) | ReleasePlan::AlreadyEnded(_) => vec![],
-                }
+                Vec::from_iter(
+                    self.plan_release(zone, key, *fence, *all, is_known)?
+                        .whole_grant(),
+                )
             }
+            Operation::ReleaseAtLeast { key, fence, .. } => {
+                Vec::from_iter(self.plan_release_at_least(zone, key, *fence)?.whole_grant())
+            }
+            Operation::Adopt { key, fence } => vec![self.plan_adoption(zone, key, *fence)?],
             Operation::Transfer { key, fence, to } => {
                 vec![self.plan_transfer(zone, key, *fence, *to)?.0]
             }

@@ -1,8 +1,10 @@
 //! The rules of locks: how claims are granted, wait, change and end.
 
 pub(super) mod acquire;
+pub(super) mod adopt;
 pub(super) mod any_of;
 pub(super) mod cancel;
+pub(super) mod claim_locks;
 pub(super) mod claim_plan;
 pub(super) mod convert;
 pub(super) mod deadlock;
@@ -10,9 +12,9 @@ pub(super) mod fence_gate;
 pub(super) mod force_release;
 pub(super) mod grant;
 pub(super) mod lock_delay;
-pub(super) mod locks_by_owner;
 pub(super) mod lost_grants;
 pub(super) mod metadata;
+pub(super) mod owner;
 pub(super) mod reenter;
 pub(super) mod release;
 pub(super) mod renewal;

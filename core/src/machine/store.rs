@@ -55,6 +55,7 @@ mod items;
 mod limits;
 mod locks;
 mod metadata;
+mod owned_holds;
 pub(crate) mod record_indexing;
 pub(super) mod record_visit_counts;
 pub(super) mod records;

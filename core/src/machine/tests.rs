@@ -32,6 +32,7 @@ mod force;
 mod forged_snapshots;
 mod from_backup;
 mod grants;
+mod handover;
 mod history;
 mod kill;
 mod limit_claims;

@@ -56,6 +56,10 @@ pub struct LockView {
 pub struct HolderView {
     /// The holder's name, for people.
     pub holder: Bytes,
+    /// The user who claimed the lock. Empty if the client did not authenticate.
+    pub user: Bytes,
+    /// The owner that the claim named. Empty if there is none.
+    pub owner: Bytes,
     /// The mode in which it holds the lock.
     pub mode: Mode,
     /// The fence of its grant.
@@ -294,6 +298,8 @@ impl Machine {
     ) -> HolderView {
         HolderView {
             holder: Bytes::copy_from_slice(self.holder_name(grant)),
+            user: Bytes::copy_from_slice(self.user_name(grant.user)),
+            owner: Bytes::copy_from_slice(grant.owner_name()),
             mode: self.locks.mode_of(lock, hold.packed_mode),
             fence: grant.fence,
             session: grant.session().map(|at| self.sessions.at(at).id),

@@ -147,7 +147,7 @@ impl Node {
                     deadline,
                     follows: request.timing.follows,
                     is_request: true,
-                    converts: matches!(operation, Operation::Convert(_)),
+                    converts: matches!(operation, Operation::Convert(_) | Operation::Adopt { .. }),
                     returns: false,
                     trace: request.trace,
                 };

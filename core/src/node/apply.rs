@@ -7,7 +7,7 @@ use super::rights::redact_refusal;
 use crate::base::feature_level::Level;
 use crate::base::ids::{Slot, Tag, TicketId, ZoneId};
 use crate::entry::Entry;
-use crate::machine::{LockOwnerRef, StateScope};
+use crate::machine::{ClaimRef, StateScope};
 use crate::protocol::answer::{Answer, Event, Grant, Loss, Refusal};
 use crate::protocol::command::{CommandId, Lifetime, Operation, RetryIdentity, UndeliveredGrant};
 use crate::protocol::key::KeyKind;
@@ -195,7 +195,7 @@ impl Node {
         let is_alone = waiters.tags.len() == 1;
         for (tag, (client, identity)) in waiters.tags {
             let found = granted.filter(|_| !waiters.converts);
-            let found = found.map(|grant| LockOwnerRef::Grant(grant.fence));
+            let found = found.map(|grant| ClaimRef::Grant(grant.fence));
             let barred =
                 found.and_then(|found| self.recheck_rights((&identity, waiters.zone), found));
             // A refusal says that nothing was changed, and only an anonymous grant is released at once.
@@ -379,8 +379,11 @@ impl Node {
     }
 
     /// Handles a grant for which this server has no caller. Without a key or session no client can
-    /// ask for the grant again, so it is released.
+    /// ask for the grant again, so it is released, unless its owner can find it.
     fn on_grant_undelivered(&mut self, client: RetryIdentity, grant: &Grant, request: u64) {
+        if self.machine.has_owner(grant.zone, grant.fence) {
+            return;
+        }
         let operation = if client == RetryIdentity::None {
             Some(Operation::Release {
                 key: grant.key().clone(),

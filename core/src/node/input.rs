@@ -337,6 +337,13 @@ pub enum Query {
     },
     /// Whether a grant holds.
     Verify(Verify),
+    /// The proof of the grant by which an owner of the caller's user holds a lock.
+    OwnedGrant {
+        /// Any lock of the grant.
+        key: Key,
+        /// The owner.
+        owner: Bytes,
+    },
     /// A list of locks.
     List(Listing),
     /// Past events of some locks, as far as the answering server remembers them.
@@ -386,6 +393,7 @@ impl Query {
             | Self::Snapshot
             | Self::Inspect { .. }
             | Self::Verify(_)
+            | Self::OwnedGrant { .. }
             | Self::Position { .. }
             | Self::Explain(_) => false,
             Self::List(_)
@@ -464,6 +472,7 @@ impl ClientRequest {
     /// The proof of the grant that the request gives back, with or without a report on its item.
     pub const fn gives_back(&self) -> Option<&Proof> {
         if let Self::Release { proof, .. }
+        | Self::ReleaseAtLeast { proof, .. }
         | Self::Complete { proof }
         | Self::FailAttempt { proof }
         | Self::ReportFailure { proof, .. } = self

@@ -11,6 +11,7 @@ use crate::base::time::ClusterTime;
 use crate::config::{Config, ConfigVersion, Membership, Right, SharedConfig};
 use crate::machine::snapshot::SnapshotRestorer;
 use crate::machine::{self, EndedGrant, Machine, StateScope, ZoneUsage};
+use crate::node::input::Proof;
 use crate::protocol::answer::{Answer, Refusal};
 use crate::protocol::command::{Cause, UndeliveredGrant};
 use crate::protocol::history_record::HistoryBatch;
@@ -414,6 +415,13 @@ pub enum Reply {
     Sessions {
         /// One page of the list.
         page: SessionPage,
+        /// The slot at which this is true.
+        slot: Slot,
+    },
+    /// The grant of an owner.
+    OwnedGrant {
+        /// Its proof. `None` if the owner does not hold the lock.
+        proof: Option<Proof>,
         /// The slot at which this is true.
         slot: Slot,
     },

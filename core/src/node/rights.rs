@@ -17,7 +17,7 @@ use crate::config::{
     Change, Enforcement, GroupChange, Identity, PermittedLocks, Principal, Unauthenticated, User,
     Verb, check_zone_name, delegating_service_of,
 };
-use crate::machine::LockOwnerRef;
+use crate::machine::ClaimRef;
 use crate::protocol::answer::Refusal;
 use crate::protocol::key::Key;
 use crate::protocol::schema::schema;
@@ -55,7 +55,7 @@ enum RequiredRight<'a> {
     Locks {
         verb: Verb,
         named: Vec<&'a Key>,
-        found: Vec<LockOwnerRef>,
+        found: Vec<ClaimRef>,
     },
     /// A rule for all locks of all zones.
     Everything(Verb),
@@ -77,7 +77,7 @@ fn right_for_locks<'a>(verb: Verb, named: impl IntoIterator<Item = &'a Key>) -> 
 fn right_for_targets<'a>(
     verb: Verb,
     named: impl IntoIterator<Item = &'a Key>,
-    found: impl IntoIterator<Item = LockOwnerRef>,
+    found: impl IntoIterator<Item = ClaimRef>,
 ) -> RequiredRight<'a> {
     RequiredRight::Locks {
         verb,
@@ -91,11 +91,11 @@ fn right_for_request(request: &ClientRequest) -> RequiredRight<'_> {
         ClientRequest::Acquire(acquire) => right_for_locks(Verb::Lock, acquire.parts.iter().map(|part| &part.key)),
         ClientRequest::Convert(convert) => {
             let keys = convert.parts.iter().map(|part| &part.key);
-            right_for_targets(Verb::Lock, keys, [LockOwnerRef::Grant(convert.fence)])
+            right_for_targets(Verb::Lock, keys, [ClaimRef::Grant(convert.fence)])
         }
         ClientRequest::Write { write, .. } => right_for_locks(Verb::Lock, [&write.key]),
-        ClientRequest::Force(force) => right_for_targets(Verb::Force, [&force.key], [LockOwnerRef::Grant(force.fence)]),
-        ClientRequest::Kill(kill) => right_for_targets(Verb::Force, [], [LockOwnerRef::Session(kill.session)]),
+        ClientRequest::Force(force) => right_for_targets(Verb::Force, [&force.key], [ClaimRef::Grant(force.fence)]),
+        ClientRequest::Kill(kill) => right_for_targets(Verb::Force, [], [ClaimRef::Session(kill.session)]),
         ClientRequest::Admin(Admin::Configure(configure)) => right_for_change(&configure.change),
         ClientRequest::Admin(Admin::HandOver { .. } | Admin::Unheard(_)) => {
             RequiredRight::Everything(Verb::Admin)
@@ -115,10 +115,11 @@ fn right_for_query(query: &Query) -> RequiredRight<'_> {
         Query::Snapshot => RequiredRight::Everything(Verb::Admin),
         Query::Inspect { key } => right_for_locks(Verb::Read, [key]),
         Query::Verify(verify) => right_for_locks(Verb::Read, [&verify.key]),
+        Query::OwnedGrant { key, .. } => right_for_locks(Verb::Lock, [key]),
         Query::Events(query) => right_for_scope(&query.of),
         Query::History(query) => right_for_scope(&query.of),
         Query::Position { ticket } => {
-            right_for_targets(Verb::Read, [], [LockOwnerRef::Ticket(*ticket)])
+            right_for_targets(Verb::Read, [], [ClaimRef::Ticket(*ticket)])
         }
         Query::List(_) | Query::Sessions(_) | Query::Waiting(_) => right_for_locks(Verb::Read, []),
         Query::Limits(_) | Query::Items(_) | Query::Queues(_) => right_for_locks(Verb::Read, []),
@@ -133,7 +134,7 @@ fn right_for_watch(target: &WatchTarget) -> RequiredRight<'_> {
     match target {
         WatchTarget::Locks(query) => right_for_scope(&query.of),
         WatchTarget::Position { ticket, .. } => {
-            right_for_targets(Verb::Read, [], [LockOwnerRef::Ticket(*ticket)])
+            right_for_targets(Verb::Read, [], [ClaimRef::Ticket(*ticket)])
         }
     }
 }
@@ -390,7 +391,7 @@ impl Node {
         &self,
         (user, identity): (&str, &Identity),
         (zone, reach): (ZoneId, &PermittedLocks<'_>),
-        found: Vec<LockOwnerRef>,
+        found: Vec<ClaimRef>,
         request: &ClientRequest,
     ) -> Option<(DeniedTarget, Option<Reply>)> {
         let (found, lock) = found.into_iter().find_map(|found| {
@@ -413,8 +414,8 @@ impl Node {
 
     /// Whether this is a session that has no lock and waits for none. Only a right for all locks
     /// covers it.
-    fn is_idle_session(&self, zone: ZoneId, found: LockOwnerRef) -> bool {
-        let LockOwnerRef::Session(id) = found else {
+    fn is_idle_session(&self, zone: ZoneId, found: ClaimRef) -> bool {
+        let ClaimRef::Session(id) = found else {
             return false;
         };
         self.machine
@@ -469,7 +470,7 @@ impl Node {
     fn has_grant_proof(
         &self,
         by: (&Identity, ZoneId),
-        found: LockOwnerRef,
+        found: ClaimRef,
         request: &ClientRequest,
     ) -> bool {
         let request = request.inner();
@@ -480,7 +481,7 @@ impl Node {
             }
             RequiredRight::Identity | RequiredRight::Everything(_) | RequiredRight::Secret => false,
         };
-        let is_grant = matches!(found, LockOwnerRef::Grant(_));
+        let is_grant = matches!(found, ClaimRef::Grant(_));
         (!is_grant || is_of_named()) && self.plan_request(by, request.clone()).is_ok()
     }
 }

@@ -275,6 +275,12 @@ pub enum Refusal {
         /// The taints of the lock.
         taints: Tags,
     },
+    /// The claim's owner holds one of its locks already.
+    #[error("this owner holds the lock already")]
+    Owned {
+        /// The owner's grant.
+        by: Vec<Blocker>,
+    },
     /// The version of the data on the lock is not the one that the writer expected.
     #[error("another version is written on the lock: {now}")]
     VersionMoved {
@@ -369,6 +375,7 @@ impl Refusal {
         let (Self::Held { by }
         | Self::WaitTimeout { by }
         | Self::NotCovered { by }
+        | Self::Owned { by }
         | Self::UpgradeDeadlock { by }
         | Self::FenceChanged { by }
         | Self::Limited { by, .. }

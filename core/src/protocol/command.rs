@@ -20,9 +20,13 @@ use crate::config::Change;
 use alloc::string::String;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use value_validation::{check_item_push, check_not_server_managed, check_queue_key, check_reason};
+use value_validation::{
+    check_item_push, check_min_hold_time, check_not_an_item, check_not_server_managed,
+    check_queue_key, check_reason,
+};
 
 pub use retry_identity::RetryIdentity;
+pub use value_validation::check_owner_name;
 pub(crate) use value_validation::{check_limit_definition, check_limit_name};
 
 mod retry_identity;
@@ -310,6 +314,9 @@ impl Operation {
 
     /// The level from which all servers know the command.
     pub(crate) fn required_level(&self) -> Level {
+        if matches!(self, Self::Acquire(claim) if claim.parts.owner().is_some()) {
+            return Level::VERSION_0_3;
+        }
         if matches!(self, Self::Acquire(claim) if claim.parts.value().is_some()) {
             return Level::SENDER_TIME;
         }
@@ -392,6 +399,7 @@ impl Acquire {
         }
         self.parts.iter().try_for_each(|part| part.mode.check())?;
         self.check_limit_and_queue_keys().and(self.check_value())?;
+        self.check_owner()?;
         let mut modes = self.parts.iter().map(|part| part.mode);
         let by_permits = modes.any(|mode| matches!(mode, Mode::Permits { .. }));
         if self.reentrant && by_permits {

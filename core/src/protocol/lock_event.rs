@@ -68,7 +68,7 @@ pub enum LockEventKind {
     Forced,
     /// An operator ended the session that held the lock.
     Killed,
-    /// The lock delay after one of the last three events ended.
+    /// The lock delay after one of the last three events ended, or the minimum time after a release.
     Freed,
     /// Data was written on the lock.
     Written,

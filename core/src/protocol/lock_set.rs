@@ -32,8 +32,16 @@ pub struct LockSet {
     first: Part,
     /// Empty for most claims, which then need no allocation.
     rest: Box<[Part]>,
-    /// The value that the grant writes on the first lock. Only a request has one.
-    value: Option<Box<Bytes>>,
+    /// Only a request has them.
+    extras: Option<Box<ClaimExtras>>,
+}
+
+/// Options of a claim that are no fields of `Acquire`, since programs of released clients build that
+/// struct from its fields.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+struct ClaimExtras {
+    value: Option<Bytes>,
+    owner: Option<Bytes>,
 }
 
 /// Why some keys do not form a valid claim.
@@ -65,7 +73,7 @@ impl LockSet {
         Self {
             first: Part { key, mode },
             rest: Box::default(),
-            value: None,
+            extras: None,
         }
     }
 
@@ -110,25 +118,46 @@ impl LockSet {
         Self {
             first,
             rest,
-            value: None,
+            extras: None,
         }
     }
 
     /// The same claim, whose grant writes this value on the first lock in the same step.
     #[must_use]
     pub fn with_value(self, value: Option<Bytes>) -> Self {
-        let value = value.map(Box::new);
-        Self { value, ..self }
+        let owner = self.owner().cloned();
+        self.with_extras(ClaimExtras { value, owner })
+    }
+
+    /// The same claim with an owner, by which its user finds the grant without the token.
+    #[must_use]
+    pub fn with_owner(self, owner: Option<Bytes>) -> Self {
+        let value = self.value().cloned();
+        self.with_extras(ClaimExtras { value, owner })
+    }
+
+    fn with_extras(self, extras: ClaimExtras) -> Self {
+        let extras = (extras != ClaimExtras::default()).then(|| Box::new(extras));
+        Self { extras, ..self }
+    }
+
+    /// The owner of the claim.
+    pub fn owner(&self) -> Option<&Bytes> {
+        self.extras.as_ref()?.owner.as_ref()
     }
 
     /// The value that the grant writes on the first lock.
     pub fn value(&self) -> Option<&Bytes> {
-        self.value.as_deref()
+        self.extras.as_ref()?.value.as_ref()
     }
 
     /// The locks alone.
-    pub(crate) fn without_value(&self) -> Self {
-        self.clone().with_value(None)
+    pub(crate) fn without_extras(&self) -> Self {
+        Self {
+            first: self.first.clone(),
+            rest: self.rest.clone(),
+            extras: None,
+        }
     }
 
     /// The first key. It stands for the claim where one key is needed, as in its

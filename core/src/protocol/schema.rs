@@ -33,7 +33,7 @@ macro_rules! schema {
             { $($usage)* }
 
             // A request has a proof of the grant. Its server checks that, and logs key and fence.
-            commands_with proof {
+            commands_with proof key {
                 /// Release a grant.
                 Release {
                     /// Whether to end all entries of a re-entrant grant, instead of one.
@@ -44,6 +44,25 @@ macro_rules! schema {
                 needs: RequiredRight::Identity, counted: false,
                 signs: SignedAction::Release { all: *all };
 
+                /// Release a lease, and keep its locks closed until a time after its grant.
+                ReleaseAtLeast {
+                    /// That time, in milliseconds of agreed time. The locks open no later than if the
+                    /// lease expired.
+                    at_least_ms: u64 = AT_LEAST_MS,
+                }
+                /// Releases a lease, and keeps its locks closed until a time after its grant.
+                native: UNLOCK_AT_LEAST = 0x704b, log: [45], since: VERSION_0_3,
+                check: check_not_an_item(key).and(check_min_hold_time(*at_least_ms)),
+                needs: RequiredRight::Identity, counted: false,
+                signs: SignedAction::ReleaseAtLeast(*at_least_ms);
+
+                /// Replace a grant by one with the same locks, a new fence and a new token.
+                Adopt {}
+                /// Replaces a grant by one with a new fence and token.
+                native: ADOPT = 0x704a, log: [44], since: VERSION_0_3, check: check_not_an_item(key),
+                needs: right_for_targets(Verb::Lock, [&proof.key], [ClaimRef::Grant(proof.fence)]), counted: false,
+                signs: SignedAction::Adopt;
+
                 /// Release a grant, and give its locks to the claim of a ticket before all others. If
                 /// that claim cannot get all of its locks, nothing changes.
                 Transfer {
@@ -52,7 +71,7 @@ macro_rules! schema {
                 }
                 /// Releases a grant to the claim of a ticket.
                 native: TRANSFER = 0x7031, log: [20], since: FIRST, check: Ok(()),
-                needs: right_for_targets(Verb::Lock, [&proof.key], [LockOwnerRef::Grant(proof.fence), LockOwnerRef::Ticket(*to)]),
+                needs: right_for_targets(Verb::Lock, [&proof.key], [ClaimRef::Grant(proof.fence), ClaimRef::Ticket(*to)]),
                 counted: false,
                 signs: SignedAction::Transfer(*to);
 
@@ -64,7 +83,7 @@ macro_rules! schema {
                 /// Renews a lease.
                 native: RENEW = 0x7011, log: [RENEW], since: FIRST,
                 check: ttl_ms.map_or(Ok(()), check_ttl),
-                needs: right_for_targets(Verb::Lock, [&proof.key], [LockOwnerRef::Grant(proof.fence)]), counted: false,
+                needs: right_for_targets(Verb::Lock, [&proof.key], [ClaimRef::Grant(proof.fence)]), counted: false,
                 signs: SignedAction::Renew(*ttl_ms);
 
                 /// Remove the item that a grant has from its queue, and release its channel.
@@ -91,7 +110,7 @@ macro_rules! schema {
                 }
                 /// Ends the wait of a claim.
                 native: CANCEL = 0x7012, log: [4], since: FIRST, check: Ok(()),
-                needs: right_for_targets(Verb::Lock, [], [LockOwnerRef::Ticket(*ticket)]), counted: false;
+                needs: right_for_targets(Verb::Lock, [], [ClaimRef::Ticket(*ticket)]), counted: false;
 
                 /// End what the claim with a key has got: its wait, or its grant. The answer is that of
                 /// `Cancel` or `Release`. If the key is unknown, a late copy of the claim is refused.
@@ -131,7 +150,7 @@ macro_rules! schema {
                 }
                 /// Renews a session with all of its locks.
                 native: KEEP_ALIVE = 0x701c, log: [KEEP_ALIVE], since: FIRST, check: Ok(()),
-                needs: right_for_targets(Verb::Lock, [], [LockOwnerRef::HeldBy(*session)]), counted: false;
+                needs: right_for_targets(Verb::Lock, [], [ClaimRef::HeldBy(*session)]), counted: false;
 
                 /// Close a session and release its grants. The client has proved the session's secret.
                 CloseSession {

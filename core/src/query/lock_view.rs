@@ -23,7 +23,7 @@ impl QueryReader<'_> {
 pub(crate) fn lock_text_bytes(view: &LockView) -> usize {
     let holders = view.holders.iter().map(|holder| {
         let others = holder.others.iter().map(|key| key.as_bytes().len());
-        holder.holder.len() + others.sum::<usize>()
+        holder.holder.len() + holder.user.len() + holder.owner.len() + others.sum::<usize>()
     });
     let waiters = view.waiters.iter().map(|waiter| waiter.holder.len());
     let people = holders.chain(waiters).map(|name| name + ROW_BYTES);

@@ -4,7 +4,7 @@ use super::page_search::{RowSource, SortKey};
 use super::{QueryProgress, QueryReader, Selector, SessionView};
 use crate::base::ids::{Fence, SessionId};
 use crate::base::limits::PAGE_MAX;
-use crate::machine::{LockOwnerRef, ReadBudget};
+use crate::machine::{ClaimRef, ReadBudget};
 use crate::protocol::session_name;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -143,7 +143,7 @@ impl<'a> RowSource for SessionRows<'a> {
         let is_seen = |key: &[u8]| self.reader.visible.contains(key);
         view.locks.retain(|key| is_seen(key.as_bytes()));
         view.tickets.retain(|ticket| {
-            let hidden = machine.find_unmatched_lock(zone, LockOwnerRef::Ticket(*ticket), is_seen);
+            let hidden = machine.find_unmatched_lock(zone, ClaimRef::Ticket(*ticket), is_seen);
             hidden.is_none()
         });
         Some(view)

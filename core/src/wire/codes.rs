@@ -159,6 +159,8 @@ codes! {
     NO_SUCH_ITEM = 142 "no-such-item" lasting NotApplied,
     /// A worker has the item.
     ITEM_TAKEN = 143 "item-taken" retryable NotApplied,
+    /// The claim's owner holds one of its locks already.
+    OWNED = 144 "owned" retryable NotApplied,
     /// A value is out of bounds, found by the log.
     INVALID_COMMAND_BODY = 113 "invalid-command-body" lasting NotApplied,
 
@@ -240,6 +242,7 @@ pub const fn of_refusal(refusal: &Refusal) -> Code {
         Refusal::Entered { .. } => ENTERED,
         Refusal::Converting => CONVERTING,
         Refusal::Revoked => REVOKED,
+        Refusal::Owned { .. } => OWNED,
         Refusal::Tainted { .. } => TAINTED,
         Refusal::VersionMoved { .. } => VERSION_MOVED,
         Refusal::FenceBehind { .. } => FENCE_BEHIND,

@@ -258,6 +258,8 @@ impl Clients {
         Some(match spec {
             RequestSpec::Acquire(claim) => self.claim(claim),
             RequestSpec::Release { .. }
+            | RequestSpec::ReleaseAtLeast { .. }
+            | RequestSpec::Adopt { .. }
             | RequestSpec::Transfer { .. }
             | RequestSpec::Renew { .. }
             | RequestSpec::Convert { .. }
@@ -337,6 +339,35 @@ impl Clients {
         Some(self.command_from(&Sender::Anonymous, zone, expiry))
     }
 
+    fn handover_command(&mut self, spec: &RequestSpec) -> Option<Command> {
+        let has_handover = self.level >= Level::VERSION_0_3;
+        Some(match spec {
+            RequestSpec::ReleaseAtLeast {
+                sender,
+                grant,
+                time,
+            } if has_handover => {
+                let (zone, fence, key) = self.pick_grant(*grant, 0)?;
+                self.changes = Some((zone, fence));
+                let at_least_ms = ttl_of(*time);
+                self.command_from(
+                    sender,
+                    zone,
+                    Operation::ReleaseAtLeast {
+                        key,
+                        fence,
+                        at_least_ms,
+                    },
+                )
+            }
+            RequestSpec::Adopt { sender, grant, key } if has_handover => {
+                let (zone, fence, key) = self.pick_grant(*grant, *key)?;
+                self.command_from(sender, zone, Operation::Adopt { key, fence })
+            }
+            _ => return None,
+        })
+    }
+
     fn grant_command(&mut self, spec: &RequestSpec) -> Option<Command> {
         Some(match spec {
             RequestSpec::Release {
@@ -394,7 +425,7 @@ impl Clients {
                 };
                 self.command_from(sender, zone, Operation::Force(force))
             }
-            _ => return None,
+            _ => return self.handover_command(spec),
         })
     }
 

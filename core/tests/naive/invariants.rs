@@ -9,6 +9,7 @@ mod conversions;
 mod deadlocks;
 mod dedup;
 mod events;
+mod handover;
 mod lock_delay;
 mod metadata;
 mod min_fence;
@@ -119,6 +120,7 @@ struct LiveGrant {
     life: Lifetime,
     /// Whether it was requested without an end. It may still live with its session.
     is_static: bool,
+    since: u64,
     /// The end of the grant itself.
     ends: Option<u64>,
     /// The last reported end of a lease.
@@ -136,6 +138,7 @@ struct WaitingClaim {
     parts: LockSet,
     /// Whether any of the locks is enough.
     any: bool,
+    has_owner: bool,
     /// The alternatives when the claim came.
     any_of: Option<LockSet>,
     life: Lifetime,

@@ -52,6 +52,7 @@ mod convert;
 mod deadlock;
 mod dedup;
 mod force;
+mod handover;
 mod lock_delay;
 mod machine_choices;
 mod metadata;
@@ -137,6 +138,7 @@ struct Grant {
     life: Lifetime,
     session: Option<SessionId>,
     holder: bytes::Bytes,
+    owner: Option<bytes::Bytes>,
     since: Nanos,
     /// Its own end, if it has one.
     until: Option<Nanos>,
@@ -159,6 +161,7 @@ struct Ticket {
     life: Lifetime,
     session: Option<SessionId>,
     holder: bytes::Bytes,
+    owner: Option<bytes::Bytes>,
     since: Nanos,
     /// The end of the offer, if there is one. Otherwise the end of the wait, or of the time for
     /// which the position is kept.

@@ -92,6 +92,16 @@ pub(crate) enum RequestSpec {
         key: u8,
         all: bool,
     },
+    ReleaseAtLeast {
+        sender: Sender,
+        grant: u8,
+        time: u8,
+    },
+    Adopt {
+        sender: Sender,
+        grant: u8,
+        key: u8,
+    },
     /// The holder hands the lock to a waiting client.
     Transfer {
         sender: Sender,
@@ -234,6 +244,8 @@ pub(crate) struct Claim {
     /// Small numbers mean a claim for any of the locks, and the first one to try.
     pub(crate) any: u8,
     pub(crate) tolerates: u8,
+    /// Small numbers mean an owner.
+    pub(crate) owner: u8,
 }
 
 /// The number of ways to share a key. The last few do not fit how the key is mostly shared.
@@ -357,6 +369,7 @@ fn sustaining_request(mood: Contention) -> impl Strategy<Value = RequestSpec> {
         4 => (sender(mood), 0u8..8, proptest::option::of(0u8..4), 0u8..8)
             .prop_map(|(sender, grant, ttl, knows)| RequestSpec::Renew { sender, grant, ttl, knows }),
         3 => open(mood),
+        3 => (sender(mood), 0u8..8, 0u8..8).prop_map(|(sender, grant, key)| RequestSpec::Adopt { sender, grant, key }),
         8 => (0u8..8, server()).prop_map(|(session, by)| RequestSpec::KeepAlive { session, by }),
         4 => (0u8..8, server()).prop_map(|(session, by)| RequestSpec::Detach { session, by }),
         6 => metadata::write_spec(mood).prop_map(RequestSpec::Write),
@@ -393,6 +406,8 @@ fn ending_request(mood: Contention) -> impl Strategy<Value = RequestSpec> {
     prop_oneof![
         8 => (sender(mood), 0u8..8, 0u8..8, any::<bool>())
             .prop_map(|(sender, grant, key, all)| RequestSpec::Release { sender, grant, key, all }),
+        4 => (sender(mood), 0u8..8, 0u8..6)
+            .prop_map(|(sender, grant, time)| RequestSpec::ReleaseAtLeast { sender, grant, time }),
         9 => (sender(mood), 0u8..8, 0u8..8, proptest::option::of(0u8..6))
             .prop_map(|(sender, grant, key, after)| RequestSpec::Force { sender, grant, key, after }),
         3 => (sender(mood), 0u8..6).prop_map(|(sender, ticket)| RequestSpec::Cancel { sender, ticket }),
@@ -436,9 +451,15 @@ fn claim(mood: Contention) -> impl Strategy<Value = Claim> {
     // Few claims are static with an end.
     let life = prop_oneof![16 => life, 1 => 6u8..9];
     let times = (life, wait, 0u8..30, 0u8..12);
-    let kind = (any::<bool>(), 0u8..18, 0u8..8);
+    let kind = (any::<bool>(), 0u8..18, 0u8..8, 0u8..10);
     (sender(mood), 0u8..ZONES, parts, times, kind).prop_map(
-        |(sender, zone, parts, (life, wait, delay, priority), (reentrant, any, tolerates))| Claim {
+        |(
+            sender,
+            zone,
+            parts,
+            (life, wait, delay, priority),
+            (reentrant, any, tolerates, owner),
+        )| Claim {
             sender,
             zone,
             parts,
@@ -449,6 +470,7 @@ fn claim(mood: Contention) -> impl Strategy<Value = Claim> {
             priority,
             any,
             tolerates,
+            owner,
         },
     )
 }

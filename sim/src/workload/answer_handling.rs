@@ -84,6 +84,7 @@ impl Client {
             | Reply::Queues { .. }
             | Reply::Servers { .. }
             | Reply::Snapshot { .. }
+            | Reply::OwnedGrant { .. }
             | Reply::Me { .. } => {
                 self.finish_operation(attempt.op, scene);
             }

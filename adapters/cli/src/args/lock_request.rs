@@ -2,13 +2,13 @@
 
 use super::parsers::{
     parse_duration, parse_lock_mode, parse_lock_name, parse_lock_value, parse_lock_with_mode,
-    parse_permits, parse_token, parse_ttl, read_private_key,
+    parse_number, parse_owner, parse_permits, parse_token, parse_ttl, read_private_key,
 };
 use super::{Ttl, pairs_parser, tags_parser};
 use crate::args::holder_name;
 use clap::{ArgGroup, Args};
 use std::time::Duration;
-use tenure_client::{Key, Mode, Part, Tags};
+use tenure_client::{Fence, Key, Mode, Part, Tags};
 use tenure_core::base::limits::PERMITS_MAX;
 use tenure_core::base::token::{PrivateKey, TokenText};
 
@@ -34,8 +34,8 @@ pub(crate) struct ClaimArgs {
     pub(crate) ttl: Ttl,
     #[command(flatten)]
     pub(crate) share: ModeArgs,
-    /// Name that others see as the holder; shortened to 128 bytes. Default: user, host, process and program.
-    #[arg(long, value_name = "TEXT", value_parser = holder_name::parse)]
+    /// Name or reason that others see as the holder; shortened to 128 bytes. Default: user, host, process and program.
+    #[arg(long, visible_alias = "reason", value_name = "TEXT", value_parser = holder_name::parse)]
     pub(crate) holder: Option<String>,
     /// Text to write on the lock, for other clients to read. Of several locks, the one that sorts first gets it.
     #[arg(long, value_name = "TEXT", value_parser = parse_lock_value)]
@@ -65,6 +65,31 @@ pub(crate) struct ClaimArgs {
     /// Make the token valid only together with this Ed25519 private key (`openssl genpkey -algorithm ed25519`).
     #[arg(long, value_name = "FILE", value_parser = read_private_key, help_heading = ADVANCED)]
     pub(crate) key: Option<PrivateKey>,
+}
+
+/// The option that skips a run if a newer one has begun.
+#[derive(Debug, Args)]
+pub(crate) struct NewestArgs {
+    /// Exit with 73 if a run with this NAME and a higher number N comes before the lock is granted, such as deploy/web=$CI_PIPELINE_ID.
+    #[arg(long, value_name = "NAME=N", value_parser = parse_newest_run)]
+    pub(crate) newest: Option<NewestRun>,
+}
+
+/// One of the numbered runs that share a gate.
+#[derive(Clone, Debug)]
+pub(crate) struct NewestRun {
+    pub(crate) gate: Key,
+    pub(crate) number: Fence,
+}
+
+fn parse_newest_run(text: &str) -> Result<NewestRun, String> {
+    let expected = "expected a name and the number of this run, from 1, such as deploy/web=17";
+    let (name, number) = text.rsplit_once('=').ok_or(expected)?;
+    let number = parse_number(number).ok().filter(|number| *number > 0);
+    Ok(NewestRun {
+        gate: parse_lock_name(name)?,
+        number: Fence::new(number.ok_or(expected)?),
+    })
 }
 
 /// The mode of a lock, given by one of these options.
@@ -97,8 +122,12 @@ pub(crate) struct GrantProofArgs {
     #[arg(value_name = "NAME", value_parser = parse_lock_name)]
     pub(crate) name: Key,
     /// Token that `tenure acquire` printed.
-    #[arg(long, env = super::env_var_unless_empty("TENURE_TOKEN"), hide_env_values = true, value_parser = parse_token)]
-    pub(crate) token: TokenText,
+    #[arg(long, env = super::env_var_unless_empty("TENURE_TOKEN"), hide_env_values = true, value_parser = parse_token,
+          required_unless_present = "owner")]
+    pub(crate) token: Option<TokenText>,
+    /// Owner that was given to `tenure acquire` by the same user. With it, --token is not used.
+    #[arg(long, value_name = "NAME", value_parser = parse_owner, conflicts_with = "key")]
+    pub(crate) owner: Option<String>,
     /// File with the private key that was given to `tenure acquire`.
     #[arg(long, value_name = "FILE", value_parser = read_private_key)]
     pub(crate) key: Option<PrivateKey>,

@@ -6,6 +6,7 @@ use crate::output::duration::to_millis;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use ed25519_dalek::SigningKey;
 use ed25519_dalek::pkcs8::DecodePrivateKey as _;
+use rustix::process::Pid;
 use std::convert::Infallible;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -18,6 +19,7 @@ use tenure_core::base::token::{PrivateKey, TokenText};
 use tenure_core::base::value_parsers::{
     self, Address, ParsedDuration, is_max_wait_keyword, is_unbounded_keyword, trim_pasted_value,
 };
+use tenure_core::protocol::command::check_owner_name;
 use tenure_core::protocol::key::NameLint;
 use tenure_server::settings::resolve_path;
 
@@ -128,6 +130,20 @@ pub(crate) fn parse_lock_name(text: &str) -> Result<Key, String> {
 /// Parses a whole number, as other programs print it.
 pub(crate) fn parse_number(text: &str) -> Result<u64, String> {
     value_parsers::parse_integer(text).ok_or_else(|| "expected a whole number".to_owned())
+}
+
+pub(crate) fn parse_owner(text: &str) -> Result<String, String> {
+    let name = trim_pasted_value(text);
+    check_owner_name(name.as_bytes())?;
+    Ok(name.to_owned())
+}
+
+pub(super) fn parse_pid(text: &str) -> Result<Pid, String> {
+    let number = parse_number(text)
+        .ok()
+        .and_then(|it| i32::try_from(it).ok());
+    let pid = number.and_then(Pid::from_raw);
+    pid.ok_or_else(|| "expected the number of a process, such as $$ or $PPID".to_owned())
 }
 
 /// Parses how long a session outlives its connections.

@@ -5,5 +5,6 @@ pub(crate) mod cancel;
 pub(crate) mod enclosing_locks;
 pub(crate) mod explain;
 mod grant_proof;
+pub(crate) mod newest;
 pub(crate) mod release;
 pub(crate) mod renew;

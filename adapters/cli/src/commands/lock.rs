@@ -27,6 +27,7 @@ use ipc_messages::RunMode;
 use std::ffi::OsString;
 use wrapper_process::Wrapper;
 
+pub(crate) mod background_renewal;
 mod closed_output;
 mod command_process;
 mod ipc_channel;
@@ -90,7 +91,7 @@ pub(crate) fn run_if_helper_process(
             ))
         }
         wrapper_process::RAISE_ARG => Some(Ok(wrapper_process::raise_signal(&args.next()?))),
-        "lock" | "work" if args.next()? == wrapper_process::KEEPER_ARG => {
+        "lock" | "work" | "acquire" if args.next()? == wrapper_process::KEEPER_ARG => {
             let received = lock_holder_process::receive_secrets_and_notes();
             received.err().map(|error| Err(error.into()))
         }

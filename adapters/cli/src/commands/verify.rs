@@ -1,7 +1,8 @@
 //! `verify`: checks for a storage system whether a grant is still valid.
 
-use crate::args::{ServiceOutputArgs, parse_lock_name, parse_number, parse_token};
+use crate::args::{ServiceOutputArgs, parse_lock_name, parse_number, parse_owner, parse_token};
 use crate::connect::http::{self, percent_encode};
+use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::print::{OutputFormat, print_line};
 use crate::output::response_reader::{safe_json_text, str_or_empty};
@@ -12,7 +13,7 @@ use tenure_core::base::token::TokenText;
 
 /// The arguments of `verify`.
 #[derive(Debug, Args)]
-#[group(id = "grant", args = ["token", "fence"], required = true, multiple = true)]
+#[group(id = "grant", args = ["token", "fence", "owner"], required = true, multiple = true)]
 pub(crate) struct VerifyArgs {
     /// Name of the lock.
     #[arg(value_name = "NAME", value_parser = parse_lock_name)]
@@ -23,6 +24,9 @@ pub(crate) struct VerifyArgs {
     /// Fencing token that the holder sent. With it, --token is not checked.
     #[arg(long, value_name = "N", value_parser = parse_number)]
     fence: Option<u64>,
+    /// Owner that was given to `tenure acquire` by the same user. With it, --token is not checked.
+    #[arg(long, value_name = "NAME", value_parser = parse_owner, conflicts_with_all = ["fence", "receipt"])]
+    owner: Option<String>,
     /// Print a signed receipt, for a system that cannot reach the servers.
     #[arg(long, requires = "token", conflicts_with = "fence")]
     receipt: bool,
@@ -32,9 +36,10 @@ pub(crate) struct VerifyArgs {
 
 /// Fails with exit code 1 if the grant does not hold.
 pub(crate) async fn verify(verify: &VerifyArgs) -> Result<(), Exit> {
-    let grant = match (verify.fence, &verify.token) {
-        (None, Some(token)) => ("token", token.to_string()),
-        (fence, _) => ("fence", fence.unwrap_or_default().to_string()),
+    let grant = match (&verify.owner, verify.fence, &verify.token) {
+        (Some(owner), _, _) => ("owner", owner.clone()),
+        (None, None, Some(token)) => ("token", token.to_string()),
+        (None, fence, _) => ("fence", fence.unwrap_or_default().to_string()),
     };
     let path = format!("locks/{}:verify", percent_encode(&verify.name.to_string()));
     let path = http::zone_path(&verify.view.service, &path);
@@ -56,8 +61,11 @@ pub(crate) async fn verify(verify: &VerifyArgs) -> Result<(), Exit> {
         Some(fence) => format!("the highest fence is {fence}"),
         None => "the lock is free".to_owned(),
     };
-    let (name, fence) = (&verify.name, &verdict["fence"]);
-    let message = format!("{name} is not held under fence {fence}: {now}");
+    let grant = match &verify.owner {
+        Some(owner) => format!("by the owner {} of this user", terminal_safe_text(owner)),
+        None => format!("under fence {}", verdict["fence"]),
+    };
+    let message = format!("{} is not held {grant}: {now}", verify.name);
     Err(Exit::refused(message))
 }
 

@@ -15,6 +15,9 @@ pub(crate) const NOTICE_DELAY: Duration = Duration::from_secs(1);
 /// How long servers may refuse connections, if the user gave no patience: they may be starting.
 const REFUSED_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// How long this process waits at its end for servers that do not answer.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// The variable with the W3C trace context of a process, as in the HTTP header of this name.
 pub(crate) const TRACEPARENT: &str = "TRACEPARENT";
 
@@ -62,6 +65,17 @@ pub(crate) fn client_options(service: &ServiceArgs, key: Option<&PrivateKey>) ->
     match key {
         Some(key) => options.key(key.clone()),
         None => options,
+    }
+}
+
+/// Lets the client finish its requests. Without a server the caller waits only briefly, and the
+/// lock ends with its ttl.
+pub(crate) async fn close_client(client: Client) {
+    if clock::timeout(CLOSE_TIMEOUT, client.finish())
+        .await
+        .is_none()
+    {
+        tracing::debug!("no server answered the last requests");
     }
 }
 

@@ -82,8 +82,9 @@ const NOT_OF_THIS_LOCK: &str = "the token belongs to another lock or to another 
 /// Refusals of a claim that mean "not available now", as a closed zone and a full quota do for any
 /// request: it can succeed once other clients or an operator have acted. Scripts take them for a
 /// normal outcome, so no lasting error may be here.
-const UNAVAILABLE: [codes::Code; 10] = [
+const UNAVAILABLE: [codes::Code; 11] = [
     codes::HELD,
+    codes::OWNED,
     codes::HAS_CAPACITY,
     codes::NO_PERMITS,
     codes::LIMITED,

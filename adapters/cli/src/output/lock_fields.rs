@@ -51,7 +51,10 @@ pub(crate) fn format_holders(by: &[Blocker]) -> String {
             by.fence
         );
         match by.delay_ms {
-            Some(left) => format!("{held}, lost, free in {}", format_duration_rounded_up(left)),
+            Some(left) => format!(
+                "{held}, ended, free in {}",
+                format_duration_rounded_up(left)
+            ),
             None => held,
         }
     });

@@ -3,7 +3,7 @@
 use crate::output::duration::{format_duration, format_optional_duration};
 use crate::output::escape::terminal_safe_text;
 use crate::output::lock_fields::{add_mode_to_json, format_lock_name, format_mode};
-use crate::output::text::{format_ordinal, join_with, to_hex};
+use crate::output::text::{format_ordinal, join_with, to_hex, utf8_lossy};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use tenure_client::{
@@ -16,7 +16,7 @@ use tenure_core::protocol::key::KeyKind;
 pub(crate) fn format_lines(view: &LockView) -> Vec<String> {
     let name = format_lock_name(&view.key);
     let state = match &*view.holders {
-        [] if !view.delays.is_empty() => "closed by a lock delay".to_owned(),
+        [] if !view.delays.is_empty() => "closed by a lock delay or a minimum time".to_owned(),
         [] if has_idle_workers(view) => "workers wait for an item".to_owned(),
         [] if view.waiting > 0 => "no holder, but clients wait".to_owned(),
         [] => "free".to_owned(),
@@ -41,7 +41,7 @@ pub(crate) fn format_lines(view: &LockView) -> Vec<String> {
             format_duration(lost.delay_ms.unwrap_or_default()),
         );
         format!(
-            "  lost by   {holder_name}   fence {}   free in {left}",
+            "  last held {holder_name}   fence {}   free in {left}",
             lost.fence
         )
     }));
@@ -91,9 +91,25 @@ fn format_mode_or_permits(view: &LockView) -> String {
     join_with(modes, "+")
 }
 
+/// The name of a holder, with its user and owner if it has them.
+pub(crate) fn format_holder(holder: &HolderView) -> String {
+    format_holder_names(&holder.holder, &holder.user, &holder.owner)
+}
+
+/// Leaves out a user whose name is that of the holder.
+pub(crate) fn format_holder_names(holder: &[u8], user: &[u8], owner: &[u8]) -> String {
+    let user =
+        (!user.is_empty() && user != holder).then(|| format!("user {}", terminal_safe_text(user)));
+    let owner = (!owner.is_empty()).then(|| format!("owner {}", terminal_safe_text(owner)));
+    match join_with(user.into_iter().chain(owner), ", ") {
+        none if none.is_empty() => terminal_safe_text(holder),
+        names => format!("{} ({names})", terminal_safe_text(holder)),
+    }
+}
+
 /// One of several holders is shown with its fence.
 fn holder_line(holder: &HolderView, is_one_of_many: bool) -> String {
-    let mut line = format!("  held by   {}", terminal_safe_text(&holder.holder));
+    let mut line = format!("  held by   {}", format_holder(holder));
     let mut append = |words: String| line += &format!("   {words}");
     if is_one_of_many {
         append(format!(
@@ -149,14 +165,10 @@ pub(crate) fn to_row(view: &LockView) -> [String; 5] {
         ([one], _) => (
             format_mode_or_permits(view),
             one.remaining_ms,
-            terminal_safe_text(&one.holder),
+            format_holder(one),
         ),
         ([first, others @ ..], _) => {
-            let others = format!(
-                "{} and {} more",
-                terminal_safe_text(&first.holder),
-                others.len()
-            );
+            let others = format!("{} and {} more", format_holder(first), others.len());
             (format_mode_or_permits(view), first.remaining_ms, others)
         }
         ([], Some(lost)) => (
@@ -182,7 +194,9 @@ pub(crate) fn to_row(view: &LockView) -> [String; 5] {
 pub(crate) fn to_json(view: &LockView) -> Value {
     let holder = |holder: &HolderView| {
         let value = json!({
-            "holder": crate::output::text::utf8_lossy(&holder.holder),
+            "holder": utf8_lossy(&holder.holder),
+            "user": (!holder.user.is_empty()).then(|| utf8_lossy(&holder.user)),
+            "owner": (!holder.owner.is_empty()).then(|| utf8_lossy(&holder.owner)),
             "fence": holder.fence.get(),
             "session": holder.session.map(SessionId::to_hex),
             "held_ms": holder.held_ms,
@@ -194,7 +208,7 @@ pub(crate) fn to_json(view: &LockView) -> Value {
     };
     let waiter = |waiter: &WaiterView| {
         let value = json!({
-            "holder": crate::output::text::utf8_lossy(&waiter.holder),
+            "holder": utf8_lossy(&waiter.holder),
             "ticket": waiter.ticket.to_string(),
             "waiting_ms": waiter.waiting_ms,
             "priority": waiter.priority,
@@ -203,7 +217,7 @@ pub(crate) fn to_json(view: &LockView) -> Value {
     };
     let lost = |lost: &Blocker| {
         let value = json!({
-            "holder": crate::output::text::utf8_lossy(&lost.holder),
+            "holder": utf8_lossy(&lost.holder),
             "fence": lost.fence.get(),
             "lock_delay_remaining_ms": lost.delay_ms,
         });

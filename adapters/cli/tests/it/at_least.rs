@@ -8,7 +8,8 @@ use serde_json::Value;
 fn remaining_ms(service: &Service, lock: &str) -> Option<u64> {
     let view = service.run_ok(&["show", lock, "-o", "json"]);
     let view: Value = serde_json::from_str(&view).expect("it is JSON");
-    view["holders"][0]["remaining_ms"].as_u64()
+    assert!(view["holders"][0].is_null(), "{view}");
+    view["lost"][0]["lock_delay_remaining_ms"].as_u64()
 }
 
 #[test]
@@ -24,7 +25,7 @@ fn all_locks_stay_however_the_command_ends_and_whatever_the_ttl() {
         let ran = service.run(&[&claim[..], &["--", "sh", "-c", script]].concat());
         assert_eq!(ran.status.code(), Some(code), "{ran:?}");
         for lock in [lock, &other] {
-            let left = remaining_ms(&service, lock).expect("it is held");
+            let left = remaining_ms(&service, lock).expect("it is closed");
             assert!((540_000..=601_000).contains(&left), "{lock}: {left}");
         }
     }

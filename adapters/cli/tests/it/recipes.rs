@@ -1,5 +1,6 @@
 //! Each recipe of `docs/RECIPES.md` has the effect that its text promises.
 
+mod environments;
 mod site;
 
 use crate::webhook_receiver::{head, header};
@@ -14,7 +15,7 @@ use tenure_tests::members::{PATIENCE, wait_until};
 
 #[test]
 fn the_page_has_only_the_recipes_that_are_tested() {
-    assert_eq!(PAGE.matches("\n## ").count(), 11);
+    assert_eq!(PAGE.matches("\n## ").count(), 14);
 }
 
 #[test]
@@ -28,7 +29,7 @@ fn a_short_cron_job_runs_once_a_turn_although_clocks_differ() {
     // The turn of yesterday ends by itself.
     site.start("old", &substitute(recipe, "10m", "500ms"))
         .expect_exit(0);
-    let is_free = || site.show("cron/report")["holders"][0].is_null();
+    let is_free = || site.show("cron/report")["lost"][0].is_null();
     wait_until("the turn ends", is_free);
     let punctual = ["a", "b", "c"].map(|who| {
         site.start(

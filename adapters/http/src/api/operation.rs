@@ -272,7 +272,7 @@ impl ApiOperation {
         let all = in_path.chain(headers).chain(query);
         let parameter = |(location, name)| {
             let is_needed = location == "path" || self.required.contains(&name);
-            let in_example = is_needed || self.in_example.contains(&name);
+            let in_example = is_needed || self.is_in_example(name);
             self.field_spec(name)
                 .openapi_parameter(location, is_needed, in_example)
         };
@@ -297,13 +297,16 @@ impl ApiOperation {
         json!({"required": !needed.is_empty(), "content": content})
     }
 
+    /// Whether its example has this field or header.
+    pub(crate) fn is_in_example(&self, name: &str) -> bool {
+        self.required.contains(&name) || self.in_example.contains(&name)
+    }
+
     /// The fields of its example, without those in the address and the headers.
     pub(crate) fn example_body(&self) -> Map<String, Value> {
-        let in_example =
-            |name: &&str| self.required.contains(name) || self.in_example.contains(name);
         let example = |name: &str| (name.to_owned(), self.field_spec(name).example());
         self.documented_fields()
-            .filter(in_example)
+            .filter(|name| self.is_in_example(name))
             .map(example)
             .collect()
     }

@@ -57,6 +57,7 @@ const CLAIM: &[Code] = &[
     codes::HAS_CAPACITY,
     codes::NO_PERMITS,
     codes::NOT_COVERED,
+    codes::OWNED,
     codes::TAINTED,
     codes::DEADLOCK,
     codes::REVOKED,
@@ -92,17 +93,17 @@ operations! {
         "Its holders, and the first 100 claims in its queue. A lock without a holder is free; every name is a lock. The `ETag` is the fence of its holder, if it has only one.",
         is_basic: true;
     PATCH "/v1/locks/{lock}" renewLock, locks::renew_or_convert => JsonOrTicket(patch_response_schema),
-        "Renew or convert a lock",
-        "Restarts the ttl of a grant. With `mode`, or `permits` and `capacity`, it converts the grant instead.",
-        is_basic: true, headers: CHANGES, required: &["Lock-Token"], in_example: &["ttl"],
-        error_codes: &[codes::NOT_HELD, codes::NOT_LEASED, codes::FENCE_MISMATCH, codes::HELD, codes::WAIT_TIMEOUT,
+        "Renew, convert or adopt a lock",
+        "Restarts the ttl of the grant with this `Lock-Token` or `owner`. With `mode`, or `permits` and `capacity`, it converts the grant instead. With `adopt` it exchanges the token for a new one.",
+        is_basic: true, headers: CHANGES, in_example: &["Lock-Token", "ttl"],
+        error_codes: &[codes::MISSING, codes::NOT_HELD, codes::NOT_LEASED, codes::FENCE_MISMATCH, codes::HELD, codes::WAIT_TIMEOUT,
             codes::CANCELLED, codes::ENTERED, codes::CONVERTING, codes::REVOKED, codes::UPGRADE_DEADLOCK,
             codes::DEADLOCK, codes::SEARCH_LIMIT, codes::HAS_CAPACITY, codes::NO_PERMITS, codes::ZONE_CLOSED,
-            codes::QUOTA];
+            codes::QUOTA, codes::OVER];
     DELETE "/v1/locks/{lock}" releaseLock, locks::release => Json(schema_for::<ReleasedBody>),
-        "Release a lock", "Releases the lock. `already` means that the grant had ended before.",
-        is_basic: true, headers: CHANGES, required: &["Lock-Token"],
-        error_codes: &[codes::NOT_HELD, codes::FENCE_MISMATCH, codes::ENTERED, codes::CONVERTING];
+        "Release a lock", "Releases the grant with this `Lock-Token` or `owner`. `already` means that it had ended before.",
+        is_basic: true, headers: CHANGES, in_example: &["Lock-Token"],
+        error_codes: &[codes::MISSING, codes::NOT_HELD, codes::NOT_LEASED, codes::FENCE_MISMATCH, codes::ENTERED, codes::CONVERTING];
     GET "/v1/locks" listLocks, locks::list => Json(schema_for::<LocksBody>),
         "Find locks",
         "Locks that have holders, waiting claims or data, sorted by name.",
@@ -116,13 +117,13 @@ operations! {
         headers: KEYED, in_example: &["key_values", "holder", "ttl"], error_codes: CLAIM;
     POST "/v1/locks/{lock}:verify" verifyLock, verify::verify_grant => Json(schema_for::<VerifiedBody>),
         "Check a grant",
-        "Tells a server that relies on another client's grant whether it still holds, by its `fence` or its token. An ended grant is an answer, not an error.",
+        "Tells a server that relies on another client's grant whether it still holds, by its `fence`, its token or its `owner`. An ended grant is an answer, not an error.",
         is_basic: true, headers: &["If-Match"], in_example: &["fence"], error_codes: &[codes::FENCE_MISMATCH];
     POST "/v1/locks/{lock}:transfer" transferLock, transfer::transfer => Json(schema_for::<TransferredBody>),
         "Transfer a lock",
         "The holder gives the lock to one waiting client, before all others.",
         headers: CHANGES, required: &["Lock-Token", "to"],
-        error_codes: &[codes::HELD, codes::NOT_HELD, codes::FENCE_MISMATCH, codes::NO_SUCH_TICKET, codes::ENTERED,
+        error_codes: &[codes::HELD, codes::NOT_HELD, codes::FENCE_MISMATCH, codes::NO_SUCH_TICKET, codes::ENTERED, codes::OWNED,
             codes::CONVERTING, codes::REVOKED, codes::ZONE_CLOSED];
     POST "/v1/locks/{lock}:revoke" revokeLock, force_unlock::revoke => Json(schema_for::<ForcedBody>),
         "Revoke a lock",

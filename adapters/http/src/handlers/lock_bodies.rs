@@ -148,11 +148,14 @@ documents! {
     /// A released grant, or one from which an entry was removed.
     struct ReleasedBody of(key: &Key, fence: Fence, already: bool, entered: u32) {
         lock: AsText<Key> = AsText(key.clone()),
+        /// The fence of the grant. 0 if an `owner` held none.
         fence: u64 = fence.get(),
         /// The grant had ended before.
         already: bool,
         /// How many entries of the session remain.
         entered?: Option<u32> = reentry_count_field(entered),
+        /// Warnings about the request.
+        warnings?: Vec<String> = Vec::new(),
     }
 
     /// The state of a lock.
@@ -166,7 +169,7 @@ documents! {
             _ => "held",
         },
         holders: Vec<HolderBody<'a>> = view.holders.iter().map(HolderBody::of).collect(),
-        /// Holders that lost the lock, while no other client may have it yet.
+        /// Former holders, while no other client may have the lock: they lost it, or released it with `at_least`.
         lost?: Vec<BlockerBody<'a>> = view.delays.iter().map(BlockerBody::of).collect(),
         /// The first 100 entries of the queue.
         waiters: Vec<WaiterBody<'a>> = view.waiters.iter().map(WaiterBody::of).collect(),
@@ -194,6 +197,10 @@ documents! {
     /// A holder of a lock.
     struct HolderBody<'a> of(view: &'a HolderView) {
         holder: Cow<'a, str> = utf8_lossy(&view.holder),
+        /// The user who claimed the lock, if the client had an API key.
+        user?: Cow<'a, str> = utf8_lossy(&view.user),
+        /// The owner that the claim named.
+        owner?: Cow<'a, str> = utf8_lossy(&view.owner),
         #[serde(flatten)]
         mode: ModeBody = ModeBody::from_mode(view.mode),
         fence: u64 = view.fence.get(),
@@ -263,6 +270,12 @@ fn grant_remaining_ms(grant: &Grant) -> Option<u64> {
 /// The number of entries. Zero means that the grant is not re-entrant, or has ended.
 fn reentry_count_field(entered: u32) -> Option<u32> {
     (entered > 0).then_some(entered)
+}
+
+impl ReleasedBody {
+    pub(crate) fn with_warnings(self, warnings: Vec<String>) -> Self {
+        Self { warnings, ..self }
+    }
 }
 
 impl<'a> GrantBody<'a> {

@@ -15,6 +15,7 @@ use crate::request::params::{
 use crate::response::json_document::{add_header_if_stale, json_ok_at_slot};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use bytes::Bytes;
+use owner::OwnedGrant;
 use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::Reply;
@@ -29,13 +30,14 @@ pub(crate) mod capacity;
 pub(crate) mod force_unlock;
 pub(crate) mod gate;
 pub(crate) mod metadata;
+pub(crate) mod owner;
 pub(crate) mod transfer;
 pub(crate) mod verify;
 
 requests! {
-    /// A renewal or a conversion.
-    RenewParams { token, signature, session, seq, done_through, ttl, follows, mode, permits, capacity, all, wait }
-    ReleaseParams { token, signature, session, seq, done_through, all_entries }
+    /// A renewal, a conversion or an adoption.
+    RenewParams { token, signature, session, seq, done_through, ttl, follows, mode, permits, capacity, all, wait, owner, adopt }
+    ReleaseParams { token, signature, session, seq, done_through, all_entries, owner, at_least }
     LocksParams { prefix, selector, reserved, condition, tolerates, sort, limit, cursor, stale }
 }
 
@@ -117,7 +119,21 @@ pub(crate) async fn renew_or_convert(
     mut fields: Box<RenewParams>,
 ) -> HandlerResult {
     let sharing = (fields.mode, fields.permits, fields.capacity);
-    if fields.all.is_some() || sharing != (None, None, None) {
+    let converts = fields.all.is_some() || sharing != (None, None, None);
+    let adopts = fields.adopt.unwrap_or_default();
+    let detail = "a conversion or an adoption needs the token";
+    reject_field_if(
+        fields.owner.is_some() && (converts || adopts),
+        "owner",
+        detail,
+    )?;
+    if adopts {
+        let changes = converts || fields.ttl.is_some() || fields.follows.is_some();
+        let detail = "an adoption changes neither modes nor ttl, and never waits";
+        reject_field_if(changes || fields.wait.is_some(), "adopt", detail)?;
+        return Box::pin(adopt(context, fields)).await;
+    }
+    if converts {
         let locks = parse_new_modes(&context.lock_key(), &mut fields)?;
         return convert(context, locks, fields).await;
     }
@@ -134,9 +150,17 @@ pub(crate) async fn renew_or_convert(
     )?;
     let mut warnings = Vec::new();
     let context = context.with_previous_renewal(fields.follows);
+    let ttl_ms = fields.ttl.map(renewal_ttl_ms).transpose();
+    let proof = match fields.owner.take() {
+        None => context.grant_proof(fields.token, fields.signature, fields.session)?,
+        Some(owner) => match Box::pin(context.find_owned_grant(owner, fields.token)).await? {
+            OwnedGrant::Held(proof) => proof,
+            OwnedGrant::NotHeld(slot) => return owner::nothing_to_renew(&context, slot),
+        },
+    };
     let request = ClientRequest::Renew {
-        proof: context.grant_proof(fields.token, fields.signature, fields.session)?,
-        ttl_ms: fields.ttl.map(renewal_ttl_ms).transpose()?,
+        proof,
+        ttl_ms: ttl_ms?,
     };
     let decided = context.submit_change(RetryIdentity::None, request).await?;
     respond!(decided, Answer::Renewed { fence, ttl_ms, revoked_ms, renewal, remaining_ms } => {
@@ -196,10 +220,34 @@ async fn convert(context: Context, locks: LockSet, fields: Box<RenewParams>) -> 
     }
 }
 
-pub(crate) async fn release(context: Context, fields: Box<ReleaseParams>) -> HandlerResult {
-    let request = ClientRequest::Release {
-        proof: context.grant_proof(fields.token, fields.signature, fields.session)?,
-        all: fields.all_entries.unwrap_or_default(),
+/// Replaces a grant by one with a new fence and token.
+async fn adopt(context: Context, fields: Box<RenewParams>) -> HandlerResult {
+    let numbered = (fields.session, fields.seq, fields.done_through);
+    let client = context.retry_identity(numbered).await?;
+    let proof = context.grant_proof(fields.token, fields.signature, fields.session)?;
+    let mut call = context.start_node_call(client, ClientRequest::Adopt { proof })?;
+    call.key = fields.token.and_then(|token| token.key);
+    let answer = context.await_first_answer(&mut call).await?;
+    let is_retryable = client != RetryIdentity::None;
+    context
+        .await_claim(call, answer, None, is_retryable, Vec::new())
+        .await
+}
+
+pub(crate) async fn release(context: Context, mut fields: Box<ReleaseParams>) -> HandlerResult {
+    let proof = match fields.owner.take() {
+        None => context.grant_proof(fields.token, fields.signature, fields.session)?,
+        Some(owner) => match Box::pin(context.find_owned_grant(owner, fields.token)).await? {
+            OwnedGrant::Held(proof) => proof,
+            OwnedGrant::NotHeld(slot) => {
+                return Box::pin(owner::nothing_to_release(&context, slot)).await;
+            }
+        },
+    };
+    let all = fields.all_entries.unwrap_or_default();
+    let request = match fields.at_least.map(ParsedDuration::as_ms) {
+        Some(at_least_ms) => ClientRequest::ReleaseAtLeast { proof, at_least_ms },
+        None => ClientRequest::Release { proof, all },
     };
     let numbered = (fields.session, fields.seq, fields.done_through);
     let client = context.retry_identity(numbered).await?;

@@ -104,6 +104,7 @@ pub(crate) fn http_status(code: Code) -> StatusCode {
         | codes::CONVERTING
         | codes::REVOKED
         | codes::TAINTED
+        | codes::OWNED
         | codes::ZONE_CLOSED
         | codes::UPGRADE_DEADLOCK
         | codes::DEADLOCK

@@ -204,9 +204,13 @@ impl Gateway {
 
     fn register_call(&self, request: &Request, reply_by: Option<HostTime>) -> Call<'_> {
         // A client with a key may send a retry to get the answer. A holder whose conversion gets no
-        // answer continues as if it had been refused.
+        // answer continues as if it had been refused. An owner finds its grant without the answer.
         let is_retryable = request.client != RetryIdentity::None
-            || matches!(request.ask, ClientRequest::Convert(_));
+            || matches!(
+                request.ask,
+                ClientRequest::Convert(_) | ClientRequest::Adopt { .. }
+            )
+            || matches!(&request.ask, ClientRequest::Acquire(claim) if claim.parts.owner().is_some());
         let mut calls = lock(&self.shared.calls);
         calls.next += 1;
         let number = calls.next << 1 | u64::from(is_retryable);

@@ -91,6 +91,8 @@ fn view() -> LockView {
     LockView {
         key: Key::from_pairs(&pairs).expect("they are pairs"),
         holders: vec![HolderView {
+            user: Bytes::new(),
+            owner: Bytes::new(),
             revoked_ms: None,
             holder: Bytes::from_static(b"alice"),
             mode: Mode::Exclusive,

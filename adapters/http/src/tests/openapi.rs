@@ -225,7 +225,7 @@ fn every_example_does_what_it_says() {
                 _ => {}
             }
             let headers = operation.accepted_headers();
-            let headers = headers.filter(|name| operation.required.contains(name));
+            let headers = headers.filter(|name| operation.is_in_example(name));
             let headers: Vec<String> = headers
                 .map(|name| format!("{name}: {}", values[name]))
                 .collect();

@@ -39,6 +39,7 @@ const CASES: &[&str] = &[
     "POST queues/q/items; * POST queues/q:drop?state=waiting => POST queues/q/items",
     "POST queues/q/items; POST queues/q/items; * POST queues/q:drop?state=waiting&limit=1 => GET queues",
     "POST locks/a; POST locks/a?wait=1h&async=true; * DELETE tickets/<ticket>; POST locks/a?wait=1h&async=true",
+    "POST locks/a?ttl=1h; * PATCH locks/a?adopt=true; POST locks/b",
     "POST locks/a; * POST claims:withdraw; POST locks/b",
     "* POST sessions => DELETE sessions/<session>",
     "POST sessions; * DELETE sessions/<session>; POST sessions",
@@ -73,7 +74,7 @@ impl Call {
         let found = find_operation(&method.parse().expect("it is a method"), path);
         let (operation, _) = found.ok().flatten().expect(&line);
         let proofs = [("Lock-Token", "token"), ("Lock-Session", "secret")].into_iter();
-        let proofs = proofs.filter(|(header, _)| operation.required.contains(header));
+        let proofs = proofs.filter(|(header, _)| operation.is_in_example(header));
         let proofs = proofs
             .map(|(header, name)| format!("{header}: {}", known[name]))
             .collect();

@@ -316,7 +316,7 @@ fn every_operation_is_allowed_exactly_to_users_with_the_right() {
         ]);
         for operation in OPERATIONS {
             let headers = operation.accepted_headers();
-            let headers = headers.filter(|name| operation.required.contains(name));
+            let headers = headers.filter(|name| operation.is_in_example(name));
             let headers: Vec<String> = headers
                 .map(|name| format!("{name}: {}", values[name]))
                 .collect();

@@ -48,6 +48,10 @@ pub enum SignedAction<'a> {
         /// Whether all entries end.
         all: bool,
     },
+    /// Release a grant, and keep its locks closed until this many milliseconds after it.
+    ReleaseAtLeast(u64),
+    /// Exchange the token of a grant for a new one.
+    Adopt,
     /// Renew a grant, with a new ttl in milliseconds if one is given.
     Renew(Option<u64>),
     /// Convert a grant to these modes.
@@ -67,6 +71,8 @@ impl fmt::Display for SignedAction<'_> {
         match self {
             Self::Release { all: false } => f.write_str("release"),
             Self::Release { all: true } => f.write_str("release all"),
+            Self::ReleaseAtLeast(ms) => write!(f, "release at least {ms}"),
+            Self::Adopt => f.write_str("adopt"),
             Self::Renew(None) => f.write_str("renew"),
             Self::Renew(Some(ttl_ms)) => write!(f, "renew {ttl_ms}"),
             Self::Convert(to) => write!(f, "convert {to}"),

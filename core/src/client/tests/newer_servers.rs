@@ -90,6 +90,8 @@ fn a_query_whose_answer_is_not_understood_fails_alone() {
     let view = LockView {
         key: path(),
         holders: vec![HolderView {
+            user: Bytes::new(),
+            owner: Bytes::new(),
             holder: Bytes::new(),
             mode: Mode::Shared,
             fence: FENCE,

@@ -23,6 +23,8 @@ fn holder_of(life: Lifetime, renew: bool) -> World {
 
 fn held_for(remaining_ms: Option<u64>) -> Reply {
     let held = HolderView {
+        user: Bytes::new(),
+        owner: Bytes::new(),
         holder: Bytes::new(),
         mode: Mode::Exclusive,
         fence: FENCE,

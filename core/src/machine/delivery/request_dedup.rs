@@ -146,6 +146,10 @@ fn write_claim_hash_input(scratch: &mut Vec<u8>, acquire: &Acquire) {
         write_kind_and_numbers(scratch, 21, &[len_to_u64(tags.len())]);
         scratch.extend_from_slice(tags);
     }
+    if let Some(owner) = acquire.parts.owner() {
+        write_kind_and_numbers(scratch, 28, &[len_to_u64(owner.len())]);
+        scratch.extend_from_slice(owner);
+    }
     if acquire.delay_ms > 0 {
         write_kind_and_numbers(scratch, 17, &[acquire.delay_ms]);
     }

@@ -8,6 +8,8 @@
 //! answer that no client got. After the last such report the grant gets an end: with its session,
 //! or after a fixed time. A client that resumes the session finds the grant in its list. A request
 //! that asks for the grant again removes the end.
+//!
+//! A grant with an owner is left alone. Its user finds it without the answer, and may rely on it since.
 
 use super::request_dedup::RequestSource;
 use crate::base::feature_level::Level;
@@ -19,7 +21,8 @@ use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::lock::grant::millis_rounded_down;
 use crate::machine::store::records::{
-    Expiry, Grant, GrantDelivery, GrantState, RequestOutcome, Requester, Session, Ticket,
+    Expiry, Grant, GrantDelivery, GrantOptions, GrantState, RequestOutcome, Requester, Session,
+    Ticket,
 };
 use crate::protocol::answer::{Answer, Refusal};
 use crate::protocol::command::{Command, CommandId, Lifetime, Operation, UndeliveredGrant};
@@ -27,11 +30,17 @@ use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
 
+impl GrantOptions {
+    /// Whether the grant has no end, and can only be found by its answer.
+    fn needs_delivery(&self) -> bool {
+        self.lifetime == Lifetime::Static && self.owner.is_empty()
+    }
+}
+
 impl Ticket {
-    /// Whether it wants a grant without an end.
+    /// Whether it wants a grant without an end or an owner.
     pub(in crate::machine) fn wants_static_grant(&self) -> bool {
-        self.options()
-            .is_some_and(|it| it.lifetime == Lifetime::Static)
+        self.options().is_some_and(GrantOptions::needs_delivery)
     }
 
     /// The requests that are answered when the claim is granted, as its grant remembers them.
@@ -47,11 +56,11 @@ impl Machine {
     /// The request that is answered at once with a grant, as the grant remembers it.
     pub(in crate::machine) fn immediate_grant_requests(
         &self,
-        life: Lifetime,
+        options: &GrantOptions,
         from: RequestSource,
         command_id: CommandId,
     ) -> Vec<CommandId> {
-        let counts = life == Lifetime::Static && !matches!(from, RequestSource::Anonymous);
+        let counts = options.needs_delivery() && !matches!(from, RequestSource::Anonymous);
         if counts && self.level >= Level::IN_TIME {
             vec![command_id]
         } else {

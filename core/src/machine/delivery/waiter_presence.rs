@@ -191,7 +191,13 @@ impl Machine {
             return Ok(Answer::Offered { ticket: id }); // its client left since
         }
         if ticket.offered {
-            let answer = self.grant_ticket(at, events);
+            let answer = match self.ticket_owned_refusal(ticket, None) {
+                None => self.grant_ticket(at, events),
+                Some(owned) => {
+                    self.refuse_ticket(at, owned.clone(), events);
+                    Answer::Refused(owned)
+                }
+            };
             self.serve_marked_locks(false, events);
             return Ok(answer);
         }

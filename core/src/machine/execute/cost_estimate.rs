@@ -73,6 +73,8 @@ impl Machine {
                 return counters / KEYS_A_UNIT + matched / MATCHED_BYTES_A_UNIT;
             }
             Operation::Release { fence, .. }
+            | Operation::ReleaseAtLeast { fence, .. }
+            | Operation::Adopt { fence, .. }
             | Operation::Complete { fence, .. }
             | Operation::FailAttempt { fence, .. }
             | Operation::ReportFailure { fence, .. }

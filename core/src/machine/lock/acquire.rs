@@ -68,7 +68,7 @@ impl Machine {
             return Ok(self.enqueue_claim(&claimed, ticket, acquire.wait_ms, action, from));
         }
         let grant = self.grant_without_waiting(&claimed, options, (command, from));
-        let granted = self.granted_answer(grant, acquire.parts.without_value());
+        let granted = self.granted_answer(grant, acquire.parts.without_extras());
         if acquire.reentrant {
             claimed
                 .iter()
@@ -87,6 +87,10 @@ impl Machine {
         GrantOptions {
             lifetime: acquire.life,
             holder,
+            owner: acquire
+                .parts
+                .owner()
+                .map_or_else(Box::default, |it| (**it).into()),
             reentrant: acquire.reentrant,
             delay_ms: u16::try_from(acquire.delay_ms).unwrap_or(u16::MAX),
             priority: acquire.priority,
@@ -109,7 +113,7 @@ impl Machine {
             deadline: None,
             session: from.session(),
             request: from.keyed_request(),
-            answered: self.immediate_grant_requests(options.lifetime, from, command.command_id),
+            answered: self.immediate_grant_requests(&options, from, command.command_id),
             is_reserved: false,
             options,
         };

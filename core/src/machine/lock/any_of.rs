@@ -55,7 +55,8 @@ impl Machine {
             let one = |part: &Part| LockSet::one(part.key.clone(), part.mode);
             let is_open = |part: &&Part| check(&one(part)).is_ok();
             let open = acquire.parts.iter().filter(is_open).cloned();
-            choice.parts = LockSet::new(open.collect()).map_err(|_| refusal)?;
+            let open = LockSet::new(open.collect()).map_err(|_| refusal)?;
+            choice.parts = open.with_owner(acquire.parts.owner().cloned());
             // The index of the first lock to try counts all locks that the client named.
             let from = usize::from(from) % acquire.parts.count();
             let before = acquire.parts.iter().take(from).filter(is_open).count();

@@ -41,7 +41,7 @@ impl Acquire {
     /// The same claim for only one of its locks.
     pub(in crate::machine) fn narrowed_to(&self, parts: LockSet) -> Self {
         Self {
-            parts,
+            parts: parts.with_owner(self.parts.owner().cloned()),
             any: None,
             ..self.clone()
         }
@@ -67,6 +67,7 @@ impl Machine {
             return Err(Refusal::ZoneClosed);
         }
         self.check_taints(zone, &acquire.parts, &acquire.tolerates)?;
+        self.check_owner_holds_none(zone, claim.user, &acquire.parts)?;
         for (lock, part) in found.iter().zip(acquire.parts.iter()) {
             lock.map_or(Ok(()), |lock| self.check_sharing_kind(lock, part.mode))?;
         }

@@ -26,6 +26,7 @@ use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Blocker, Event, Refusal};
 use crate::protocol::command::Convert;
 use crate::protocol::lock_event::LockEventKind;
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 /// How many waiting conversions are searched for the one to show in a refusal.
@@ -205,6 +206,19 @@ impl Machine {
         request: Option<Ref<KeyedRequest>>,
         events: &mut Vec<Event>,
     ) -> Ref<Grant> {
+        let owner = self.grants.at(old).owner_name().into();
+        self.replace_grant(old, changes, owner, request, events)
+    }
+
+    /// Like [`Self::upgrade_grant`], with this owner for the new grant. It is empty for none.
+    pub(super) fn replace_grant(
+        &mut self,
+        old: Ref<Grant>,
+        changes: &[ClaimedLock],
+        owner: Box<[u8]>,
+        request: Option<Ref<KeyedRequest>>,
+        events: &mut Vec<Event>,
+    ) -> Ref<Grant> {
         let grant = self.grants.at(old);
         let claimed = self.grants.holds_of(grant).map(|(_, hold)| {
             let change = changes.iter().find(|claimed| claimed.lock == hold.lock);
@@ -219,7 +233,8 @@ impl Machine {
             zone: grant.zone,
             options: GrantOptions {
                 lifetime: grant.lifetime(),
-                holder: grant.holder.clone(),
+                holder: grant.holder().into(),
+                owner,
                 reentrant: grant.entered > 0,
                 delay_ms: grant.delay_ms,
                 user: grant.user,

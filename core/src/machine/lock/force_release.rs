@@ -33,6 +33,9 @@ impl Machine {
         let zone = command.zone;
         self.refresh_and_find_lock(zone, &force.key, events);
         let (at, until) = self.plan_force_release(zone, force)?;
+        if self.grants.at(at).is_lost() {
+            return Ok(self.end_min_hold_time(at, command, force, events));
+        }
         self.record_taken_grant(at);
         if let Some(until) = until {
             return Ok(self.revoke_grant(at, (command, force), until, events));
@@ -64,6 +67,9 @@ impl Machine {
         zone: ZoneId,
         force: &Force,
     ) -> Result<(Ref<Grant>, Option<ClusterTime>), Refusal> {
+        if let Some(at) = self.find_grant_in_min_hold_time(zone, force) {
+            return Ok((at, None));
+        }
         let Ok(at) = self.require_live_grant(zone, &force.key, force.fence) else {
             let lock = self.locks.get(zone, force.key.as_bytes());
             let by = lock.map_or_else(Vec::new, |lock| self.holders_as_blockers(lock));

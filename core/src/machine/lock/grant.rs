@@ -136,6 +136,7 @@ impl Machine {
         let fence = zone_state.fence;
         let at = self.grants.next_free_ref();
         let (expiry, requests) = (self.initial_expiry(&terms, at), terms.answered);
+        let (names, owner_len) = Grant::pack_names(terms.options.holder, &terms.options.owner);
         let grant = Grant {
             fence,
             since: self.stamp,
@@ -144,7 +145,8 @@ impl Machine {
             } else {
                 GrantState::Answered(Box::new(GrantDelivery { expiry, requests }))
             },
-            holder: terms.options.holder,
+            names,
+            owner_len,
             zone: terms.zone,
             holds: None,
             request: terms.request,
@@ -224,6 +226,7 @@ impl Machine {
             self.refuse_ticket(ticket, Refusal::NotHeld, events);
         }
         self.grants.remove_from_session(at, &mut self.sessions);
+        self.grants.remove_owner(at, &self.locks);
         if let Some(request) = self.grants.at(at).request {
             self.start_request_expiry(request);
         }
@@ -347,7 +350,7 @@ impl Machine {
 
     /// The holder's name to show.
     pub(in crate::machine) fn holder_name<'a>(&'a self, grant: &'a Grant) -> &'a [u8] {
-        self.holder_or_session_name(&grant.holder, grant.session())
+        self.holder_or_session_name(grant.holder(), grant.session())
     }
 
     /// The waiting client's name to show.

@@ -5,7 +5,7 @@ use super::lock_delay::lock_delay_of;
 use crate::base::feature_level::Level;
 use crate::collections::record_table::Ref;
 use crate::machine::Machine;
-use crate::machine::store::records::{Grant, GrantState, Session, SessionEnding};
+use crate::machine::store::records::{Grant, Session, SessionEnding};
 use crate::machine::work_queue::FailureReport;
 use crate::protocol::answer::{Event, Loss};
 use crate::protocol::lock_event::LockEventKind;
@@ -81,13 +81,7 @@ impl Machine {
         if grant.delay_ms == 0 {
             return self.end_grant(at, events);
         }
-        let until = self.stamp.plus(lock_delay_of(grant));
-        let holder = self.holder_name(grant).into();
-        self.detach_grant_from_holder(at, events);
-        self.grants.update(at, |grant| {
-            (grant.state, grant.holder) = (GrantState::Lost { until }, holder);
-            (grant.request, grant.entered) = (None, 0);
-        });
+        self.begin_lock_delay(at, self.stamp.plus(lock_delay_of(grant)), events);
     }
 
     fn emit_grant_lost(&self, at: Ref<Grant>, loss: Loss, events: &mut Vec<Event>) {

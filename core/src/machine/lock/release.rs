@@ -20,6 +20,16 @@ pub(in crate::machine) enum ReleasePlan {
     Grant(Ref<Grant>),
 }
 
+impl ReleasePlan {
+    /// The live grant that the release ends.
+    pub(in crate::machine) const fn whole_grant(self) -> Option<Ref<Grant>> {
+        match self {
+            Self::Grant(at) => Some(at),
+            Self::AlreadyEnded(_) | Self::Reentry(_) => None,
+        }
+    }
+}
+
 impl Machine {
     pub(in crate::machine) fn execute_release(
         &mut self,
@@ -31,8 +41,17 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let is_known = !matches!(from, RequestSource::Anonymous);
-        let released = self.plan_release(zone, key, fence, all, is_known)?;
-        let (already, entered) = match released {
+        let plan = self.plan_release(zone, key, fence, all, is_known)?;
+        Ok(self.execute_release_plan(plan, fence, events))
+    }
+
+    pub(super) fn execute_release_plan(
+        &mut self,
+        plan: ReleasePlan,
+        fence: Fence,
+        events: &mut Vec<Event>,
+    ) -> Answer {
+        let (already, entered) = match plan {
             ReleasePlan::AlreadyEnded(None) => (true, 0),
             ReleasePlan::AlreadyEnded(Some(dead)) => {
                 self.budget.allow_at_least_one_lock();
@@ -49,11 +68,11 @@ impl Machine {
                 (false, 0)
             }
         };
-        Ok(Answer::Released {
+        Answer::Released {
             fence,
             already,
             entered: entered.into(),
-        })
+        }
     }
 
     /// Ends a live grant for its holder, and serves the claims that wait for it.

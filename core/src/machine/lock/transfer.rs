@@ -82,6 +82,9 @@ impl Machine {
         if !waits || claimed.iter().all(|claimed| claimed.held_mode.is_none()) {
             return Err(Refusal::NoSuchTicket);
         }
+        if let Some(owned) = self.ticket_owned_refusal(ticket, Some(grant)) {
+            return Err(owned);
+        }
         if let Some(own) = self.other_reentrant_grant(ticket, grant) {
             let by = alloc::vec![self.grant_as_blocker(own, &self.requested_lock_set(ticket))];
             return Err(Refusal::Held { by });

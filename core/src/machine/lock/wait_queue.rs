@@ -183,6 +183,12 @@ impl Machine {
         if alive && ticket.is_passed_over() {
             return; // and so is each claim behind it
         }
+        if alive && let Some(owned) = self.ticket_owned_refusal(ticket, None) {
+            return match self.try_spend_budget_on_ticket(at, false) {
+                true => self.refuse_ticket(at, owned, events),
+                false => self.defer_serving_queue(queue_at),
+            };
+        }
         if let Some(requested) = ticket.requested_locks().filter(|_| alive).cloned() {
             return self.serve_indirect_claim(queue_at, (at, &requested), events);
         }

@@ -209,8 +209,9 @@ stored_answers! {
         45 NoItem {} = ;
         46 NoSuchItem {} = ;
         47 ItemTaken {} = ;
+        48 Owned { by } = by;
     }
-    Refusal: "a refusal: 1 to 12, 16 to 22, 28, 29, 31 to 37, 40 to 47";
+    Refusal: "a refusal: 1 to 12, 16 to 22, 28, 29, 31 to 37, 40 to 48";
     put(to) {
         Self::ConfigMoved { .. } | Self::ConfigUnfit { .. } => panic!("{BESIDE}"),
         Self::Over => panic!("a retry whose grant has ended is answered anew each time"),

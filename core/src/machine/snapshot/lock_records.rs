@@ -5,7 +5,7 @@
 
 use super::limits_and_items::{read_requested_locks, write_requested_locks};
 use super::primitives::{ReadResult, StateReader, StateWriter};
-use super::users::{read_user_ref, write_user_ref};
+use super::users::{read_owner, read_user_ref, write_owner, write_user_ref};
 use crate::base::ids::{Fence, RequestId, RequestSeq, TicketId, Version, ZoneId};
 use crate::base::limits::{
     ANSWERED_MAX, CLAIM_KEYS_MAX, HOLDER_BYTES_MAX, KEY_BYTES_MAX, LOCK_DELAY_MS_MAX, PERMITS_MAX,
@@ -159,8 +159,9 @@ impl SnapshotRecord for Grant {
         to.optional_ref(self.request);
         to.u32(self.entered.into());
         to.u16(self.delay_ms);
-        to.short_string(&self.holder);
+        to.short_string(self.holder());
         write_user_ref(to, self.user);
+        write_owner(to, self.owner_name());
         write_grant_state(to, &self.state);
     }
 
@@ -170,6 +171,8 @@ impl SnapshotRecord for Grant {
         let (entered, delay_ms) = (read_reentry_count(from)?, read_lock_delay(from)?);
         let holder = from.short_string(HOLDER_BYTES_MAX)?.into();
         let (user, number) = read_user_ref(from)?;
+        let (owner, number) = read_owner(from, number)?;
+        let (names, owner_len) = Self::pack_names(holder, owner);
         Ok(Self {
             fence,
             since,
@@ -178,7 +181,8 @@ impl SnapshotRecord for Grant {
             request,
             entered,
             delay_ms,
-            holder,
+            names,
+            owner_len,
             user,
             state: read_grant_state(number, from, at)?,
         })
@@ -382,6 +386,7 @@ impl SnapshotRecord for Ticket {
         write_user_ref(to, self.user());
         write_requested_locks(to, self.requested_locks());
         write_claim_value(to, options.value.as_deref());
+        write_owner(to, &options.owner);
         // Claims of the first level have no `callers`, and keep their old format.
         let known = if self.presence.is_some() { 3 } else { 0 };
         match &self.requester {
@@ -411,9 +416,11 @@ impl SnapshotRecord for Ticket {
         let (user, requester) = read_user_ref(from)?;
         let (requested, requester) = read_requested_locks(from, requester)?;
         let (value, requester) = read_claim_value(from, requester)?;
+        let (owner, requester) = read_owner(from, requester)?;
         let options = GrantOptions {
             lifetime: life,
             holder: holder.into(),
+            owner: owner.into(),
             reentrant,
             delay_ms,
             priority,

@@ -1,9 +1,9 @@
-//! Users as bytes, and references to them. A cluster without users writes neither.
+//! Users as bytes, references to them, and owners. A cluster without them writes none of these.
 
 use super::lock_records::SnapshotRecord;
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use crate::base::ids::ZoneId;
-use crate::base::limits::PRINCIPAL_BYTES_MAX;
+use crate::base::limits::{OWNER_BYTES_MAX, PRINCIPAL_BYTES_MAX};
 use crate::collections::record_table::Ref;
 use crate::machine::store::records::User;
 
@@ -37,5 +37,26 @@ pub(super) fn read_user_ref(from: &mut StateReader<'_>) -> ReadResult<(Option<Re
     match from.u8()? {
         OF_USER if from.version >= 11 => Ok((Some(from.record_ref()?), from.u8()?)),
         kind => Ok((None, kind)),
+    }
+}
+
+/// Stands before the kind of a grant or ticket that has an owner.
+const WITH_OWNER: u8 = 12;
+
+pub(super) fn write_owner(to: &mut StateWriter<'_>, owner: &[u8]) {
+    if !owner.is_empty() {
+        to.u8(WITH_OWNER);
+        to.short_string(owner);
+    }
+}
+
+/// The owner that `kind` announces, or an empty name; and the kind that follows.
+pub(super) fn read_owner<'a>(from: &mut StateReader<'a>, kind: u8) -> ReadResult<(&'a [u8], u8)> {
+    if kind != WITH_OWNER || from.version < 14 {
+        return Ok((&[], kind));
+    }
+    match from.short_string(OWNER_BYTES_MAX)? {
+        [] => from.invalid_value_error(0, "an owner's name", 0),
+        owner => Ok((owner, from.u8()?)),
     }
 }

@@ -1,5 +1,6 @@
 //! Grants, and their holds of locks.
 
+use super::owned_holds::{OwnedHolds, indexed_owner};
 use super::zone_quota_usage::ZoneCounts;
 use super::{Locks, Sessions, WaitQueues};
 use crate::base::hash::hash64;
@@ -10,6 +11,7 @@ use crate::collections::hash_index::{HashIndex, NameHasher};
 use crate::collections::named_table::NamedTable;
 use crate::collections::record_table::{Ref, Table};
 use crate::machine::integrity::audit::{AuditResult, ensure};
+use crate::machine::lock::owner::Owner;
 use crate::machine::store::holders_by_mode::PackedMode;
 use crate::machine::store::records::{Expiry, Grant, Hold, Lock, Session};
 use alloc::vec::Vec;
@@ -22,6 +24,7 @@ pub(in crate::machine) struct Grants {
     holds: Table<Hold>,
     /// The holds of re-entrant grants, by session and lock.
     reentrant: HashIndex<Hold>,
+    owned: OwnedHolds,
     /// The number of holds.
     held: ZoneCounts,
 }
@@ -57,6 +60,7 @@ impl Grants {
     pub(crate) fn new(hasher: NameHasher) -> Self {
         Self {
             table: NamedTable::new(hasher),
+            owned: OwnedHolds::new(hasher),
             ..Self::default()
         }
     }
@@ -171,6 +175,40 @@ impl Grants {
             })
     }
 
+    /// The grant by which an owner holds a lock, and for which `is_meant` is true.
+    pub(crate) fn find_owned(
+        &self,
+        owner: Owner<'_>,
+        lock: Ref<Lock>,
+        is_meant: impl Fn(&Grant) -> bool,
+    ) -> Option<Ref<Grant>> {
+        let found = self.owned.find(owner, lock, |at| {
+            let hold = self.holds.at(at);
+            let grant = self.table.at(hold.grant);
+            hold.lock == lock && grant.owner() == Some(owner) && is_meant(grant)
+        });
+        found.map(|at| self.holds.at(at).grant)
+    }
+
+    /// Takes a grant from its owner, if it has one.
+    pub(crate) fn remove_owner(&mut self, at: Ref<Grant>, locks: &Locks) {
+        let grant = self.table.at(at);
+        if grant.owner_len == 0 {
+            return;
+        }
+        let mut next = grant.holds;
+        while let Some(at) = next {
+            let hold = self.holds.at(at);
+            if let Some(owner) = indexed_owner(grant, hold, locks) {
+                self.owned.remove(at, owner, hold.lock);
+            }
+            next = hold.next;
+        }
+        let grant = self.table.at_mut(at);
+        grant.names = grant.holder().into();
+        grant.owner_len = 0;
+    }
+
     /// Adds a grant without locks.
     pub(crate) fn insert(&mut self, grant: Grant, sessions: &mut Sessions) -> Ref<Grant> {
         let at = self.table.insert(grant);
@@ -275,6 +313,10 @@ impl Grants {
             let rehash = |at| reentry_index_hash(&self.table, self.holds.at(at)).unwrap_or(0);
             self.reentrant.insert(hash, at, rehash);
         }
+        self.owned.insert(at, locks, |at| {
+            let hold = self.holds.at(at);
+            (self.table.at(hold.grant), hold)
+        });
         let lock = locks.at_mut(hold.lock);
         lock.holders = Some(circular_list::push_back(
             &mut self.holds,
@@ -291,7 +333,7 @@ impl Grants {
         hold.packed_mode = new;
     }
 
-    /// Removes a grant after [`Self::remove_from_session`], and passes each of its locks to `freed`.
+    /// Removes a grant after [`Self::remove_from_session`] and [`Self::remove_owner`], and passes each of its locks to `freed`.
     pub(crate) fn remove(
         &mut self,
         at: Ref<Grant>,
@@ -341,13 +383,18 @@ impl Grants {
     }
 
     /// Checks indexes, timers and counts.
-    pub(crate) fn audit(&self) -> AuditResult {
+    pub(crate) fn audit(&self, locks: &Locks) -> AuditResult {
         let holds = || self.holds.iter().map(|(_, hold)| hold);
         let zones = holds().map(|hold| (self.table.at(hold.grant).zone, 1));
         ensure(self.held.matches_sums(zones), "zones count what is held")?;
         let entered = holds().filter(|hold| self.table.at(hold.grant).entered > 0);
         let is_indexed = entered.count() == self.reentrant.len();
         ensure(is_indexed, "a session finds what it may enter again")?;
+        let owners = holds().filter_map(|it| indexed_owner(self.table.at(it.grant), it, locks));
+        ensure(
+            owners.count() == self.owned.len(),
+            "an owner finds its grants",
+        )?;
         let ends = |grant: &Grant| grant.deadline() < ClusterTime::MAX;
         ensure(
             self.table.is_consistent(ends),

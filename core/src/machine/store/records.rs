@@ -14,6 +14,7 @@ use crate::collections::circular_list::RingLinks;
 use crate::collections::record_table::Ref;
 use crate::machine::delivery::session_connections::SessionConnections;
 use crate::machine::delivery::waiter_presence::WaiterPresence;
+use crate::machine::lock::owner::Owner;
 use crate::protocol::answer::Answer;
 use crate::protocol::command::{CommandId, Lifetime};
 use crate::protocol::lock_set::LockSet;
@@ -55,8 +56,10 @@ pub(in crate::machine) struct Grant {
     pub(in crate::machine) fence: Fence,
     pub(in crate::machine) since: ClusterTime,
     pub(in crate::machine) state: GrantState,
-    /// Empty if the holder is named by its session's identifier.
-    pub(in crate::machine) holder: Box<[u8]>,
+    /// The holder's name, followed by that of the owner. In one allocation, a grant without an owner
+    /// takes no room for it.
+    pub(in crate::machine) names: Box<[u8]>,
+    pub(in crate::machine) owner_len: u8,
     pub(in crate::machine) zone: ZoneId,
     /// The first in the list of its holds, by key. It is only `None` while a snapshot is being
     /// read.
@@ -68,7 +71,7 @@ pub(in crate::machine) struct Grant {
     pub(in crate::machine) entered: u16,
     /// How many milliseconds its locks stay unavailable if it is lost.
     pub(in crate::machine) delay_ms: u16,
-    /// The user who acquired it, if any. A lost grant has none.
+    /// The user who acquired it, if any.
     pub(in crate::machine) user: Option<Ref<User>>,
 }
 
@@ -91,8 +94,8 @@ pub(in crate::machine) enum GrantState {
     Answered(Box<GrantDelivery>),
     /// An operator revoked it (rule 16).
     Revoked(Box<Revocation>),
-    /// It was lost and has no holder. Until then it still excludes the claims that it excluded
-    /// before (rule 41).
+    /// It was lost, or released before its minimum time, and has no holder. Until then it still excludes
+    /// the claims that it excluded before (rule 41).
     Lost {
         until: ClusterTime,
     },
@@ -187,6 +190,8 @@ pub(in crate::machine) enum TicketAction {
 pub(in crate::machine) struct GrantOptions {
     pub(in crate::machine) lifetime: Lifetime,
     pub(in crate::machine) holder: Box<[u8]>,
+    /// Empty if the claim has no owner.
+    pub(in crate::machine) owner: Box<[u8]>,
     pub(in crate::machine) reentrant: bool,
     pub(in crate::machine) delay_ms: u16,
     pub(in crate::machine) priority: u8,
@@ -205,6 +210,7 @@ impl GrantOptions {
         Self {
             lifetime: Lifetime::Static,
             holder: Box::default(),
+            owner: Box::default(),
             reentrant: false,
             delay_ms: 0,
             priority: 0,
@@ -405,6 +411,38 @@ impl Expiry {
 }
 
 impl Grant {
+    /// The fields `names` and `owner_len`.
+    pub(in crate::machine) fn pack_names(holder: Box<[u8]>, owner: &[u8]) -> (Box<[u8]>, u8) {
+        match u8::try_from(owner.len()) {
+            Ok(0) => (holder, 0),
+            Ok(len) => ([&*holder, owner].concat().into(), len),
+            Err(_) => panic!("the length of an owner's name is checked"),
+        }
+    }
+
+    fn split_names(&self) -> (&[u8], &[u8]) {
+        let holder_len = self.names.len() - usize::from(self.owner_len);
+        self.names.split_at(holder_len)
+    }
+
+    /// The holder's name. Empty if the holder is named by its session's identifier.
+    pub(in crate::machine) fn holder(&self) -> &[u8] {
+        self.split_names().0
+    }
+
+    /// The owner's name. Empty if there is none.
+    pub(in crate::machine) fn owner_name(&self) -> &[u8] {
+        self.split_names().1
+    }
+
+    pub(in crate::machine) fn owner(&self) -> Option<Owner<'_>> {
+        (self.owner_len > 0).then(|| Owner {
+            zone: self.zone,
+            user: self.user,
+            name: self.owner_name(),
+        })
+    }
+
     /// How long it lasts, apart from a revocation. `None` if it has no holder.
     pub(in crate::machine) fn expiry(&self) -> Option<&Expiry> {
         match &self.state {

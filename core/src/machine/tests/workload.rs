@@ -129,7 +129,7 @@ pub(super) fn make_valid(mut operation: Operation) -> Operation {
         let is_plain = !by_permits && acquire.any.is_none();
         acquire.reentrant &= acquire.life == Lifetime::Session && is_plain;
         if !acquire.may_have_value() {
-            acquire.parts = acquire.parts.without_value();
+            acquire.parts = acquire.parts.without_extras();
         }
     }
     operation

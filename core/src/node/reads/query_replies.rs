@@ -7,11 +7,12 @@ use crate::base::time::ClusterTime;
 use crate::config::{Identity, PermittedLocks};
 use crate::machine::ReadBudget;
 use crate::node::Node;
-use crate::node::input::{Query, Verify};
+use crate::node::input::{Proof, Query, Verify};
 use crate::node::output::{Failure, Reply};
 use crate::node::rights::{redact_lock_view, redact_refusal};
 use crate::protocol::answer::Refusal;
 use crate::protocol::command::{Command, Operation};
+use crate::protocol::key::Key;
 use crate::query::{self, DryRun, QueryProgress, QueryReader, SessionContents};
 use alloc::boxed::Box;
 use core::task::{Poll, ready};
@@ -78,6 +79,9 @@ impl Node {
             Query::Verify(verify) => {
                 budget.charge_row(verify.key.as_bytes().len());
                 self.grant_verification_reply((zone, sight), verify, stamp)
+            }
+            Query::OwnedGrant { key, owner } => {
+                self.owned_grant_reply(identity, zone, key, owner, budget)
             }
             Query::Position { ticket } => {
                 budget.charge(PACE_EVENTS_MAX / 4);
@@ -152,6 +156,27 @@ impl Node {
         Reply::SessionContents {
             tokens: grants.map(|grant| self.tokens.grant_token(grant)).collect(),
             contents,
+            slot: self.machine.applied(),
+        }
+    }
+
+    fn owned_grant_reply(
+        &self,
+        identity: &Identity,
+        zone: ZoneId,
+        key: &Key,
+        owner: &[u8],
+        budget: &mut ReadBudget,
+    ) -> Reply {
+        budget.charge_row(key.as_bytes().len());
+        budget.charge(TOKEN_WORK);
+        let user = match self.authenticate(identity.principal) {
+            Ok(user) => identity.effective_name(user.name()).into_owned(),
+            Err(reason) => return Reply::Failed(Failure::Unauthenticated(reason)),
+        };
+        let grant = self.machine.owned_grant(zone, user.as_bytes(), owner, key);
+        Reply::OwnedGrant {
+            proof: grant.map(|grant| Proof::of(&grant, self.tokens.grant_token(&grant))),
             slot: self.machine.applied(),
         }
     }

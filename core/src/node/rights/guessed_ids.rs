@@ -3,7 +3,7 @@
 use super::{RequiredRight, right_for_request};
 use crate::base::ids::ZoneId;
 use crate::config::Verb;
-use crate::machine::LockOwnerRef;
+use crate::machine::ClaimRef;
 use crate::node::Node;
 use crate::node::input::{ClientRequest, Request};
 use crate::node::output::{Failure, Reply};
@@ -30,21 +30,17 @@ impl Node {
 
     /// What a request names that is beyond the applied log, and the verb that it needs for it. This
     /// excludes requests with a proof, which do not depend on a number that others could guess.
-    fn find_unapplied_id(
-        &self,
-        zone: ZoneId,
-        request: &ClientRequest,
-    ) -> Option<(Verb, LockOwnerRef)> {
+    fn find_unapplied_id(&self, zone: ZoneId, request: &ClientRequest) -> Option<(Verb, ClaimRef)> {
         let RequiredRight::Locks { verb, found, .. } = right_for_request(request) else {
             return None;
         };
-        let is_numbered = |found: &LockOwnerRef| match verb {
+        let is_numbered = |found: &ClaimRef| match verb {
             Verb::Read => false, // the answer itself omits hidden locks
-            Verb::Lock => matches!(found, LockOwnerRef::Ticket(_)),
+            Verb::Lock => matches!(found, ClaimRef::Ticket(_)),
             Verb::Force | Verb::Admin => true,
         };
         let mut numbered = found.into_iter().filter(is_numbered);
-        let found = numbered.find(|found| self.machine.can_owner_appear_later(zone, *found))?;
+        let found = numbered.find(|found| self.machine.can_claim_appear_later(zone, *found))?;
         (!matches!(request, ClientRequest::Elsewhere { .. })).then_some((verb, found))
     }
 
@@ -71,11 +67,11 @@ impl Node {
     /// that there is none.
     pub(super) fn not_found_reply(
         &self,
-        found: LockOwnerRef,
+        found: ClaimRef,
         request: &ClientRequest,
     ) -> Option<Reply> {
         let refusal = match (found, request) {
-            (LockOwnerRef::Ticket(_), request)
+            (ClaimRef::Ticket(_), request)
                 if request.is_query() && !matches!(request, ClientRequest::Explain { .. }) =>
             {
                 let (position, slot, stamp) = (None, self.machine.applied(), self.machine.stamp());
@@ -85,9 +81,9 @@ impl Node {
                     stamp,
                 });
             }
-            (LockOwnerRef::Ticket(_), _) => Refusal::NoSuchTicket,
-            (LockOwnerRef::Session(_), _) => Refusal::NoSuchSession,
-            (LockOwnerRef::HeldBy(_) | LockOwnerRef::Grant(_), _) => return None,
+            (ClaimRef::Ticket(_), _) => Refusal::NoSuchTicket,
+            (ClaimRef::Session(_), _) => Refusal::NoSuchSession,
+            (ClaimRef::HeldBy(_) | ClaimRef::Grant(_), _) => return None,
         };
         Some(self.local_refusal_reply(refusal, request))
     }

@@ -7,7 +7,7 @@ use super::effective_user;
 use crate::base::feature_level::Level;
 use crate::base::ids::{Fence, SessionId, Tag, ZoneId};
 use crate::config::{PermittedLocks, User, Verb};
-use crate::machine::{LockOwnerRef, Machine};
+use crate::machine::{ClaimRef, Machine};
 use crate::node::Node;
 use crate::node::admission::RejectReason;
 use crate::node::admission::outdated_refusals::Freshness;
@@ -238,9 +238,9 @@ impl Node {
         &self,
         reach: &PermittedLocks<'_>,
         zone: ZoneId,
-        found: LockOwnerRef,
+        found: ClaimRef,
     ) -> Option<Key> {
-        let (LockOwnerRef::HeldBy(id) | LockOwnerRef::Session(id)) = found else {
+        let (ClaimRef::HeldBy(id) | ClaimRef::Session(id)) = found else {
             return self
                 .machine
                 .find_unmatched_lock(zone, found, |key| reach.contains(key));
@@ -255,7 +255,7 @@ impl Node {
             return Some(key);
         }
         let requested = self.machine.session_requested_locks(session);
-        let mut requested = requested.take_while(|_| found == LockOwnerRef::Session(id));
+        let mut requested = requested.take_while(|_| found == ClaimRef::Session(id));
         requested.find(|key| !reach.contains(key)).map(Key::copied)
     }
 }

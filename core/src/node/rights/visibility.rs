@@ -3,7 +3,7 @@
 use super::{DeniedTarget, Forbidden, RequiredRight, right_for_query, right_for_watch};
 use crate::base::ids::{TicketId, ZoneId};
 use crate::config::{Enforcement, Identity, PermittedLocks, Unauthenticated, User, Verb};
-use crate::machine::LockOwnerRef;
+use crate::machine::ClaimRef;
 use crate::node::Node;
 use crate::node::input::{Query, WatchTarget};
 use crate::node::output::Failure;
@@ -114,7 +114,7 @@ impl Node {
         let is_seen = |lock: &[u8]| sight.contains(lock);
         let hidden = || {
             self.machine
-                .find_unmatched_lock(by.1, LockOwnerRef::Ticket(ticket), is_seen)
+                .find_unmatched_lock(by.1, ClaimRef::Ticket(ticket), is_seen)
         };
         !sight.contains_all() && hidden().is_some()
     }

@@ -4,7 +4,7 @@ use super::DeniedTarget;
 use crate::base::ids::ZoneId;
 use crate::base::limits::DISMISSALS_MAX;
 use crate::config::{Identity, PermittedLocks, Unauthenticated, Verb};
-use crate::machine::LockOwnerRef;
+use crate::machine::ClaimRef;
 use crate::node::output::Failure;
 use crate::protocol::answer::{Answer, Event, Refusal};
 
@@ -86,7 +86,7 @@ impl Node {
             {
                 continue;
             }
-            let failure = self.recheck_rights_in_scope(by, LockOwnerRef::Ticket(ticket), reach);
+            let failure = self.recheck_rights_in_scope(by, ClaimRef::Ticket(ticket), reach);
             // A refusal says that nothing was changed, so a claim that may still be granted gets none.
             // A confirm of this server may be on its way to the log.
             let goes_on = || {
@@ -125,7 +125,7 @@ impl Node {
     pub(in crate::node) fn recheck_rights(
         &self,
         by: (&Identity, ZoneId),
-        found: LockOwnerRef,
+        found: ClaimRef,
     ) -> Option<Failure> {
         self.recheck_rights_in_scope(by, found, &self.permitted_locks(by, Verb::Lock))
     }
@@ -133,7 +133,7 @@ impl Node {
     fn recheck_rights_in_scope(
         &self,
         (identity, zone): (&Identity, ZoneId),
-        found: LockOwnerRef,
+        found: ClaimRef,
         reach: &Result<PermittedLocks<'_>, Unauthenticated>,
     ) -> Option<Failure> {
         let reach = match reach {

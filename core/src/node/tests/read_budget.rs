@@ -209,7 +209,8 @@ impl LargeServer {
         let next = match query {
             Query::Config => (Query::Inspect { key }, false),
             Query::Inspect { .. } => (Query::Verify(Verify { key, fence: Fence::new(1), token: None, bound: None, session: None }), false),
-            Query::Verify(_) => (Query::Position { ticket }, false),
+            Query::Verify(_) => (Query::OwnedGrant { key, owner: "ann".into() }, false),
+            Query::OwnedGrant { .. } => (Query::Position { ticket }, false),
             Query::Position { .. } => (self.explain_claim(), false),
             Query::Explain(_) => (sorted_list(), true),
             Query::List(_) => (Query::Events(EventQuery { of: Scope::Locks { prefix: Bytes::new(), selector }, after: None, limit }), true),

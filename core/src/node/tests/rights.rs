@@ -138,7 +138,7 @@ fn event_query(lock: &str) -> EventQuery {
 }
 
 /// All queries.
-fn queries(lock: &str) -> [Query; 11] {
+fn queries(lock: &str) -> [Query; 12] {
     let key = || path(lock);
     let (fence, session, ticket) = (Fence::new(7), SessionId::new(7), TicketId::new(7));
     [
@@ -146,6 +146,10 @@ fn queries(lock: &str) -> [Query; 11] {
         Query::Snapshot,
         Query::Inspect { key: key() },
         Query::Verify(Verify::fence(key(), fence)),
+        Query::OwnedGrant {
+            key: key(),
+            owner: "ann".into(),
+        },
         Query::List(Listing::default()),
         Query::Events(event_query(lock)),
         Query::History(Box::new(HistoryQuery {
@@ -159,6 +163,27 @@ fn queries(lock: &str) -> [Query; 11] {
             after: fence,
         },
         Query::Waiting(TicketQuery::default()),
+    ]
+}
+
+/// Operations for which the client proves a grant.
+fn grant_requests(proof: impl Fn() -> Proof, ticket: TicketId) -> [ClientRequest; 6] {
+    [
+        ClientRequest::release(proof()),
+        ClientRequest::ReleaseAtLeast {
+            proof: proof(),
+            at_least_ms: 1,
+        },
+        ClientRequest::Adopt { proof: proof() },
+        ClientRequest::Transfer {
+            proof: proof(),
+            to: ticket,
+        },
+        ClientRequest::Renew {
+            proof: proof(),
+            ttl_ms: None,
+        },
+        ClientRequest::Convert(proof().convert(LockSet::one(proof().key, Mode::Shared), 0)),
     ]
 }
 
@@ -217,16 +242,6 @@ pub(super) fn samples(lock: &str) -> Vec<ClientRequest> {
     let position = 1;
     let requests = [
         acquire(lock, 0),
-        ClientRequest::release(proof()),
-        ClientRequest::Transfer {
-            proof: proof(),
-            to: ticket,
-        },
-        ClientRequest::Renew {
-            proof: proof(),
-            ttl_ms: None,
-        },
-        ClientRequest::Convert(proof().convert(LockSet::one(key(), Mode::Shared), 0)),
         ClientRequest::Cancel { ticket },
         ClientRequest::Withdraw {
             claim: RequestId::new(1),
@@ -261,6 +276,7 @@ pub(super) fn samples(lock: &str) -> Vec<ClientRequest> {
         reads.flat_map(|query| [true, false].map(|stale| query.clone().into_request(stale)));
     let requests = requests
         .into_iter()
+        .chain(grant_requests(proof, ticket))
         .chain(grantless_requests(lock))
         .chain(reads);
     requests
@@ -277,6 +293,7 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
     const ADMIN: &[Verb] = &[Verb::Admin];
     match request {
         ClientRequest::Acquire(_)
+        | ClientRequest::Adopt { .. }
         | ClientRequest::Transfer { .. }
         | ClientRequest::Renew { .. }
         | ClientRequest::Convert(_)
@@ -293,6 +310,7 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
         | ClientRequest::OpenSession { .. }
         | ClientRequest::KeepAlive { .. } => (LOCK, false),
         ClientRequest::Release { .. }
+        | ClientRequest::ReleaseAtLeast { .. }
         | ClientRequest::Resume { .. }
         | ClientRequest::CloseSession { .. } => (ANY, false),
         ClientRequest::Servers | ClientRequest::Me => (ANY, false),
@@ -306,6 +324,7 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
         ClientRequest::Watch(watch) => (ANY, matches!(watch.what, WatchTarget::Locks(_))),
         ClientRequest::Read(query) | ClientRequest::Stale(query) => match query {
             Query::Config | Query::Snapshot | Query::Explain(_) => (ADMIN, false),
+            Query::OwnedGrant { .. } => (LOCK, true),
             Query::Inspect { .. } | Query::Verify(_) | Query::Events(_) | Query::History(_) => {
                 (ANY, true)
             }
@@ -340,7 +359,7 @@ fn every_command_is_allowed_exactly_to_users_with_the_right() {
     let mut world = world();
     assert_eq!(
         count_variants(&samples("deploy/prod")),
-        56,
+        60,
         "each command is tried"
     );
     for lock in ["deploy/prod", "billing/7"] {

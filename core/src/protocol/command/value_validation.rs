@@ -1,8 +1,9 @@
 //! Checks the values of claims, and of the commands for limits and work queues.
 
-use super::{Acquire, Mode};
+use super::{Acquire, Lifetime, Mode};
 use crate::base::limits::{
-    ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX, PERMITS_MAX, PRIORITY_MAX, REASON_BYTES_MAX, VALUE_BYTES_MAX,
+    ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX, OWNER_BYTES_MAX, PERMITS_MAX, PRIORITY_MAX,
+    REASON_BYTES_MAX, TTL_MS_MAX, VALUE_BYTES_MAX,
 };
 use crate::protocol::key::{Key, KeyKind, LIMITS_NAME, check_limit_or_queue_name};
 use crate::protocol::limit_group_pattern::Group;
@@ -112,6 +113,43 @@ pub(crate) fn check_queue_key(queue: &Key) -> Result<(), &'static str> {
 pub(crate) const fn check_reason(reason: &str) -> Result<(), &'static str> {
     if reason.len() > REASON_BYTES_MAX {
         return Err("the reason can have at most 255 bytes");
+    }
+    Ok(())
+}
+
+impl Acquire {
+    pub(super) fn check_owner(&self) -> Result<(), &'static str> {
+        let Some(owner) = self.parts.owner() else {
+            return Ok(());
+        };
+        if self.life == Lifetime::Session || self.parts.is_for_item() {
+            return Err("a session lock or an item can't have an owner");
+        }
+        check_owner_name(owner)
+    }
+}
+
+/// Checks the length of an owner's name.
+pub const fn check_owner_name(owner: &[u8]) -> Result<(), &'static str> {
+    match owner.len() {
+        1..=OWNER_BYTES_MAX => Ok(()),
+        _ => Err("the owner's name must have 1 to 128 bytes"),
+    }
+}
+
+/// Refuses the locks of work queues, and the counters of limits.
+pub(super) fn check_not_an_item(key: &Key) -> Result<(), &'static str> {
+    match key.kind() {
+        KeyKind::Plain | KeyKind::Limited => Ok(()),
+        KeyKind::Counter | KeyKind::Channel | KeyKind::Workers => Err(
+            "an item can't be adopted or kept for a minimum time: report it as done or failed, or release it",
+        ),
+    }
+}
+
+pub(super) const fn check_min_hold_time(ms: u64) -> Result<(), &'static str> {
+    if ms > TTL_MS_MAX {
+        return Err("the minimum time of a lock is at most 24 h");
     }
     Ok(())
 }

@@ -24,7 +24,8 @@ pub(super) fn write_claim(acquire: &Acquire, to: &mut Vec<u8>) -> u16 {
     acquire.life.write_to(to);
     acquire.holder.write_to(to);
     acquire.wait_ms.write_to(to);
-    if !acquire.tolerates.is_empty() || acquire.any.is_some() || acquire.parts.value().is_some() {
+    let has_extras = acquire.parts.value().is_some() || acquire.parts.owner().is_some();
+    if !acquire.tolerates.is_empty() || acquire.any.is_some() || has_extras {
         write_options(acquire, to);
         return OPTIONS;
     }
@@ -56,6 +57,7 @@ fn write_options(acquire: &Acquire, to: &mut Vec<u8>) {
         !tolerates.is_empty(),
         any.is_some(),
         acquire.parts.value().is_some(),
+        acquire.parts.owner().is_some(),
     ];
     write_count(is_set.iter().filter(|is_set| **is_set).count(), to);
     if *reentrant {
@@ -80,6 +82,10 @@ fn write_options(acquire: &Acquire, to: &mut Vec<u8>) {
     if let Some(value) = acquire.parts.value() {
         5_u8.write_to(to);
         value.write_to(to);
+    }
+    if let Some(owner) = acquire.parts.owner() {
+        6_u8.write_to(to);
+        owner.write_to(to);
     }
 }
 
@@ -119,6 +125,7 @@ pub(super) fn read_claim(number: u16, from: &mut FieldReader<'_>) -> Result<Acqu
                 3 => acquire.tolerates = Tags::read_from(from)?,
                 4 => acquire.any = Some(LogField::read_from(from)?),
                 5 => acquire.parts = acquire.parts.with_value(Some(LogField::read_from(from)?)),
+                6 => acquire.parts = acquire.parts.with_owner(Some(LogField::read_from(from)?)),
                 _ => return Err(CodecError::Body { number }),
             }
         }

@@ -6,7 +6,7 @@
 macro_rules! parts {
     (
         { $part:ident $head:tt $rest:tt }
-        commands_with $proof:ident {$(
+        commands_with $proof:ident $key:ident {$(
             $(#[$p_doc:meta])* $p:ident { $($(#[$pf_doc:meta])* $pf:ident: $pf_type:ty = $pf_register:tt,)* }
             $(#[$p_meaning:meta])* native: $p_native:ident = $p_number:literal,
             log: $p_log:tt, since: $p_since:ident, check: $p_check:expr,
@@ -69,7 +69,7 @@ macro_rules! parts {
 
             // Arms of a `match` on an `Operation`.
             check {
-                $(Operation::$p { $($pf,)* .. } => { let _ = ($($pf,)*); $p_check })*
+                $(Operation::$p { key: $key, $($pf,)* .. } => { let _ = ($key, $($pf,)*); $p_check })*
                 $(Operation::$c { $($cf),* } => { let _ = ($($cf,)*); $c_check })*
             }
             since {

@@ -238,6 +238,11 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config,
             tokens,
             slot,
         } => put_session_answer(out, contents, tokens, *slot),
+        Reply::OwnedGrant { proof, slot } => {
+            proof.iter().for_each(|it| it.put(out, n::UNLOCK_TOKEN));
+            slot.put(out, n::LOG_INDEX);
+            n::FIND_OWNED
+        }
         Reply::Me { user, slot, .. } => put_authenticated_user(out, user, *slot),
         // Only HTTP asks for these.
         Reply::Config { .. }
@@ -308,6 +313,7 @@ fn put_query_result(out: &mut BytesMut, reply: &Reply) -> u16 {
         | Reply::Resumed
         | Reply::Servers { .. }
         | Reply::SessionContents { .. }
+        | Reply::OwnedGrant { .. }
         | Reply::Me { .. }
         | Reply::Config { .. }
         | Reply::Snapshot { .. }
@@ -374,7 +380,7 @@ pub(super) fn put_config_version(out: &mut BytesMut, shared: &SharedConfig) {
 
 const fn failure_opcode(execute: u16) -> u16 {
     match execute {
-        n::SET_LOCK | n::SET_LOCK_WAIT => n::LOCK_FAILED,
+        n::SET_LOCK | n::SET_LOCK_WAIT | n::SET_OWNED_LOCK => n::LOCK_FAILED,
         _ => n::REJECTED,
     }
 }
@@ -426,6 +432,7 @@ fn put_refusal<B: BufMut>(out: &mut B, refusal: &Refusal) {
     if let Refusal::Held { by }
     | Refusal::WaitTimeout { by }
     | Refusal::NotCovered { by }
+    | Refusal::Owned { by }
     | Refusal::UpgradeDeadlock { by }
     | Refusal::FenceChanged { by }
     | Refusal::Deadlock { by } = refusal

@@ -18,7 +18,7 @@ use crate::base::ids::{ChangeId, ClusterId, NodeId, RequestId, SessionId, Slot, 
 use crate::base::time::ClusterTime;
 use crate::base::token::{ApiKey, PrivateKey};
 use crate::config::ConfigVersion;
-use crate::node::input::{ClientRequest, Query, RequestTiming, Token};
+use crate::node::input::{ClientRequest, Proof, Query, RequestTiming, Token};
 use crate::protocol::answer::{Answer, Blocker};
 use crate::protocol::command::RetryIdentity;
 use crate::protocol::lock_set::LockSet;
@@ -129,6 +129,13 @@ pub enum ServerMessage {
         slot: Slot,
         /// The cluster's time at that slot.
         stamp: ClusterTime,
+    },
+    /// The grant of an owner.
+    OwnedGrant {
+        /// Its proof. `None` if the owner does not hold the lock.
+        proof: Option<Proof>,
+        /// The slot at which this is true.
+        slot: Slot,
     },
     /// What a session has.
     SessionContents {
@@ -500,6 +507,13 @@ impl ClientConnection {
             n::VERIFY => {
                 ServerMessage::Verdict(decode_read_point(registers)?, self.decode_verify_result()?)
             }
+            n::FIND_OWNED => ServerMessage::OwnedGrant {
+                proof: registers
+                    .int(n::FENCE)
+                    .map(|_| Field::get(registers, n::UNLOCK_TOKEN))
+                    .transpose()?,
+                slot: Field::get(registers, n::LOG_INDEX)?,
+            },
             n::LIST => {
                 ServerMessage::Locks(decode_read_point(registers)?, self.decode_lock_page()?)
             }

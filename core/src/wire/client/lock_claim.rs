@@ -2,15 +2,15 @@
 
 use super::fields::Field;
 use super::stream_registers::{RegisterError, Registers, bad_value, missing_register};
-use super::{opcodes as n, put_fixed, put_int};
+use super::{opcodes as n, put_fixed};
 use crate::base::ids::SessionId;
 use crate::base::limits::{TTL_MS_DEFAULT, WAIT_MS_MAX};
-use crate::base::token::{Bound, PrivateKey};
+use crate::base::token::{Bound, PrivateKey, PublicKey};
 use crate::node::input::{ClientRequest, claim_signing_text};
 use crate::protocol::command::{Acquire, Lifetime};
 use crate::protocol::lock_set::LockSet;
 use alloc::boxed::Box;
-use bytes::BufMut;
+use bytes::{BufMut, Bytes};
 
 fn read_lifetime(registers: &Registers) -> Result<Lifetime, RegisterError> {
     let session = Option::<SessionId>::get(registers, n::SESSION_ID)?;
@@ -36,14 +36,16 @@ pub(super) fn read_acquire(registers: &Registers, execute: u16) -> Result<Acquir
     let wait_ms = registers.int(n::LOCK_WAIT_TIMEOUT_MS);
     let wait_ms = match execute {
         n::SET_LOCK_WAIT => wait_ms.unwrap_or(WAIT_MS_MAX),
+        n::SET_OWNED_LOCK => wait_ms.unwrap_or(0),
         _ if wait_ms.is_some_and(|wait_ms| wait_ms > 0) => {
             let reason = "SET_LOCK does not wait; SET_LOCK_WAIT does";
             return Err(bad_value(n::LOCK_WAIT_TIMEOUT_MS, reason));
         }
         _ => 0,
     };
+    let parts = LockSet::get(registers, n::ADD_KEY)?.with_value(Field::get(registers, n::VALUE)?);
     Ok(Acquire {
-        parts: LockSet::get(registers, n::ADD_KEY)?.with_value(Field::get(registers, n::VALUE)?),
+        parts: parts.with_owner(read_owner(registers, execute)?),
         life,
         wait_ms,
         holder: Field::get(registers, n::HOLDER)?,
@@ -53,6 +55,21 @@ pub(super) fn read_acquire(registers: &Registers, execute: u16) -> Result<Acquir
         tolerates: Field::get_optional(registers, n::TOLERATES)?.unwrap_or_default(),
         any: Field::get(registers, n::ANY)?,
     })
+}
+
+/// A claim with an owner has a command of its own, since earlier servers would skip the register.
+fn read_owner(registers: &Registers, execute: u16) -> Result<Option<Bytes>, RegisterError> {
+    if execute != n::SET_OWNED_LOCK {
+        return match registers.text(n::OWNER) {
+            Some(_) => Err(bad_value(n::OWNER, "only SET_OWNED_LOCK takes an owner")),
+            None => Ok(None),
+        };
+    }
+    if Option::<PublicKey>::get(registers, n::UNLOCK_PUBLIC_KEY)?.is_some() {
+        let reason = "an owner would bypass the signature of this key";
+        return Err(bad_value(n::UNLOCK_PUBLIC_KEY, reason));
+    }
+    Field::get(registers, n::OWNER).map(Some)
 }
 
 pub(super) fn put_acquire<B: BufMut>(out: &mut B, acquire: &Acquire) -> u16 {
@@ -76,11 +93,15 @@ pub(super) fn put_acquire<B: BufMut>(out: &mut B, acquire: &Acquire) -> u16 {
     put_field!(out, priority: [PRIORITY]);
     put_field!(out, tolerates: [TOLERATES]);
     any.put(out, n::ANY);
-    if *wait_ms == 0 {
-        return n::SET_LOCK;
+    put_field!(out, wait_ms: [LOCK_WAIT_TIMEOUT_MS]);
+    match parts.owner() {
+        Some(owner) => {
+            owner.put(out, n::OWNER);
+            n::SET_OWNED_LOCK
+        }
+        None if *wait_ms == 0 => n::SET_LOCK,
+        None => n::SET_LOCK_WAIT,
     }
-    put_int(out, n::LOCK_WAIT_TIMEOUT_MS, *wait_ms);
-    n::SET_LOCK_WAIT
 }
 
 pub(super) fn read_claim_signature(

@@ -11,6 +11,8 @@ fields! {
     HolderView {
         others: ADD_KEY
         holder: HOLDER
+        user: [USERNAME]
+        owner: [OWNER]
         mode: LOCK_MODE
         fence: FENCE
         session: SESSION_ID

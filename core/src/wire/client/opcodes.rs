@@ -2,7 +2,8 @@
 //! row for each, and a test compares.
 
 use crate::base::limits::{
-    HOLDER_BYTES_MAX, KEY_BYTES_MAX, NAME_BYTES_MAX, TAGS_BYTES_MAX, VALUE_BYTES_MAX,
+    HOLDER_BYTES_MAX, KEY_BYTES_MAX, NAME_BYTES_MAX, OWNER_BYTES_MAX, TAGS_BYTES_MAX,
+    VALUE_BYTES_MAX,
 };
 use crate::protocol::schema::schema;
 
@@ -200,6 +201,8 @@ schema! { numbers [commands!] {
     OVERRIDES = 0x301c Register,
     /// `LOG_INDEX` of the last answer that the client had when it sent this attempt; 0: none.
     SENT_AFTER = 0x301d Register,
+    /// The minimum time of a lock from its grant, in milliseconds.
+    AT_LEAST_MS = 0x301e Register,
     /// Items of a queue that wait, are delayed or will be retried.
     DEPTH = 0x3030 Register,
     /// Channels whose next item waits for a worker.
@@ -316,6 +319,10 @@ schema! { numbers [commands!] {
     LIST_ITEMS = 0x7044 Execute,
     /// Lists work queues.
     LIST_QUEUES = 0x7045 Execute,
+    /// Takes a lock for an owner. It waits for `LOCK_WAIT_TIMEOUT_MS`, if that is set.
+    SET_OWNED_LOCK = 0x7048 Execute,
+    /// Finds the grant of an owner, with its token.
+    FIND_OWNED = 0x7049 Execute,
 
     /// Name of the holder, for people.
     HOLDER = 0x8000 Register,
@@ -325,6 +332,8 @@ schema! { numbers [commands!] {
     TAKEN_BY = 0x8002 Register,
     /// Name of the worker whose attempt at an item failed last.
     FAILED_WORKER = 0x8003 Register,
+    /// The owner of a grant.
+    OWNER = 0x8004 Register,
 
     /// User of the connection.
     USERNAME = 0x9000 Register,
@@ -409,6 +418,7 @@ schema! { numbers [commands!] {
 pub const fn text_bytes_max(number: u16) -> usize {
     match number {
         HOLDER | TAKEN_BY | FAILED_WORKER => HOLDER_BYTES_MAX,
+        OWNER => OWNER_BYTES_MAX,
         VALUE => VALUE_BYTES_MAX,
         LABELS | TAINTS | TOLERATES => TAGS_BYTES_MAX,
         _ => match number >> 12 {

@@ -62,7 +62,7 @@ schema! { native_asks [messages!] {
         ClientRequest::Admin(_) => n::CONFIGURE,
     }
     get {
-        n::SET_LOCK | n::SET_LOCK_WAIT => ClientRequest::Acquire(read_acquire(registers, execute)?),
+        n::SET_LOCK | n::SET_LOCK_WAIT | n::SET_OWNED_LOCK => ClientRequest::Acquire(read_acquire(registers, execute)?),
         n::WRITE => read_write_request(registers)?,
         n::EXPLAIN => ClientRequest::Explain {
             ask: Box::new(read_request_body(registers, read_explained_opcode(registers)?)?),
@@ -73,7 +73,7 @@ schema! { native_asks [messages!] {
             ClientRequest::Watch(read_watch(registers, execute)?)
         }
         // The client relies on the answer, so it is never stale.
-        n::BELONGINGS => ClientRequest::Read(query(registers, execute)?),
+        n::BELONGINGS | n::FIND_OWNED => ClientRequest::Read(query(registers, execute)?),
         _ => query(registers, execute)?.into_request(registers.flag(n::STALE)?),
     }
 }}
@@ -98,6 +98,7 @@ messages! {
         LIST_QUEUES Queues(Paging { selector, order, after, limit })
             = selector:SELECTOR order:{ORDER or Default::default()} after:KEY_AFTER
               limit:{LIMIT or PAGE_MAX};
+        FIND_OWNED OwnedGrant { key, owner } = key:LOCK_NAME owner:OWNER;
         PLACE Position { ticket } = ticket:TICKET;
         BELONGINGS SessionContents { session, after } = session:(SESSION_ID) after:[FENCE];
     }
@@ -224,7 +225,14 @@ fn read_explained_opcode(registers: &Registers) -> Result<u16, RegisterError> {
 
 /// Reads a request whose keys suit it.
 fn read_request_body(registers: &Registers, execute: u16) -> Result<ClientRequest, RegisterError> {
-    let may_have_many = [n::SET_LOCK, n::SET_LOCK_WAIT, n::CONVERT, n::EXPLAIN].contains(&execute);
+    let may_have_many = [
+        n::SET_LOCK,
+        n::SET_LOCK_WAIT,
+        n::SET_OWNED_LOCK,
+        n::CONVERT,
+        n::EXPLAIN,
+    ]
+    .contains(&execute);
     if registers.has_added_keys() && !may_have_many {
         return Err(bad_value(n::ADD_KEY, "only a claim can name several locks"));
     }

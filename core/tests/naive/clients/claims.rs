@@ -4,6 +4,7 @@ use super::metadata::tags_of;
 use super::{Clients, command, zone_of};
 use crate::strategy::Claim;
 use bytes::Bytes;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::base::limits::{GRACE_MS_MIN, PRIORITY_MAX};
 use tenure_core::protocol::command::{
@@ -52,8 +53,14 @@ impl Clients {
         let by_number = parts
             .iter()
             .any(|part| matches!(part.mode, Mode::Permits { .. }));
+        let may_have_owner = self.level >= Level::VERSION_0_3 && life != Lifetime::Session;
+        let owner = OWNERS
+            .get(usize::from(claim.owner))
+            .filter(|_| may_have_owner);
         let claim = Acquire {
-            parts: LockSet::new(parts).expect("a claim"),
+            parts: LockSet::new(parts)
+                .expect("a claim")
+                .with_owner(owner.map(|it| Bytes::from(*it))),
             life,
             wait_ms: wait_of(claim.wait),
             holder: Bytes::from(format!("holder {}", self.command_ids + 1)),
@@ -91,6 +98,8 @@ impl Clients {
         Some((zone, convert))
     }
 }
+
+const OWNERS: [&str; 4] = ["ci", "ci", "ci", "ann"];
 
 /// Numbers below this mean a claim for any of the locks, and the first one to try.
 const ANY: u8 = 4;

@@ -67,7 +67,9 @@ impl Ledger {
         self.anew
             .push((zone, grant.fence, changed_locks(&held.parts, requested)));
         self.check_grant_respects_delays(grant)?;
-        (held.fence, held.renewals) = (grant.fence, 0);
+        held.fence = grant.fence;
+        held.renewals = 0;
+        held.since = self.now;
         held.parts = after_conversion(&held.parts, requested);
         let left = held
             .ends

@@ -105,21 +105,20 @@ impl Ledger {
                     self.check_zone_not_frozen(zone)?;
                     return self.on_upgrade(convert.fence, &convert.parts, grant);
                 }
-                let Operation::Acquire(claim) = &command.operation else {
-                    return ensure(false, "only claims are granted", || format!("{command:?}"));
-                };
-                if self.held_mut(zone, grant.fence).is_none() {
-                    self.check_zone_open(zone)?;
+                if let Operation::Adopt { fence, .. } = command.operation {
+                    return self.on_adoption(fence, grant);
                 }
-                self.check_grant_matches_claim(claim, grant)?;
-                self.on_grant(session_of(command.client), claim.life, grant)
+                self.on_claim_granted(command, grant)
             }
             Answer::Queued { ticket, .. } => self.on_queued(command, *ticket),
             Answer::Released {
                 fence,
                 already: false,
                 entered,
-            } => self.on_release(zone, *fence, *entered),
+            } => {
+                self.begin_min_hold_time(command);
+                self.on_release(zone, *fence, *entered)
+            }
             Answer::Transferred { fence, to } => self.on_transfer(step, command, *fence, *to),
             Answer::SessionOpened { session, ttl_ms } => {
                 self.on_session_opened(command, *session, *ttl_ms)
@@ -151,8 +150,23 @@ impl Ledger {
                 hard: false,
                 ..
             } => self.on_revoked(step, command, *fence, *remaining_ms),
+            Answer::Forced { fence, .. } => {
+                self.end_min_hold_time(zone, *fence);
+                Ok(())
+            }
             _ => Ok(()),
         }
+    }
+
+    fn on_claim_granted(&mut self, command: &Command, grant: &Grant) -> Checked {
+        let Operation::Acquire(claim) = &command.operation else {
+            return ensure(false, "only claims are granted", || format!("{command:?}"));
+        };
+        if self.held_mut(command.zone, grant.fence).is_none() {
+            self.check_zone_open(command.zone)?;
+        }
+        self.check_grant_matches_claim(claim, grant)?;
+        self.on_grant(session_of(command.client), claim.life, grant)
     }
 
     fn on_session_opened(&mut self, command: &Command, id: SessionId, ttl_ms: u64) -> Checked {
@@ -212,6 +226,7 @@ impl Ledger {
             session: grant.session,
             life: grant.life,
             is_static: life == Lifetime::Static,
+            since: self.now,
             ends: lasts.map(|ms| self.now + ms * MS),
             leased_until: lasts.map(|ms| self.now + ms * MS),
             renewals: 0,
@@ -263,6 +278,7 @@ impl Ledger {
         self.waiting.push(WaitingClaim {
             zone: command.zone,
             id: ticket,
+            has_owner: matches!(&command.operation, Operation::Acquire(it) if it.parts.owner().is_some()),
             any_of: any.then(|| parts.clone()),
             parts,
             any,

@@ -5,6 +5,7 @@ use super::{Checked, Ledger, LiveGrant, Step, ensure};
 use crate::model::compatible;
 use tenure_core::base::ids::{Fence, ZoneId};
 use tenure_core::protocol::answer::Grant;
+use tenure_core::protocol::command::{Command, Operation};
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::LockSet;
 
@@ -13,6 +14,8 @@ pub(super) struct DelayedGrant {
     zone: ZoneId,
     fence: Fence,
     parts: LockSet,
+    /// Set during the minimum time of a released grant: the lock delay that follows it.
+    later_delay_ms: Option<u64>,
     pub(super) ends: u64,
 }
 
@@ -24,8 +27,48 @@ impl Ledger {
                 zone: held.zone,
                 fence: held.fence,
                 parts: held.parts.clone(),
+                later_delay_ms: None,
                 ends: self.now + held.delay_ms * 1_000_000,
             });
+        }
+    }
+
+    /// Begins the minimum time of a lease that this command releases, if it names one.
+    pub(super) fn begin_min_hold_time(&mut self, command: &Command) {
+        let Operation::ReleaseAtLeast {
+            fence, at_least_ms, ..
+        } = command.operation
+        else {
+            return;
+        };
+        let mut all = self.held.iter();
+        let held = all.find(|it| (it.zone, it.fence) == (command.zone, fence));
+        if let Some(held) = held.filter(|it| it.revocation.is_none())
+            && let Some(end) = held
+                .leased_until
+                .min(Some(held.since + at_least_ms * 1_000_000))
+            && end > self.now
+        {
+            self.delayed.push(DelayedGrant {
+                zone: held.zone,
+                fence,
+                parts: held.parts.clone(),
+                later_delay_ms: Some(held.delay_ms),
+                ends: self.grace_floor().max(end + held.delay_ms * 1_000_000),
+            });
+        }
+    }
+
+    /// Records that an operator has forced this fence. Of a released grant only the lock delay is left.
+    pub(super) fn end_min_hold_time(&mut self, zone: ZoneId, fence: Fence) {
+        let floor = self.grace_floor();
+        let mut all = self.delayed.iter_mut();
+        if let Some(delayed) = all.find(|it| (it.zone, it.fence) == (zone, fence)) {
+            match delayed.later_delay_ms.take() {
+                Some(0) => delayed.ends = self.now,
+                Some(ms) => delayed.ends = floor.max(self.now + ms * 1_000_000),
+                None => {}
+            }
         }
     }
 

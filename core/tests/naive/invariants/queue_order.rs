@@ -2,6 +2,7 @@
 //! arrival one minute earlier. So a claim is never overtaken by one of the same priority, or by one
 //! that came nine minutes later.
 
+use super::handover::is_adopted;
 use super::{Checked, Ledger, Step, WaitingClaim, ensure, ticket_of};
 use core::cmp::Ordering;
 use tenure_core::base::ids::{TicketId, ZoneId};
@@ -133,7 +134,9 @@ impl Ledger {
             let offered =
                 who.is_some_and(|who| step.before.ticket(zone, who).is_some_and(|t| t.offered));
             let change = match served {
-                Some(grant) if grant.zone != zone => continue,
+                Some(grant) if grant.zone != zone || is_adopted(step, zone, grant.fence) => {
+                    continue;
+                }
                 Some(grant) => self.applied_conversion(zone, grant.fence),
                 None => who.and_then(|who| self.requested_conversion(zone, who)),
             };

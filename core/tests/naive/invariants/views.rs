@@ -14,6 +14,7 @@ impl Ledger {
     pub(super) fn check_views(&self, step: &Step<'_>) -> Checked {
         for (zone, lock) in &step.after.locks {
             check_holders_compatible(lock)?;
+            super::handover::check_one_grant_for_each_owner(lock)?;
             self.check_capacity(step, *zone, lock)?;
             self.check_queue_order(*zone, lock)?;
             self.check_no_upgrade_deadlock(step, *zone, &lock.key)?;
@@ -119,7 +120,9 @@ impl Ledger {
             let requested = self
                 .applied_conversion(zone, fence)
                 .map(|requested| requested.of(key));
-            old || ticket_of(step, zone, fence).is_some() || requested == Some(None)
+            old || ticket_of(step, zone, fence).is_some()
+                || requested == Some(None)
+                || super::handover::is_adopted(step, zone, fence)
         });
         ensure(
             taken <= has || shrinks || drains,

@@ -58,7 +58,7 @@ impl WaitingClaim {
     /// A session's claim for a static lock is offered the lock, and may return to the queue
     /// without an event.
     pub(super) fn needs_offer_in_session(&self) -> bool {
-        self.session.is_some() && self.life == Lifetime::Static
+        self.session.is_some() && self.life == Lifetime::Static && !self.has_owner
     }
 
     /// A session's claim has lost its client, and keeps its position without one.

@@ -67,6 +67,7 @@ impl Zone {
             .filter_map(|part| self.usage_conflict(part))
             .map(Answer::Refused)
             .collect();
+        reasons.extend(self.owned_refusals(&ticket, None));
         let may_wait = claim.wait_ms > 0;
         if !free && !may_wait && reasons.is_empty() {
             reasons.push(Answer::Refused(self.held_refusal(&ticket, now, reported)));
@@ -271,6 +272,7 @@ impl Zone {
             },
             session: of.session.filter(|_| of.life == Lifetime::Session),
             holder: of.holder.clone(),
+            owner: of.owner.clone(),
             since: now,
             until: match of.life {
                 Lifetime::Lease { ttl_ms: ms } | Lifetime::Fixed { ms } => Some(now + ms * MS),
@@ -408,6 +410,7 @@ fn ticket(
         life: claim.life,
         session,
         holder: claim.holder.clone(),
+        owner: claim.parts.owner().cloned(),
         since: now,
         until: now + claim.wait_ms * MS,
         waits_until: now + claim.wait_ms * MS,

@@ -41,6 +41,12 @@ impl Zone {
             Operation::Release { key, fence, all } => {
                 self.release(client, key, *fence, *all, now, reported)
             }
+            Operation::ReleaseAtLeast {
+                key,
+                fence,
+                at_least_ms,
+            } => self.release_at_least(key, *fence, *at_least_ms, now),
+            Operation::Adopt { key, fence } => self.adopt(key, *fence, now, reported),
             Operation::Transfer { key, fence, to } => {
                 let has = |grant: &&Grant| grant.fence == *fence && grant.parts.of(key).is_some();
                 let grant = self.grants.iter().find(has).cloned();
@@ -93,19 +99,11 @@ impl Zone {
             Operation::Write(write) => self.write(write, limits, reported),
             Operation::Pass { key, fence } => self.pass_gate(key, *fence, limits, reported),
             Operation::Configure(_) => panic!("it is about no zone"),
-            Operation::SetLimit { .. }
-            | Operation::RemoveLimit { .. }
-            | Operation::Push { .. }
-            | Operation::Complete { .. }
-            | Operation::FailAttempt { .. }
-            | Operation::ReportFailure { .. }
-            | Operation::RetryItem { .. }
-            | Operation::DropFailedItem { .. }
-            | Operation::DropItem { .. } => panic!("`work` has the model of limits and queues"),
+            other => panic!("no model of {other:?}: `work` has that of limits and queues"),
         }
     }
 
-    fn release(
+    pub(super) fn release(
         &mut self,
         client: RetryIdentity,
         key: &Key,
@@ -241,6 +239,10 @@ impl Zone {
                 ticket: id,
                 position: self.position(&ticket),
             };
+        }
+        if let Some(owned) = reported_or_first(&self.owned_refusals(&ticket, None), reported) {
+            self.end_ticket(id, owned.clone(), now, emitted);
+            return owned;
         }
         // The server may have restarted since the offer.
         let ticket = match self.needs_offer(&ticket) {
@@ -381,6 +383,7 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
     };
     let operation = match &command.operation {
         Operation::Acquire(claim) => is_valid_claim(claim, command.client),
+        Operation::ReleaseAtLeast { at_least_ms, .. } => *at_least_ms <= TTL_MS_MAX,
         Operation::Renew { ttl_ms, .. } => ttl_ms.is_none_or(is_valid_ttl),
         Operation::OpenSession {
             ttl_ms,
@@ -414,6 +417,7 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
         | Operation::DropFailedItem { .. }
         | Operation::DropItem { .. }
         | Operation::Release { .. }
+        | Operation::Adopt { .. }
         | Operation::Transfer { .. }
         | Operation::Cancel { .. }
         | Operation::Withdraw { .. }
@@ -482,7 +486,10 @@ pub(crate) fn make_non_retry(operation: &mut Operation, keys: &[Key]) -> Option<
             claim.reentrant = false;
             claim.any = None;
         }
-        Operation::Release { key, .. } | Operation::Pass { key, .. } => key.clone_from(&keys[1]),
+        Operation::Release { key, .. }
+        | Operation::ReleaseAtLeast { key, .. }
+        | Operation::Adopt { key, .. }
+        | Operation::Pass { key, .. } => key.clone_from(&keys[1]),
         Operation::Cancel { ticket } | Operation::Transfer { to: ticket, .. } => {
             *ticket = TicketId::new(ticket.get() + 1);
         }

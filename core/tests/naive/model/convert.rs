@@ -58,6 +58,7 @@ impl Zone {
             life: grant.life,
             session: session_of(command.client),
             holder: grant.holder.clone(),
+            owner: None,
             since: now,
             until: now + convert.wait_ms * MS,
             waits_until: now + convert.wait_ms * MS,

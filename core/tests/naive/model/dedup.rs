@@ -272,6 +272,7 @@ pub(crate) fn is_retry_of(first: &Operation, again: &Operation) -> bool {
         && first.any.is_some()
         && again.any.is_some()
         && modes_of(first) == modes_of(again)
+        && first.parts.owner() == again.parts.owner()
     {
         again.parts.clone_from(&first.parts);
         again.any = first.any;

@@ -16,6 +16,9 @@ impl Zone {
         reported: Option<&Answer>,
         emitted: &mut Vec<Event>,
     ) -> Answer {
+        if let Some(answer) = self.end_min_hold_time(force, now) {
+            return answer;
+        }
         let fence = force.fence;
         let mut all = self.grants.iter();
         let found = all.find(|grant| grant.fence == fence && grant.parts.of(&force.key).is_some());

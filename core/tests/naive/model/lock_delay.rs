@@ -5,9 +5,11 @@ use tenure_core::base::ids::Fence;
 use tenure_core::protocol::answer::{Blocker, Event, Loss};
 use tenure_core::protocol::key::Key;
 
-/// A lost grant.
+/// A grant that was lost, or released before its minimum time.
 pub(super) struct DelayedGrant {
     pub(super) grant: Grant,
+    /// The end without the grace after a change of leader.
+    pub(super) promised: Nanos,
     pub(super) until: Nanos,
 }
 
@@ -24,7 +26,11 @@ impl Zone {
         };
         if grant.delay_ms > 0 {
             let until = now + grant.delay_ms * MS;
-            self.lost.push(DelayedGrant { grant, until });
+            self.lost.push(DelayedGrant {
+                grant,
+                promised: until,
+                until,
+            });
         }
         event
     }

@@ -41,6 +41,8 @@ impl Zone {
             None => Err(vec![Answer::Refused(Refusal::NoSuchTicket)]),
             Some(heir) => self.transferable_locks(heir, &grant, now, seen, reported),
         };
+        let owned = |heir| self.owned_refusals(heir, Some(grant.fence));
+        reasons.extend(heir.iter().flat_map(owned));
         reasons.extend(gets.clone().err().into_iter().flatten());
         if let Some(answer) = reported_or_first(&reasons, reported) {
             return answer;

@@ -15,7 +15,8 @@ impl Ticket {
     /// Whether it matters which servers have the client. A session needs a connection only to learn
     /// of a static lock.
     pub(super) fn tracks_presence(&self) -> bool {
-        let is_static = self.life == Lifetime::Static && self.converts.is_none();
+        let is_static =
+            self.life == Lifetime::Static && self.converts.is_none() && self.owner.is_none();
         self.session.is_none() || is_static
     }
 }
@@ -25,6 +26,7 @@ impl Zone {
     pub(super) fn record_immediate_delivery(&mut self, command: &Command, fence: Fence) {
         if let Operation::Acquire(claim) = &command.operation
             && command.client != RetryIdentity::None
+            && claim.parts.owner().is_none()
         {
             self.record_delivery(claim.life, fence, vec![command.command_id]);
         }
@@ -33,7 +35,7 @@ impl Zone {
     /// Records the servers that have the client of a claim which waited, if it can ask again. Each
     /// of them answers all its requests for the claim together, so they count as its request 0.
     pub(super) fn record_queued_delivery(&mut self, ticket: &Ticket, fence: Fence) {
-        if ticket.converts.is_none() && ticket.callers.keyed {
+        if ticket.converts.is_none() && ticket.owner.is_none() && ticket.callers.keyed {
             let mut servers = self.present_servers(&ticket.callers);
             servers.iter_mut().for_each(|command_id| command_id.seq = 0);
             self.record_delivery(ticket.life, fence, servers);

@@ -89,6 +89,8 @@ impl Zone {
         let granted = self.grant_answer(grant, now, false);
         HolderView {
             holder: grant.holder.clone(),
+            user: bytes::Bytes::new(),
+            owner: grant.owner.clone().unwrap_or_default(),
             mode: granted.parts.of(key).expect("it is one of its keys").mode,
             fence: grant.fence,
             session: grant.session,

@@ -47,7 +47,9 @@ impl Zone {
             let reported = seen.end_of(id);
             let in_vain = self.over_capacity_refusal(&ticket, seen.end_so_far(id));
             let in_vain = in_vain.or_else(|| self.permit_deadlock(&ticket, reported));
-            let answer = if let Some(refusal) = in_vain {
+            let answer = if let Some(owned) = self.owned_refusal_in_queue(&ticket, seen) {
+                owned
+            } else if let Some(refusal) = in_vain {
                 self.unservable_refusal(Some(refusal), reported)
             } else if ticket.reentrant
                 && self.is_first_in_all_queues(&ticket)

@@ -137,6 +137,7 @@ const fn session(nth: u8) -> Sender {
 
 const fn claim(sender: Sender, parts: Vec<(u8, u8)>, priority: u8) -> RequestSpec {
     RequestSpec::Acquire(Claim {
+        owner: NONE,
         sender,
         zone: 0,
         parts,

@@ -17,14 +17,15 @@ impl LogReplay {
         marks: &mut Marks,
     ) {
         match refusal {
-            Refusal::Held { by } => {
-                self.on_held_refusal(command, by, errors, marks);
-            }
+            Refusal::Held { by } => self.on_held_refusal(command, by, errors, marks),
             Refusal::WaitTimeout { .. } => marks.hit(Mark::WaitTimeout),
             Refusal::Quota { what: table } => {
                 self.check_table_full_refusal(command, *table, errors, marks)
             }
-            Refusal::RequestIdReused | Refusal::Invalid { .. } | Refusal::UserFull(_) => {
+            Refusal::RequestIdReused
+            | Refusal::Invalid { .. }
+            | Refusal::Owned { .. }
+            | Refusal::UserFull(_) => {
                 errors.record("no refusal without its reason", format!("{refusal:?}"));
             }
             Refusal::ZoneClosed => self.check_zone_closed_refusal(command, errors, marks),

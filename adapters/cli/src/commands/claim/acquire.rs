@@ -1,19 +1,27 @@
 //! `acquire`: takes a lock. `lock` and `explain` build their requests in the same way.
 
-use crate::args::{AcquireArgs, ClaimArgs, Ttl, holder_name};
+use crate::args::{AcquireArgs, AcquireCommandArgs, ClaimArgs, Ttl, holder_name};
 use crate::commands::claim::enclosing_locks;
+use crate::commands::claim::newest::claim_unless_overtaken;
 use crate::commands::limit::warn_if_no_limit_applies;
-use crate::connect::native_client::{NOTICE_DELAY, client_options};
+use crate::commands::lock::background_renewal::{WatchedProcess, run_renewer};
+use crate::connect::native_client::{NOTICE_DELAY, client_options, close_client};
 use crate::output::client_errors::not_acquired_error;
 use crate::output::escape::terminal_safe_text;
-use crate::output::exit::Exit;
+use crate::output::exit::{Code, Exit};
 use crate::output::grant::print_grant;
 use crate::output::lock_fields::format_lock_name;
 use crate::output::text::join_with;
 use tenure_client::{Client, Error, Guard, LockRequest, Mode, Verify};
-use tenure_rt::clock;
+use tenure_rt::{clock, select};
 
-pub(crate) async fn acquire(acquire: &AcquireArgs) -> Result<(), Exit> {
+pub(crate) async fn acquire(args: &AcquireCommandArgs) -> Result<(), Exit> {
+    let acquire = &args.acquire;
+    if args.attached {
+        return run_renewer(acquire).await;
+    }
+    let watch = |pid| WatchedProcess::open(pid, acquire.claim.ttl);
+    let watched = args.while_pid.map(watch).transpose()?;
     if !acquire.wait.is_zero() {
         enclosing_locks::check_wait("acquire", &acquire.claim, &acquire.view.service).await?;
     }
@@ -21,12 +29,58 @@ pub(crate) async fn acquire(acquire: &AcquireArgs) -> Result<(), Exit> {
         &acquire.view.service,
         acquire.claim.key.as_ref(),
     ))?;
-    let request =
-        build_lock_request(&client, &acquire.claim, holder_name::for_parent_process()).no_renewal();
-    let outcome = request.wait(acquire.wait).acquire().await;
+    let claim = build_acquire_request(&client, acquire)
+        .no_renewal()
+        .acquire();
+    let newest = args.order.newest.as_ref();
+    let claimed = select! { biased;
+        exit = wait_for_end_of_job(watched.as_ref()) => Err(exit),
+        claimed = claim_unless_overtaken(&client, newest, &acquire.claim, claim) => claimed,
+    };
+    let outcome = match claimed {
+        Ok(outcome) => outcome,
+        Err(exit) => {
+            close_client(client).await;
+            return Err(exit);
+        }
+    };
     let guard = report_acquire_result(&client, outcome, &acquire.claim).await?;
-    let grant = guard.grant().clone();
-    print_grant(&grant, &guard.leave().text(), acquire.view.output)
+    let proof = guard.proof();
+    let print = || print_grant(guard.grant(), &proof.text(), acquire.view.output);
+    let done = match &watched {
+        Some(process) => process.start_renewer(&proof).and_then(|()| print()),
+        None => print(),
+    };
+    match done.is_err() && watched.is_some() {
+        true => drop(guard.release().await), // the job has no token, or no renewer
+        false => drop(guard.leave()),
+    }
+    done
+}
+
+/// Resolves when the process of `--while` has ended. Never without that option.
+async fn wait_for_end_of_job(watched: Option<&WatchedProcess>) -> Exit {
+    match watched.map(WatchedProcess::wait_for_exit) {
+        None => std::future::pending().await,
+        Some(Err(error)) => error.into(),
+        Some(Ok(exited)) => {
+            let _ = exited.await;
+            Exit::new(
+                Code::NotAcquired,
+                "the process of --while has ended, so the lock was not taken",
+            )
+        }
+    }
+}
+
+/// The request of `acquire` and `explain`.
+pub(super) fn build_acquire_request(client: &Client, acquire: &AcquireArgs) -> LockRequest {
+    let request = build_lock_request(client, &acquire.claim, holder_name::for_parent_process());
+    let request = request.wait(acquire.wait);
+    match &acquire.owner {
+        Some(owner) => request.owner(owner),
+        None => request,
+    }
 }
 
 /// The request of `lock` and `acquire`. `holder` is the default name.

@@ -1,8 +1,8 @@
 //! `explain`, and the option `--explain` of other commands: what a request would result in.
 
-use crate::args::{ExplainArgs, holder_name};
+use crate::args::ExplainArgs;
 use crate::commands::admin::user;
-use crate::commands::claim::acquire::build_lock_request;
+use crate::commands::claim::acquire::build_acquire_request;
 use crate::commands::limit::ApplicableLimits;
 use crate::connect::native_client::connect_client;
 use crate::output::dry_run::print_dry_run_result;
@@ -19,8 +19,7 @@ pub(crate) async fn explain_acquire(words: &ExplainArgs) -> Result<(), Exit> {
         return user::explain(name, args).await;
     }
     let client = connect_client(&args.view.service)?;
-    let request =
-        build_lock_request(&client, &args.claim, holder_name::for_parent_process()).wait(args.wait);
+    let request = build_acquire_request(&client, args);
     let explained = request.clone().explain().await?.value;
     let lacks_wait = args.wait.is_zero() && matches!(explained, Explained::Fail(_)) && {
         let waiting = request.wait(Duration::from_millis(WAIT_MS_MAX));

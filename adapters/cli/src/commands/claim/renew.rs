@@ -1,14 +1,14 @@
-//! `renew`: renews a lock, or changes its mode.
+//! `renew`: renews a lock, changes its mode, or adopts it.
 
 use crate::args::{
     ADVANCED, DryRunArgs, GrantProofArgs, ModeArgs, ServiceOutputArgs, Ttl, parse_duration,
     parse_lock_with_mode, parse_ttl,
 };
 use crate::commands::claim::explain::print_dry_run;
-use crate::commands::claim::grant_proof::send_with_proof;
+use crate::commands::claim::grant_proof::{GrantRequest, describe_not_owned, send_with_proof};
 use crate::output::client_errors::{error_with_holders, not_acquired_error, token_request_error};
 use crate::output::duration::to_millis;
-use crate::output::exit::Exit;
+use crate::output::exit::{Code, Exit};
 use crate::output::grant::{print_conversion, print_grant, print_renewal};
 use clap::Args;
 use std::time::Duration;
@@ -21,13 +21,17 @@ Examples:
   tenure renew deploy/prod --token …                               # restart the ttl
   tenure renew deploy/prod --token … --shared                      # let others share it
   tenure renew deploy/prod --token … --mode exclusive --wait 1m    # hold it alone again
-An upgrade to a stronger mode prints a new token and a new fencing token. Use these from then on.")]
+  tenure renew staging/1 --owner ann --ttl 12h                     # extend a booking
+An upgrade to a stronger mode, and --adopt, print a new token and a new fencing token. Use these from then on.")]
 pub(crate) struct RenewArgs {
     #[command(flatten)]
     grant: GrantProofArgs,
     /// New ttl, counted from now. Default: the one that the lock was taken with.
     #[arg(long, short = 't', value_name = "TIME", value_parser = parse_ttl, conflicts_with = "ModeArgs")]
     ttl: Option<Ttl>,
+    /// Take the lock over from another process, and print a new token. Only one process can adopt a token.
+    #[arg(long, conflicts_with_all = ["owner", "ttl", "ModeArgs"])]
+    adopt: bool,
     /// Number of the last renewal, or 0 if there was none. Required to make the lock expire earlier than it would.
     #[arg(long, value_name = "NUMBER", requires = "ttl", help_heading = ADVANCED)]
     follows: Option<u32>,
@@ -47,10 +51,35 @@ pub(crate) struct RenewArgs {
 
 pub(crate) async fn renew(renew: &RenewArgs) -> Result<(), Exit> {
     let send = async |client: &Client, proof| send_renewal(renew, client, proof).await;
-    send_with_proof(&renew.grant, &renew.view.service, send).await
+    if renew.grant.owner.is_some() && renew.share.mode().is_some() {
+        return Err(Exit::usage(
+            "a change of the mode needs --token instead of --owner",
+        ));
+    }
+    match send_with_proof(&renew.grant, &renew.view.service, send).await? {
+        GrantRequest::Sent => Ok(()),
+        GrantRequest::NotOwned { other_holder } => {
+            let message = describe_not_owned(&renew.grant, other_holder.as_deref());
+            Err(Exit::new(Code::Lost, message))
+        }
+    }
+}
+
+/// Adopts the grant, and prints its new token.
+async fn adopt(renew: &RenewArgs, client: &Client, proof: Proof) -> Result<(), Exit> {
+    if renew.trial.explain {
+        return print_dry_run(client, ClientRequest::Adopt { proof }, renew.view.output).await;
+    }
+    let adopted = client.adopt(proof).await;
+    let guard = adopted.map_err(|error| token_request_error(&error, error_with_holders))?;
+    let grant = guard.grant().clone();
+    print_grant(&grant, &guard.leave().text(), renew.view.output)
 }
 
 async fn send_renewal(renew: &RenewArgs, client: &Client, proof: Proof) -> Result<(), Exit> {
+    if renew.adopt {
+        return adopt(renew, client, proof).await;
+    }
     if let Some(mode) = renew.share.mode() {
         let key = renew.grant.name.clone();
         let parts = [&[Part { key, mode }], &*renew.and].concat();

@@ -54,9 +54,14 @@ pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
             print::warn_if_stale(&seen);
         }
         let page = seen.value;
+        let locks = page.locks.iter().filter(|lock| {
+            let holders = lock.holders.iter();
+            ls.held_by
+                .selects(holders.map(|it| [&*it.user, &*it.owner]))
+        });
         match ls.view.output {
-            OutputFormat::Table => table.print_page(page.locks.iter().map(lock_view::to_row))?,
-            OutputFormat::Json => print::print_lines(page.locks.iter().map(lock_view::to_json))?,
+            OutputFormat::Table => table.print_page(locks.map(lock_view::to_row))?,
+            OutputFormat::Json => print::print_lines(locks.map(lock_view::to_json))?,
         }
         match page.locks.last() {
             Some(last) if page.more => listing.go_on_behind(last.key.clone(), last.waiting),

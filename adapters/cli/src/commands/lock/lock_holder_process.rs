@@ -8,15 +8,17 @@
 use super::ipc_channel::receive_descriptor;
 use super::ipc_messages::{CommandResult, CommandStart, DeadlinePassed};
 use super::lease_deadline::LeaseDeadline;
+use super::min_hold_time::{self, MinHoldTime};
 use super::process_tree::descendant_of_other_user;
+use super::signal_forwarding;
 use super::spawn_and_reap::set_process_name;
 use super::supervisor::sleep_until;
 use super::supervisor_handle::SupervisorHandle;
-use super::{min_hold_time, signal_forwarding};
 use crate::args::{ClaimArgs, LockArgs, RunArgs, Ttl, holder_name, piped_secrets};
 use crate::commands::claim::acquire::{build_lock_request, report_acquire_result};
 use crate::commands::claim::enclosing_locks::{self, ENCLOSING_LOCKS};
-use crate::connect::native_client::{NOTICE_DELAY, client_options};
+use crate::commands::claim::newest::claim_unless_overtaken;
+use crate::connect::native_client::{NOTICE_DELAY, client_options, close_client};
 use crate::connect::{lock_loss_reason, notes};
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
@@ -40,8 +42,6 @@ use tenure_server::console::stderr_writer;
 /// How long before the lock's deadline the command is asked to end. It is killed at half of this
 /// time. For a short ttl the time is a part of the ttl.
 const TERMINATE_MARGIN_MAX: Duration = Duration::from_secs(4);
-/// How long this process waits at its end for servers that do not answer.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The longest wait of one request.
 const WAIT_MAX: Duration = Duration::from_millis(WAIT_MS_MAX);
 /// When to check for the first time whether the command runs as another user.
@@ -109,19 +109,22 @@ async fn hold_lock(
         None => request,
     };
     // The closure owns the request, whose handle of the client would keep that from finishing.
-    let claim = async move |wait| request.clone().wait(wait).acquire().await;
-    let outcome = select! { biased;
+    let claim = claim_within(wait, async move |wait| {
+        request.clone().wait(wait).acquire().await
+    });
+    let claimed = select! { biased;
         never = print_holder_while_waiting(dry_run, &lock.claim) => match never {},
-        outcome = claim_within(wait, claim) => outcome,
-        result = supervisor.wait_until_finished() => {
-            close_client(client).await; // leaves the queue
-            return match result {
-                Ok(CommandResult::Postponed) => Ok(()),
-                _ => Err(Exit::new(Code::NotAcquired, "stopped while waiting for the lock")),
-            };
-        }
+        claimed = claim_unless_overtaken(&client, lock.order.newest.as_ref(), &lock.claim, claim) => claimed.map(Some),
+        result = supervisor.wait_until_finished() => match result {
+            Ok(CommandResult::Postponed) => Ok(None),
+            _ => Err(Exit::new(Code::NotAcquired, "stopped while waiting for the lock")),
+        },
     };
-    let keep_until = clock::now().plus(lock.at_least.unwrap_or_default());
+    let Ok(Some(outcome)) = claimed else {
+        close_client(client).await; // leaves the queue
+        return claimed.map(drop);
+    };
+    let min_hold = lock.at_least.map(MinHoldTime::from_now);
     if outcome
         .as_ref()
         .is_err_and(|error| is_skipped_quietly(lock, error))
@@ -144,11 +147,8 @@ async fn hold_lock(
         return result.map(drop);
     }
     let is_revoked = matches!(guard.news(), GrantEvent::Revoked { .. });
-    let rest = match is_revoked || matches!(result, Ok(CommandResult::Postponed)) {
-        true => Duration::ZERO,
-        false => keep_until.since(clock::now()),
-    };
-    result.and(release_or_let_expire(guard, client, rest).await)
+    let has_run = !matches!(result, Ok(CommandResult::Postponed));
+    result.and(release(guard, client, min_hold.filter(|_| has_run && !is_revoked)).await)
 }
 
 /// Calls `claim` with as many waits in a row as it takes to fill `wait`.
@@ -174,17 +174,6 @@ fn is_skipped_quietly(lock: &LockArgs, error: &Error) -> bool {
 pub(super) fn remaining_wait(wait: Duration, run: &RunArgs) -> Duration {
     let remaining = wait.saturating_sub(Duration::from_millis(run.waited_ms));
     remaining.max(wait.min(Duration::from_millis(1)))
-}
-
-/// Lets the client finish its requests. Without a server the caller waits only briefly, and the
-/// lock ends with its ttl.
-pub(super) async fn close_client(client: Client) {
-    if clock::timeout(CLOSE_TIMEOUT, client.finish())
-        .await
-        .is_none()
-    {
-        tracing::debug!("no server answered the last requests");
-    }
 }
 
 /// How long before the deadline the command is asked to end.
@@ -375,12 +364,13 @@ impl<'a> GuardedCommand<'a> {
     }
 }
 
-/// Releases the lock, or lets it expire after `rest`. Fails if the lock was lost before.
-async fn release_or_let_expire(guard: Guard, client: Client, rest: Duration) -> Result<(), Exit> {
-    let (key, fence) = (guard.grant().key().clone(), guard.fence());
-    let had_ended = match rest.is_zero() {
-        true => guard.release().await,
-        false => min_hold_time::let_lock_expire(guard, &client, rest).await,
+/// Releases the lock. Fails if it was lost before.
+async fn release(guard: Guard, client: Client, min_hold: Option<MinHoldTime>) -> Result<(), Exit> {
+    let key = guard.grant().key().clone();
+    let fence = guard.fence();
+    let had_ended = match min_hold.filter(|it| !it.has_passed()) {
+        None => guard.release().await,
+        Some(min_hold) => min_hold.release(guard, &client).await,
     };
     let lost = match had_ended {
         Ok(false) => None,

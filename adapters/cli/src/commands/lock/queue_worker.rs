@@ -2,12 +2,12 @@
 //! `tenure lock`, with the item's channel as the lock.
 
 use super::ipc_messages::{CommandResult, CommandStart, RunMode};
-use super::lock_holder_process::{self, GuardedCommand, close_client};
+use super::lock_holder_process::{self, GuardedCommand};
 use super::supervisor_handle::SupervisorHandle;
 use super::wrapper_process::{Wrapper, exit_by_signal};
 use crate::args::{ServiceArgs, WorkArgs, holder_name};
 use crate::commands::queue_items::format_channel;
-use crate::connect::native_client::connect_client;
+use crate::connect::native_client::{close_client, connect_client};
 use crate::connect::{lock_loss_reason, probe};
 use crate::output::client_errors::not_acquired_error;
 use crate::output::duration::{format_duration_rounded_up, to_millis};

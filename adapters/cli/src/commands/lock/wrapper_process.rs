@@ -27,7 +27,7 @@ use tenure_rt::{clock, select};
 /// The argument with which this binary starts itself to end by a signal: see [`exit_by_signal`].
 pub(super) const RAISE_ARG: &str = "__raise";
 
-/// The argument after `lock` or `work` with which this binary starts itself as the keeper.
+/// The argument after `lock`, `work` or `acquire` with which this binary starts itself to renew a lock.
 pub(super) const KEEPER_ARG: &str = "--attached";
 
 /// A stop signal within this time after the command ended is ignored, since it may be the one that
@@ -231,8 +231,7 @@ impl<'a> Wrapper<'a> {
     /// Returns the keeper, and the channel to the supervisor that it starts.
     fn spawn_keeper(&self, waited: Duration) -> io::Result<(Pid, Channel<FromWrapper, ToWrapper>)> {
         let (socket, other_end) = UnixStream::pair()?;
-        send_memory_file(&socket, &serde_json::to_vec(&piped_secrets::export())?)?;
-        send_descriptor(&socket, notes::export()?)?;
+        send_secrets_and_notes(&socket)?;
         send_descriptor(&socket, io::stdin())?;
         send_descriptor(&socket, io::stdout())?;
         let mut channel = Channel::new(socket)?;
@@ -267,6 +266,12 @@ impl<'a> Wrapper<'a> {
             self.should_suspend = false;
         }
     }
+}
+
+/// Sends what a keeper needs before it can parse its arguments.
+pub(super) fn send_secrets_and_notes(socket: &UnixStream) -> io::Result<()> {
+    send_memory_file(socket, &serde_json::to_vec(&piped_secrets::export())?)?;
+    send_descriptor(socket, notes::export()?)
 }
 
 fn exit_code_of_keeper(status: WaitStatus) -> u8 {

@@ -9,6 +9,8 @@ fn key(name: &str) -> Key {
 
 fn holder(fence: u64, mode: Mode) -> HolderView {
     HolderView {
+        user: Bytes::new(),
+        owner: Bytes::new(),
         holder: Bytes::from(format!("host-{fence}")),
         mode,
         fence: Fence::new(fence),

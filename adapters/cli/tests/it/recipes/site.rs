@@ -147,7 +147,9 @@ impl RecipeRunner {
 
     /// Takes a lock from its holder, as an operator does.
     pub(super) fn force_unlock(&self, lock: &str) {
-        let fence = &self.show(lock)["holders"][0]["fence"];
+        let view = self.show(lock);
+        let grant = view["holders"].get(0).unwrap_or(&view["lost"][0]);
+        let fence = &grant["fence"];
         self.run(&format!(
             "tenure force-unlock {lock} --fence {fence} --reason test"
         ));

@@ -79,6 +79,8 @@ export interface components {
             value?: string;
             /** @description With `ttl=connection`: each line after the grant has `deadline_ms`, until when the lock is held, counted from the request. */
             deadlines?: boolean;
+            /** @description A name for the grant. For the same user it replaces the token in a renewal, a release and a check. A claim for a lock that its owner holds is refused. */
+            owner?: string;
         };
         TakeItemRequest: {
             /** @description Only matching pairs, such as `kind="web"`. A limit has the pairs of its group and `_limit`, a channel its own and `_queue`, and a queue only `_queue`. */
@@ -321,7 +323,10 @@ export interface components {
         /** @description A released grant, or one from which an entry was removed. */
         ReleasedBody: {
             lock: string;
-            /** Format: uint64 */
+            /**
+             * Format: uint64
+             * @description The fence of the grant. 0 if an `owner` held none.
+             */
             fence: number;
             /** @description The grant had ended before. */
             already: boolean;
@@ -330,6 +335,8 @@ export interface components {
              * @description How many entries of the session remain.
              */
             entered?: number | null;
+            /** @description Warnings about the request. */
+            warnings?: string[];
         };
         /** @description The state of a lock. */
         LockBody: {
@@ -337,7 +344,7 @@ export interface components {
             /** @enum {string} */
             state: "free" | "kept" | "delayed" | "held";
             holders: components["schemas"]["HolderBody"][];
-            /** @description Holders that lost the lock, while no other client may have it yet. */
+            /** @description Former holders, while no other client may have the lock: they lost it, or released it with `at_least`. */
             lost?: components["schemas"]["BlockerBody"][];
             /** @description The first 100 entries of the queue. */
             waiters: components["schemas"]["WaiterBody"][];
@@ -356,6 +363,10 @@ export interface components {
         /** @description A holder of a lock. */
         HolderBody: {
             holder: string;
+            /** @description The user who claimed the lock, if the client had an API key. */
+            user?: string;
+            /** @description The owner that the claim named. */
+            owner?: string;
             mode: string;
             /** Format: uint32 */
             permits?: number | null;
@@ -449,7 +460,7 @@ export interface components {
              * @description The error, for programs. The codes are the same in all protocols.
              * @enum {string}
              */
-            code: "held" | "wait-timeout" | "cancelled" | "not-held" | "not-leased" | "no-such-ticket" | "session-gone" | "identifier-in-use" | "session-busy" | "forgotten" | "request-id-reused" | "quota" | "config-moved" | "config-unfit" | "not-invited" | "invitation-used" | "invitation-over" | "has-capacity" | "no-permits" | "not-covered" | "entered" | "converting" | "upgrade-deadlock" | "deadlock" | "search-limit" | "fence-changed" | "no-such-session" | "revoked" | "tainted" | "version-moved" | "fence-behind" | "zone-closed" | "over" | "limited" | "no-such-limit" | "limit-conflict" | "no-item" | "no-such-item" | "item-taken" | "invalid-command-body" | "busy" | "no-quorum" | "outcome-unknown" | "bad-proof" | "invalid" | "disk-full" | "not-ready" | "too-fast" | "unauthenticated" | "forbidden" | "late" | "invalid-command" | "too-long" | "bad-stream" | "missing" | "bad-value" | "unknown-zone" | "wrong-cluster" | "unproved-session" | "unsupported" | "not-found" | "method-not-allowed" | "unknown-field" | "unsupported-media-type" | "fence-mismatch";
+            code: "held" | "wait-timeout" | "cancelled" | "not-held" | "not-leased" | "no-such-ticket" | "session-gone" | "identifier-in-use" | "session-busy" | "forgotten" | "request-id-reused" | "quota" | "config-moved" | "config-unfit" | "not-invited" | "invitation-used" | "invitation-over" | "has-capacity" | "no-permits" | "not-covered" | "entered" | "converting" | "upgrade-deadlock" | "deadlock" | "search-limit" | "fence-changed" | "no-such-session" | "revoked" | "tainted" | "version-moved" | "fence-behind" | "zone-closed" | "over" | "limited" | "no-such-limit" | "limit-conflict" | "no-item" | "no-such-item" | "item-taken" | "owned" | "invalid-command-body" | "busy" | "no-quorum" | "outcome-unknown" | "bad-proof" | "invalid" | "disk-full" | "not-ready" | "too-fast" | "unauthenticated" | "forbidden" | "late" | "invalid-command" | "too-long" | "bad-stream" | "missing" | "bad-value" | "unknown-zone" | "wrong-cluster" | "unproved-session" | "unsupported" | "not-found" | "method-not-allowed" | "unknown-field" | "unsupported-media-type" | "fence-mismatch";
             /** @description Whether the same request may succeed later. */
             retryable: boolean;
             /**

@@ -110,6 +110,8 @@ class ItemBody(TypedDict):
 
 class HolderBody(TypedDict):
     holder: str
+    user: NotRequired[str]
+    owner: NotRequired[str]
     mode: str
     permits: NotRequired[int | None]
     capacity: NotRequired[int | None]

@@ -64,6 +64,15 @@ impl ClaimParams {
         let value = self.claim_value.as_ref().filter(|it| !it.is_empty());
         let detail = "a claim with a value is for one lock: write the value after the grant";
         reject_field_if(value.is_some() && locks.iter().count() > 1, "value", detail)?;
+        let detail = "an owner would bypass the signature of `public_key`";
+        reject_field_if(
+            self.owner.is_some() && self.public_key.is_some(),
+            "owner",
+            detail,
+        )?;
+        let is_connected = matches!(self.ttl, Some(TtlParam::Connected));
+        let detail = "a lock with ttl=connection can't have an owner";
+        reject_field_if(self.owner.is_some() && is_connected, "owner", detail)?;
         // For a session people see the name that its client chose.
         let unnamed = || match self.session {
             Some(_) => String::new(),
@@ -72,11 +81,13 @@ impl ClaimParams {
         Ok(Acquire {
             life,
             any: any_of::first_candidate_index(context, &self, &locks)?,
-            parts: locks.with_value(
-                self.claim_value
-                    .filter(|it| !it.is_empty())
-                    .map(Bytes::from),
-            ),
+            parts: locks
+                .with_value(
+                    self.claim_value
+                        .filter(|it| !it.is_empty())
+                        .map(Bytes::from),
+                )
+                .with_owner(self.owner.map(Bytes::from)),
             wait_ms: self.wait.map_or(0, ParsedDuration::as_ms),
             holder: Bytes::from(self.holder.unwrap_or_else(unnamed)),
             reentrant,

@@ -1,6 +1,7 @@
 //! Checks whether a grant holds, and signs a receipt if its holder asks for one.
 
 use crate::context::{Context, reply_to_problem};
+use crate::handlers::locks::owner::OwnedGrant;
 use crate::request::params::requests;
 use crate::response::json_document::{ModeBody, documents, json_ok_at_slot, utf8_lossy};
 use crate::response::problem::{HandlerResult, Problem};
@@ -12,13 +13,14 @@ use tenure_core::node::output::Reply;
 use tenure_core::query::{HolderView, Verdict};
 
 requests! {
-    VerifyParams { token, session, fence, receipt }
+    VerifyParams { token, session, fence, receipt, owner }
 }
 
 documents! {
     /// Whether a grant holds.
     struct VerifiedBody<'a> of(verdict: &'a Verdict, receipt: Option<String>) {
         lock: String = verdict.key.to_string(),
+        /// The fence of the grant. 0 if an `owner` holds none.
         fence: u64 = verdict.fence.get(),
         held: bool = verdict.held.is_some(),
         #[serde(flatten)]
@@ -38,23 +40,17 @@ documents! {
 }
 
 /// Checks whether a grant holds, for a program that is about to rely on it.
-pub(crate) async fn verify_grant(context: Context, fields: Box<VerifyParams>) -> HandlerResult {
+pub(crate) async fn verify_grant(context: Context, mut fields: Box<VerifyParams>) -> HandlerResult {
     let token = fields.token;
-    let named = [
-        ("Lock-Token", token.map(|token| token.fence)),
-        ("fence", fields.fence),
-        ("If-Match", context.if_match_fence()?),
-    ];
-    let mut named = named
-        .into_iter()
-        .filter_map(|(field, fence)| Some((field, fence?)));
-    let fence = named.next().map(|(_, fence)| fence);
-    let fence = fence.ok_or_else(|| {
-        Problem::missing_field("fence", "name the grant by its `fence` or `token`")
-    })?;
-    if let Some((field, _)) = named.find(|(_, other)| *other != fence) {
-        return Err(Problem::fence_mismatch(field));
-    }
+    let fence = match fields.owner.take() {
+        None => named_fence(&context, &fields)?,
+        Some(owner) => match Box::pin(context.find_owned_grant(owner, token)).await? {
+            OwnedGrant::Held(proof) if fields.fence.is_none_or(|it| it == proof.fence) => {
+                proof.fence
+            }
+            OwnedGrant::Held(_) | OwnedGrant::NotHeld(_) => Fence::default(),
+        },
+    };
     let signs = fields.receipt.unwrap_or_default();
     if signs && token.is_none() {
         let detail = "only the holder gets a receipt: send the token";
@@ -82,4 +78,24 @@ pub(crate) async fn verify_grant(context: Context, fields: Box<VerifyParams>) ->
         }
         reply => Err(reply_to_problem(reply)),
     }
+}
+
+/// The fence on which the token, the field and `If-Match` agree.
+fn named_fence(context: &Context, fields: &VerifyParams) -> Result<Fence, Problem> {
+    let named = [
+        ("Lock-Token", fields.token.map(|token| token.fence)),
+        ("fence", fields.fence),
+        ("If-Match", context.if_match_fence()?),
+    ];
+    let mut named = named
+        .into_iter()
+        .filter_map(|(field, fence)| Some((field, fence?)));
+    let fence = named.next().map(|(_, fence)| fence);
+    let fence = fence.ok_or_else(|| {
+        Problem::missing_field("fence", "name the grant by its `fence`, `token` or `owner`")
+    })?;
+    if let Some((field, _)) = named.find(|(_, other)| *other != fence) {
+        return Err(Problem::fence_mismatch(field));
+    }
+    Ok(fence)
 }

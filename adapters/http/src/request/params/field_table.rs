@@ -23,8 +23,9 @@ use tenure_core::base::ids::{Fence, NodeId, RequestSeq, TicketId, Version};
 use tenure_core::base::limits::{
     ADDRESS_BYTES_MAX, FIXED_MS_MAX, HOLDER_BYTES_MAX, ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX,
     LIMIT_NAME_BYTES_MAX, LOCATION_BYTES_MAX, LOCK_DELAY_MS_MAX, MEMBERS_MAX, MOVE_PAUSE_MS_MAX,
-    NAME_BYTES_MAX, PAGE_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX,
-    SELECTOR_BYTES_MAX, TAGS_BYTES_MAX, VALUE_BYTES_MAX, WAIT_MS_MAX, ZONE_NAME_BYTES_MAX,
+    NAME_BYTES_MAX, OWNER_BYTES_MAX, PAGE_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX,
+    REASON_BYTES_MAX, SELECTOR_BYTES_MAX, TAGS_BYTES_MAX, TTL_MS_MAX, VALUE_BYTES_MAX, WAIT_MS_MAX,
+    ZONE_NAME_BYTES_MAX,
 };
 use tenure_core::base::token::{PublicKey, SessionText, Signature, TokenText};
 use tenure_core::base::value_parsers::{
@@ -169,6 +170,8 @@ fields! {
     overlap: bool = FLAG, Flag, "true", "Lock each pair by itself, so that sets with a common pair exclude each other.";
     holder: String = Custom(parsers::parse_bounded_text), Text(HOLDER_BYTES_MAX), "alice",
         "The holder's name, for people. Default: the user, or the client's IP address.";
+    owner: String = Custom(parsers::parse_owner), Text(OWNER_BYTES_MAX), "ann",
+        "A name for the grant. For the same user it replaces the token in a renewal, a release and a check. A claim for a lock that its owner holds is refused.";
     ttl: TtlParam = Checked(duration::parse_ttl), Ttl, "60s",
         "The time until the lock ends without a renewal: 500 ms to 24 h; default `30s`. `none`: until it is released. `connection`: as long as the client reads this answer.";
     expires: ParsedDuration = Checked(duration::parse_bounded_duration::<FIXED_MS_MAX>), Duration, "7d",
@@ -201,6 +204,10 @@ fields! {
     reentrant: bool = FLAG, Flag, "true", "The session can take the lock again while it holds it.";
     deadlines: bool = FLAG, Flag, "true",
         "With `ttl=connection`: each line after the grant has `deadline_ms`, until when the lock is held, counted from the request.";
+    adopt: bool = FLAG, Flag, "true",
+        "Take the grant over from another process. It gets a new `token` and `fence`, so only one process can adopt it.";
+    at_least: ParsedDuration = Checked(duration::parse_bounded_duration::<TTL_MS_MAX>), Duration, "10m",
+        "Keep the lock closed until this long after its grant, but no longer than its lease would last.";
     all_entries: bool = FLAG, Flag, "true", "Release the lock even if the session has taken it several times.";
     identifier: String = Custom(parsers::parse_session_name), TextOr(PAIRS), "web-1",
         "A name for the client: any text of at most 1 KiB, or pairs in any order, given like `key_values` or as text: `{app=\"web\"}`. No two open sessions can have the same.";

@@ -140,6 +140,14 @@ pub(super) fn parse_item_data(field: &FieldSpec, value: RawField<'_>) -> Result<
     parse_bounded_text(field, json.map_or(value, RawField::Text))
 }
 
+pub(super) fn parse_owner(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
+    let name = parse_unquoted_text(field, value)?;
+    if name.is_empty() {
+        return Err(Problem::bad_value(field.name(), "the name is empty"));
+    }
+    check_length(field.bytes_max(), field, name)
+}
+
 fn check_length(bytes_max: usize, field: &FieldSpec, text: String) -> Result<String, Problem> {
     if text.len() > bytes_max {
         let detail = format!("it has {} bytes; the maximum is {bytes_max}", text.len());

@@ -42,6 +42,7 @@ pub(super) fn send_all(large: &mut LargeState) {
         let sent = OF_CONNECTIONS.into();
         let mut sender = Sender { large, count, sent };
         sender.grants();
+        sender.handovers();
         sender.waiters();
         sender.sessions();
         sender.limits();
@@ -264,6 +265,33 @@ impl Sender<'_> {
         self.request_all("acquire with a key", (0..count).map(keyed).collect());
         self.request("withdraw", |n| ClientRequest::Withdraw {
             claim: RequestId::new((count + n) as u128),
+        });
+    }
+
+    fn handovers(&mut self) {
+        let count = self.count;
+        let key = |n| Key::from_path(&format!("owned/{count}/{n}")).expect("it is a name");
+        let owner = || Bytes::from_static(b"ann");
+        let held = self.request("acquire for an owner", |n| {
+            claim_of(
+                LockSet::one(key(n), Mode::Exclusive).with_owner(Some(owner())),
+                0,
+            )
+        });
+        self.request("find by owner", |n| {
+            ClientRequest::Read(Query::OwnedGrant {
+                key: key(n),
+                owner: owner(),
+            })
+        });
+        let adopted = self.request("adopt", |n| ClientRequest::Adopt {
+            proof: proof(&held[n]),
+        });
+        self.request("release with a minimum time", |n| {
+            ClientRequest::ReleaseAtLeast {
+                proof: proof(&adopted[n]),
+                at_least_ms: LONG_MS,
+            }
         });
     }
 

@@ -180,7 +180,7 @@ impl Machine {
                 )?;
             }
             self.audit_revocation_reported(grant)?;
-            let is_named = grant.request.is_some() || grant.entered > 0;
+            let is_named = grant.request.is_some() || grant.entered > 0 || grant.owner().is_some();
             ensure(!(grant.is_lost() && is_named), "a lost grant has no holder")?;
             self.audit_reentry(grant)?;
         }

@@ -13,7 +13,7 @@ impl Machine {
             self.locks.is_consistent(|_| false),
             "a lock is found by its key",
         )?;
-        self.grants.audit()?;
+        self.grants.audit(&self.locks)?;
         self.queues.audit(&self.tickets)?;
         self.tickets.audit()?;
         self.sessions.audit()?;

@@ -323,6 +323,7 @@ pub(super) fn expected_message(reply: Reply, is_stale: bool) -> ServerMessage {
             applied,
             digest,
         },
+        Reply::OwnedGrant { proof, slot } => ServerMessage::OwnedGrant { proof, slot },
         Reply::Me { user, slot, .. } => ServerMessage::Authenticated { user, slot },
         Reply::History(_) => panic!("only HTTP asks for the history"),
         Reply::Failed(_) => panic!("a failure is a refusal"),

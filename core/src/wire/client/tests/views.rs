@@ -46,6 +46,8 @@ pub(super) fn lock() -> LockView {
     LockView {
         key: path("deploy/prod"),
         holders: vec![HolderView {
+            user: Bytes::new(),
+            owner: Bytes::new(),
             revoked_ms: None,
             holder: Bytes::from_static(b"alice"),
             mode: Mode::Exclusive,

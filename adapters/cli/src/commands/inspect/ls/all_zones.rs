@@ -5,8 +5,9 @@ use crate::connect::http::{self, percent_encode};
 use crate::output::duration::format_optional_duration;
 use crate::output::exit::{Code, Exit};
 use crate::output::lock_fields::format_json_lock_name;
+use crate::output::lock_view::format_holder_names;
 use crate::output::print::{self, OutputFormat};
-use crate::output::response_reader::{array_or_empty, safe_json_text};
+use crate::output::response_reader::{array_or_empty, safe_json_text, str_or_empty};
 use crate::output::table::TablePrinter;
 use crate::output::text::join_with;
 use serde_json::Value;
@@ -39,9 +40,12 @@ pub(super) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
             "&",
         );
         let page = read_page(&ls.view.service, &format!("/v1/all-zones/locks?{query}")).await?;
-        let locks = array_or_empty(&page["locks"]);
+        let locks = array_or_empty(&page["locks"]).iter().filter(|lock| {
+            let holders = array_or_empty(&lock["holders"]).iter();
+            ls.held_by.selects(holders.map(user_and_owner))
+        });
         match ls.view.output {
-            OutputFormat::Table => table.print_page(locks.iter().map(lock_row))?,
+            OutputFormat::Table => table.print_page(locks.map(lock_row))?,
             OutputFormat::Json => print::print_lines(locks)?,
         }
         let Some(cursor) = page["cursor"].as_str() else {
@@ -64,12 +68,17 @@ async fn read_page(service: &ServiceArgs, path: &str) -> Result<Value, Exit> {
     }
 }
 
+fn user_and_owner(holder: &Value) -> [&[u8]; 2] {
+    ["user", "owner"].map(|field| str_or_empty(&holder[field]).as_bytes())
+}
+
 fn lock_row(lock: &Value) -> [String; 6] {
     let (first, others) = (
         &lock["holders"][0],
         array_or_empty(&lock["holders"]).len().saturating_sub(1),
     );
-    let mut holder = safe_json_text(&first["holder"]);
+    let [user, owner] = user_and_owner(first);
+    let mut holder = format_holder_names(str_or_empty(&first["holder"]).as_bytes(), user, owner);
     if others > 0 {
         holder += &format!(" and {others} more");
     }

@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 /// An item that a request names instead of locks.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum LockOwnerRef {
+pub(crate) enum ClaimRef {
     /// A grant.
     Grant(Fence),
     /// A waiting claim.
@@ -24,24 +24,24 @@ impl Machine {
     pub(crate) fn find_unmatched_lock(
         &self,
         zone: ZoneId,
-        found: LockOwnerRef,
+        found: ClaimRef,
         is_meant: impl Fn(&[u8]) -> bool,
     ) -> Option<Key> {
         let is_other = |lock: &&[u8]| !is_meant(lock);
         let other = match found {
-            LockOwnerRef::Grant(fence) => {
-                let grant = self.grants.at(self.grant_by_fence(zone, fence)?);
+            ClaimRef::Grant(fence) => {
+                let grant = self.grants.get(zone, &fence)?;
                 self.visible_grant_lock_keys(grant).find(is_other)
             }
-            LockOwnerRef::Ticket(id) => {
+            ClaimRef::Ticket(id) => {
                 let ticket = self.tickets.get(zone, &id)?;
                 self.requested_lock_keys(ticket).find(is_other)
             }
-            LockOwnerRef::Session(id) | LockOwnerRef::HeldBy(id) => {
+            ClaimRef::Session(id) | ClaimRef::HeldBy(id) => {
                 let session = self.sessions.at(self.find_live_session(zone, id)?);
                 let grants = self.session_grants(session);
                 let held = grants.flat_map(|grant| self.visible_grant_lock_keys(grant));
-                let with_claims = found == LockOwnerRef::Session(id);
+                let with_claims = found == ClaimRef::Session(id);
                 let tickets = self.tickets.in_session(session).take_while(|_| with_claims);
                 let requested = tickets.flat_map(|ticket| self.requested_lock_keys(ticket));
                 held.chain(requested).find(is_other)
@@ -51,27 +51,22 @@ impl Machine {
     }
 
     /// Whether a grant holds this lock; a claim that waits, or a session, has none to be named by.
-    pub(crate) fn is_grant_holding_lock(
-        &self,
-        zone: ZoneId,
-        found: LockOwnerRef,
-        key: &Key,
-    ) -> bool {
+    pub(crate) fn is_grant_holding_lock(&self, zone: ZoneId, found: ClaimRef, key: &Key) -> bool {
         match found {
-            LockOwnerRef::Grant(fence) => self.find_grant(zone, key.as_bytes(), fence).is_some(),
-            LockOwnerRef::Ticket(_) | LockOwnerRef::Session(_) | LockOwnerRef::HeldBy(_) => false,
+            ClaimRef::Grant(fence) => self.find_grant(zone, key.as_bytes(), fence).is_some(),
+            ClaimRef::Ticket(_) | ClaimRef::Session(_) | ClaimRef::HeldBy(_) => false,
         }
     }
 
     /// Whether it may come yet, by an entry that is not applied here.
-    pub(crate) fn can_owner_appear_later(&self, zone: ZoneId, found: LockOwnerRef) -> bool {
+    pub(crate) fn can_claim_appear_later(&self, zone: ZoneId, found: ClaimRef) -> bool {
         match found {
-            LockOwnerRef::Grant(fence) => {
+            ClaimRef::Grant(fence) => {
                 let zone = self.zones.get(&zone);
                 fence > zone.map_or(self.fence_floor, |zone| zone.fence)
             }
-            LockOwnerRef::Ticket(id) => !self.is_ticket_id_applied(id),
-            LockOwnerRef::Session(id) | LockOwnerRef::HeldBy(id) => {
+            ClaimRef::Ticket(id) => !self.is_ticket_id_applied(id),
+            ClaimRef::Session(id) | ClaimRef::HeldBy(id) => {
                 id >= self.session_id_for_position(LogPosition::first_after(self.applied))
             }
         }

@@ -1,0 +1,81 @@
+//! The field `owner`, which stands for the token in a renewal, a release and a check.
+//!
+//! A linearizable read finds the grant with its proof. The request then goes on like one with that
+//! token, so the log has no commands for owners.
+
+use crate::context::{Context, reply_to_problem};
+use crate::handlers::lock_bodies::ReleasedBody;
+use crate::response::dry_run::dry_run_response;
+use crate::response::json_document::{json_ok_at_slot, utf8_lossy};
+use crate::response::problem::{HandlerResult, Problem, reject_field_if};
+use tenure_core::base::ids::{Fence, Slot};
+use tenure_core::base::token::TokenText;
+use tenure_core::node::input::{ClientRequest, Proof, Query};
+use tenure_core::node::output::Reply;
+use tenure_core::protocol::answer::Refusal;
+use tenure_core::query::{DryRun, HolderView};
+
+/// What a request with an `owner` has found.
+pub(crate) enum OwnedGrant {
+    Held(Proof),
+    /// The owner does not hold the lock at this slot, or not under the fence in `If-Match`.
+    NotHeld(Slot),
+}
+
+impl Context {
+    /// The grant of an owner, for a request that must not have a token too.
+    pub(crate) async fn find_owned_grant(
+        &self,
+        owner: String,
+        token: Option<TokenText>,
+    ) -> Result<OwnedGrant, Problem> {
+        let detail = "name the grant by its owner or by its token, not both";
+        reject_field_if(token.is_some(), "owner", detail)?;
+        let expected = self.if_match_fence()?;
+        let query = Query::OwnedGrant {
+            key: self.lock_key(),
+            owner: owner.into(),
+        };
+        match self.query_node(ClientRequest::Read(query)).await? {
+            Reply::OwnedGrant { proof, slot } => Ok(proof
+                .filter(|proof| expected.is_none_or(|fence| fence == proof.fence))
+                .map_or(OwnedGrant::NotHeld(slot), OwnedGrant::Held)),
+            reply => Err(reply_to_problem(reply)),
+        }
+    }
+}
+
+/// The answer to a renewal by an owner that does not hold the lock.
+pub(super) fn nothing_to_renew(context: &Context, slot: Slot) -> HandlerResult {
+    match context.is_dry_run() {
+        true => Ok(dry_run_response(DryRun::Fail(Refusal::NotHeld), &[], slot)),
+        false => Err(Problem::from_refusal(Refusal::NotHeld, None, slot)),
+    }
+}
+
+/// The answer to a release by an owner that does not hold the lock. It succeeds, so that a machine can
+/// release at each start. But the name may be misspelled, so it warns of another holder.
+pub(super) async fn nothing_to_release(context: &Context, slot: Slot) -> HandlerResult {
+    if context.is_dry_run() {
+        return Ok(dry_run_response(DryRun::Do { ends: Vec::new() }, &[], slot));
+    }
+    let key = context.lock_key();
+    let inspect = ClientRequest::Stale(Query::Inspect { key: key.clone() });
+    let holder = match context.query_node(inspect).await? {
+        Reply::Lock { view, .. } => view.holders.into_iter().next(),
+        reply => return Err(reply_to_problem(reply)),
+    };
+    let body = ReleasedBody::of(&key, Fence::default(), true, 0);
+    let warnings = Vec::from_iter(holder.as_ref().map(other_holder_warning));
+    Ok(json_ok_at_slot(slot, &body.with_warnings(warnings)))
+}
+
+fn other_holder_warning(view: &HolderView) -> String {
+    let holder = utf8_lossy(&view.holder);
+    let user = utf8_lossy(&view.user);
+    let owner = utf8_lossy(&view.owner);
+    format!(
+        "nothing was released: the lock is held by {holder:?} (user {user:?}, owner {owner:?}) under fence {}",
+        view.fence
+    )
+}

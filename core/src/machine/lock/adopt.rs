@@ -1,0 +1,68 @@
+//! Adoption: exactly one other process takes over a grant, by the token that its holder has passed on.
+//!
+//! The grant ends and a new one begins with the same locks, as in an upgrade (`convert.rs`). So a
+//! second copy of the token adopts nothing, a late release by the giver ends nothing, and a store
+//! that checks fences refuses the giver's writes.
+//!
+//! A lease also restarts its ttl. The adopter then counts from its own request, like any other holder,
+//! and needs no rule of its own for a lease that was nearly over.
+
+use crate::base::ids::{Fence, ZoneId};
+use crate::collections::record_table::Ref;
+use crate::config::Access;
+use crate::machine::Machine;
+use crate::machine::delivery::request_dedup::RequestSource;
+use crate::machine::store::records::{Expiry, Grant, RequestOutcome};
+use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::key::Key;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+impl Machine {
+    pub(in crate::machine) fn adopt_grant(
+        &mut self,
+        zone: ZoneId,
+        key: &Key,
+        fence: Fence,
+        from: RequestSource,
+        events: &mut Vec<Event>,
+    ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
+        let old = self.plan_adoption(zone, key, fence)?;
+        // With an owner, the giver could still renew and release the grant.
+        let new = self.replace_grant(old, &[], Box::default(), from.keyed_request(), events);
+        let now = self.stamp;
+        self.grants.update(new, |grant| {
+            if let Some(Expiry::Lease(lease)) = grant.expiry_mut() {
+                let restarted = now.plus(Duration::from_millis(lease.ttl_ms.into()));
+                lease.deadline = lease.deadline.max(restarted);
+            }
+        });
+        let granted = self.granted_answer(new, self.held_lock_set(new));
+        self.budget.allow_at_least_one_lock();
+        self.serve_marked_locks(false, events);
+        Ok(granted)
+    }
+
+    /// The grant that an adoption would replace.
+    pub(in crate::machine) fn plan_adoption(
+        &self,
+        zone: ZoneId,
+        key: &Key,
+        fence: Fence,
+    ) -> Result<Ref<Grant>, Refusal> {
+        let at = self.require_live_grant(zone, key, fence)?;
+        let grant = self.grants.at(at);
+        if grant.session().is_some() {
+            Err(Refusal::NotLeased)
+        } else if self.is_being_converted(at) {
+            Err(Refusal::Converting)
+        } else if grant.revoked_until().is_some() {
+            Err(Refusal::Revoked)
+        } else if self.shared.access(zone) == Access::Frozen {
+            Err(Refusal::ZoneClosed)
+        } else {
+            Ok(at)
+        }
+    }
+}
