@@ -81,6 +81,7 @@ pub use expiry::deferred_work::UnfinishedWork;
 pub use integrity::audit::Violation;
 pub(crate) use lock::claim_locks::ClaimRef;
 pub use lock::metadata::MetadataView;
+pub use lock::taints::TaintedPrefix;
 pub use snapshot::from_backup::{RestoreClockError, RestoreTimes};
 pub(crate) use view::StoredLock;
 pub use view::contended::ContendedLock;
@@ -242,6 +243,8 @@ pub struct Machine {
     users: Users,
     limit_store: LimitStore,
     reviews: LimitReviews,
+    /// The unfinished reviews of taints. Each is in the work list.
+    taint_reviews: BTreeMap<ZoneId, lock::taint_review::TaintReview>,
     items: Items,
     workers: WaitingWorkers,
     searches: SearchBudget,

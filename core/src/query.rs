@@ -7,7 +7,7 @@ pub use crate::machine::limit::LimitView;
 pub use crate::machine::work_queue::{ItemFailure, ItemState, ItemView, QueueView};
 pub use crate::machine::{
     BlockedView, BlockerView, DryRun, EventPage, HolderView, LockEvent, LockView, MetadataView,
-    PositionView, SessionView, Verdict, WaiterView, WaitingView, ZoneUsage,
+    PositionView, SessionView, TaintedPrefix, Verdict, WaiterView, WaitingView, ZoneUsage,
 };
 use crate::machine::{Machine, ReadBudget};
 pub use crate::protocol::history_record::Claim;

@@ -22,6 +22,7 @@ use tenure_core::protocol::answer::{Answer, Grant};
 use tenure_core::protocol::command::{Force, Kill, Write};
 use tenure_core::protocol::key::{Key, KeyError};
 use tenure_core::protocol::lock_set::LockSet;
+use tenure_core::protocol::tags::Tags;
 use tenure_core::wire::client::ServerMessage;
 use tenure_rt::clock::millis;
 use tenure_rt::sync::mpsc::error::TrySendError;
@@ -307,6 +308,22 @@ impl Client {
     /// used up, or no server answered.
     pub async fn write(&self, write: Write) -> Result<Version, Error> {
         self.write_with_proof(write, None).await
+    }
+
+    /// Replaces the taints of all paths that begin with `prefix`, such as `deploy/`. An empty set removes
+    /// them. It needs the permission `force` on the whole prefix.
+    ///
+    /// # Errors
+    ///
+    /// The zone has 64 other prefixes with taints (`codes::QUOTA`), a server is older than version 0.3,
+    /// or no server answered.
+    pub async fn taint_prefix(&self, prefix: &str, taints: Tags) -> Result<Version, Error> {
+        let prefix = Key::for_path_prefix(prefix)?;
+        let request = ClientRequest::TaintPrefix { prefix, taints };
+        match self.submit_change(request).await? {
+            Answer::Written { version } => Ok(version),
+            _ => Err(Error::Confused),
+        }
     }
 
     pub(crate) async fn write_with_proof(

@@ -1,6 +1,8 @@
 //! The errors of the client.
 
+use std::time::Duration;
 use tenure_core::client::Failed;
+use tenure_core::protocol::answer::Blocker;
 use tenure_core::protocol::key::KeyError;
 use tenure_core::wire::client::Rejection;
 use tenure_core::wire::codes::{self, Code, Outcome};
@@ -29,6 +31,12 @@ pub enum Error {
 }
 
 impl Error {
+    /// For a claim that a rate limit has refused: the earliest time for a retry.
+    pub fn retry_after(&self) -> Option<Duration> {
+        let rejection = self.rejection().filter(|_| self.is(codes::LIMITED))?;
+        Blocker::first_return_ms(&rejection.by).map(Duration::from_millis)
+    }
+
     /// The refusal of the service, if this is one.
     pub const fn rejection(&self) -> Option<&Rejection> {
         match self {

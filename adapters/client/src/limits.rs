@@ -4,6 +4,7 @@ use crate::client_handle::Client;
 use crate::error::Error;
 use crate::lock_request::LockRequest;
 use crate::queries::{Seen, seen};
+use std::time::Duration;
 use tenure_core::client::ClientCall;
 use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::protocol::answer::Answer;
@@ -43,10 +44,35 @@ impl Client {
         max: Option<u32>,
     ) -> Result<bool, Error> {
         let name = name.to_owned();
-        match self
-            .submit_change(ClientRequest::SetLimit { name, group, max })
-            .await?
-        {
+        self.submit_limit(ClientRequest::SetLimit { name, group, max })
+            .await
+    }
+
+    /// Adds a limit that allows `max` permits in any `period` of up to 24 hours, or changes its maximum.
+    /// Returns whether it is new. A release does not return such a permit.
+    ///
+    /// # Errors
+    ///
+    /// The name has another group or period, or these have another name (`codes::LIMIT_CONFLICT`); a
+    /// server is older than version 0.3; or no server answered.
+    pub async fn set_rate_limit(
+        &self,
+        name: &str,
+        group: Group,
+        max: Option<u32>,
+        period: Duration,
+    ) -> Result<bool, Error> {
+        self.submit_limit(ClientRequest::SetRateLimit {
+            name: name.to_owned(),
+            group,
+            max,
+            period_ms: u64::try_from(period.as_millis()).unwrap_or(u64::MAX),
+        })
+        .await
+    }
+
+    async fn submit_limit(&self, request: ClientRequest) -> Result<bool, Error> {
+        match self.submit_change(request).await? {
             Answer::LimitSet { is_new } => Ok(is_new),
             _ => Err(Error::Confused),
         }

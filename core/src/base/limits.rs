@@ -211,6 +211,10 @@ pub const SESSION_SERVERS_MAX: usize = 16;
 pub const TTL_MS_MIN: u64 = 500;
 /// The longest ttl, 24 hours. A lock that should last longer is taken without a ttl.
 pub const TTL_MS_MAX: u64 = 24 * 3_600_000;
+/// The longest period of a rate limit. Each grant in it keeps a record.
+pub const RATE_PERIOD_MS_MAX: u64 = 24 * 3_600_000;
+/// The most prefixes with taints in one zone.
+pub const TAINTED_PREFIXES_MAX: usize = 64;
 /// A lock with a shorter ttl than this comes with a warning.
 pub const TTL_MS_SHORT: u64 = 3_000;
 /// The longest lifetime of a static lock that expires, ten years.

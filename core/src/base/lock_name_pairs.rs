@@ -6,6 +6,11 @@ use alloc::vec::Vec;
 /// The name of the pair that names a work queue.
 pub const QUEUE_NAME: &str = "_queue";
 
+/// The name of the only pair of the key that stands for all paths with a prefix.
+pub const PREFIX_NAME: &str = "_prefix";
+/// The bytes before the text of a path.
+pub(crate) const PATH_START: &[u8] = b"_path\0\x0b";
+
 /// The tag of a string.
 pub(crate) const STRING: u8 = 11;
 /// The tag of a byte string.
@@ -55,6 +60,19 @@ fn split_at_terminator(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
         end += 2 + find_zero_byte(rest)?;
     }
     Some((bytes.get(..end)?, bytes.get(end + 1..)?))
+}
+
+/// The escaped text of the prefix that a key stands for, if it is such a key.
+pub(crate) fn escaped_path_prefix(key: &[u8]) -> Option<&[u8]> {
+    let value = key.strip_prefix(PREFIX_NAME.as_bytes())?;
+    let (text, rest) = split_at_terminator(value.strip_prefix(&[0, STRING])?)?;
+    rest.is_empty().then_some(text)
+}
+
+/// Whether a key stands for a prefix, and all paths with it have canonical bytes with this beginning.
+pub(crate) fn is_prefix_key_under(key: &[u8], beginning: &[u8]) -> bool {
+    let both = escaped_path_prefix(key).zip(beginning.strip_prefix(PATH_START));
+    both.is_some_and(|(prefix, beginning)| prefix.starts_with(beginning))
 }
 
 impl<'a> RawPair<'a> {

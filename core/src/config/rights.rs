@@ -7,7 +7,7 @@
 use super::ChangeConflict;
 use crate::base::ids::ZoneId;
 use crate::base::limits::{API_KEYS_MAX, LOCK_PATTERN_BYTES_MAX, PRINCIPAL_BYTES_MAX, RULES_MAX};
-use crate::base::lock_name_pairs::{QUEUE_NAME, RawPair};
+use crate::base::lock_name_pairs::{QUEUE_NAME, RawPair, is_prefix_key_under};
 use crate::base::time::ClusterTime;
 use crate::base::value_parsers::normalize_keyword;
 use alloc::string::String;
@@ -135,7 +135,9 @@ impl Locks {
     pub(crate) fn contains(&self, lock: &[u8]) -> bool {
         match self {
             Self::All => true,
-            Self::Under(beginning) => lock.starts_with(beginning),
+            Self::Under(beginning) => {
+                lock.starts_with(beginning) || is_prefix_key_under(lock, beginning)
+            }
             Self::One(one) => lock == one,
             Self::With(pairs) => {
                 let queue = QUEUE_NAME.as_bytes();

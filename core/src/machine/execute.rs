@@ -7,7 +7,7 @@ use super::work_queue::{FailureReport, PushFields};
 use super::{LogPosition, Machine};
 use crate::collections::record_table::Ref;
 use crate::protocol::answer::{Answer, Event, Refusal};
-use crate::protocol::command::{Command, Kill, Operation, RetryIdentity};
+use crate::protocol::command::{Command, Kill, Operation, RetryIdentity, Write};
 use alloc::vec;
 use alloc::vec::Vec;
 use dry_run::DryRun;
@@ -37,6 +37,9 @@ impl Machine {
                 let open = self.narrow_any_of_claim((zone, &command.principal), acquire);
                 let done = open
                     .and_then(|open| self.execute_acquire(origin, command, &open, from, events));
+                if let Ok((_, Some(RequestOutcome::Waiting(ticket)))) = done {
+                    self.record_tolerations(ticket, acquire);
+                }
                 return done.unwrap_or_else(refused);
             }
             Operation::Convert(convert) => {
@@ -94,11 +97,26 @@ impl Machine {
             }
             Operation::Force(force) => self.force_release_or_revoke(command, force, events),
             Operation::Kill(kill) => self.kill_session(command, kill, events),
-            Operation::Write(write) => self.write_metadata(origin, command, write, events),
-            Operation::Pass { key, fence } => self.check_and_raise_fence_gate(zone, key, *fence),
-            Operation::SetLimit { name, group, max } => {
-                self.set_limit(command, name, group, *max, events)
+            Operation::Write(write) => self
+                .check_writes_no_prefix(write)
+                .and_then(|()| self.write_metadata(origin, command, write, events)),
+            Operation::TaintPrefix { prefix, taints } => {
+                let write = Write::of_prefix_taints(prefix, taints);
+                self.check_prefix_quota(zone, &write)
+                    .and_then(|()| self.write_metadata(origin, command, &write, events))
             }
+            Operation::Pass { key, fence } => self.check_and_raise_fence_gate(zone, key, *fence),
+            Operation::SetLimit { name, group, max } => self
+                .plan_set_limit(zone, name, group, *max, None)
+                .and_then(|limit| self.set_limit(command, limit, events)),
+            Operation::SetRateLimit {
+                name,
+                group,
+                max,
+                period_ms,
+            } => self
+                .plan_set_limit(zone, name, group, *max, Some(*period_ms))
+                .and_then(|limit| self.set_limit(command, limit, events)),
             Operation::RemoveLimit { name } => self.remove_limit(command, name, events),
             push @ Operation::Push { .. } => {
                 self.push_item((origin, command), PushFields::from_operation(push), events)
@@ -174,14 +192,26 @@ impl Machine {
             }
             Operation::Resize { key, .. } => no_grants_lost(self.require_permit_lock(zone, key)?),
             Operation::Write(write) => {
+                self.check_writes_no_prefix(write)?;
                 no_grants_lost(self.plan_metadata_write(origin, zone, write)?)
+            }
+            Operation::TaintPrefix { prefix, taints } => {
+                let write = Write::of_prefix_taints(prefix, taints);
+                self.check_prefix_quota(zone, &write)?;
+                no_grants_lost(self.plan_metadata_write(origin, zone, &write)?)
             }
             Operation::Pass { key, fence } => {
                 no_grants_lost(self.plan_fence_gate_update(zone, key, *fence)?)
             }
             Operation::SetLimit { name, group, max } => {
-                no_grants_lost(self.plan_set_limit(zone, name, group, *max)?)
+                no_grants_lost(self.plan_set_limit(zone, name, group, *max, None)?)
             }
+            Operation::SetRateLimit {
+                name,
+                group,
+                max,
+                period_ms,
+            } => no_grants_lost(self.plan_set_limit(zone, name, group, *max, Some(*period_ms))?),
             Operation::RemoveLimit { name } => no_grants_lost(self.require_limit(zone, name)?),
             push @ Operation::Push { .. } => {
                 no_grants_lost(self.plan_push((origin, zone), PushFields::from_operation(push))?)

@@ -26,6 +26,7 @@ use alloc::string::ToString;
 use alloc::vec;
 use alloc::vec::Vec;
 
+mod rate;
 mod recheck_after_change;
 mod usage;
 mod view;
@@ -44,6 +45,8 @@ pub(crate) struct Limit {
     pub(super) group: Group,
     /// `None` counts without a bound.
     pub(super) max: Option<u32>,
+    /// How long a grant counts, if the limit is a rate. An override has the period of its limit.
+    pub(super) period_ms: Option<u64>,
 }
 
 impl Limit {
@@ -141,19 +144,21 @@ impl Machine {
         }
     }
 
-    /// The record that a limit would have, and whether it is new.
+    /// The record that a limit would have. Without `period_ms`, an existing limit keeps its period.
     pub(super) fn plan_set_limit(
         &self,
         zone: ZoneId,
         name: &str,
         group: &Group,
         max: Option<u32>,
-    ) -> Result<(Limit, bool), Refusal> {
+        period_ms: Option<u64>,
+    ) -> Result<Limit, Refusal> {
         let mut new = Limit {
             zone,
             name: name.into(),
             group: Group::from_key(Key::copied(group.as_key().as_bytes())),
             max,
+            period_ms,
         };
         if let Some(limit) = new.overridden_name() {
             let limit = self
@@ -161,10 +166,16 @@ impl Machine {
                 .get(zone, limit)
                 .ok_or(Refusal::NoSuchLimit)?;
             new.group = limit.group.intersect(group).ok_or(Refusal::OtherGroup)?;
+            new.period_ms = limit.period_ms;
         }
-        if let Some(old) = self.limit_store.get(zone, name) {
+        let old = self.limit_store.get(zone, name);
+        new.period_ms = old.map_or(new.period_ms, |old| old.period_ms);
+        if period_ms.is_some() && period_ms != new.period_ms {
+            return Err(Refusal::OtherGroup);
+        }
+        if let Some(old) = old {
             let is_same = old.group == new.group;
-            return is_same.then_some((new, false)).ok_or(Refusal::OtherGroup);
+            return is_same.then_some(new).ok_or(Refusal::OtherGroup);
         }
         if let Some(other) = self.limit_store.find_same_group(&new) {
             let by = other.name.to_string();
@@ -174,20 +185,18 @@ impl Machine {
             let quota = QuotaTable::Rules;
             return Err(Refusal::Quota { what: quota });
         }
-        Ok((new, true))
+        Ok(new)
     }
 
     /// Adds a limit or an override, or changes its maximum.
     pub(super) fn set_limit(
         &mut self,
         command: &Command,
-        name: &str,
-        group: &Group,
-        max: Option<u32>,
+        limit: Limit,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let zone = command.zone;
-        let (limit, is_new) = self.plan_set_limit(zone, name, group, max)?;
+        let is_new = self.limit_store.find(zone, &limit.name).is_none();
         let name = limit.name.clone();
         self.reviews.check_not_under_review(zone, &name)?;
         if is_new && limit.overridden_name().is_some() {

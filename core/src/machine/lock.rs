@@ -20,6 +20,8 @@ pub(super) mod release;
 pub(super) mod renewal;
 pub(super) mod revoke;
 pub(super) mod sharing;
+pub(super) mod taint_review;
+pub(super) mod taints;
 pub(super) mod transfer;
 pub(super) mod wait_queue;
 pub(super) mod withdraw;

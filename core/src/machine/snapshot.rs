@@ -48,6 +48,7 @@ mod restore;
 mod retry_outcomes;
 mod sections;
 mod sessions;
+mod taints;
 mod users;
 mod validate;
 

@@ -2,6 +2,7 @@
 
 use super::lock::grant::millis_rounded_down;
 use super::lock::metadata::MetadataView;
+use super::lock::taints::TaintedPrefix;
 use super::store::records::{Grant, Hold, Lock, LockMetadata, QueueEntry, Ticket};
 use super::store::wait_queue_tree;
 use super::{HolderSearches, Machine, len_to_u64};
@@ -49,6 +50,8 @@ pub struct LockView {
     pub waiting: u64,
     /// The data on the lock, if any.
     pub card: Option<MetadataView>,
+    /// The longest prefix of its path that has taints. They count like its own.
+    pub tainted_prefix: Option<TaintedPrefix>,
 }
 
 /// One holder of a lock.
@@ -102,6 +105,8 @@ pub struct WaiterView {
     pub waiting_ms: u64,
     /// The priority. The claim counts as if it had come that many steps earlier.
     pub priority: u8,
+    /// Whether it waits for the removal of a taint. Meanwhile all others go first.
+    pub is_tainted: bool,
 }
 
 /// A claim that still waits.
@@ -115,6 +120,8 @@ pub struct TicketView {
     pub offered: bool,
     /// Whether others go first, until a server reports that the claim has a client.
     pub passed_over: bool,
+    /// Whether others go first, until a taint is removed.
+    pub is_tainted: bool,
     /// The number of claims before it plus one. A claim that is before it in the queues of two keys
     /// is counted twice.
     pub position: u64,
@@ -141,6 +148,7 @@ impl Machine {
             session: ticket.session().map(|at| self.sessions.at(at).id),
             offered: ticket.offered,
             passed_over: ticket.is_passed_over(),
+            is_tainted: ticket.is_blocked_by_taint(),
             position: self.ticket_queue_position(ticket),
         })
     }
@@ -218,11 +226,13 @@ impl Machine {
             waiters: Vec::new(),
             waiting: 0,
             card: None,
+            tainted_prefix: None,
         });
         let metadata = self.metadata.get(zone, key.as_bytes());
         let metadata = metadata.map(LockMetadata::view);
         LockView {
             card: metadata,
+            tainted_prefix: self.nearest_tainted_prefix(zone, key.as_bytes()),
             ..view
         }
     }
@@ -339,6 +349,7 @@ impl Machine {
             ticket: ticket.id,
             waiting_ms: millis_rounded_down(now.since(ticket.since)),
             priority: ticket.priority(),
+            is_tainted: ticket.is_blocked_by_taint(),
         }
     }
 
@@ -369,6 +380,7 @@ impl Machine {
             waiters: waiters.collect(),
             waiting: self.wait_queue_len(lock).into(),
             card: None,
+            tainted_prefix: None,
         }
     }
 }

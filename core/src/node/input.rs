@@ -17,6 +17,7 @@ use crate::protocol::command::{
 };
 use crate::protocol::key::Key;
 use crate::protocol::schema::schema;
+use crate::protocol::tags::Tags;
 use crate::query::{
     EventQuery, Group, HistoryQuery, ItemQuery, ItemState, LimitQuery, Listing, Paging,
     SessionQuery, TicketQuery,

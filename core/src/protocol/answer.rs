@@ -330,15 +330,17 @@ pub enum Refusal {
     /// There is no limit or override with this name.
     #[error("there is no such limit")]
     NoSuchLimit,
-    /// Another limit, or another override of the same limit, has this group.
+    /// Another limit, or another override of the same limit, has this group and period.
     #[error("the limit {by} has this group")]
     GroupInUse {
         /// The name of that limit or override.
         by: String,
     },
-    /// The limit exists with another group, or no claim can have the pairs of an override together
+    /// The limit exists with another group or period, or no claim can have the pairs of an override together
     /// with those of its limit.
-    #[error("the limit has another group: remove it first, or choose pairs that fit its group")]
+    #[error(
+        "the limit has another group or period: remove it first, or choose pairs that fit its group"
+    )]
     OtherGroup,
     /// No channel that the worker accepts was ready in time.
     #[error("no item is ready")]
@@ -369,7 +371,23 @@ pub enum Refusal {
     },
 }
 
+impl Blocker {
+    /// When the first of these permits returns, in milliseconds. `None` if that depends on a holder.
+    pub fn first_return_ms(all: &[Self]) -> Option<u64> {
+        // `None` sorts first. The times are rounded down.
+        Some(all.iter().map(|it| it.delay_ms).min()?? + 1)
+    }
+}
+
 impl Refusal {
+    /// For a full rate limit: the earliest time for a retry, in milliseconds.
+    pub fn retry_after_ms(&self) -> Option<u64> {
+        let Self::Limited { limit, by } = self else {
+            return None;
+        };
+        Blocker::first_return_ms(by).filter(|_| limit.max > 0)
+    }
+
     /// The holders that a refusal names, if any.
     pub fn into_holders(self) -> Vec<Blocker> {
         let (Self::Held { by }
@@ -418,10 +436,12 @@ pub enum Table {
     ItemBytes,
     /// Different requests with which workers wait.
     Selectors,
+    /// Prefixes with taints.
+    TaintedPrefixes,
 }
 
 impl Table {
-    pub(crate) const ALL: [Self; 14] = [
+    pub(crate) const ALL: [Self; 15] = [
         Self::Locks,
         Self::Tickets,
         Self::Sessions,
@@ -436,6 +456,7 @@ impl Table {
         Self::QueueBytes,
         Self::ItemBytes,
         Self::Selectors,
+        Self::TaintedPrefixes,
     ];
 
     /// The table's number in snapshots and digests.
@@ -455,6 +476,7 @@ impl Table {
             Self::QueueBytes => 12,
             Self::ItemBytes => 13,
             Self::Selectors => 14,
+            Self::TaintedPrefixes => 15,
         }
     }
 }
@@ -476,6 +498,7 @@ impl core::fmt::Display for Table {
             Self::QueueBytes => "bytes in this queue",
             Self::ItemBytes => "bytes in its queues",
             Self::Selectors => "different selectors of waiting workers",
+            Self::TaintedPrefixes => "prefixes with taints",
         })
     }
 }

@@ -22,12 +22,12 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use value_validation::{
     check_item_push, check_min_hold_time, check_not_an_item, check_not_server_managed,
-    check_queue_key, check_reason,
+    check_prefix_key, check_queue_key, check_reason,
 };
 
 pub use retry_identity::RetryIdentity;
 pub use value_validation::check_owner_name;
-pub(crate) use value_validation::{check_limit_definition, check_limit_name};
+pub(crate) use value_validation::{check_limit_definition, check_limit_name, check_rate_period};
 
 mod retry_identity;
 mod value_validation;
@@ -525,7 +525,7 @@ pub struct Write {
     pub value: Option<Bytes>,
     /// The new labels, by which clients find the lock.
     pub labels: Option<Tags>,
-    /// The new taints, which later claims must tolerate. Present holders and waiting claims stay.
+    /// The new taints, which a claim must tolerate to be granted. Present holders stay.
     pub taints: Option<Tags>,
 }
 

@@ -28,7 +28,7 @@ use bytes::{Bytes, BytesMut};
 use core::fmt;
 use sha2::{Digest, Sha256};
 
-pub use crate::base::lock_name_pairs::QUEUE_NAME;
+pub use crate::base::lock_name_pairs::{PREFIX_NAME, QUEUE_NAME};
 pub use access_pattern::{format_pattern, lint_pattern, parse_pattern};
 pub(crate) use canonical::{PATH_START, type_tag};
 pub use name_warnings::NameLint;

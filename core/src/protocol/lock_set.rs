@@ -67,6 +67,33 @@ pub enum PartsError {
     },
 }
 
+/// The first different keys, as many as one claim can name.
+pub fn fitting_keys(keys: impl IntoIterator<Item = Key>) -> Vec<Key> {
+    let mut fitting: Vec<Key> = Vec::new();
+    let mut bytes = 0;
+    for key in keys {
+        if fitting.contains(&key) {
+            continue;
+        }
+        bytes += key.as_bytes().len();
+        if bytes > KEY_BYTES_MAX || fitting.len() == CLAIM_KEYS_MAX {
+            break;
+        }
+        fitting.push(key);
+    }
+    fitting
+}
+
+impl Part {
+    /// A copy to keep. The bytes of a command would keep its whole entry in memory.
+    pub(crate) fn copied(&self) -> Self {
+        Self {
+            key: Key::copied(self.key.as_bytes()),
+            mode: self.mode,
+        }
+    }
+}
+
 impl LockSet {
     /// A claim for one lock.
     pub fn one(key: Key, mode: Mode) -> Self {

@@ -200,6 +200,34 @@ macro_rules! schema {
                 check: check_limit_definition(name, group, *max),
                 needs: RequiredRight::Everything(Verb::Admin), counted: false;
 
+                /// Add a limit that allows so many permits in any period, or change its maximum.
+                SetRateLimit {
+                    /// The name of the limit.
+                    name: String = LIMIT_NAME,
+                    /// The pairs that a claim must have.
+                    group: Group = GROUP,
+                    /// The most permits for each combination of values. `None` counts without a bound.
+                    max: Option<u32> = { CAPACITY unless NO_MAXIMUM },
+                    /// How long each grant counts, in milliseconds of agreed time.
+                    period_ms: u64 = PERIOD_MS,
+                }
+                /// Adds a limit with a period, or changes its maximum.
+                native: SET_RATE_LIMIT = 0x704d, log: [47], since: VERSION_0_3,
+                check: check_limit_definition(name, group, *max).and(check_rate_period(*period_ms)),
+                needs: RequiredRight::Everything(Verb::Admin), counted: false;
+
+                /// Replace the taints of all paths that begin with a prefix.
+                TaintPrefix {
+                    /// The prefix, as `Key::for_path_prefix` makes it.
+                    prefix: Key = KEY_VALUES,
+                    /// The taints. None removes them.
+                    taints: Tags = [TAINTS],
+                }
+                /// Replaces the taints of a prefix, which is the single pair `_prefix`.
+                native: TAINT_PREFIX = 0x704c, log: [46], since: VERSION_0_3,
+                check: check_prefix_key(prefix),
+                needs: right_for_locks(Verb::Force, [prefix]), counted: false;
+
                 /// Remove an override, or a limit with its overrides.
                 RemoveLimit {
                     /// The name of the limit, or of an override as `LIMIT/OVERRIDE`.

@@ -125,10 +125,15 @@ impl<'a> RowSource for LockRows<'a> {
             let tolerated = tolerates.map_or(0, |tolerates| tolerates.as_bytes().len());
             budget.charge_byte_scans(lock.taints(), tolerated / 4);
         }
+        let is_tolerated = |tolerates| {
+            let machine = self.reader.machine;
+            let taints = machine.untolerated_taints(self.reader.zone, lock.key(), tolerates);
+            taints.is_none()
+        };
         let is_selected = sight.contains(lock.key())
             && matches_prefix_and_selector(lock.key(), &listing.prefix, selector)
             && labels.is_none_or(|labels| labels.matches(lock.labels()))
-            && tolerates.is_none_or(|tolerates| tolerates.tolerate(lock.taints()))
+            && tolerates.is_none_or(is_tolerated)
             && lock.has_claims_or_metadata();
         if is_selected && lock.is_shared() {
             let (machine, lock) = (self.reader.machine, (self.reader.zone, lock.key()));

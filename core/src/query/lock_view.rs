@@ -30,5 +30,7 @@ pub(crate) fn lock_text_bytes(view: &LockView) -> usize {
     let metadata = view.card.as_ref().map_or(0, |metadata| {
         metadata.value.len() + metadata.labels.as_bytes().len() + metadata.taints.as_bytes().len()
     });
-    view.key.as_bytes().len() + metadata + people.sum::<usize>()
+    let prefix = view.tainted_prefix.as_ref();
+    let prefix = prefix.map_or(0, |it| it.prefix.len() + it.taints.as_bytes().len());
+    view.key.as_bytes().len() + metadata + prefix + people.sum::<usize>()
 }

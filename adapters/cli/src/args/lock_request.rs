@@ -4,11 +4,11 @@ use super::parsers::{
     parse_duration, parse_lock_mode, parse_lock_name, parse_lock_value, parse_lock_with_mode,
     parse_number, parse_owner, parse_permits, parse_token, parse_ttl, read_private_key,
 };
-use super::{Ttl, pairs_parser, tags_parser};
+use super::{Ttl, pairs_parser, selector_parser, tags_parser};
 use crate::args::holder_name;
 use clap::{ArgGroup, Args};
 use std::time::Duration;
-use tenure_client::{Fence, Key, Mode, Part, Tags};
+use tenure_client::{Fence, Key, Mode, Part, Selector, Tags};
 use tenure_core::base::limits::PERMITS_MAX;
 use tenure_core::base::token::{PrivateKey, TokenText};
 
@@ -17,11 +17,16 @@ pub(crate) const ADVANCED: &str = "Advanced";
 
 /// The arguments of `lock` and `acquire`.
 #[derive(Debug, Args)]
-#[command(group = ArgGroup::new("of_names").args(["shared", "mode", "permits", "overlap"]).multiple(true).requires("names"))]
+#[command(group = ArgGroup::new("of_names").args(["shared", "mode", "permits", "overlap"]).multiple(true).requires("locks"))]
+#[command(group = ArgGroup::new("locks").args(["names", "labels"]).multiple(true))]
 pub(crate) struct ClaimArgs {
     /// Name of the lock, such as deploy/prod or '{env="prod", shard=5u8}'. With several names, all locks are taken together or not at all.
-    #[arg(value_name = "NAME", required_unless_present = "limits", value_parser = parse_lock_name)]
+    #[arg(value_name = "NAME", required_unless_present_any = ["limits", "labels"], value_parser = parse_lock_name)]
     pub(crate) names: Vec<Key>,
+    /// Take any free lock with matching labels, such as kind=android, instead of a named one. See `tenure write`.
+    #[arg(long, value_name = "CONDITION", value_parser = selector_parser(), overrides_with = "labels",
+          conflicts_with_all = ["names", "limits", "or", "and", "overlap", "permits", "value"])]
+    pub(crate) labels: Option<Selector>,
     /// Take a permit of each limit that applies to these pairs, such as repo=web,user=ann. See `tenure limit`.
     #[arg(long, value_name = "PAIRS", value_parser = pairs_parser(), overrides_with = "limits", conflicts_with = "or")]
     pub(crate) limits: Option<Key>,

@@ -1,8 +1,11 @@
 //! `limit`: adds, overrides, lists and removes limits. Also the limits in the output of `explain`.
 
-use crate::args::{ClaimArgs, ServiceArgs, ServiceOutputArgs, group_parser, parse_short_name};
+use crate::args::{
+    ClaimArgs, ServiceArgs, ServiceOutputArgs, group_parser, parse_duration, parse_short_name,
+};
 use crate::commands::paged_list::{ListArgs, ListRow};
 use crate::connect::native_client::{NOTICE_DELAY, connect_client};
+use crate::output::duration::format_duration;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::lock_fields::blocker_to_json;
@@ -11,6 +14,7 @@ use crate::output::table::TablePrinter;
 use crate::output::text::join_with;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use std::time::Duration;
 use tenure_client::{Client, Error, Group, Key, LimitQuery, LimitView, Paging, codes};
 use tenure_core::base::hash::hash64;
 use tenure_core::base::limits::PERMITS_MAX;
@@ -29,7 +33,8 @@ pub(crate) enum LimitCommand {
     #[command(after_help = "\
 Example:
   tenure limit add per-repo --group repo --max 3   # 3 at once for each repo
-  tenure lock --limits repo=web -- ./build.sh      # counts in that limit")]
+  tenure lock --limits repo=web -- ./build.sh      # counts in that limit
+  tenure limit add calls --group customer --max 100 --per 1m")]
     Add {
         /// Name of the limit, such as per-repo.
         #[arg(value_name = "LIMIT", value_parser = parse_short_name)]
@@ -37,6 +42,9 @@ Example:
         /// Pairs that a claim must have, such as user,kind=build. A name without a value counts each value separately.
         #[arg(long, value_name = "NAMES", value_parser = group_parser(), overrides_with = "group")]
         group: Group,
+        /// Make the limit a rate: each grant counts for this time, such as 1m, whenever it is released. At most 24h.
+        #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+        per: Option<Duration>,
         #[command(flatten)]
         setting: LimitSettingArgs,
     },
@@ -109,8 +117,9 @@ pub(crate) async fn run(command: &LimitCommand) -> Result<(), Exit> {
         LimitCommand::Add {
             limit,
             group,
+            per,
             setting,
-        } => set_limit(limit, group, setting).await,
+        } => set_limit(limit, group, *per, setting).await,
         LimitCommand::Override {
             limit,
             pairs,
@@ -121,7 +130,7 @@ pub(crate) async fn run(command: &LimitCommand) -> Result<(), Exit> {
                 return Err(Exit::usage(NO_VALUE));
             }
             let name = name.clone().unwrap_or_else(|| derive_override_name(pairs));
-            set_limit(&format!("{limit}/{name}"), pairs, setting).await
+            set_limit(&format!("{limit}/{name}"), pairs, None, setting).await
         }
         LimitCommand::Ls { limit, list, view } => {
             let client = connect_client(&view.service)?;
@@ -166,9 +175,23 @@ fn derive_override_name(group: &Group) -> String {
         })
 }
 
-async fn set_limit(name: &str, group: &Group, setting: &LimitSettingArgs) -> Result<(), Exit> {
+async fn set_limit(
+    name: &str,
+    group: &Group,
+    period: Option<Duration>,
+    setting: &LimitSettingArgs,
+) -> Result<(), Exit> {
     let client = connect_client(&setting.view.service)?;
-    let is_new = match client.set_limit(name, group.clone(), setting.max.0).await {
+    let max = setting.max.0;
+    let result = match period {
+        None => client.set_limit(name, group.clone(), max).await,
+        Some(period) => {
+            client
+                .set_rate_limit(name, group.clone(), max, period)
+                .await
+        }
+    };
+    let is_new = match result {
         Err(error) if error.is(codes::LIMIT_CONFLICT) && name.contains('/') => {
             return Err(override_conflict_error(&client, name, error).await);
         }
@@ -189,12 +212,14 @@ async fn set_limit(name: &str, group: &Group, setting: &LimitSettingArgs) -> Res
         return print_line(json);
     }
     let verb = if is_new { "Added" } else { "Changed" };
-    let bound = row.max.map(|max| format!("at most {max} at once"));
+    let span = row
+        .period_ms
+        .map(|ms| format!("in any {}", format_duration(ms)));
+    let span = span.as_deref().unwrap_or("at once");
+    let bound = row.max.map(|max| format!("at most {max} {span}"));
     let bound = bound.as_deref().unwrap_or("no maximum");
-    let (group, uncounted) = (
-        terminal_safe_text(row.group.to_string()),
-        row.uncounted.unwrap_or(0),
-    );
+    let group = terminal_safe_text(row.group.to_string());
+    let uncounted = row.uncounted.unwrap_or(0);
     print_line(format!("{verb} {name}: {bound} for each {{{group}}}."))?;
     match uncounted {
         0 => Ok(()),
@@ -255,9 +280,10 @@ impl ListRow<5> for LimitView {
     fn cells(&self) -> [String; 5] {
         let (used, waiting) = (self.used.to_string(), self.waiting.to_string());
         let group = terminal_safe_text(self.group.to_string());
+        let period = self.period_ms.map(|ms| format!("/{}", format_duration(ms)));
         [
             terminal_safe_text(&self.name),
-            format_or_none(self.max),
+            format_or_none(self.max) + &period.unwrap_or_default(),
             used,
             waiting,
             group,
@@ -269,6 +295,7 @@ impl ListRow<5> for LimitView {
             "limit": self.name,
             "group": self.group.to_string(),
             "max": self.max,
+            "per_ms": self.period_ms,
             "used": self.used,
             "waiting": self.waiting,
             "uncounted": self.uncounted,

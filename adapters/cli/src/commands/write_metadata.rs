@@ -3,7 +3,9 @@
 use crate::args::{DryRunArgs, ServiceArgs, parse_lock_name, parse_number, tags_parser};
 use crate::commands::claim::explain::print_dry_run;
 use crate::connect::native_client::connect_client;
+use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
+use crate::output::lock_fields::format_prefix;
 use crate::output::print::{OutputFormat, print_line};
 use clap::Args;
 use tenure_client::{ClientRequest, Key, Tags, Version};
@@ -12,9 +14,9 @@ use tenure_client::{ClientRequest, Key, Tags, Version};
 #[derive(Debug, Args)]
 #[group(id = "what", args = ["value", "labels", "taints"], required = true, multiple = true)]
 pub(crate) struct WriteArgs {
-    /// Name of the lock; it need not be held.
-    #[arg(value_name = "NAME", value_parser = parse_lock_name)]
-    name: Key,
+    /// Name of the lock; it need not be held. With --taints, 'deploy/*' stands for all paths that begin with deploy/.
+    #[arg(value_name = "NAME", value_parser = parse_target)]
+    name: WriteTarget,
     /// Text for other clients; '' removes it.
     #[arg(long, value_name = "TEXT")]
     value: Option<String>,
@@ -33,14 +35,75 @@ pub(crate) struct WriteArgs {
     service: ServiceArgs,
 }
 
+/// The name that is written on.
+#[derive(Clone, Debug)]
+pub(crate) struct WriteTarget {
+    pub(crate) lock: Key,
+    /// What stands before a final `*` outside of quotes.
+    pub(crate) prefix: Option<String>,
+    /// Whether that has another `*` outside of quotes, as in a pattern of the shell.
+    has_inner_star: bool,
+}
+
+fn parse_target(text: &str) -> Result<WriteTarget, String> {
+    let prefix = text.strip_suffix('*');
+    if let Some(quoted) = prefix.filter(|_| text.starts_with('"')) {
+        let path = parse_lock_name(quoted)?.path().unwrap_or_default();
+        return Ok(WriteTarget {
+            lock: Key::from_path(&format!("{path}*")).map_err(|error| error.to_string())?,
+            prefix: Some(path),
+            has_inner_star: false,
+        });
+    }
+    Ok(WriteTarget {
+        lock: parse_lock_name(text)?,
+        prefix: prefix.map(str::to_owned),
+        has_inner_star: prefix.is_some_and(|it| it.contains('*')),
+    })
+}
+
+async fn taint_prefix(write: &WriteArgs, prefix: &str, taints: &Tags) -> Result<(), Exit> {
+    let pattern = format_prefix(prefix);
+    if write.value.is_some() || write.labels.is_some() || write.if_version.is_some() {
+        let quoted = write.name.lock.in_quotes();
+        return Err(Exit::usage(format!(
+            "{pattern} is a prefix, which has only taints; for the one lock of this name, write '{quoted}'"
+        )));
+    }
+    if write.name.has_inner_star {
+        let message =
+            "a prefix has one `*`, at its end; put a beginning with another one in double quotes";
+        return Err(Exit::usage(message));
+    }
+    let client = connect_client(&write.service)?;
+    if write.trial.explain {
+        let request = ClientRequest::TaintPrefix {
+            prefix: Key::for_path_prefix(prefix).map_err(Exit::usage)?,
+            taints: taints.clone(),
+        };
+        return print_dry_run(&client, request, OutputFormat::Table).await;
+    }
+    client.taint_prefix(prefix, taints.clone()).await?;
+    print_line(match taints.is_empty() {
+        true => format!("Removed the taints of {pattern}."),
+        false => format!(
+            "Tainted {pattern}: only claims that tolerate {} are granted. Present holders stay.",
+            terminal_safe_text(taints.to_string())
+        ),
+    })
+}
+
 pub(crate) async fn write_metadata(write: &WriteArgs) -> Result<(), Exit> {
+    if let (Some(prefix), Some(taints)) = (&write.name.prefix, &write.taints) {
+        return taint_prefix(write, prefix, taints).await;
+    }
     let client = connect_client(&write.service)?;
     let request = tenure_client::Write {
         expect: write.if_version.map(Version::new),
         value: write.value.clone().map(Into::into),
         labels: write.labels.clone(),
         taints: write.taints.clone(),
-        ..tenure_client::Write::on(write.name.clone())
+        ..tenure_client::Write::on(write.name.lock.clone())
     };
     if write.trial.explain {
         let (write, proof) = (Box::new(request), None);

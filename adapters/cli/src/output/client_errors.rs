@@ -1,5 +1,6 @@
 //! Turns the errors of the Rust client into messages and exit codes.
 
+use crate::output::duration::{format_duration_rounded_up, to_millis};
 use crate::output::exit::{Code, Exit};
 use crate::output::lock_fields::format_holders;
 use crate::output::suggested_commands;
@@ -29,7 +30,10 @@ pub(crate) fn token_request_error(error: &Error, other: fn(&Error) -> Exit) -> E
 pub(crate) fn error_with_holders(error: &Error) -> Exit {
     let by = error.rejection().map(|no| no.by.as_slice());
     let mut exit = refusal_error(error);
-    exit.message += &format_holders(by.unwrap_or_default());
+    exit.message += &match error.retry_after() {
+        Some(time) => format!("; retry in {}", format_duration_rounded_up(to_millis(time))),
+        None => format_holders(by.unwrap_or_default()),
+    };
     exit
 }
 

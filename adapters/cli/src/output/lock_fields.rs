@@ -8,6 +8,8 @@ use serde_json::{Value, json};
 use tenure_client::{Blocker, Cause, Key, Mode};
 use tenure_core::base::limits::BLOCKERS_SHOWN_MAX;
 use tenure_core::base::value_parsers::has_invisible_char;
+use tenure_core::config::Locks;
+use tenure_core::protocol::key::{encode_path_prefix, format_pattern};
 
 /// The name of a lock for people to read and to paste into a command. With an invisible character
 /// it is in quotes, since only there an escape is read.
@@ -16,6 +18,15 @@ pub(crate) fn format_lock_name(key: &Key) -> String {
     match has_invisible_char(&name) {
         true => key.in_quotes(),
         false => name,
+    }
+}
+
+/// A prefix as `tenure write` reads it: `deploy/*`.
+pub(crate) fn format_prefix(prefix: &str) -> String {
+    let pattern = Locks::Under(encode_path_prefix(prefix).into());
+    match prefix {
+        "" => "*".to_owned(),
+        _ => terminal_safe_text(format_pattern(&pattern)),
     }
 }
 

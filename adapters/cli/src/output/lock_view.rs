@@ -2,7 +2,7 @@
 
 use crate::output::duration::{format_duration, format_optional_duration};
 use crate::output::escape::terminal_safe_text;
-use crate::output::lock_fields::{add_mode_to_json, format_lock_name, format_mode};
+use crate::output::lock_fields::{add_mode_to_json, format_lock_name, format_mode, format_prefix};
 use crate::output::text::{format_ordinal, join_with, to_hex, utf8_lossy};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -18,6 +18,9 @@ pub(crate) fn format_lines(view: &LockView) -> Vec<String> {
     let state = match &*view.holders {
         [] if !view.delays.is_empty() => "closed by a lock delay or a minimum time".to_owned(),
         [] if has_idle_workers(view) => "workers wait for an item".to_owned(),
+        [] if waits_only_for_taints(view) => {
+            "no holder; clients wait until a taint is removed".to_owned()
+        }
         [] if view.waiting > 0 => "no holder, but clients wait".to_owned(),
         [] => "free".to_owned(),
         [one] => format!("{}   fence {}", format_mode_or_permits(view), one.fence),
@@ -51,7 +54,15 @@ pub(crate) fn format_lines(view: &LockView) -> Vec<String> {
         lines.push(format!("  and {more} more waiting"));
     }
     lines.extend(view.card.iter().flat_map(metadata_lines));
+    lines.extend(view.tainted_prefix.iter().map(|it| {
+        let taints = terminal_safe_text(it.taints.to_string());
+        format!("  tainted   {}   {taints}", format_prefix(&it.prefix))
+    }));
     lines
+}
+
+fn waits_only_for_taints(view: &LockView) -> bool {
+    view.waiters.first().is_some_and(|first| first.is_tainted)
 }
 
 fn has_idle_workers(view: &LockView) -> bool {
@@ -132,16 +143,18 @@ fn holder_line(holder: &HolderView, is_one_of_many: bool) -> String {
 }
 
 fn waiter_line((position, waiter): (u64, &WaiterView)) -> String {
-    let (holder_name, since) = (
-        terminal_safe_text(&waiter.holder),
-        format_duration(waiter.waiting_ms),
-    );
+    let holder_name = terminal_safe_text(&waiter.holder);
+    let since = format_duration(waiter.waiting_ms);
+    let reason = match waiter.is_tainted {
+        true => " for a taint to be removed",
+        false => "",
+    };
     let priority = match waiter.priority {
         0 => String::new(),
         priority => format!("   priority {priority}"),
     };
     let (position, ticket) = (format_ordinal(position), waiter.ticket);
-    format!("  {position:<7}   {holder_name}   waiting {since}{priority}   ticket {ticket}")
+    format!("  {position:<7}   {holder_name}   waiting {since}{reason}{priority}   ticket {ticket}")
 }
 
 /// The value, labels and taints of a lock, and its gate.
@@ -177,16 +190,25 @@ pub(crate) fn to_row(view: &LockView) -> [String; 5] {
             terminal_safe_text(&lost.holder),
         ),
         ([], None) if has_idle_workers(view) => ("no item".to_owned(), None, String::new()),
+        ([], None) if view.key.path_prefix().is_some() || waits_only_for_taints(view) => {
+            ("tainted".to_owned(), None, String::new())
+        }
         ([], None) if view.waiting > 0 => ("reserved".to_owned(), None, String::new()),
         ([], None) => ("free".to_owned(), None, String::new()),
     };
-    let (name, waiting) = (format_lock_name(&view.key), view.waiting.to_string());
+    let prefix = view.key.path_prefix();
+    let name = prefix.map_or_else(|| format_lock_name(&view.key), |it| format_prefix(&it));
+    let own = view.card.iter().map(|it| &it.taints);
+    let taints = own.chain(view.tainted_prefix.iter().map(|it| &it.taints));
+    let taints = taints.filter(|it| !it.is_empty());
+    let taints = taints.map(|it| format!("taints {}", terminal_safe_text(it.to_string())));
+    let holder_name = Some(holder_name).filter(|it| !it.is_empty());
     [
         name,
         held,
         format_optional_duration(left),
-        waiting,
-        holder_name,
+        view.waiting.to_string(),
+        join_with(holder_name.into_iter().chain(taints), "   "),
     ]
 }
 
@@ -212,6 +234,7 @@ pub(crate) fn to_json(view: &LockView) -> Value {
             "ticket": waiter.ticket.to_string(),
             "waiting_ms": waiter.waiting_ms,
             "priority": waiter.priority,
+            "tainted": waiter.is_tainted,
         });
         add_mode_to_json(value, waiter.mode)
     };
@@ -244,6 +267,7 @@ pub(crate) fn to_json(view: &LockView) -> Value {
         "waiting": view.waiting,
         "written": written.map(metadata),
         "gate": gate.filter(|gate| *gate > 0),
+        "tainted_prefix": view.tainted_prefix.as_ref().map(|it| json!({ "prefix": it.prefix, "taints": it.taints.to_string() })),
     })
 }
 

@@ -124,7 +124,7 @@ operations! {
         "The holder gives the lock to one waiting client, before all others.",
         headers: CHANGES, required: &["Lock-Token", "to"],
         error_codes: &[codes::HELD, codes::NOT_HELD, codes::FENCE_MISMATCH, codes::NO_SUCH_TICKET, codes::ENTERED, codes::OWNED,
-            codes::CONVERTING, codes::REVOKED, codes::ZONE_CLOSED];
+            codes::CONVERTING, codes::REVOKED, codes::TAINTED, codes::ZONE_CLOSED];
     POST "/v1/locks/{lock}:revoke" revokeLock, force_unlock::revoke => Json(schema_for::<ForcedBody>),
         "Revoke a lock",
         "An operator takes a lock after a time in which its holder can finish. `fence` (or `If-Match`) names the grant.",
@@ -138,6 +138,10 @@ operations! {
         "Write on a lock",
         "Writes a value, labels and taints on a lock, held or free. With a `Lock-Token` it works only while that grant holds the lock.",
         headers: CHANGES, in_example: &["value"], error_codes: &[codes::VERSION_MOVED, codes::NOT_HELD, codes::FENCE_MISMATCH];
+    POST "/v1/locks:write" taintPrefix, metadata::taint_prefix => Json(schema_for::<WrittenBody>),
+        "Freeze all locks with a prefix",
+        "Replaces the `taints` of all paths that begin with `prefix`. Only claims that tolerate them are granted; holders stay. It needs the permission `force` on the whole prefix.",
+        headers: KEYED, required: &["prefix", "taints"], error_codes: &[codes::QUOTA];
     POST "/v1/locks/{lock}:gate" passGate, gate::pass_or_remove_gate => Json(schema_for::<PassedBody>),
         "Check a fence before a write",
         "For a storage that cannot keep fences: the `fence` passes, unless a higher one has passed before.",
@@ -154,7 +158,7 @@ operations! {
         in_example: &["limit"], error_codes: &[codes::QUOTA, codes::INVALID];
     PUT "/v1/limits/{name}" putLimit, limits::put => JsonOrCreated(schema_for::<OneLimitBody>),
         "Add a limit, or change its maximum",
-        "The limit counts later grants only: `uncounted` says how many earlier ones run. No holder loses permits. The group of a limit cannot be changed.",
+        "The limit counts later grants only: `uncounted` says how many earlier ones run. No holder loses permits. Its group and its period cannot be changed.",
         headers: KEYED, required: &["group", "max"], error_codes: &[codes::LIMIT_CONFLICT];
     GET "/v1/limits/{name}" showLimit, limits::show => Json(schema_for::<OneLimitBody>),
         "Show a limit", "The limit with its use and its first 100 overrides.",

@@ -26,7 +26,7 @@ const OVERRIDES_SHOWN_MAX: usize = 100;
 
 requests! {
     LimitsParams { pairs, row_selector, row_sort, limit, cursor, stale }
-    LimitParams { group, max }
+    LimitParams { group, max, per }
 }
 
 /// The fields of a limit, which may be spelled like those of a rule of Willow.
@@ -139,7 +139,15 @@ pub(crate) async fn put(context: Context, params: Box<LimitOrWillowRule>) -> Han
     let detail = "the most permits at once are required: a number, or none";
     let max = params.fields.max;
     let max = max.ok_or_else(|| Problem::missing_field("max", detail))?;
-    let set = ClientRequest::SetLimit { name, group, max };
+    let set = match params.fields.per {
+        None => ClientRequest::SetLimit { name, group, max },
+        Some(period) => ClientRequest::SetRateLimit {
+            name,
+            group,
+            max,
+            period_ms: period.as_ms(),
+        },
+    };
     let status = match context
         .submit_change(context.idempotency_identity()?, set)
         .await?

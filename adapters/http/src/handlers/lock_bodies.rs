@@ -16,7 +16,8 @@ use tenure_core::protocol::command::Lifetime;
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::{LockSet, Part};
 use tenure_core::query::{
-    HolderView, ItemFailure, ItemState, ItemView, LockView, MetadataView, Order, Page, WaiterView,
+    HolderView, ItemFailure, ItemState, ItemView, LockView, MetadataView, Order, Page,
+    TaintedPrefix, WaiterView,
 };
 
 /// The header of an answer to a retry. Such an answer extends no timeout.
@@ -179,6 +180,14 @@ documents! {
             view.card.as_ref().filter(|card| card.version > Version::default()).map(CardBody::of),
         /// The highest fence that has passed the gate, if the lock has one.
         gate?: Option<u64> = view.card.as_ref().and_then(|card| nonzero_fence(card.gate)),
+        /// The longest prefix of the path that has taints. They count like those of the lock.
+        tainted_prefix?: Option<TaintedPrefixBody<'a>> = view.tainted_prefix.as_ref().map(TaintedPrefixBody::of),
+    }
+
+    /// The taints of all paths that begin with a prefix.
+    struct TaintedPrefixBody<'a> of(view: &'a TaintedPrefix) {
+        prefix: &'a str = &view.prefix,
+        taints: String = view.taints.to_string(),
     }
 
     /// The data on a lock.
@@ -224,6 +233,8 @@ documents! {
         ticket: String = view.ticket.to_string(),
         waiting_ms: u64 = view.waiting_ms,
         priority?: u8 = view.priority,
+        /// The claim waits for the removal of a taint. Meanwhile all others go first.
+        tainted?: bool = view.is_tainted,
     }
 
     /// The version of the data on a lock after a change.

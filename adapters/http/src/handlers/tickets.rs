@@ -42,6 +42,8 @@ documents! {
         ahead: Vec<WaiterBody<'a>> = place.ahead.iter().map(WaiterBody::of).collect(),
         /// The estimated remaining wait. null if too little is known.
         eta_ms: Option<u64> = place.eta_ms,
+        /// The taints for whose removal the claim waits.
+        taints?: Option<String> = (!place.taints.is_empty()).then(|| place.taints.to_string()),
     }
 
     /// A cancelled claim.

@@ -23,6 +23,7 @@ pub(crate) fn is_zone_scoped(path: &str) -> bool {
         "limits",
         "queues",
         "claims:withdraw",
+        "locks:write",
     ]
     .iter();
     let address = path.strip_prefix("/v1/").unwrap_or_default();

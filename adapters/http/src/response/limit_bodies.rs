@@ -15,6 +15,8 @@ documents! {
         group: String = view.group.to_string(),
         /// The most permits for each combination of values. null if there is no bound.
         max: Option<u32> = view.max,
+        /// For a rate limit: how long each grant counts.
+        per_ms?: Option<u64> = view.period_ms,
         /// The permits in use.
         used: u64 = view.used,
         /// The claims that wait for permits.

@@ -10,8 +10,8 @@ use tenure_core::node::output::{Failure, NotReady};
 use tenure_core::protocol::answer::{Blocker, LimitFull, Refusal};
 use tenure_core::wire::codes::{self, Code};
 
-/// The value of `Retry-After`, in seconds.
-const RETRY_AFTER_S: u16 = 1;
+/// When to repeat a request that a busy or unavailable server has refused.
+const RETRY_AFTER_MS: u64 = 1_000;
 
 /// What a request is answered.
 pub(crate) type HandlerResult = Result<Response, Problem>;
@@ -36,6 +36,8 @@ pub(crate) struct ProblemDetails {
     /// The capacity of the lock, if the claim names another one.
     capacity: Option<u32>,
     limit: Option<LimitFull>,
+    /// When the next permit of a rate limit returns.
+    next_permit_ms: Option<u64>,
     gate: Option<u64>,
     version: Option<String>,
     slot: Option<Slot>,
@@ -73,8 +75,8 @@ documents! {
         version?: Option<&'a str> = error.version.as_deref(),
         /// The value of `Sent-After` with which a `late` request is repeated.
         sent_after?: Option<u64> = error.slot.filter(|_| error.code == codes::LATE).map(Slot::get),
-        retry_after_ms?: Option<u64> =
-            error.is_retryable_later().then_some(u64::from(RETRY_AFTER_S) * 1_000),
+        /// The earliest time for a retry. After `limited`, send a new `Idempotency-Key`.
+        retry_after_ms?: Option<u64> = error.retry_after_ms(),
         /// The ID of the failed request in the log.
         request?: Option<String> = request.map(|request| request.to_string()),
         /// Warnings about the request.
@@ -177,6 +179,7 @@ impl ProblemDetails {
             position: None,
             capacity: None,
             limit: None,
+            next_permit_ms: None,
             gate: None,
             version: None,
             slot: None,
@@ -186,9 +189,11 @@ impl ProblemDetails {
         })
     }
 
-    fn is_retryable_later(&self) -> bool {
-        self.status == StatusCode::TOO_MANY_REQUESTS
-            || self.status == StatusCode::SERVICE_UNAVAILABLE
+    fn retry_after_ms(&self) -> Option<u64> {
+        let is_temporary = self.status == StatusCode::TOO_MANY_REQUESTS
+            || self.status == StatusCode::SERVICE_UNAVAILABLE;
+        self.next_permit_ms
+            .or(is_temporary.then_some(RETRY_AFTER_MS))
     }
 
     /// Whether the cause is the server, and not the request or the lock.
@@ -201,8 +206,8 @@ impl ProblemDetails {
         let body = ProblemBody::of(self, request);
         let mut response = json_response(self.status, PROBLEM, self.slot, &body);
         let headers = response.headers_mut();
-        if self.is_retryable_later() {
-            headers.insert(header::RETRY_AFTER, RETRY_AFTER_S.into());
+        if let Some(ms) = self.retry_after_ms() {
+            headers.insert(header::RETRY_AFTER, ms.div_ceil(1_000).into());
         }
         if self.status == StatusCode::UNAUTHORIZED {
             headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
@@ -224,6 +229,7 @@ impl Problem {
         let code = codes::of_refusal(&refusal);
         let mut document = ProblemDetails::new(code, refusal.to_string());
         document.slot = Some(slot);
+        document.next_permit_ms = refusal.retry_after_ms();
         match &refusal {
             Refusal::HasCapacity { capacity } => document.capacity = Some(*capacity),
             Refusal::Limited { limit, .. } => document.limit = Some((**limit).clone()),

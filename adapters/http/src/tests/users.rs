@@ -279,8 +279,8 @@ fn allowed(operation: &str) -> [bool; 4] {
         "putLimit" | "removeLimit" | "putOverride" | "removeOverride" => {
             [false, false, false, true]
         }
-        "revokeLock" | "forceUnlock" | "killSession" | "retryItem" | "dropItem" | "retryItems"
-        | "dropItems" => [false, false, true, true],
+        "revokeLock" | "forceUnlock" | "taintPrefix" | "killSession" | "retryItem" | "dropItem"
+        | "retryItems" | "dropItems" => [false, false, true, true],
         "showConfig" | "listChanges" | "listMembers" | "listServers" | "showServer"
         | "showMetrics" | "listUsers" | "saveSnapshot" | "copyHistory" => {
             [false, false, false, true]

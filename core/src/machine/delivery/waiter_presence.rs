@@ -190,6 +190,18 @@ impl Machine {
         if ticket.offered && !ticket.has_caller_at(command_id.node) {
             return Ok(Answer::Offered { ticket: id }); // its client left since
         }
+        if ticket.offered
+            && (self.awaits_taint_review(ticket) || self.is_offer_beyond_limits(ticket))
+        {
+            self.restore_queue_position(at, events);
+            self.budget.allow_at_least_one_lock();
+            self.serve_marked_locks(false, events);
+            let ticket = self.tickets.get(zone, &id).ok_or(Refusal::NoSuchTicket)?;
+            return Ok(match ticket.offered {
+                true => Answer::Offered { ticket: id },
+                false => self.queued_answer(ticket),
+            });
+        }
         if ticket.offered {
             let answer = match self.ticket_owned_refusal(ticket, None) {
                 None => self.grant_ticket(at, events),
@@ -264,20 +276,39 @@ impl Machine {
     /// Returns a claim that was offered its locks or passed over to its position. If that would
     /// make a session wait for itself, the claim goes behind all others, and is refused if that does
     /// not help. The caller must then call [`Self::serve_marked_locks`].
-    fn restore_queue_position(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
+    pub(in crate::machine) fn restore_queue_position(
+        &mut self,
+        at: Ref<Ticket>,
+        events: &mut Vec<Event>,
+    ) {
         self.rejoin_other_queues(at);
         if self.tickets.at(at).offered {
             self.requeue_with_presence(at, PresenceState::Unresponsive); // at the front, the search would find the claim itself
         }
-        if self.deadlock_at_restored_position(at).is_some() {
-            // Also behind claims with the same time.
-            let last = self.stamp.plus(Duration::from_nanos(1));
-            self.update_and_requeue_ticket(at, |ticket| ticket.reset_arrival_time(last));
-            if let Some(deadlock) = self.deadlock_at_restored_position(at) {
-                return self.refuse_ticket(at, deadlock, events);
-            }
+        if self.avoid_deadlock_at_old_turn(at, events) {
+            self.requeue_with_presence(at, PresenceState::Present);
+            self.apply_taints_to_ticket(at, events);
         }
-        self.requeue_with_presence(at, PresenceState::Present);
+    }
+
+    /// Moves the turn of a claim that is set aside behind all others if a session would otherwise wait for
+    /// itself, and refuses the claim if that does not help. Returns whether it still waits.
+    pub(in crate::machine) fn avoid_deadlock_at_old_turn(
+        &mut self,
+        at: Ref<Ticket>,
+        events: &mut Vec<Event>,
+    ) -> bool {
+        if self.deadlock_at_restored_position(at).is_none() {
+            return true;
+        }
+        // Also behind claims with the same time.
+        let last = self.stamp.plus(Duration::from_nanos(1));
+        self.update_and_requeue_ticket(at, |ticket| ticket.reset_arrival_time(last));
+        let Some(deadlock) = self.deadlock_at_restored_position(at) else {
+            return true;
+        };
+        self.refuse_ticket(at, deadlock, events);
+        false
     }
 
     /// The deadlock that a passed-over claim would close at its own position.

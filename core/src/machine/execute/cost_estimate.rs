@@ -89,6 +89,7 @@ impl Machine {
                 Some(RequestOutcome::Waiting(at)) => self.lock_count_to_serve(*at),
                 Some(_) | None => 0,
             },
+            Operation::SetRateLimit { .. } => self.workers.distinct_request_count_in(zone),
             Operation::SetLimit { .. } | Operation::RemoveLimit { .. }
                 if self.has_search_cache() =>
             {
@@ -109,6 +110,7 @@ impl Machine {
             | Operation::Kill(_)
             | Operation::Resize { .. }
             | Operation::Write(_)
+            | Operation::TaintPrefix { .. }
             | Operation::Pass { .. }
             | Operation::RetryItem { .. }
             | Operation::DropItem { .. }

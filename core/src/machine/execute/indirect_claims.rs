@@ -30,7 +30,7 @@ use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Event, Refusal, Table as QuotaTable};
 use crate::protocol::command::{Acquire, Command, Mode};
 use crate::protocol::key::{
-    Key, KeyKind, LIMIT_NAME, TOLERATES_NAME, Value, is_limit_counter, reserved_pair_text,
+    KeyKind, LIMIT_NAME, TOLERATES_NAME, Value, is_limit_counter, reserved_pair_text,
 };
 use crate::protocol::lock_set::{LockSet, Part};
 use alloc::borrow::Cow;
@@ -259,20 +259,17 @@ impl Machine {
             ResolvedLocks::Free { parts, turn } => {
                 turn.iter()
                     .for_each(|it| self.items.advance_round_robin(zone, it));
-                let claimed = self.ensure_lock_records(zone, &parts);
+                let mut claimed = self.ensure_lock_records(zone, &parts);
+                self.charge_rate_limits(zone, &options.holder, &mut claimed);
                 let grant = self.grant_without_waiting(&claimed, options, (command, from));
                 self.granted_answer(grant, client_visible_locks(parts))
             }
             ResolvedLocks::Blocked(part) => {
                 let claimed = self.ensure_lock_records(zone, &[part]);
-                // The command's bytes would keep its whole entry in memory.
-                let copy = |part: &Part| Part {
-                    key: Key::copied(part.key.as_bytes()),
-                    mode: part.mode,
-                };
                 let requested = acquire.requested_locks();
-                options.requested =
-                    Some(Box::new(LockSet::from_sorted(requested.iter().map(copy))));
+                options.requested = Some(Box::new(LockSet::from_sorted(
+                    requested.iter().map(Part::copied),
+                )));
                 let (ticket, action) = ((origin.ticket_id(), zone), TicketAction::Acquire(options));
                 self.enqueue_claim(&claimed, ticket, acquire.wait_ms, action, from)
             }
@@ -465,6 +462,27 @@ impl Machine {
                 events.push(Event::Offered { ticket });
             }
         }
+    }
+
+    /// Whether a limit was lowered or added since a claim was offered its locks, and has no room for it.
+    pub(in crate::machine) fn is_offer_beyond_limits(&self, ticket: &Ticket) -> bool {
+        let own = ticket.requested_locks().and_then(LockSet::indirect);
+        let Some(own) = own.filter(|_| self.level >= Level::VERSION_0_3) else {
+            return false;
+        };
+        let offered: Vec<Ref<Lock>> = self.claimed_locks(ticket).map(|it| it.lock).collect();
+        let mut keys = offered.iter().map(|at| &*self.locks.at(*at).key);
+        let channel = keys.find(|key| KeyKind::of(key) == KeyKind::Channel);
+        let pairs = channel.unwrap_or(own.key.as_bytes());
+        let permits = own.key.limit_permits().unwrap_or(1);
+        let has_room = |counter: &Part| {
+            let found = self.locks.find(ticket.zone, counter.key.as_bytes());
+            let capacity = u64::from(counter.mode.to_hash_fields().2);
+            found
+                .is_some_and(|at| offered.contains(&at) && self.locks.permits_taken(at) <= capacity)
+        };
+        let counters = self.applicable_counters(ticket.zone, pairs, permits);
+        !counters.is_ok_and(|all| all.iter().all(has_room))
     }
 
     /// Lets an indirect claim without an offer wait for these locks instead of its present ones. The

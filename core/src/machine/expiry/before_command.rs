@@ -38,6 +38,7 @@ impl Operation {
             Self::Acquire(Acquire { wait_ms: 1.., .. })
                 | Self::Convert(Convert { wait_ms: 1.., .. })
                 | Self::SetLimit { .. }
+                | Self::SetRateLimit { .. }
                 | Self::RemoveLimit { .. }
         ) || matches!(self, Self::Acquire(acquire) if acquire.parts.is_for_item())
     }

@@ -17,6 +17,8 @@ pub enum UnfinishedWork {
     Session,
     /// The claims that wait for a changed limit are reviewed.
     LimitReview,
+    /// The waiting claims of a zone are reviewed after a change of taints.
+    TaintReview,
     /// The waiting claims are checked after a right or a server was taken away.
     ClaimRecheck,
 }
@@ -68,6 +70,7 @@ impl Machine {
             DeferredTask::Queue(_) => UnfinishedWork::Queue,
             DeferredTask::Session(_) => UnfinishedWork::Session,
             DeferredTask::Review(_) => UnfinishedWork::LimitReview,
+            DeferredTask::TaintReview(_) => UnfinishedWork::TaintReview,
         });
         deferred.chain(self.recheck.map(|_| UnfinishedWork::ClaimRecheck))
     }
@@ -78,7 +81,7 @@ impl Machine {
             _ if self.level < Level::SENDER_TIME => ZoneId::default(),
             DeferredTask::Queue(at) => self.locks.at(self.queues.at(at).lock).zone,
             DeferredTask::Session(at) => self.sessions.at(at).zone,
-            DeferredTask::Review((zone, _)) => zone,
+            DeferredTask::Review((zone, _)) | DeferredTask::TaintReview(zone) => zone,
         };
         self.deferred.push(zone, work);
     }
@@ -111,6 +114,7 @@ impl Machine {
                 DeferredTask::Session(session) => self.clean_up_session(session, events),
                 DeferredTask::Queue(queue) => self.resume_postponed_queue(queue, events),
                 DeferredTask::Review(limit) => self.continue_limit_review(limit, events),
+                DeferredTask::TaintReview(zone) => self.continue_taint_review(zone, events),
             }
             // A queue may have nothing to serve any more, and still takes time.
             if self.level >= Level::SENDER_TIME {

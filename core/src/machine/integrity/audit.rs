@@ -168,7 +168,7 @@ impl Machine {
         )?;
         let queues = self.queues.iter().filter(|(_, it)| it.is_deferred).count();
         ensure(
-            queues + over + self.reviews.len() == self.deferred.len(),
+            queues + over + self.reviews.len() + self.taint_reviews.len() == self.deferred.len(),
             "a line that can be served is being worked on",
         )
     }

@@ -56,7 +56,9 @@ fn prefix_upper_bound(prefix: &[u8]) -> Vec<u8> {
 impl LimitUsageScan {
     /// Begins to count for limits whose views are unused.
     pub(crate) fn new(zone: ZoneId, mut views: Vec<LimitView>, named: Option<&str>) -> Self {
-        let named = views.iter_mut().find(|view| Some(&*view.name) == named);
+        let named = views
+            .iter_mut()
+            .find(|view| Some(&*view.name) == named && view.period_ms.is_none());
         let named = named.map(|view| {
             view.uncounted = Some(0);
             view.name.clone()

@@ -23,12 +23,14 @@ pub struct LimitView {
     pub group: Group,
     /// The most permits for each combination of values. `None` counts without a bound.
     pub max: Option<u32>,
+    /// How long a grant counts, in milliseconds, if the limit is a rate.
+    pub period_ms: Option<u64>,
     /// The permits in use.
     pub used: u64,
     /// The claims that wait for permits.
     pub waiting: u64,
     /// The grants that the limit does not count, because they are older than it. It is only known if
-    /// the query names this limit.
+    /// the query names this limit, and that is no rate.
     pub uncounted: Option<u64>,
     /// Whether overrides count instead of this limit, for the pairs that the query names.
     pub is_replaced: bool,
@@ -48,6 +50,7 @@ impl LimitView {
             name: limit.name.to_string(),
             group: limit.group.clone(),
             max: limit.max,
+            period_ms: limit.period_ms,
             used: 0,
             waiting: 0,
             uncounted: None,

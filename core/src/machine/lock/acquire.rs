@@ -34,6 +34,7 @@ impl Machine {
             self.reenter_grant(grant, delay_ms);
             return Ok(self.granted_answer(grant, self.held_lock_set(grant)));
         }
+        self.check_overtakes_no_returning_claim(zone, &found)?;
         let queue_key = QueueKey::for_claim(self.stamp, acquire.priority, origin.ticket_id());
         let holder = self.holder_name_to_store(command, acquire, session);
         let claim = ClaimPlanInput {

@@ -24,7 +24,7 @@ use alloc::vec::Vec;
 use core::mem::take;
 
 impl Ticket {
-    fn set_any_of_claim(&mut self, is_any_of: bool) {
+    pub(super) fn set_any_of_claim(&mut self, is_any_of: bool) {
         if let TicketAction::Acquire(options) = &mut self.action {
             options.any = is_any_of;
         }
@@ -102,28 +102,14 @@ impl Machine {
     /// Lets a claim for any wait for one of its locks only. The caller must then call
     /// [`Self::serve_marked_locks`].
     pub(in crate::machine) fn narrow_ticket_to_lock(&mut self, at: Ref<Ticket>, lock: Ref<Lock>) {
-        self.record_ticket_event_filtered(at, LockEventKind::Left, |other| other != lock);
         let ticket = self.tickets.at(at);
-        let zone = ticket.zone;
         let others = ticket.presence.is_some().then(|| {
             let chosen = &*self.locks.at(lock).key;
             let parts = self.requested_lock_set(ticket);
             let others = parts.iter().filter(|part| part.key.as_bytes() != chosen);
             others.cloned().collect()
         });
-        let entries = self.queues.entries_of(ticket);
-        let is_of = |entry: &QueueEntry| self.queues.at(entry.queue).lock == lock;
-        let entries: Vec<(Ref<QueueEntry>, bool)> =
-            entries.map(|(at, entry)| (at, is_of(entry))).collect();
-        for (entry, is_chosen) in entries {
-            if is_chosen {
-                self.queues.set_next_claim_entry(entry, None);
-                self.tickets
-                    .update(at, |ticket| ticket.entries = Some(entry));
-            } else {
-                self.remove_queue_entry(entry, false, zone);
-            }
-        }
+        self.leave_queues(at, |other| other != lock);
         self.tickets
             .update(at, |ticket| ticket.set_any_of_claim(false));
         if let Some(callers) = self.tickets.presence_mut(at) {
@@ -131,46 +117,74 @@ impl Machine {
         }
     }
 
+    /// Takes a claim for any out of the queues of some of its locks, but not of all. The caller must then
+    /// call [`Self::serve_marked_locks`].
+    pub(super) fn leave_queues(&mut self, at: Ref<Ticket>, is_left: impl Fn(Ref<Lock>) -> bool) {
+        self.record_ticket_event_filtered(at, LockEventKind::Left, &is_left);
+        let ticket = self.tickets.at(at);
+        let zone = ticket.zone;
+        let entries = self.queues.entries_of(ticket).map(|(at, _)| at);
+        let mut entries: Vec<Ref<QueueEntry>> = entries.collect();
+        entries.retain(|entry| {
+            let stays = !is_left(self.lock_of_queue_entry(*entry));
+            if !stays {
+                self.remove_queue_entry(*entry, false, zone);
+            }
+            stays
+        });
+        self.set_queue_entries(at, entries);
+    }
+
     /// Returns a claim for any to the queues of its other locks, because the offer of one was not
-    /// answered. It skips locks that are shared in another way by then, and those for which the
-    /// zone has no room. The caller must then call [`Self::serve_marked_locks`].
+    /// answered. The caller must then call [`Self::serve_marked_locks`].
     pub(in crate::machine) fn rejoin_other_queues(&mut self, at: Ref<Ticket>) {
-        let zone = self.tickets.at(at).zone;
         let callers = self.tickets.presence_mut(at).as_mut();
         let others = callers.map_or_else(Vec::new, |callers| take(&mut callers.other_locks));
+        let taints = self.tickets.at(at).taints.as_ref();
+        let has_skipped = taints.is_some_and(|it| !it.skipped_locks.is_empty());
+        if self.join_queues(at, others) || has_skipped {
+            self.tickets
+                .update(at, |ticket| ticket.set_any_of_claim(true));
+        }
+    }
+
+    /// Adds a claim for any to the queues of more locks, and returns whether there was one. It drops locks
+    /// that are shared in another way by then, and those for which the zone has no room.
+    pub(super) fn join_queues(&mut self, at: Ref<Ticket>, parts: Vec<Part>) -> bool {
+        let zone = self.tickets.at(at).zone;
         let before = self.queues.entries_of(self.tickets.at(at));
         let mut entries: Vec<Ref<QueueEntry>> = before.map(|(at, _)| at).collect();
-        let old_len = entries.len();
-        for part in others {
+        let mut joined = Vec::new();
+        for part in parts {
             let found = self.locks.find(zone, part.key.as_bytes());
             let is_open = found.is_none_or(|lock| self.check_sharing_kind(lock, part.mode).is_ok());
             if is_open && self.exceeded_zone_limit(zone, 1, false).is_none() {
                 let lock = self.ensure_lock_record(zone, found, &part);
                 entries.push(self.add_queue_entry(at, ClaimedLock::new(lock, part.mode), None));
+                joined.push(lock);
             }
         }
-        if entries.len() == old_len {
-            return;
+        if joined.is_empty() {
+            return false;
         }
-        let lock_at = |at: Ref<QueueEntry>| self.queues.at(self.queues.entry(at).queue).lock;
-        let queues_again: Vec<Ref<Lock>> = entries
-            .iter()
-            .skip(old_len)
-            .map(|at| lock_at(*at))
-            .collect();
-        let key = |at: &Ref<QueueEntry>| &self.locks.at(lock_at(*at)).key;
+        let key = |at: &Ref<QueueEntry>| &self.locks.at(self.lock_of_queue_entry(*at)).key;
         entries.sort_by(|one, other| key(one).cmp(key(other)));
+        self.set_queue_entries(at, entries);
+        self.record_ticket_event_filtered(at, LockEventKind::Waits, |lock| joined.contains(&lock));
+        true
+    }
+
+    fn lock_of_queue_entry(&self, at: Ref<QueueEntry>) -> Ref<Lock> {
+        self.queues.at(self.queues.entry(at).queue).lock
+    }
+
+    /// Links the entries of a claim, which are in the order of their keys.
+    fn set_queue_entries(&mut self, at: Ref<Ticket>, entries: Vec<Ref<QueueEntry>>) {
         let mut next = None;
         for entry in entries.into_iter().rev() {
             self.queues.set_next_claim_entry(entry, next);
             next = Some(entry);
         }
-        self.tickets.update(at, |ticket| {
-            ticket.entries = next;
-            ticket.set_any_of_claim(true);
-        });
-        self.record_ticket_event_filtered(at, LockEventKind::Waits, |lock| {
-            queues_again.contains(&lock)
-        });
+        self.tickets.update(at, |ticket| ticket.entries = next);
     }
 }

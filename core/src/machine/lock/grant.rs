@@ -125,15 +125,20 @@ impl Machine {
         Some(self.grace.effective_deadline(deadline))
     }
 
+    /// Assigns the next fence of a zone.
+    pub(in crate::machine) fn next_fence(&mut self, zone: ZoneId) -> Fence {
+        let zone_state = self.zones.entry(zone).or_default();
+        zone_state.fence = zone_state.fence.next();
+        zone_state.fence
+    }
+
     /// Makes a grant of locks that are free for it. `claimed` is in the order of their keys.
     pub(in crate::machine) fn create_grant(
         &mut self,
         claimed: &[ClaimedLock],
         terms: GrantTerms,
     ) -> Ref<Grant> {
-        let zone_state = self.zones.entry(terms.zone).or_default();
-        zone_state.fence = zone_state.fence.next();
-        let fence = zone_state.fence;
+        let fence = self.next_fence(terms.zone);
         let at = self.grants.next_free_ref();
         let (expiry, requests) = (self.initial_expiry(&terms, at), terms.answered);
         let (names, owner_len) = Grant::pack_names(terms.options.holder, &terms.options.owner);

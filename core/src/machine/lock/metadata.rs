@@ -2,10 +2,7 @@
 //! is held or not.
 //!
 //! Holders use the value to leave data for each other (the value block of the classical lock
-//! managers). Labels help to find locks. Taints keep out claims that do not tolerate them.
-//!
-//! Taints are checked when a claim is made, not when it is served. So the operator sees at once
-//! which claims are refused, and claims that already wait stay.
+//! managers). Labels help to find locks. Taints keep claims out (`taints.rs`).
 
 use crate::base::ids::{Fence, Version, ZoneId};
 use crate::collections::record_table::Ref;
@@ -139,25 +136,6 @@ impl Machine {
         }
     }
 
-    /// Refuses a claim for a tainted lock if the claim does not tolerate the taints.
-    pub(in crate::machine) fn check_taints(
-        &self,
-        zone: ZoneId,
-        parts: &LockSet,
-        by: &Tags,
-    ) -> Result<(), Refusal> {
-        if self.metadata.len() == 0 {
-            return Ok(());
-        }
-        let keys = parts.iter().map(|part| part.key.as_bytes());
-        let records = keys.filter_map(|key| self.metadata.get(zone, key));
-        let mut tainted = records.filter(|metadata| !by.tolerate(&metadata.taints));
-        let taints = tainted
-            .next()
-            .map(|metadata| Tags::from_canonical(&metadata.taints));
-        taints.map_or(Ok(()), |taints| Err(Refusal::Tainted { taints }))
-    }
-
     /// Writes data on a lock, if it has the version that the writer expects.
     pub(in crate::machine) fn write_metadata(
         &mut self,
@@ -167,7 +145,9 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let new = self.plan_metadata_write(origin, command.zone, write)?;
-        let old = self.metadata.get(new.zone, &new.key).map(|old| old.version);
+        let old = self.metadata.get(new.zone, &new.key);
+        let has_new_taints = *new.taints != *old.map_or(&[][..], |old| &old.taints);
+        let old = old.map(|old| old.version);
         let version = new.version;
         self.metadata.put(new);
         if old.unwrap_or_default().max(version) > Version::default() {
@@ -176,6 +156,9 @@ impl Machine {
         if write.taints.is_some() {
             self.items
                 .clear_worker_verdicts(command.zone, write.key.as_bytes());
+        }
+        if has_new_taints {
+            self.begin_taint_review(command.zone, events);
         }
         self.serve_workers_of_channel(command.zone, &write.key, events);
         Ok(Answer::Written { version })

@@ -82,6 +82,12 @@ impl Machine {
         if !waits || claimed.iter().all(|claimed| claimed.held_mode.is_none()) {
             return Err(Refusal::NoSuchTicket);
         }
+        if self.awaits_taint_review(ticket) {
+            return Err(Refusal::Outdated);
+        }
+        if let Some(taints) = self.taints_against_ticket(ticket) {
+            return Err(Refusal::Tainted { taints });
+        }
         if let Some(owned) = self.ticket_owned_refusal(ticket, Some(grant)) {
             return Err(owned);
         }

@@ -129,6 +129,7 @@ impl Machine {
             deadline: self.stamp.plus(Duration::from_millis(wait_ms)),
             offered: false,
             presence: None,
+            taints: None,
             requester,
         };
         self.tickets.insert(ticket, &mut self.sessions);
@@ -180,7 +181,13 @@ impl Machine {
         self.recheck_claim_rights(at);
         let alive = self.is_ticket_alive(self.tickets.at(at)) || self.extend_worker_wait(at);
         let ticket = self.tickets.at(at);
-        if alive && ticket.is_passed_over() {
+        if alive && self.awaits_taint_review(ticket) {
+            return match self.try_spend_budget_on_ticket(at, false) {
+                true => self.apply_taints_to_ticket(at, events),
+                false => self.defer_serving_queue(queue_at),
+            };
+        }
+        if alive && ticket.is_set_aside() {
             return; // and so is each claim behind it
         }
         if alive && let Some(owned) = self.ticket_owned_refusal(ticket, None) {
@@ -315,7 +322,7 @@ impl Machine {
     ) -> Answer {
         let has_callers = self.prune_and_check_callers(at);
         let ticket = self.tickets.at(at);
-        let claimed: Vec<ClaimedLock> = self.claimed_locks(ticket).collect();
+        let mut claimed: Vec<ClaimedLock> = self.claimed_locks(ticket).collect();
         let ticket = self.remove_ticket(at);
         let (session, request, answered) = (
             ticket.session(),
@@ -328,6 +335,9 @@ impl Machine {
             TicketAction::Acquire(mut options) => {
                 if !has_callers && session.is_some() {
                     options.lifetime = Lifetime::Session;
+                }
+                if options.requested.is_some() {
+                    self.charge_rate_limits(ticket.zone, &options.holder, &mut claimed);
                 }
                 let terms = GrantTerms {
                     zone: ticket.zone,

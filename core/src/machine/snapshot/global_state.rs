@@ -3,6 +3,7 @@
 
 use super::limit_reviews::{read_limit_review, write_limit_review};
 use super::primitives::{ReadResult, SnapshotReadError, StateReader, StateWriter};
+use super::taints::{read_taint_review, write_taint_review};
 use crate::base::feature_level::Level;
 use crate::base::ids::{
     Ballot, Boot, Epoch, Fence, NodeId, Round, SessionId, Slot, TicketId, ZoneId,
@@ -307,6 +308,10 @@ fn write_deferred_task(to: &mut StateWriter<'_>, machine: &Machine, work: Deferr
             to.u8(3);
             write_limit_review(to, machine, limit);
         }
+        DeferredTask::TaintReview(zone) => {
+            to.u8(5);
+            write_taint_review(to, machine, zone);
+        }
     }
 }
 
@@ -345,6 +350,7 @@ pub(super) fn read_deferred_task(
             return Ok(());
         }
         3 if from.version >= 13 => read_limit_review(from, machine)?,
+        5 if from.version >= 14 => read_taint_review(from, machine)?,
         other => {
             return from.invalid_value_error(
                 1,

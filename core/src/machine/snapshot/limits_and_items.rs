@@ -18,7 +18,7 @@ use crate::machine::limit::Limit;
 use crate::machine::store::RoundRobinCursor;
 use crate::machine::work_queue::{Item, ItemFailure, ItemState};
 use crate::machine::{Machine, len_to_u64};
-use crate::protocol::command::check_limit_definition;
+use crate::protocol::command::{check_limit_definition, check_rate_period};
 use crate::protocol::key::{Key, check_limit_or_queue_name};
 use crate::protocol::limit_group_pattern::Group;
 use crate::protocol::lock_set::{LockSet, Part};
@@ -32,6 +32,10 @@ pub(super) const FULL_NAME_BYTES_MAX: usize = 2 * LIMIT_NAME_BYTES_MAX + 1;
 impl SnapshotRecord for Limit {
     fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
+        if let Some(period_ms) = self.period_ms {
+            to.short_string(&[]); // no limit has an empty name
+            to.u64(period_ms);
+        }
         to.short_string(self.name.as_bytes());
         to.string(self.group.as_key().as_bytes());
         to.optional_u64(self.max.map(u64::from));
@@ -39,9 +43,17 @@ impl SnapshotRecord for Limit {
 
     fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         let narrow = |max| u32::try_from(max).unwrap_or(u32::MAX);
+        let zone = ZoneId::new(from.u32()?);
+        let mut name = read_text(from, FULL_NAME_BYTES_MAX)?;
+        let mut period_ms = None;
+        if name.is_empty() && from.version >= 14 {
+            period_ms = Some(from.u64()?);
+            name = read_text(from, FULL_NAME_BYTES_MAX)?;
+        }
         Ok(Self {
-            zone: ZoneId::new(from.u32()?),
-            name: read_text(from, FULL_NAME_BYTES_MAX)?.into(),
+            zone,
+            name: name.into(),
+            period_ms,
             group: Group::from_key(Key::copied(read_lock_key(from)?)),
             max: from.optional_u64()?.map(narrow),
         })
@@ -52,7 +64,10 @@ impl Restorable for Limit {
     fn check_references(&self, machine: &Machine) -> ValidationResult {
         check_zone_exists(machine, self.zone)?;
         let is_valid = check_limit_definition(&self.name, &self.group, self.max).is_ok();
-        ensure(is_valid, "a valid limit")
+        let has_valid_period = self
+            .period_ms
+            .is_none_or(|ms| check_rate_period(ms).is_ok());
+        ensure(is_valid && has_valid_period, "a valid limit")
     }
 }
 

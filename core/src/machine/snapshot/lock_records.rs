@@ -5,6 +5,7 @@
 
 use super::limits_and_items::{read_requested_locks, write_requested_locks};
 use super::primitives::{ReadResult, StateReader, StateWriter};
+use super::taints::{read_ticket_taints, write_ticket_taints};
 use super::users::{read_owner, read_user_ref, write_owner, write_user_ref};
 use crate::base::ids::{Fence, RequestId, RequestSeq, TicketId, Version, ZoneId};
 use crate::base::limits::{
@@ -387,6 +388,7 @@ impl SnapshotRecord for Ticket {
         write_requested_locks(to, self.requested_locks());
         write_claim_value(to, options.value.as_deref());
         write_owner(to, &options.owner);
+        write_ticket_taints(to, self.taints.as_deref());
         // Claims of the first level have no `callers`, and keep their old format.
         let known = if self.presence.is_some() { 3 } else { 0 };
         match &self.requester {
@@ -417,6 +419,7 @@ impl SnapshotRecord for Ticket {
         let (requested, requester) = read_requested_locks(from, requester)?;
         let (value, requester) = read_claim_value(from, requester)?;
         let (owner, requester) = read_owner(from, requester)?;
+        let (taints, requester) = read_ticket_taints(from, requester)?;
         let options = GrantOptions {
             lifetime: life,
             holder: holder.into(),
@@ -457,6 +460,7 @@ impl SnapshotRecord for Ticket {
             offered,
             action: converts.map_or(TicketAction::Acquire(options), TicketAction::Convert),
             presence: callers.map(Box::new),
+            taints,
             requester,
         })
     }

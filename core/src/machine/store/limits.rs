@@ -20,6 +20,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
+use smallvec::SmallVec;
 
 /// A search begins with room for so many limits, because growing costs as much as finding one.
 const USUAL_LIMITS: usize = 16;
@@ -35,6 +36,7 @@ pub(in crate::machine) struct LimitStore {
     /// The slots of the overrides of each limit that has some, by the slot of the limit.
     overrides: BTreeMap<u32, BTreeSet<u32>>,
     counts: ZoneCounts,
+    rate_count: usize,
 }
 
 tables!(LimitStore in limit_store: NamedTable<Limit> { Limit in table });
@@ -115,27 +117,41 @@ impl LimitStore {
             .map(Ref::raw)
     }
 
-    fn limit_at_trie_node(
+    /// The limits with this group, ordered by period.
+    fn limits_at_trie_node(
         &self,
         hash: u64,
         zone: ZoneId,
         overridden: Option<&str>,
         group: &[u8],
-    ) -> Option<Ref<Limit>> {
+    ) -> SmallVec<[Ref<Limit>; 2]> {
+        let mut found = SmallVec::<[Ref<Limit>; 2]>::new();
         self.by_path.find(hash, |at| {
             let limit = self.table.at(at);
-            limit.zone == zone
+            let is_at_node = limit.zone == zone
                 && limit.overridden_name() == overridden
-                && limit.group.as_key().as_bytes() == group
-        })
+                && limit.group.as_key().as_bytes() == group;
+            found.extend(is_at_node.then_some(at));
+            // Only periods let limits share a group.
+            is_at_node && !self.has_rates()
+        });
+        found.sort_unstable_by_key(|at| self.table.at(*at).period_ms);
+        found.dedup();
+        found
     }
 
-    /// The limit with the same group, or the override of the same limit with the same group.
+    /// The limit with the same group and period, or the override of the same limit with the same group.
     pub(crate) fn find_same_group(&self, limit: &Limit) -> Option<&Limit> {
         let (_, hash) = trie_path_hashes(self.hasher(), limit);
         let group = limit.group.as_key().as_bytes();
-        let found = self.limit_at_trie_node(hash, limit.zone, limit.overridden_name(), group);
-        found.map(|at| self.table.at(at))
+        let found = self.limits_at_trie_node(hash, limit.zone, limit.overridden_name(), group);
+        let mut found = found.into_iter().map(|at| self.table.at(at));
+        found.find(|other| other.period_ms == limit.period_ms)
+    }
+
+    /// Whether a limit of any zone has a period.
+    pub(crate) const fn has_rates(&self) -> bool {
+        self.rate_count > 0
     }
 
     /// The limits and overrides that apply to a claim with these pairs. Overrides follow their limit.
@@ -187,9 +203,7 @@ impl LimitStore {
                 step.encode(&mut search.path);
                 let hash = self.hasher().hash(search.zone, &search.path);
                 let group = search.path.get(search.root..).unwrap_or_default();
-                if let Some(at) =
-                    self.limit_at_trie_node(hash, search.zone, search.overridden, group)
-                {
+                for at in self.limits_at_trie_node(hash, search.zone, search.overridden, group) {
                     self.collect_limit_and_overrides(search, at);
                 }
                 if self.is_inner_trie_node(hash) {
@@ -242,6 +256,7 @@ impl LimitStore {
             node.or_insert((hash, 0)).get_mut().1 += 1;
         }
         self.counts.add(table.at(at).zone, 1);
+        self.rate_count += usize::from(table.at(at).period_ms.is_some());
     }
 
     /// Removes an override, or a limit with its overrides. Returns the number of those.
@@ -277,6 +292,7 @@ impl LimitStore {
             }
         }
         self.counts.subtract(limit.zone, 1);
+        self.rate_count -= usize::from(limit.period_ms.is_some());
     }
 
     /// Builds the indexes, after a snapshot was read.
@@ -288,7 +304,11 @@ impl LimitStore {
             let is_unique = self.find_same_group(limit).is_none();
             ensure(is_unique, "no two limits have the same group")?;
             let mut overridden = limit.overridden_name().into_iter();
-            let has_limit = overridden.all(|name| self.table.find(limit.zone, name).is_some());
+            let has_limit = overridden.all(|name| {
+                self.table
+                    .get(limit.zone, name)
+                    .is_some_and(|it| it.period_ms == limit.period_ms)
+            });
             ensure(has_limit, "an override has a limit")?;
             self.index_limit(at);
         }

@@ -1,24 +1,80 @@
 //! The data on locks, and its size in each zone.
 
 use super::zone_quota_usage::ZoneCounts;
+use crate::base::ids::ZoneId;
+use crate::base::lock_name_pairs::{PATH_START, escaped_path_prefix};
 use crate::collections::hash_index::NameHasher;
 use crate::collections::named_table::NamedTable;
+use crate::collections::record_table::Ref;
 use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::store::records::LockMetadata;
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 
 /// The locks that have data or a gate, whether they are held or not.
 #[derive(Debug, Default)]
 pub(in crate::machine) struct Metadata {
     table: NamedTable<LockMetadata>,
     bytes: ZoneCounts,
+    /// The records of the prefixes with taints, by their escaped text.
+    tainted_prefixes: BTreeMap<ZoneId, BTreeMap<Box<[u8]>, Ref<LockMetadata>>>,
 }
 
 tables!(Metadata in metadata: NamedTable<LockMetadata> { LockMetadata in table });
 
+impl LockMetadata {
+    /// The escaped text of the prefix, if this is the record of one, and has taints.
+    fn tainted_prefix(&self) -> Option<&[u8]> {
+        escaped_path_prefix(&self.key).filter(|_| !self.taints.is_empty())
+    }
+}
+
 impl Metadata {
     pub(crate) fn new(hasher: NameHasher) -> Self {
-        let (table, bytes) = (NamedTable::new(hasher), ZoneCounts::default());
-        Self { table, bytes }
+        Self {
+            table: NamedTable::new(hasher),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn tainted_prefix_count_in(&self, zone: ZoneId) -> usize {
+        self.tainted_prefixes.get(&zone).map_or(0, BTreeMap::len)
+    }
+
+    /// The records of the prefixes of a path that have taints, the longest first.
+    pub(crate) fn tainted_prefixes_of(
+        &self,
+        zone: ZoneId,
+        key: &[u8],
+    ) -> impl Iterator<Item = &LockMetadata> {
+        let all = self.tainted_prefixes.get(&zone).into_iter().flatten();
+        let applies = |prefix: &[u8]| {
+            let path = key.strip_prefix(PATH_START);
+            path.is_some_and(|path| path.starts_with(prefix))
+        };
+        let applying = all.rev().filter(move |(prefix, _)| applies(prefix));
+        applying.map(|(_, at)| self.table.at(*at))
+    }
+
+    fn index_prefix(&mut self, at: Ref<LockMetadata>) {
+        let record = self.table.at(at);
+        if let Some(prefix) = record.tainted_prefix() {
+            let of_zone = self.tainted_prefixes.entry(record.zone).or_default();
+            of_zone.insert(prefix.into(), at);
+        }
+    }
+
+    fn unindex_prefix(&mut self, at: Ref<LockMetadata>) {
+        let record = self.table.at(at);
+        if let Some(prefix) = record.tainted_prefix()
+            && let Some(of_zone) = self.tainted_prefixes.get_mut(&record.zone)
+        {
+            of_zone.remove(prefix);
+            if of_zone.is_empty() {
+                self.tainted_prefixes.remove(&record.zone);
+            }
+        }
     }
 
     /// Whether the zone stays within `bytes_max` if `new` replaces the data on its lock. Data that
@@ -38,19 +94,29 @@ impl Metadata {
             new.zone,
             old.map_or(0, |at| self.table.at(at).quota_bytes()),
         );
+        old.into_iter().for_each(|at| self.unindex_prefix(at));
         match (old, new.quota_bytes()) {
             (None, 0) => {}
-            (None, _) => _ = self.table.insert(new),
+            (None, _) => {
+                let at = self.table.insert(new);
+                self.index_prefix(at);
+            }
             (Some(at), 0) => _ = self.table.remove(at),
-            (Some(at), _) => *self.table.at_mut(at) = new,
+            (Some(at), _) => {
+                *self.table.at_mut(at) = new;
+                self.index_prefix(at);
+            }
         }
     }
 
     /// Builds index and counts, after a snapshot was read.
     pub(crate) fn rebuild(&mut self) -> AuditResult {
-        for (_, data) in self.table.iter() {
+        let mut prefixes = Vec::new();
+        for (at, data) in self.table.iter() {
             self.bytes.add(data.zone, data.quota_bytes());
+            prefixes.extend(data.tainted_prefix().map(|_| at));
         }
+        prefixes.into_iter().for_each(|at| self.index_prefix(at));
         ensure(
             self.table.rebuild_index(),
             "the data on a lock is found by its key",
@@ -67,6 +133,9 @@ impl Metadata {
             self.bytes.matches_sums(sizes),
             "zones count what is written",
         )?;
+        let tainted = self.table.iter().filter_map(|(_, it)| it.tainted_prefix());
+        let indexed: usize = self.tainted_prefixes.values().map(BTreeMap::len).sum();
+        ensure(tainted.count() == indexed, "a tainted prefix is found")?;
         ensure(
             self.table.is_consistent(|_| false),
             "the data on a lock is found by its key",

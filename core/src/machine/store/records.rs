@@ -15,6 +15,7 @@ use crate::collections::record_table::Ref;
 use crate::machine::delivery::session_connections::SessionConnections;
 use crate::machine::delivery::waiter_presence::WaiterPresence;
 use crate::machine::lock::owner::Owner;
+use crate::machine::lock::taint_review::TicketTaints;
 use crate::protocol::answer::Answer;
 use crate::protocol::command::{CommandId, Lifetime};
 use crate::protocol::lock_set::LockSet;
@@ -173,6 +174,8 @@ pub(in crate::machine) struct Ticket {
     /// Which servers have its clients, if it has no session or wants a static lock. `None` for
     /// claims from before the log recorded this.
     pub(in crate::machine) presence: Option<Box<WaiterPresence>>,
+    /// `None` for conversions and for claims from before the log kept tolerations. No taint stops these.
+    pub(in crate::machine) taints: Option<Box<TicketTaints>>,
     pub(in crate::machine) requester: Requester,
 }
 
@@ -354,6 +357,8 @@ pub(in crate::machine) enum DeferredTask {
     Session(Ref<Session>),
     /// A limit has changed, and has claims that were not reviewed yet.
     Review((ZoneId, u64)),
+    /// Taints have changed, and the zone has claims that were not reviewed yet.
+    TaintReview(ZoneId),
 }
 
 /// The minimum for all ttls after a change of leader. What was valid when the new leader started

@@ -28,6 +28,8 @@ enum QueueClass {
     Waiting,
     /// It has no client at the moment. All others go first until it has one again.
     PassedOver,
+    /// It does not tolerate a taint. All others go first until that is removed.
+    Tainted,
 }
 
 impl QueueKey {
@@ -66,6 +68,13 @@ impl QueueKey {
         }
     }
 
+    /// A turn behind all claims that can be served, and before all that are set aside.
+    pub(in crate::machine) const FIRST_SET_ASIDE: Self = Self {
+        class: QueueClass::PassedOver,
+        arrival: ClusterTime::ZERO,
+        ticket: TicketId::new(0),
+    };
+
     /// What orders the claims that hold nothing and have a client, for snapshots.
     pub(in crate::machine) const fn to_numbers(self) -> (ClusterTime, TicketId) {
         (self.arrival, self.ticket)
@@ -83,17 +92,17 @@ impl Ticket {
             };
         }
         let queue_key = self.queue_key_when_connected();
-        if self.is_passed_over() {
-            let rank = QueueClass::PassedOver;
-            return QueueKey {
-                class: rank,
-                ..queue_key
-            };
-        }
-        queue_key
+        let class = if self.is_blocked_by_taint() {
+            QueueClass::Tainted
+        } else if self.is_passed_over() {
+            QueueClass::PassedOver
+        } else {
+            queue_key.class
+        };
+        QueueKey { class, ..queue_key }
     }
 
-    /// Its turn while it has a client.
+    /// Its turn unless it is set aside.
     pub(in crate::machine) fn queue_key_when_connected(&self) -> QueueKey {
         match self.options() {
             Some(options) => QueueKey::for_claim(self.since, options.priority, self.id),

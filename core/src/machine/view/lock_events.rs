@@ -6,7 +6,9 @@
 //! them began with. A [`EventId`] means the same on all servers.
 
 use crate::base::ids::{SessionId, Slot, ZoneId};
-use crate::base::limits::{CLAIM_KEYS_MAX, HISTORY_BYTES_MAX, HISTORY_PAGE_BYTES, PACE_GRANTS};
+use crate::base::limits::{
+    CLAIM_KEYS_MAX, HISTORY_BYTES_MAX, HISTORY_PAGE_BYTES, PACE_GRANTS, REASON_BYTES_MAX,
+};
 use crate::base::time::ClusterTime;
 use crate::collections::record_table::Ref;
 use crate::collections::record_visit_counter::VisitCounter;
@@ -388,6 +390,12 @@ impl Machine {
                 .fence
                 .and_then(|fence| machine.grant_by_fence(command.zone, fence));
             let holder = grant.map(|at| machine.holder_name(machine.grants.at(at)));
+            let cause = write.taints.as_ref().map(|taints| {
+                let mut reason = alloc::format!("taints {taints}");
+                reason.truncate(reason.floor_char_boundary(REASON_BYTES_MAX));
+                let by = String::from_utf8_lossy(&command.principal).into_owned();
+                Cause { by, reason }
+            });
             let event = ClaimEvent {
                 kind: LockEventKind::Written,
                 claim: Claim::Grant(write.fence.unwrap_or_default()),
@@ -395,7 +403,7 @@ impl Machine {
                 since: machine.stamp,
                 holder: holder.unwrap_or(&command.principal),
                 user: &command.principal,
-                cause: None,
+                cause: cause.as_ref(),
             };
             history.push(&event, write.key.as_bytes(), Mode::Null, machine);
         });

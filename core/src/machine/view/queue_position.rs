@@ -7,6 +7,7 @@ use crate::base::time::ClusterTime;
 use crate::collections::record_table::Ref;
 use crate::machine::store::records::{QueueEntry, Ticket};
 use crate::machine::{LogPosition, Machine};
+use crate::protocol::tags::Tags;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::iter::successors;
@@ -26,6 +27,8 @@ pub struct PositionView {
     /// An estimate of the remaining waiting time in milliseconds, from how fast its locks changed
     /// holders recently. `None` if there are too few data.
     pub eta_ms: Option<u64>,
+    /// The taints for whose removal it waits. Meanwhile all others go first.
+    pub taints: Tags,
 }
 
 impl Machine {
@@ -62,6 +65,7 @@ impl Machine {
                 self.waiters_ahead_of(ticket, now)
             },
             eta_ms: None,
+            taints: self.taints_against_ticket(ticket).unwrap_or_default(),
         })
     }
 
@@ -124,7 +128,9 @@ impl Machine {
     /// Estimates the remaining waiting time: that of the slowest queue, or of the fastest if any
     /// one of the locks is enough.
     fn estimate_wait(&self, ticket: &Ticket, now: ClusterTime) -> Option<Duration> {
-        let history = self.zone_event_log(ticket.zone)?;
+        let history = self
+            .zone_event_log(ticket.zone)
+            .filter(|_| !ticket.is_blocked_by_taint())?;
         let scan_max = PACE_EVENTS_MAX / self.queues.entries_of(ticket).count().max(1);
         let entries = self.queues.entries_of(ticket).map(|(at, entry)| {
             let lock = self.locks.at(self.queues.at(entry.queue).lock);

@@ -445,7 +445,7 @@ impl Machine {
         };
         let front = lock.and_then(|lock| self.queues.next_to_serve(self.queues.for_lock(lock)?));
         let front = front.map(|at| self.ticket_of_queue_entry(at));
-        match front.filter(|claim| !claim.is_passed_over()) {
+        match front.filter(|claim| !claim.is_set_aside()) {
             _ if !is_available => LockAvailability::None,
             Some(claim) => LockAvailability::Before(claim.queue_key()),
             None => LockAvailability::All,

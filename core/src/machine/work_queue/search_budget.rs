@@ -109,7 +109,7 @@ impl Machine {
     pub(in crate::machine) fn can_extend_worker_wait(&self, ticket: &Ticket) -> bool {
         self.has_search_cache()
             && ticket.requested_locks().is_some_and(LockSet::is_for_item)
-            && !(ticket.offered || ticket.is_passed_over())
+            && !(ticket.offered || ticket.is_set_aside())
     }
 
     /// Extends the wait of a worker whose time is over, if it is still unknown whether there is an item

@@ -55,6 +55,9 @@ impl fmt::Display for Forbidden {
                         "may not take items from queue {} in zone {zone}",
                         key.queue()
                     ),
+                    false if key.path_prefix().is_some() => {
+                        format!("may not change the taints of {lock} in zone {zone}")
+                    }
                     false => may_not(&key.to_string()),
                 };
                 (problem, format!("{name} {lock}"), zone)

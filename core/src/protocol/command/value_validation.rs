@@ -3,7 +3,7 @@
 use super::{Acquire, Lifetime, Mode};
 use crate::base::limits::{
     ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX, OWNER_BYTES_MAX, PERMITS_MAX, PRIORITY_MAX,
-    REASON_BYTES_MAX, TTL_MS_MAX, VALUE_BYTES_MAX,
+    RATE_PERIOD_MS_MAX, REASON_BYTES_MAX, TTL_MS_MAX, VALUE_BYTES_MAX,
 };
 use crate::protocol::key::{Key, KeyKind, LIMITS_NAME, check_limit_or_queue_name};
 use crate::protocol::limit_group_pattern::Group;
@@ -82,6 +82,18 @@ pub(crate) fn check_limit_definition(
         return Err("the maximum must be from 0 to 2^30");
     }
     check_limit_name(name).and(group.check())
+}
+
+pub(crate) const fn check_rate_period(ms: u64) -> Result<(), &'static str> {
+    if ms == 0 || ms > RATE_PERIOD_MS_MAX {
+        return Err("the period of a rate must be from 1 ms to 24 h");
+    }
+    Ok(())
+}
+
+pub(crate) fn check_prefix_key(key: &Key) -> Result<(), &'static str> {
+    let prefix = key.path_prefix().map(drop);
+    prefix.ok_or("the key of a prefix has the single pair _prefix, with a text")
 }
 
 pub(crate) fn check_item_push(

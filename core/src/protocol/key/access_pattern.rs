@@ -167,10 +167,11 @@ impl Key {
     pub(crate) fn narrowest_pattern(&self) -> Locks {
         // A worker gets the lock of a channel, whose pairs it cannot know, and the next push is for another one.
         let is_of_queue = matches!(self.kind(), KeyKind::Workers | KeyKind::Channel);
-        if !is_of_queue && self.0.len() <= LOCK_PATTERN_BYTES_MAX {
+        let prefix = self.path_prefix();
+        if !is_of_queue && prefix.is_none() && self.0.len() <= LOCK_PATTERN_BYTES_MAX {
             return Locks::One(self.as_bytes().into());
         }
-        if let Some(mut path) = self.path() {
+        if let Some(mut path) = prefix.or_else(|| self.path()) {
             while encode_path_prefix(&path).len() > LOCK_PATTERN_BYTES_MAX {
                 path.pop();
             }

@@ -20,8 +20,7 @@ const I64: u8 = 8;
 const F32: u8 = 9;
 const F64: u8 = 10;
 
-/// How the key of each path begins: [`PATH_NAME`], its end, and the tag of a string.
-pub(crate) const PATH_START: &[u8] = b"_path\0\x0b";
+pub(crate) use crate::base::lock_name_pairs::PATH_START;
 
 const SIGN_32: u32 = 1 << 31;
 const SIGN_64: u64 = 1 << 63;

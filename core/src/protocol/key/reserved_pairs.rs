@@ -12,7 +12,7 @@
 
 use super::{Key, KeyError, PAIR_PREFIX, PATH_NAME, Value, text};
 use crate::base::limits::{LIMIT_NAME_BYTES_MAX, PAIRS_BYTES_MAX, PERMITS_MAX};
-use crate::base::lock_name_pairs::{QUEUE_NAME, RawPair};
+use crate::base::lock_name_pairs::{PREFIX_NAME, QUEUE_NAME, RawPair, escaped_path_prefix};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -196,6 +196,24 @@ impl Key {
             Some(pairs) => pairs.with_pair(QUEUE_NAME, name),
             None => Self::from_pairs(&[(QUEUE_NAME, name)]),
         }
+    }
+
+    /// The key that stands for all paths that begin with `prefix`, and has their common taints.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the prefix is too long.
+    pub fn for_path_prefix(prefix: &str) -> Result<Self, KeyError> {
+        Self::from_pairs(&[(PREFIX_NAME, Value::String(prefix.into()))])
+    }
+
+    /// The prefix, if the key stands for one.
+    pub fn path_prefix(&self) -> Option<String> {
+        escaped_path_prefix(&self.0)?;
+        let Value::String(prefix) = self.reserved_value(PREFIX_NAME)? else {
+            return None;
+        };
+        Some(prefix)
     }
 
     /// The purpose of the lock.

@@ -469,6 +469,10 @@ impl ClientConnection {
                     waiters: core::mem::take(&mut self.waiters),
                     waiting: Field::get(registers, n::WAITERS)?,
                     card: Field::get(registers, n::CARD_VERSION)?,
+                    tainted_prefix: registers
+                        .text(n::PREFIX_TAINTS)
+                        .map(|_| Fields::get_fields(registers))
+                        .transpose()?,
                 });
             }
             n::LIMIT_ROW | n::ITEM_ROW | n::QUEUE_ROW => {
@@ -578,6 +582,7 @@ impl ClientConnection {
             position,
             ahead: core::mem::take(&mut self.waiters),
             eta_ms: self.registers.int(n::ETA_MS),
+            taints: Field::get_optional(&self.registers, n::TAINTS)?.unwrap_or_default(),
         }))
     }
 

@@ -48,6 +48,7 @@ fields! {
     LimitView {
         holders: HOLDER_ROW
         name: LIMIT_NAME
+        period_ms: PERIOD_MS
         group: GROUP
         max: CAPACITY
         used: PERMITS_USED

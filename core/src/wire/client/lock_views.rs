@@ -4,7 +4,7 @@ use super::fields::{Field, Fields, put_rows};
 use super::stream_registers::{RegisterError, Registers};
 use super::{opcodes as n, put_execute, put_int};
 use crate::protocol::answer::Blocker;
-use crate::query::{HolderView, LockView, PositionView, Verdict, WaiterView};
+use crate::query::{HolderView, LockView, PositionView, TaintedPrefix, Verdict, WaiterView};
 use bytes::BytesMut;
 
 fields! {
@@ -39,6 +39,14 @@ fields! {
         ticket: TICKET
         waiting_ms: WAITING_MS
         priority: [PRIORITY]
+        is_tainted: [TAINTED]
+    }
+}
+
+fields! {
+    TaintedPrefix {
+        prefix: [TAINTED_PREFIX]
+        taints: PREFIX_TAINTS
     }
 }
 
@@ -63,6 +71,9 @@ pub(super) fn put_lock_view(out: &mut BytesMut, lock: &LockView) {
     lock.key.put(out, n::LOCK_NAME);
     put_int(out, n::WAITERS, lock.waiting);
     lock.card.put(out, n::CARD_VERSION);
+    if let Some(prefix) = &lock.tainted_prefix {
+        prefix.put_fields(out);
+    }
     put_execute(out, n::LOCK_ROW);
 }
 
@@ -84,4 +95,7 @@ pub(super) fn put_queue_position(out: &mut BytesMut, position: Option<&PositionV
     position.ticket.put(out, n::TICKET);
     position.position.put(out, n::POSITION);
     position.eta_ms.put(out, n::ETA_MS);
+    if !position.taints.is_empty() {
+        position.taints.put(out, n::TAINTS);
+    }
 }

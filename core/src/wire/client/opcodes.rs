@@ -98,6 +98,8 @@ schema! { numbers [commands!] {
     DEV = 0x001e Register,
     /// 1: the session's client has several threads, so deadlocks are not searched.
     THREADS = 0x001f Register,
+    /// 1: the claim waits for the removal of a taint.
+    TAINTED = 0x0020 Register,
 
     /// Number of an execute command that this server knows; repeated.
     CAPABILITY = 0x1000 Register,
@@ -203,6 +205,8 @@ schema! { numbers [commands!] {
     SENT_AFTER = 0x301d Register,
     /// The minimum time of a lock from its grant, in milliseconds.
     AT_LEAST_MS = 0x301e Register,
+    /// How long a grant counts for a rate limit, in milliseconds.
+    PERIOD_MS = 0x301f Register,
     /// Items of a queue that wait, are delayed or will be retried.
     DEPTH = 0x3030 Register,
     /// Channels whose next item waits for a worker.
@@ -405,6 +409,10 @@ schema! { numbers [commands!] {
     MEMBER_ADDRESSES = 0xa011 Register,
     /// Before `MEMBER_ADDRESSES`: the HTTP addresses of the same servers.
     MEMBER_HTTP_ADDRESSES = 0xa012 Register,
+    /// The longest prefix of a path that has taints.
+    TAINTED_PREFIX = 0xa013 Register,
+    /// The taints of `TAINTED_PREFIX`.
+    PREFIX_TAINTS = 0xa014 Register,
 
     /// The claim waits. Its end comes later under the same `REQUEST_ID`.
     ACCEPTED = 0xc000 Answer,
@@ -420,7 +428,7 @@ pub const fn text_bytes_max(number: u16) -> usize {
         HOLDER | TAKEN_BY | FAILED_WORKER => HOLDER_BYTES_MAX,
         OWNER => OWNER_BYTES_MAX,
         VALUE => VALUE_BYTES_MAX,
-        LABELS | TAINTS | TOLERATES => TAGS_BYTES_MAX,
+        LABELS | TAINTS | PREFIX_TAINTS | TOLERATES => TAGS_BYTES_MAX,
         _ => match number >> 12 {
             8 => 255,
             9 => NAME_BYTES_MAX,

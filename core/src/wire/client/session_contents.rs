@@ -55,6 +55,9 @@ fn put_waiting_claim(out: &mut BytesMut, claim: &WaitingView) {
     if waiter.priority > 0 {
         waiter.priority.put(out, n::PRIORITY);
     }
+    if waiter.is_tainted {
+        waiter.is_tainted.put(out, n::TAINTED);
+    }
     put_execute(out, n::TICKET_ROW);
 }
 

@@ -164,6 +164,7 @@ impl LogReplay {
             | Table::Applying
             | Table::QueueBytes
             | Table::ItemBytes
+            | Table::TaintedPrefixes
             | Table::Selectors => false,
             Table::Taken => match &command.operation {
                 Operation::Force(force) => {

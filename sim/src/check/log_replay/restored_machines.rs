@@ -68,7 +68,7 @@ impl RestoredMachines {
             marks.hit(match work {
                 UnfinishedWork::Queue => Mark::RestoredInQueue,
                 UnfinishedWork::Session => Mark::RestoredInSessionEnd,
-                UnfinishedWork::LimitReview => Mark::RestoredInReview,
+                UnfinishedWork::LimitReview | UnfinishedWork::TaintReview => Mark::RestoredInReview,
                 UnfinishedWork::ClaimRecheck => Mark::RestoredInRecheck,
             });
             match write_and_restore(original, limits) {

@@ -3,6 +3,8 @@
 use crate::args::{AcquireArgs, AcquireCommandArgs, ClaimArgs, Ttl, holder_name};
 use crate::commands::claim::enclosing_locks;
 use crate::commands::claim::newest::claim_unless_overtaken;
+use crate::commands::claim::pool::find_pool_locks;
+use crate::commands::claim::taint_notice::print_taints_while_waiting;
 use crate::commands::limit::warn_if_no_limit_applies;
 use crate::commands::lock::background_renewal::{WatchedProcess, run_renewer};
 use crate::connect::native_client::{NOTICE_DELAY, client_options, close_client};
@@ -29,12 +31,12 @@ pub(crate) async fn acquire(args: &AcquireCommandArgs) -> Result<(), Exit> {
         &acquire.view.service,
         acquire.claim.key.as_ref(),
     ))?;
-    let claim = build_acquire_request(&client, acquire)
-        .no_renewal()
-        .acquire();
+    let request = build_acquire_request(&client, acquire).await?;
+    let claim = request.clone().no_renewal().acquire();
     let newest = args.order.newest.as_ref();
     let claimed = select! { biased;
         exit = wait_for_end_of_job(watched.as_ref()) => Err(exit),
+        never = print_taints_while_waiting(request) => match never {},
         claimed = claim_unless_overtaken(&client, newest, &acquire.claim, claim) => claimed,
     };
     let outcome = match claimed {
@@ -74,29 +76,38 @@ async fn wait_for_end_of_job(watched: Option<&WatchedProcess>) -> Exit {
 }
 
 /// The request of `acquire` and `explain`.
-pub(super) fn build_acquire_request(client: &Client, acquire: &AcquireArgs) -> LockRequest {
+pub(super) async fn build_acquire_request(
+    client: &Client,
+    acquire: &AcquireArgs,
+) -> Result<LockRequest, Exit> {
     let request = build_lock_request(client, &acquire.claim, holder_name::for_parent_process());
-    let request = request.wait(acquire.wait);
-    match &acquire.owner {
+    let request = request.await?.wait(acquire.wait);
+    Ok(match &acquire.owner {
         Some(owner) => request.owner(owner),
         None => request,
-    }
+    })
 }
 
 /// The request of `lock` and `acquire`. `holder` is the default name.
-pub(crate) fn build_lock_request(
+pub(crate) async fn build_lock_request(
     client: &Client,
     claim: &ClaimArgs,
     holder: String,
-) -> LockRequest {
+) -> Result<LockRequest, Exit> {
     let holder = claim.holder.clone().unwrap_or(holder);
     let mode = claim.share.mode().unwrap_or(Mode::Exclusive);
+    let tolerated = claim.tolerates.clone().unwrap_or_default();
+    let pool = match &claim.labels {
+        Some(labels) => find_pool_locks(client, labels, tolerated.clone()).await?,
+        None => Vec::new(),
+    };
+    let mut pool = pool.into_iter();
     let mut names = claim.names.iter().cloned();
-    let request = match (names.next(), &claim.limits) {
+    let request = match (names.next().or_else(|| pool.next()), &claim.limits) {
         (Some(first), None) => client.lock_key(first),
         (Some(first), Some(pairs)) => client.lock_key(first).limits(pairs, claim.limit_permits),
         (None, Some(pairs)) => client.limits(pairs, claim.limit_permits),
-        (None, None) => unreachable!("the parser requires a name or limits"),
+        (None, None) => unreachable!("the parser requires a name, labels or limits"),
     };
     let mut request = request.mode(mode).holder(&holder);
     for key in names {
@@ -105,7 +116,12 @@ pub(crate) fn build_lock_request(
     for part in &claim.and {
         request = request.and_key(part.key.clone(), part.mode);
     }
-    request = claim.or.iter().cloned().fold(request, LockRequest::or_key);
+    request = claim
+        .or
+        .iter()
+        .cloned()
+        .chain(pool)
+        .fold(request, LockRequest::or_key);
     if claim.overlap {
         request = request.overlapping();
     }
@@ -119,7 +135,7 @@ pub(crate) fn build_lock_request(
         (Ttl::Lease(ttl), None) => request.ttl(ttl),
         (Ttl::None, None) => request.forever(),
     };
-    request.tolerates(claim.tolerates.clone().unwrap_or_default())
+    Ok(request.tolerates(tolerated))
 }
 
 /// Prints the warnings about a grant, or describes why there is none.

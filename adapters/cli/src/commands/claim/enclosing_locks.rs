@@ -36,7 +36,7 @@ pub(crate) async fn check_wait(
     if enclosing.is_empty() {
         return Ok(());
     }
-    let request = build_lock_request(&connect_client(service)?, claim, String::new());
+    let request = build_lock_request(&connect_client(service)?, claim, String::new()).await?;
     let by = match request
         .wait(Duration::from_millis(WAIT_MS_MAX))
         .explain()
@@ -52,7 +52,8 @@ pub(crate) async fn check_wait(
         enclosing.split(' ').any(|it| it == grant)
     };
     // Any other holder may free a permit or an alternative.
-    let must_end = |by: &Blocker| claim.or.is_empty() && !matches!(by.mode, Mode::Permits { .. });
+    let is_named = claim.or.is_empty() && claim.labels.is_none();
+    let must_end = |by: &Blocker| is_named && !matches!(by.mode, Mode::Permits { .. });
     let is_stuck = by.iter().any(|by| is_enclosing(by) && must_end(by))
         || !by.is_empty() && by.iter().all(is_enclosing);
     if !is_stuck {

@@ -16,10 +16,15 @@ use tenure_core::base::limits::WAIT_MS_MAX;
 pub(crate) async fn explain_acquire(words: &ExplainArgs) -> Result<(), Exit> {
     let args = &words.acquire;
     if let Some(name) = &words.user {
+        if args.claim.labels.is_some() {
+            return Err(Exit::usage(
+                "--user cannot be used with --labels: name a lock of the pool",
+            ));
+        }
         return user::explain(name, args).await;
     }
     let client = connect_client(&args.view.service)?;
-    let request = build_acquire_request(&client, args);
+    let request = build_acquire_request(&client, args).await?;
     let explained = request.clone().explain().await?.value;
     let lacks_wait = args.wait.is_zero() && matches!(explained, Explained::Fail(_)) && {
         let waiting = request.wait(Duration::from_millis(WAIT_MS_MAX));

@@ -5,6 +5,7 @@
 use super::ambiguity::{Ambiguity, is_typed_at_shell};
 use super::typed_line::{Place, TypedLine};
 use crate::args::parse_lock_with_mode;
+use crate::commands::write_metadata::WriteTarget;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use clap::ArgMatches;
@@ -106,13 +107,19 @@ impl<'a> Arguments<'a> {
         values.into_iter().flatten().collect()
     }
 
+    /// The locks that an argument names. A prefix that gets taints is none.
+    fn lock_names(&self, id: &str) -> Vec<&'a Key> {
+        let has_taints = self.typed_values("taints").count() > 0;
+        let written = self.parsed_values::<WriteTarget>(id).into_iter();
+        let written = written.filter(|it| !(has_taints && it.prefix.is_some()));
+        let named = self.parsed_values::<Key>(id).into_iter();
+        named.chain(written.map(|it| &it.lock)).collect()
+    }
+
     fn unquoted_names(&self) -> Vec<Name<'a>> {
         let mut names = Vec::new();
         for id in ["name", "names", "or"] {
-            let values = self
-                .parsed_values::<Key>(id)
-                .into_iter()
-                .zip(self.typed_values(id));
+            let values = self.lock_names(id).into_iter().zip(self.typed_values(id));
             for (index, (key, text)) in values.enumerate() {
                 let place = match id {
                     "or" => Place::Option {
@@ -236,6 +243,10 @@ impl<'a> Arguments<'a> {
                     .replace(name.place, &[])
                     .with_option("--prefix", prefix);
                 ambiguity.reading("use all locks with that prefix", &with_prefix.to_shell())
+            }
+            "write" if self.typed_values("taints").count() > 0 => {
+                let pattern = line.replace(name.place, &[&format!("{prefix}*")]);
+                ambiguity.reading("taint all locks with that prefix", &pattern.to_shell())
             }
             _ => {
                 let list = format!("tenure ls {}", shell_quote::quote(prefix));

@@ -13,6 +13,7 @@ use tenure_core::protocol::key::encode_path_prefix;
 use tenure_core::query::selector_including_reserved;
 
 mod all_zones;
+mod tainted_prefixes;
 
 pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
     if ls.view.service.zone() == "*" {
@@ -31,6 +32,10 @@ pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
         order: ls.sort.clone().unwrap_or_default(),
         after: None,
         limit: PAGE_MAX,
+    };
+    let mut prefixes = match ls.view.output {
+        OutputFormat::Table => tainted_prefixes::find(&client, ls).await?,
+        OutputFormat::Json => Vec::new(),
     };
     loop {
         let read = async |selector| {
@@ -54,7 +59,8 @@ pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
             print::warn_if_stale(&seen);
         }
         let page = seen.value;
-        let locks = page.locks.iter().filter(|lock| {
+        let first = std::mem::take(&mut prefixes);
+        let locks = first.iter().chain(&page.locks).filter(|lock| {
             let holders = lock.holders.iter();
             ls.held_by
                 .selects(holders.map(|it| [&*it.user, &*it.owner]))

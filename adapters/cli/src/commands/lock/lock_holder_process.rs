@@ -18,6 +18,7 @@ use crate::args::{ClaimArgs, LockArgs, RunArgs, Ttl, holder_name, piped_secrets}
 use crate::commands::claim::acquire::{build_lock_request, report_acquire_result};
 use crate::commands::claim::enclosing_locks::{self, ENCLOSING_LOCKS};
 use crate::commands::claim::newest::claim_unless_overtaken;
+use crate::commands::claim::taint_notice::print_taints_while_waiting;
 use crate::connect::native_client::{NOTICE_DELAY, client_options, close_client};
 use crate::connect::{lock_loss_reason, notes};
 use crate::output::escape::terminal_safe_text;
@@ -99,7 +100,7 @@ async fn hold_lock(
         (false, Some(wait)) => remaining_wait(wait, &lock.run),
         (false, None) => Duration::MAX,
     };
-    let mut request = build_lock_request(&client, &lock.claim, holder);
+    let mut request = build_lock_request(&client, &lock.claim, holder).await?;
     if let Some(time) = lock.at_least {
         request = request.ttl(min_hold_time::effective_ttl(time, lock.claim.ttl)?);
     }
@@ -113,6 +114,7 @@ async fn hold_lock(
         request.clone().wait(wait).acquire().await
     });
     let claimed = select! { biased;
+        never = print_taints_while_waiting(dry_run.clone()) => match never {},
         never = print_holder_while_waiting(dry_run, &lock.claim) => match never {},
         claimed = claim_unless_overtaken(&client, lock.order.newest.as_ref(), &lock.claim, claim) => claimed.map(Some),
         result = supervisor.wait_until_finished() => match result {
@@ -211,6 +213,7 @@ async fn print_holder_while_waiting(request: LockRequest, claim: &ClaimArgs) -> 
     } else if let Some(by) = by.first() {
         let subject = match (&*claim.names, &*claim.and, &claim.limits) {
             ([one], [], None) => one.to_string(),
+            ([], _, None) => "a lock of the pool".to_owned(),
             (_, _, None) => "one of its locks".to_owned(),
             ([], [], Some(_)) => "a permit of a limit".to_owned(),
             (_, _, Some(_)) => "one of its locks or limits".to_owned(),

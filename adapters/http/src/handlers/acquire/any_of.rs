@@ -5,11 +5,11 @@ use crate::request::params::{AnyOfStrategy, ClaimParams, resolve_lock_mode};
 use crate::response::problem::{Problem, reject_field_if};
 use bytes::Bytes;
 use std::hash::{BuildHasher, RandomState};
-use tenure_core::base::limits::{CLAIM_KEYS_MAX, KEY_BYTES_MAX, PAGE_MAX};
+use tenure_core::base::limits::PAGE_MAX;
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::key::{Key, encode_path_prefix};
-use tenure_core::protocol::lock_set::LockSet;
+use tenure_core::protocol::lock_set::{LockSet, fitting_keys};
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::Listing;
 
@@ -42,10 +42,12 @@ pub(crate) async fn find_candidate_locks(
         // too.
         found = search_locks(context, listing.clone(), false).await?;
     }
-    if found.is_empty() {
-        // Ignore taints: the claim then says what is wrong with these locks.
+    // A claim skips tainted locks until they are repaired, and is refused for the right reason if there are
+    // no others. With the other strategies, the lock after a tainted one would get its turns too.
+    if found.is_empty() || matches!(claim.any, Some(AnyOfStrategy::First)) {
         listing.tolerates = None;
-        found = search_locks(context, listing, false).await?;
+        let all = search_locks(context, listing, !found.is_empty()).await?;
+        found = fitting_keys(found.into_iter().chain(all));
     }
     let detail = "no lock matches: only locks that are in use, or have labels, can be found";
     LockSet::alike(found, mode).map_err(|_| Problem::not_found(detail))
@@ -68,13 +70,7 @@ async fn search_locks(
         Reply::Locks { page, .. } => page,
         reply => return Err(reply_to_problem(reply)),
     };
-    let mut len = 0;
-    let keys = page.locks.into_iter().map(|lock| lock.key);
-    let fits = |key: &Key| {
-        len += key.as_bytes().len();
-        len <= KEY_BYTES_MAX
-    };
-    Ok(keys.take(CLAIM_KEYS_MAX).take_while(fits).collect())
+    Ok(fitting_keys(page.locks.into_iter().map(|lock| lock.key)))
 }
 
 /// Refuses fields that would otherwise be ignored. A claim either names its locks, or searches for

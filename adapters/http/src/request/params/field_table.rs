@@ -24,8 +24,8 @@ use tenure_core::base::limits::{
     ADDRESS_BYTES_MAX, FIXED_MS_MAX, HOLDER_BYTES_MAX, ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX,
     LIMIT_NAME_BYTES_MAX, LOCATION_BYTES_MAX, LOCK_DELAY_MS_MAX, MEMBERS_MAX, MOVE_PAUSE_MS_MAX,
     NAME_BYTES_MAX, OWNER_BYTES_MAX, PAGE_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX,
-    REASON_BYTES_MAX, SELECTOR_BYTES_MAX, TAGS_BYTES_MAX, TTL_MS_MAX, VALUE_BYTES_MAX, WAIT_MS_MAX,
-    ZONE_NAME_BYTES_MAX,
+    RATE_PERIOD_MS_MAX, REASON_BYTES_MAX, SELECTOR_BYTES_MAX, TAGS_BYTES_MAX, TTL_MS_MAX,
+    VALUE_BYTES_MAX, WAIT_MS_MAX, ZONE_NAME_BYTES_MAX,
 };
 use tenure_core::base::token::{PublicKey, SessionText, Signature, TokenText};
 use tenure_core::base::value_parsers::{
@@ -306,6 +306,8 @@ fields! {
         "The pairs that a claim must have: `user, kind=\"build\"`. Each value of a name without one is counted separately. In JSON also a list of names, or typed pairs with `null` for such a name. An override has the pairs of its limit too.";
     max: Option<u32> = Checked(parsers::parse_limit_maximum), NumberOrNone, "3",
         "The most permits at once for each combination of values, up to 2^30. `0` denies; `none` counts without a bound.";
+    per: ParsedDuration = Checked(duration::parse_bounded_duration::<RATE_PERIOD_MS_MAX>), Duration, "1m",
+        "Makes a new limit a rate: each grant counts for this time, up to 24 h, whenever it is released.";
     channel: Key = Custom(parsers::parse_key_pairs), TextOr(PAIRS), r#"kind="web", name="cart""#,
         "The pairs of the channel, given like `key_values` or as text: `kind=\"web\", name=\"cart\"`. Default: the channel without pairs.";
     data: String = Custom(parsers::parse_item_data), Text(ITEM_BYTES_MAX), "version 2", "The data of the item, as text of at most 16 KiB. A JSON object or list is stored as its text.";

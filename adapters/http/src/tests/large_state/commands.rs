@@ -19,8 +19,9 @@ use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::{Cause, Force, Kill, Mode, RetryIdentity};
 use tenure_core::protocol::key::{Key, encode_path_prefix};
 use tenure_core::protocol::lock_set::LockSet;
+use tenure_core::protocol::tags::Tags;
 use tenure_core::query::{
-    ChannelOrder, EventId, EventQuery, ItemQuery, LimitQuery, Listing, Order, Paging, Scope,
+    ChannelOrder, EventId, EventQuery, Group, ItemQuery, LimitQuery, Listing, Order, Paging, Scope,
     Selector,
 };
 use tenure_core::wire::client::ClientConnection;
@@ -44,6 +45,7 @@ pub(super) fn send_all(large: &mut LargeState) {
         sender.grants();
         sender.handovers();
         sender.waiters();
+        sender.freezes();
         sender.sessions();
         sender.limits();
         sender.items();
@@ -317,6 +319,15 @@ impl Sender<'_> {
         });
     }
 
+    fn freezes(&mut self) {
+        for (name, taints) in [("freeze a long queue", "a=b"), ("lift a freeze", "")] {
+            self.search(name, Sliced, |_| ClientRequest::TaintPrefix {
+                prefix: Key::for_path_prefix("busy").expect("it is a prefix"),
+                taints: Tags::from_text(taints).expect("they are tags"),
+            });
+        }
+    }
+
     fn sessions(&mut self) {
         let (id, secret) = self.large.session;
         self.request("resume", |_| ClientRequest::Resume {
@@ -360,6 +371,22 @@ impl Sender<'_> {
         });
         let set = |name: &str, n| set_limit(format!("{name}{n}"), &format!("x={n}u32"));
         self.search("set a limit", Sliced, |n| set("new", n));
+        self.search("set a rate limit", Sliced, |n| {
+            ClientRequest::SetRateLimit {
+                name: format!("rate{n}"),
+                group: Group::from_text(&format!("y={n}u32")).expect("it is a group"),
+                max: Some(1),
+                period_ms: LONG_MS,
+            }
+        });
+        self.request("take a permit of a rate", |n| {
+            limited(&format!("y={n}u32, z={count}u32"), 0)
+        });
+        self.search("remove a rate limit", Sliced, |n| {
+            ClientRequest::RemoveLimit {
+                name: format!("rate{n}"),
+            }
+        });
         self.search("set an override", Sliced, |n| set("tenant/", n));
         self.search("remove a limit", Sliced, |n| ClientRequest::RemoveLimit {
             name: format!("new{n}"),

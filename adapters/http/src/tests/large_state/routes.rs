@@ -26,6 +26,10 @@ const CALLS: &[(Cost, &str)] = &[
     (Point, "PATCH /v1/locks/http/a"),
     (Point, "POST /v1/locks/http/a:verify?fence=<fence>"),
     (Point, "POST /v1/locks/http/a:write?value=1"),
+    (
+        Sliced,
+        "POST /v1/locks:write?prefix=http/frozen/&taints=a%3Db",
+    ),
     (Point, "POST /v1/locks/http/a:gate?fence=<fence>"),
     (Point, "DELETE /v1/locks/http/a"),
     (Point, "POST /v1/locks/http/b?ttl=1h&permits=1&capacity=2"),
@@ -202,9 +206,9 @@ async fn call(world: &World, known: &mut Placeholders, line: &str) -> Result<&'s
         ("Lock-Session", "secret"),
         ("Idempotency-Key", "last"),
     ];
-    let proofs = proofs
-        .into_iter()
-        .filter(|(header, _)| operation.required.contains(header));
+    let proofs = proofs.into_iter().filter(|(header, _)| {
+        operation.required.contains(header) || operation.in_example.contains(header)
+    });
     let headers = proofs.map(|(header, name)| known.fill_in(&format!("{header}: <{name}>")));
     let headers: Vec<String> = headers.collect();
     let headers: Vec<&str> = headers.iter().map(String::as_str).collect();

@@ -12,6 +12,8 @@ use crate::machine::store::records::{
 };
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::command::{Lifetime, Mode};
+use crate::protocol::key::KeyKind;
+use crate::protocol::lock_set::Part;
 use alloc::vec::Vec;
 
 /// The keys of one claim, while they are checked in order.
@@ -161,7 +163,8 @@ impl Machine {
                 keys.check_next(&lock.key)?;
             }
             let has_key = self.visible_grant_lock_keys(grant).next().is_some();
-            ensure(has_key, "a claim has a key")?;
+            let is_of_rate = grant.is_lost() && keys.count == 1;
+            ensure(has_key || is_of_rate, "a claim has a key")?;
             let highest = self.zones.get(&grant.zone).map(|zone| zone.fence);
             ensure(
                 Some(grant.fence) <= highest,
@@ -311,6 +314,35 @@ impl Machine {
         )
     }
 
+    fn audit_ticket_taints(&self, ticket: &Ticket) -> AuditResult {
+        let Some(taints) = &ticket.taints else {
+            return Ok(());
+        };
+        ensure(
+            self.awaits_taint_review(ticket) == self.has_outdated_taints(ticket),
+            "a waiting claim follows the taints of its locks",
+        )?;
+        ensure(
+            ticket.options().is_some() && !(ticket.offered && taints.is_blocked),
+            "a taint sets aside neither a conversion nor an offer",
+        )?;
+        let callers = ticket.presence.iter();
+        let others = callers.flat_map(|it| &it.other_locks);
+        let others = others.map(|it| it.key.as_bytes());
+        let known: Vec<&[u8]> = self.requested_lock_keys(ticket).chain(others).collect();
+        let is_alternative = |part: &Part| {
+            ticket.requested_locks().is_none()
+                && !ticket.is_reentrant()
+                && part.key.kind() == KeyKind::Plain
+                && !matches!(part.mode, Mode::Permits { .. })
+                && !known.contains(&part.key.as_bytes())
+        };
+        ensure(
+            taints.skipped_locks.iter().all(is_alternative),
+            "the tainted ones of several locks are others, and not shared by permits",
+        )
+    }
+
     fn audit_ticket(&self, at: Ref<Ticket>, ticket: &Ticket) -> AuditResult {
         let mut keys = KeyOrderCheck::default();
         for (_, entry) in self.queues.entries_of(ticket) {
@@ -323,13 +355,16 @@ impl Machine {
         ensure(keys.count > 0, "a claim has a key")?;
         self.audit_any_of_alternatives(ticket)?;
         self.audit_indirect_claim(ticket)?;
+        self.audit_ticket_taints(ticket)?;
         let is_due = || {
             self.can_serve_ticket(ticket)
                 || self.find_reentry_for_ticket(ticket).is_some()
                 || self.stuck_conversion_blockers(ticket).is_some()
         };
-        let is_passed =
-            ticket.offered || ticket.is_passed_over() || ticket.requested_locks().is_some();
+        let is_passed = ticket.offered
+            || ticket.is_set_aside()
+            || self.awaits_taint_review(ticket)
+            || ticket.requested_locks().is_some();
         let stands = self.is_ticket_alive(ticket) && !is_passed && is_due();
         let mut queues = self.queues.entries_of(ticket).map(|(_, entry)| entry.queue);
         ensure(

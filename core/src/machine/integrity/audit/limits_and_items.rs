@@ -128,7 +128,9 @@ impl Machine {
                 .queues
                 .next_to_serve(queue)
                 .map(|at| self.ticket_of_queue_entry(at));
-            let front = front.filter(|it| self.is_ticket_alive(it) && !it.is_passed_over());
+            let front = front.filter(|it| {
+                self.is_ticket_alive(it) && !it.is_set_aside() && !self.awaits_taint_review(it)
+            });
             let lock = &self.locks.at(queue.lock).key;
             let front = front.filter(|it| {
                 !self

@@ -10,9 +10,21 @@ use alloc::string::String;
 impl Machine {
     /// Records a command that has set or removed a limit.
     pub(in crate::machine) fn record_limit_change(&mut self, command: &Command) {
+        let text =
+            |max: Option<u32>| max.map_or_else(|| String::from("none"), |max| format!("{max}"));
         let summary = if let Operation::SetLimit { name, group, max } = &command.operation {
-            let max = max.map_or_else(|| String::from("none"), |max| format!("{max}"));
-            format!("set {name} on {{{group}}}: max {max}")
+            format!("set {name} on {{{group}}}: max {}", text(*max))
+        } else if let Operation::SetRateLimit {
+            name,
+            group,
+            max,
+            period_ms,
+        } = &command.operation
+        {
+            format!(
+                "set {name} on {{{group}}}: max {} per {period_ms} ms",
+                text(*max)
+            )
         } else if let Operation::RemoveLimit { name } = &command.operation {
             format!("remove {name}")
         } else {

@@ -1,0 +1,71 @@
+//! Limits with a period, which allow a number of grants in any such time.
+//!
+//! The permits of a grant go into a record of their own, which has no holder and lasts for the period
+//! like a lock delay. So they do not depend on the client's ttl or release, also for clients that know
+//! nothing of rates, and a new grant for an upgrade or an adoption does not count again.
+
+use crate::base::ids::ZoneId;
+use crate::machine::Machine;
+use crate::machine::lock::grant::ClaimedLock;
+use crate::machine::store::records::{Grant, GrantState};
+use crate::protocol::key::{LIMIT_NAME, is_limit_counter, reserved_pair_text};
+use alloc::vec::Vec;
+use core::time::Duration;
+
+impl Machine {
+    /// Takes the counters of rates out of the locks that a claim is about to get, and charges its permits
+    /// to them. `holder` is the name that refusals show.
+    pub(in crate::machine) fn charge_rate_limits(
+        &mut self,
+        zone: ZoneId,
+        holder: &[u8],
+        claimed: &mut Vec<ClaimedLock>,
+    ) {
+        claimed.retain(|counter| {
+            let period = self.rate_period(zone, *counter);
+            if let Some(period) = period {
+                self.keep_permits_for(zone, holder, *counter, period);
+            }
+            period.is_none()
+        });
+    }
+
+    /// The period of the limit, if the lock is the counter of a rate.
+    fn rate_period(&self, zone: ZoneId, claimed: ClaimedLock) -> Option<Duration> {
+        let key = &self.locks.at(claimed.lock).key;
+        if !self.limit_store.has_rates() || !is_limit_counter(key) {
+            return None;
+        }
+        let name = reserved_pair_text(key, LIMIT_NAME);
+        let period_ms = self.limit_store.get(zone, name)?.period_ms?;
+        Some(Duration::from_millis(period_ms))
+    }
+
+    fn keep_permits_for(
+        &mut self,
+        zone: ZoneId,
+        holder: &[u8],
+        counter: ClaimedLock,
+        period: Duration,
+    ) {
+        let record = Grant {
+            fence: self.next_fence(zone),
+            since: self.stamp,
+            state: GrantState::Lost {
+                until: self.stamp.plus(period),
+            },
+            names: holder.into(),
+            owner_len: 0,
+            zone,
+            holds: None,
+            request: None,
+            entered: 0,
+            delay_ms: 0,
+            user: None,
+        };
+        let at = self.grants.insert(record, &mut self.sessions);
+        let hold = (counter.lock, counter.packed_mode);
+        self.grants
+            .add_hold(at, hold, &mut self.locks, &self.queues);
+    }
+}

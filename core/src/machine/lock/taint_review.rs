@@ -1,0 +1,296 @@
+//! Applies a change of taints to the claims that wait.
+//!
+//! | claim | while it does not tolerate a taint |
+//! |---|---|
+//! | for named locks | is set aside: it stands behind all others, and so holds back none |
+//! | for any of several locks | leaves the queue of that lock; it is set aside if all are tainted |
+//! | with an offer | loses the offer |
+//!
+//! When the taint is removed, the claim has its old turn again.
+//!
+//! A review visits the claims of the zone, a bounded number in each entry (rule 42). It cannot visit only
+//! the queue of the lock: a prefix has any number of them, and claims for any have left theirs. Meanwhile a
+//! claim is brought up to date when its turn comes and when it confirms an offer, and nothing is transferred
+//! to it before that.
+
+use crate::base::feature_level::Level;
+use crate::base::ids::{TicketId, ZoneId};
+use crate::collections::record_table::Ref;
+use crate::machine::Machine;
+use crate::machine::store::records::{DeferredTask, Lock, Ticket};
+use crate::machine::store::wait_queue_order::QueueKey;
+use crate::protocol::answer::{Event, Refusal};
+use crate::protocol::command::Acquire;
+use crate::protocol::key::{KeyKind, is_limit_counter};
+use crate::protocol::lock_set::{LockSet, Part};
+use crate::protocol::tags::Tags;
+use crate::protocol::worker_request::WorkerRequest;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::mem::take;
+use core::ops::Bound::Excluded;
+
+/// What a search for a deadlock is charged, in keys of an entry's budget.
+const KEYS_A_DEADLOCK_SEARCH: usize = 32;
+
+/// How taints affect a waiting claim.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(in crate::machine) struct TicketTaints {
+    pub(in crate::machine) tolerated: Tags,
+    /// Whether the claim is set aside until a taint is removed.
+    pub(in crate::machine) is_blocked: bool,
+    /// The tainted locks whose queues a claim for any has left or never joined, ordered by key.
+    pub(in crate::machine) skipped_locks: Vec<Part>,
+}
+
+/// An unfinished review of the waiting claims of a zone, in the order of their IDs.
+#[derive(Clone, Copy, Debug, Default)]
+pub(in crate::machine) struct TaintReview {
+    pub(in crate::machine) last_checked: TicketId,
+    /// Whether another pass follows, for a change during this one. If each change began anew, many of
+    /// them would keep the pass from its end.
+    pub(in crate::machine) needs_rerun: bool,
+}
+
+impl Ticket {
+    /// Whether the claim is set aside until a taint is removed.
+    pub(in crate::machine) fn is_blocked_by_taint(&self) -> bool {
+        self.taints.as_ref().is_some_and(|it| it.is_blocked)
+    }
+
+    /// Whether all other claims go first, because of a taint or because its client is away.
+    pub(in crate::machine) fn is_set_aside(&self) -> bool {
+        self.is_passed_over() || self.is_blocked_by_taint()
+    }
+
+    fn set_blocked_by_taint(&mut self, is_blocked: bool) {
+        if let Some(taints) = &mut self.taints {
+            taints.is_blocked = is_blocked;
+        }
+    }
+}
+
+impl Machine {
+    /// Notes the tolerations of a claim that has begun to wait, and the locks that it skips for taints.
+    pub(in crate::machine) fn record_tolerations(&mut self, at: Ref<Ticket>, acquire: &Acquire) {
+        if self.level < Level::VERSION_0_3 {
+            return;
+        }
+        let zone = self.tickets.at(at).zone;
+        let tolerated = Tags::from_canonical(acquire.tolerates.as_bytes());
+        let candidates = acquire.parts.iter().filter(|_| acquire.any.is_some());
+        let skipped = candidates.filter(|it| self.is_part_tainted(zone, it, &tolerated));
+        let skipped_locks: Vec<Part> = skipped.map(Part::copied).collect();
+        self.tickets.update(at, |ticket| {
+            if !skipped_locks.is_empty() {
+                ticket.set_any_of_claim(true);
+            }
+            ticket.taints = Some(Box::new(TicketTaints {
+                tolerated,
+                is_blocked: false,
+                skipped_locks,
+            }));
+        });
+    }
+
+    fn is_part_tainted(&self, zone: ZoneId, part: &Part, tolerated: &Tags) -> bool {
+        let taints = self.untolerated_taints(zone, part.key.as_bytes(), tolerated);
+        taints.is_some()
+    }
+
+    /// The first taints on the locks of a waiting claim that it does not tolerate.
+    pub(in crate::machine) fn taints_against_ticket(&self, ticket: &Ticket) -> Option<Tags> {
+        let tolerated = &ticket.taints.as_ref()?.tolerated;
+        let mut keys = self.requested_lock_keys(ticket);
+        keys.find_map(|key| self.untolerated_taints(ticket.zone, key, tolerated))
+    }
+
+    /// Whether the channel that a worker was offered has been tainted since.
+    fn is_offered_channel_tainted(&self, ticket: &Ticket) -> bool {
+        let requested = ticket.requested_locks().and_then(LockSet::indirect);
+        let workers = requested.filter(|it| it.key.kind() == KeyKind::Workers);
+        let Some(request) = workers.and_then(|it| WorkerRequest::from_key(&it.key)) else {
+            return false;
+        };
+        let offered = self.claimed_locks(ticket);
+        let mut keys = offered.map(|it| &*self.locks.at(it.lock).key);
+        keys.any(|key| {
+            !is_limit_counter(key) && !self.worker_accepts_channel(ticket.zone, &request, key)
+        })
+    }
+
+    /// Whether a claim has yet to be changed for the present taints. That is only so during a review.
+    pub(in crate::machine) fn has_outdated_taints(&self, ticket: &Ticket) -> bool {
+        let Some(taints) = &ticket.taints else {
+            return false;
+        };
+        let has_tainted_lock = self.taints_against_ticket(ticket).is_some();
+        if ticket.offered {
+            return has_tainted_lock || self.is_offered_channel_tainted(ticket);
+        }
+        if !ticket.is_any_of_claim() {
+            return has_tainted_lock != taints.is_blocked;
+        }
+        let is_open = |key: &[u8]| {
+            let found = self.untolerated_taints(ticket.zone, key, &taints.tolerated);
+            found.is_none()
+        };
+        let mut skipped = taints.skipped_locks.iter();
+        skipped.any(|it| is_open(it.key.as_bytes()))
+            || match taints.is_blocked {
+                true => self.requested_lock_keys(ticket).any(is_open),
+                false => has_tainted_lock,
+            }
+    }
+
+    /// Like [`Self::has_outdated_taints`], and cheap if no review is running.
+    pub(in crate::machine) fn awaits_taint_review(&self, ticket: &Ticket) -> bool {
+        self.taint_reviews.contains_key(&ticket.zone) && self.has_outdated_taints(ticket)
+    }
+
+    /// Has a new claim proposed again if it would overtake one that a review is about to bring back.
+    pub(in crate::machine) fn check_overtakes_no_returning_claim(
+        &self,
+        zone: ZoneId,
+        locks: &[Option<Ref<Lock>>],
+    ) -> Result<(), Refusal> {
+        if !self.taint_reviews.contains_key(&zone) {
+            return Ok(());
+        }
+        let locks = locks.iter().flatten().map(|at| self.locks.at(*at));
+        let entries = locks.filter_map(|lock| self.queues.last(lock));
+        let mut last = entries.map(|at| self.ticket_of_queue_entry(at));
+        let returns = |it: &Ticket| {
+            it.is_blocked_by_taint() && self.is_ticket_alive(it) && self.has_outdated_taints(it)
+        };
+        match last.any(returns) {
+            true => Err(Refusal::Outdated),
+            false => Ok(()),
+        }
+    }
+
+    /// Changes a claim for the present taints. The caller must then call [`Self::serve_marked_locks`].
+    pub(in crate::machine) fn apply_taints_to_ticket(
+        &mut self,
+        at: Ref<Ticket>,
+        events: &mut Vec<Event>,
+    ) {
+        let ticket = self.tickets.at(at);
+        if !self.has_outdated_taints(ticket) {
+            return;
+        }
+        if ticket.offered {
+            return self.restore_queue_position(at, events);
+        }
+        let is_blocked = match ticket.is_any_of_claim() {
+            true => !self.wait_for_untainted_locks(at),
+            false => !ticket.is_blocked_by_taint(),
+        };
+        if !is_blocked && self.may_deadlock_at_old_turn(self.tickets.at(at)) {
+            self.spend_lock_budget(KEYS_A_DEADLOCK_SEARCH);
+            if !self.avoid_deadlock_at_old_turn(at, events) {
+                return;
+            }
+        }
+        self.update_and_requeue_ticket(at, |ticket| ticket.set_blocked_by_taint(is_blocked));
+    }
+
+    /// Lets a claim for any wait for its untainted locks only. If there is none, it stays in its queues,
+    /// and the result is false.
+    fn wait_for_untainted_locks(&mut self, at: Ref<Ticket>) -> bool {
+        let zone = self.tickets.at(at).zone;
+        let Some(mut taints) = self.tickets.at(at).taints.clone() else {
+            return true;
+        };
+        let is_tainted =
+            |machine: &Self, part: &Part| machine.is_part_tainted(zone, part, &taints.tolerated);
+        let mut skipped = take(&mut taints.skipped_locks);
+        let repaired = skipped.extract_if(.., |it| !is_tainted(self, it)).collect();
+        self.join_queues(at, repaired);
+        let awaited = self.requested_lock_set(self.tickets.at(at));
+        let tainted = awaited.iter().filter(|it| is_tainted(self, it));
+        let tainted: Vec<Part> = tainted.cloned().collect();
+        let has_open_lock = tainted.len() < awaited.count();
+        if has_open_lock {
+            let find = |it: &Part| self.locks.find(zone, it.key.as_bytes());
+            let left: Vec<Ref<Lock>> = tainted.iter().filter_map(find).collect();
+            self.leave_queues(at, |lock| left.contains(&lock));
+            skipped.extend(tainted);
+            skipped.sort_unstable_by(|one, other| one.key.cmp(&other.key));
+        }
+        taints.skipped_locks = skipped;
+        self.tickets
+            .update(at, |ticket| ticket.taints = Some(taints));
+        has_open_lock
+    }
+
+    /// Whether some claim could wait for this one at its old turn. If each of many returning claims began
+    /// a search, that would take far longer than the review.
+    fn may_deadlock_at_old_turn(&self, ticket: &Ticket) -> bool {
+        if ticket.is_passed_over() || ticket.can_switch_locks() {
+            return false; // the former is searched when its client returns
+        }
+        let session = ticket.session().map(|at| self.sessions.at(at));
+        let has_more = session.is_some_and(|session| {
+            session.grants.is_some() || self.tickets.in_session(session).nth(1).is_some()
+        });
+        let turn = ticket.queue_key_when_connected();
+        has_more
+            || self.claimed_locks(ticket).any(|claimed| {
+                let last = self.queue_predecessor(QueueKey::FIRST_SET_ASIDE, claimed);
+                last.is_some_and(|last| turn < self.queue_key_of_entry(last))
+            })
+    }
+
+    /// Begins a review after the taints of a lock or a prefix have changed.
+    pub(in crate::machine) fn begin_taint_review(&mut self, zone: ZoneId, events: &mut Vec<Event>) {
+        if let Some(running) = self.taint_reviews.get_mut(&zone) {
+            running.needs_rerun = true;
+        } else if self.level >= Level::VERSION_0_3 {
+            self.taint_reviews.insert(zone, TaintReview::default());
+            self.budget.allow_at_least_one_lock();
+            self.continue_taint_review(zone, events);
+        }
+    }
+
+    /// Visits as many claims as the entry's budget allows.
+    pub(in crate::machine) fn continue_taint_review(
+        &mut self,
+        zone: ZoneId,
+        events: &mut Vec<Event>,
+    ) {
+        let Some(mut review) = self.taint_reviews.get(&zone).copied() else {
+            return;
+        };
+        let is_finished = loop {
+            let later = Excluded(&review.last_checked);
+            let next = self.tickets.iter_from(zone, later).next();
+            match next.map(|(at, _)| at) {
+                None if review.needs_rerun => review = TaintReview::default(),
+                None => break true,
+                Some(_) if self.budget.is_used_up() => break false,
+                Some(at) => {
+                    review.last_checked = self.tickets.at(at).id;
+                    self.review_ticket_taints(at, events);
+                }
+            }
+        };
+        match is_finished {
+            true => self.taint_reviews.remove(&zone),
+            false => self.taint_reviews.insert(zone, review),
+        };
+        self.budget.allow_at_least_one_lock();
+        self.serve_marked_locks(false, events);
+        if !is_finished {
+            self.defer_work(DeferredTask::TaintReview(zone));
+        }
+    }
+
+    fn review_ticket_taints(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
+        let ticket = self.tickets.at(at);
+        let taints = ticket.taints.as_ref();
+        let skipped = taints.map_or(0, |it| it.skipped_locks.len());
+        self.spend_lock_budget(self.requested_lock_keys(ticket).count() + skipped);
+        self.apply_taints_to_ticket(at, events);
+    }
+}

@@ -1,0 +1,64 @@
+//! The tolerations of waiting claims and unfinished reviews of taints, as bytes. They exist from the fourth
+//! level on.
+
+use super::lock_records::{read_lock_parts, read_tags, write_lock_parts};
+use super::primitives::{ReadResult, StateReader, StateWriter};
+use crate::base::ids::{TicketId, ZoneId};
+use crate::machine::Machine;
+use crate::machine::lock::taint_review::{TaintReview, TicketTaints};
+use crate::machine::store::records::DeferredTask;
+use crate::protocol::tags::Tags;
+use alloc::boxed::Box;
+
+/// Stands before the kind of a ticket whose tolerations are known.
+const WITH_TOLERATIONS: u8 = 13;
+
+pub(super) fn write_ticket_taints(to: &mut StateWriter<'_>, taints: Option<&TicketTaints>) {
+    if let Some(taints) = taints {
+        to.u8(WITH_TOLERATIONS);
+        to.string(taints.tolerated.as_bytes());
+        to.bool(taints.is_blocked);
+        write_lock_parts(to, taints.skipped_locks.len(), taints.skipped_locks.iter());
+    }
+}
+
+/// What `kind` announces, if anything; and the kind that follows.
+pub(super) fn read_ticket_taints(
+    from: &mut StateReader<'_>,
+    kind: u8,
+) -> ReadResult<(Option<Box<TicketTaints>>, u8)> {
+    if kind != WITH_TOLERATIONS || from.version < 14 {
+        return Ok((None, kind));
+    }
+    let taints = TicketTaints {
+        tolerated: Tags::from_canonical(read_tags(from)?),
+        is_blocked: from.bool()?,
+        skipped_locks: read_lock_parts(from)?,
+    };
+    Ok((Some(Box::new(taints)), from.u8()?))
+}
+
+pub(super) fn write_taint_review(to: &mut StateWriter<'_>, machine: &Machine, zone: ZoneId) {
+    let Some(review) = machine.taint_reviews.get(&zone) else {
+        panic!("a review in the work list is unfinished");
+    };
+    to.u32(zone.get());
+    to.u64(review.last_checked.get());
+    to.bool(review.needs_rerun);
+}
+
+/// Reads a review into the machine, and returns the work for it.
+pub(super) fn read_taint_review(
+    from: &mut StateReader<'_>,
+    machine: &mut Machine,
+) -> ReadResult<DeferredTask> {
+    let zone = ZoneId::new(from.u32()?);
+    let review = TaintReview {
+        last_checked: TicketId::new(from.u64()?),
+        needs_rerun: from.bool()?,
+    };
+    match machine.taint_reviews.insert(zone, review) {
+        None => Ok(DeferredTask::TaintReview(zone)),
+        Some(_) => from.invalid_value_error(0, "one review of the taints of a zone", 0),
+    }
+}
