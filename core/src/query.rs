@@ -11,6 +11,7 @@ pub use crate::machine::{
 };
 use crate::machine::{Machine, ReadBudget};
 pub use crate::protocol::history_record::Claim;
+use crate::base::lock_name_pairs::is_prefix_key_under;
 use crate::protocol::key::{Key, has_reserved_pairs};
 pub use crate::protocol::limit_group_pattern::Group;
 pub use crate::protocol::lock_event::{EventId, LockEventKind};
@@ -119,7 +120,7 @@ fn selector_term_count(selector: Option<&Selector>) -> usize {
 /// reserved pairs needs a selector that names such a pair: clients of the first release could not
 /// read a list with it.
 fn matches_prefix_and_selector(key: &[u8], prefix: &[u8], selector: Option<&Selector>) -> bool {
-    key.starts_with(prefix)
+    (key.starts_with(prefix) || is_prefix_key_under(key, prefix))
         && selector.is_none_or(|selector| selector.matches(key))
         && (!has_reserved_pairs(key) || selector.is_some_and(Selector::has_reserved_name))
 }

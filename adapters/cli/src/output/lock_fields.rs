@@ -14,6 +14,9 @@ use tenure_core::protocol::key::{encode_path_prefix, format_pattern};
 /// The name of a lock for people to read and to paste into a command. With an invisible character
 /// it is in quotes, since only there an escape is read.
 pub(crate) fn format_lock_name(key: &Key) -> String {
+    if let Some(prefix) = key.path_prefix() {
+        return format_prefix(&prefix);
+    }
     let name = key.to_string();
     match has_invisible_char(&name) {
         true => key.in_quotes(),

@@ -196,8 +196,7 @@ pub(crate) fn to_row(view: &LockView) -> [String; 5] {
         ([], None) if view.waiting > 0 => ("reserved".to_owned(), None, String::new()),
         ([], None) => ("free".to_owned(), None, String::new()),
     };
-    let prefix = view.key.path_prefix();
-    let name = prefix.map_or_else(|| format_lock_name(&view.key), |it| format_prefix(&it));
+    let name = format_lock_name(&view.key);
     let own = view.card.iter().map(|it| &it.taints);
     let taints = own.chain(view.tainted_prefix.iter().map(|it| &it.taints));
     let taints = taints.filter(|it| !it.is_empty());
