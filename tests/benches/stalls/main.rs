@@ -1,5 +1,5 @@
 //! Measures whether a request or a tenant can stall real servers: `cargo stalls --help`.
-//! `docs/PERFORMANCE.md` describes the method.
+//! `docs/TESTING.md` describes the method.
 
 mod cluster;
 mod connection;
