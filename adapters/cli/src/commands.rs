@@ -145,7 +145,7 @@ Examples:
   tenure zone prod state=draining               # refuse new locks, until state=open
   tenure zone prod rate=500                     # allow 500 new locks and sessions a second at each server")]
     Zone(ZoneArgs),
-    /// Serve zones by further groups of servers.
+    /// Move zones to their own servers.
     #[command(subcommand)]
     Group(group::GroupCommand),
     /// Save a backup of the cluster, or check one.

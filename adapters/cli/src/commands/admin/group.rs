@@ -60,7 +60,7 @@ pub(crate) enum GroupCommand {
         #[command(flatten)]
         service: ServiceArgs,
     },
-    /// Tell home a server of a group whose servers have all moved: http=HOST:PORT.
+    /// Update a group's address after all its servers have moved: http=HOST:PORT.
     Set {
         /// Name of the group.
         name: String,
