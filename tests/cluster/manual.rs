@@ -22,13 +22,13 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
-/// The code blocks of all pages but the tutorial, which has its own test, and the recipes, which
-/// `adapters/cli/tests/it/recipes.rs` runs.
+/// The code blocks of all pages but the tutorial, which has its own test, and the guides, which
+/// `adapters/cli/tests/it/guides.rs` runs.
 fn blocks() -> Vec<String> {
     let docs = fs::read_dir(root().join("docs")).expect("it is there");
     let mut pages: Vec<PathBuf> = docs.map(|file| file.expect("it is there").path()).collect();
     pages.retain(|page| page.extension().is_some_and(|kind| kind == "md"));
-    pages.retain(|page| !page.ends_with("RECIPES.md") && !page.ends_with("TUTORIAL.md"));
+    pages.retain(|page| !page.ends_with("TUTORIAL.md"));
     pages.push(root().join("README.md"));
     let of_page = |page: PathBuf| -> Vec<String> {
         let text = fs::read_to_string(page).expect("it is text");
@@ -448,7 +448,13 @@ fn readme(shell: &mut Shell) -> Vec<String> {
     shell.serve("tenure serve --dev");
     let ran = ["limit add ci-jobs", "push photos"].map(|with| shell.run_block(with));
     shell.run(BOTH_RESIZED, "");
-    ran.into()
+    let shared = ["$ tenure ls staging/\nLOCK", "write phone/1"].map(|with| shell.run_block(with));
+    shell.run("tenure history staging/1 --holders | grep released", "");
+    shell.run(
+        "tenure history --prefix phone/ --holders | grep phone/2",
+        "",
+    );
+    [ran, shared].concat()
 }
 
 fn history(shell: &mut Shell) -> Vec<String> {

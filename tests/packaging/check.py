@@ -22,7 +22,7 @@ from containers import PATIENCE_S, Container, Image, Kubernetes, Network, folder
 from hosts import Host, outcome
 
 MANUAL = Path("docs/INSTALLING.md").read_text()
-[CRONTAB] = re.findall(r"```crontab\n(.*?)```", Path("docs/RECIPES.md").read_text(), re.DOTALL)
+[CRONTAB] = re.findall(r"```crontab\n(.*?)```", Path("docs/guides/cron.md").read_text(), re.DOTALL)
 PODS = ["tenure-0", "tenure-1", "tenure-2"]
 ROOT = "--root /etc/tenure/config/tenure-0.toml"
 network = functools.cache(Network)
@@ -92,6 +92,7 @@ def test_the_packages_have_the_files_of_the_manual_that_its_pages_link_to() -> N
         doc = unpacked(package) / "usr/share/doc" / package
         links = {link for page in doc.glob("*.md") for link in re.findall(r"\]\((\w[\w/.-]*)[#)]", page.read_text())}
         assert "prometheus/alerts.yml" in links
+        links |= {f"guides/{page.name}" for page in Path("docs/guides").iterdir()}
         assert not [link for link in links if Path("docs", link).exists() and not (doc / link).exists()]
 
 
@@ -207,7 +208,7 @@ def assert_one_runs(hosts: list[Host], crontab: str) -> None:
     assert outcomes == [(0, "reported\n"), (73, "")], outcomes
 
 
-def test_hosts_run_the_job_of_the_cron_recipe_once() -> None:
+def test_hosts_run_the_job_of_the_cron_guide_once() -> None:
     assert_one_runs(cron_hosts(), CRONTAB)
 
 

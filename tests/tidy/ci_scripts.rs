@@ -31,6 +31,7 @@ fn a_change_selects_its_checks_and_those_of_its_users() {
         ("docs/CLI.md", "tenure-cli"),
         ("docs/HTTP.md", "step:ui tenure-cli tenure-http"),
         ("docs/INSTALLING.md", "step:packaging tenure-cli"),
+        ("docs/guides/cron.md", "step:packaging tenure-cli"),
         ("tests/vectors/digests.txt", "tenure-core"),
     ] {
         let mut checks = run(".ci/affected", &[], file);

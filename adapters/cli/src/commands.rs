@@ -247,8 +247,9 @@ mod tests {
     /// incomplete, and have placeholders.
     #[test]
     fn the_commands_and_flags_in_the_sentences_of_the_manual_and_the_tips_exist() {
-        let docs = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs"));
-        let pages = docs.expect("it is there").flatten();
+        let docs = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
+        let list = |folder| std::fs::read_dir(folder).expect("it is there").flatten();
+        let pages = list(docs.join("guides")).chain(list(docs));
         let text = pages.filter_map(|page| std::fs::read_to_string(page.path()).ok());
         let text: String = text.chain(args::all_hint_texts()).collect();
         let quoted = text.split("`tenure ").skip(1);

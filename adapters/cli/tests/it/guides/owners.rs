@@ -1,0 +1,150 @@
+//! The guides in which a lock outlives the process that took it.
+
+use super::pages::{blocks, substitute};
+use super::site::{SHORT, Site, WAITS, unit_setting};
+
+#[test]
+fn a_booking_is_extended_and_released_by_its_owner_and_no_other() {
+    let [setup, login, book, extend, release, work, look] = blocks("book-an-environment.md");
+    let mut site = Site::new(&setup);
+    site.add_users(&substitute(&setup, "ann", "bob"));
+    site.install("deploy.sh", SHORT);
+    let no_variables = "unset TENURE_ENDPOINTS TENURE_API_KEY";
+    let on = |machine, block: &str| site.start(machine, &format!("{no_variables}; {block}"));
+    let bob = |block: &str| site.start_as(1, "bob", block);
+    for machine in ["laptop", "desktop"] {
+        on(machine, &format!("echo tnr_… | {login}")).expect_exit(0);
+    }
+    on("laptop", &book).expect_exit(0);
+    assert!(bob(&book).expect_exit(73).contains("load test"));
+    assert!(on("desktop", &book).expect_exit(73).contains("(owned)"));
+    let booking = "load test (user ann, owner ann)";
+    site.expect_outputs(&look, &[booking, booking, booking, "load test"]);
+
+    bob(&work).expect_exit(1);
+    bob(&extend).expect_exit(74);
+    assert!(bob(&release).expect_exit(0).contains("but by load test"));
+    on("desktop", &work).expect_exit(0);
+    on("desktop", &extend).expect_exit(0);
+    let left = site.show("staging/1")["holders"][0]["remaining_ms"].as_u64();
+    assert!(left > Some(11 * 3_600_000), "{left:?}");
+
+    let next = bob(&substitute(&book, "--ttl 8h", "--expires 7d --wait 2h"));
+    site.wait_for_waiters("staging/1", 1);
+    on("desktop", &release).expect_exit(0);
+    next.expect_exit(0);
+    on("laptop", &work).expect_exit(1);
+    assert_eq!(site.started(), ["desktop"]);
+    bob(&extend).expect_exit(1);
+    bob(&release).expect_exit(0);
+    assert_eq!(site.run(&release).trim(), "Nothing to release.");
+}
+
+#[test]
+fn of_twenty_bookings_with_one_owner_one_succeeds() {
+    let [setup, _, book, _, _, _, _] = blocks("book-an-environment.md");
+    let site = Site::new(&setup);
+    let claims = [(); 20].map(|()| site.start("ann", &format!("{book}echo exit $?")));
+    let outputs = claims.map(|shell| shell.expect_exit(0));
+    let is_refused = |it: &&String| it.contains("(owned)") && it.contains("exit 73");
+    assert_eq!(outputs.iter().filter(is_refused).count(), 19, "{outputs:?}");
+    for (option, is_listed) in [
+        ("--user ann", true),
+        ("--user bob", false),
+        ("--owner bob", false),
+    ] {
+        for zone in ["default", "'*'"] {
+            let list = site.run_as_operator(&format!("tenure ls {option} --zone {zone}"));
+            assert_eq!(list.contains("staging/1"), is_listed, "{option}: {list}");
+        }
+    }
+}
+
+#[test]
+fn the_next_machine_reboots_when_the_last_one_is_healthy() {
+    let [setup, unit, reboot, look] = blocks("reboots.md");
+    let site = Site::new(&setup);
+    site.install("hostname", "echo $WHO");
+    site.install("pretend-reboot", SHORT);
+    site.install("check-health", "[ -e healthy-$WHO ]");
+    let reboot = substitute(&reboot, "systemctl reboot", "./pretend-reboot");
+    let [variables, check, release] =
+        ["Environment", "ExecStartPre", "ExecStart"].map(|name| unit_setting(&unit, name));
+    let check = substitute(&check, "/usr/local/bin/", "./");
+    let boot = format!("export {variables}; {check} && {release}");
+
+    site.start("a", &reboot).expect_exit(0);
+    let second = site.start("b", &reboot);
+    site.wait_for_waiters("reboot", 1);
+    site.start("a", &boot).expect_exit(1);
+    site.start("a", &reboot).expect_exit(73);
+    site.run("tenure verify reboot --owner a; touch healthy-c");
+    site.start("c", &boot).expect_exit(0);
+    site.expect_outputs(&look, &["owner a", "machines"]);
+    assert_eq!(site.started(), ["a"]);
+    site.run("touch healthy-a");
+    site.start("a", &boot).expect_exit(0);
+    second.expect_exit(0);
+
+    site.start("c", &substitute(&reboot, "1h", "200ms"))
+        .expect_exit(124);
+    site.run("tenure release reboot --owner b");
+    let three_at_once = substitute(&reboot, "--wait 1h", "--permits 1/3");
+    for (machine, code) in [("c", 0), ("d", 0), ("e", 0), ("f", 73)] {
+        site.start(machine, &three_at_once).expect_exit(code);
+    }
+    assert_eq!(site.started(), ["a", "b", "c", "d", "e"]);
+}
+
+#[test]
+fn only_one_copy_of_a_task_adopts_the_lock() {
+    let [setup, give, task, look] = blocks("hand-over-a-lock.md");
+    let site = Site::new(&setup);
+    site.install("enqueue.sh", "exit 1");
+    site.start("giver", &give).expect_exit(1);
+    assert!(!site.is_held("import"));
+
+    site.install("enqueue.sh", "echo \"$1\" >task");
+    site.install("import.sh", WAITS);
+    site.start("giver", &give).expect_exit(0);
+    let fence = || site.show("import")["holders"][0]["fence"].as_u64();
+    let given = fence().expect("it is held");
+    let task = format!("set -- \"$(cat task)\"\n{task}");
+    let first = site.start("first", &task);
+    site.wait_until_started(1);
+    site.start("second", &task).expect_exit(74);
+    site.run("tenure release import --token \"$(cat task)\"");
+    assert!(fence() > Some(given));
+    site.expect_outputs(&look, &["user importer", "replaced"]);
+    site.end("first", 0);
+    first.expect_exit(0);
+    assert!(!site.is_held("import"));
+    assert_eq!(site.started(), ["first"]);
+}
+
+#[test]
+fn one_instance_migrates_and_a_failure_keeps_the_others_out() {
+    let [setup, migrate, repair, look] = blocks("database-migration.md");
+    let site = Site::new(&setup);
+    let script = format!("[ -e schema ] && exit\n({WAITS}) && touch schema");
+    site.install("migrate.sh", &script);
+    site.end("failing", 3);
+    site.start("failing", &migrate).expect_exit(3);
+    site.start("next", &substitute(&migrate, "15m", "200ms"))
+        .expect_exit(124);
+    let holder = &site.show("db/shop/migration")["holders"][0];
+    assert!(holder["fence"].is_u64() && holder["remaining_ms"].is_null());
+
+    site.run_as_operator(&substitute(&repair, "FENCE", &holder["fence"].to_string()));
+    let first = site.start("a", &migrate);
+    site.wait_until_started(2);
+    let [second, third] = ["b", "c"].map(|who| site.start(who, &migrate));
+    site.wait_for_waiters("db/shop/migration", 2);
+    site.expect_outputs(&look, &["user shop", "schema repaired"]);
+    site.end("a", 0);
+    for instance in [first, second, third] {
+        instance.expect_exit(0);
+    }
+    assert_eq!(site.started(), ["failing", "a"]);
+    assert!(!site.is_held("db/shop/migration"));
+}

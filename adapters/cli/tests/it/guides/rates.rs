@@ -1,0 +1,58 @@
+//! The guide to rate limits.
+
+use super::pages::{blocks, substitute};
+use super::site::{SHORT, Site, WAITS, json_body};
+use crate::webhook_receiver::header;
+use std::time::{Duration, Instant};
+
+#[test]
+fn finished_calls_count_towards_the_rate_and_a_refusal_says_when_to_retry() {
+    let [setup, call, request, look] = blocks("rate-limit.md");
+    let setup = substitute(&setup, "--max 100 --per 1m", "--max 3 --per 1h");
+    let site = Site::new(&substitute(&setup, "--max 5", "--max 1"));
+    let at_once = substitute(&call, "--wait 5m", "--try");
+    site.install("call.sh", WAITS);
+    let first = site.start("a", &call);
+    site.wait_until_started(1);
+    let refused = site.start("no", &at_once).expect_exit(73);
+    assert!(refused.contains("running"), "{refused}");
+    site.end("a", 0);
+    first.expect_exit(0);
+    site.expect_outputs(&look, &["calls", "call.sh"]);
+
+    let grant = json_body(&site.send(&request));
+    let [location, token] = ["location", "token"].map(|it| grant[it].as_str().expect(it));
+    let released = site.send(&format!("DELETE {location}\nLock-Token: {token}"));
+    assert_eq!(json_body(&released)["already"], false);
+    site.install("call.sh", SHORT);
+    site.start("b", &at_once).expect_exit(0);
+
+    let refused = site.start("no", &at_once).expect_exit(73);
+    assert!(
+        refused.contains("calls") && refused.contains(" min"),
+        "{refused}"
+    );
+    let answer = site.send(&request);
+    assert!(answer.starts_with("HTTP/1.1 423"), "{answer}");
+    let seconds = header(&answer, "Retry-After").and_then(|it| it.parse::<u64>().ok());
+    assert!(matches!(seconds, Some(3_000..=3_601)), "{answer}");
+    let problem = json_body(&answer);
+    assert_eq!(problem["code"], "limited");
+    assert!(problem["retry_after_ms"].as_u64() > Some(3_000_000));
+    site.start("other", &substitute(&at_once, "acme", "other"))
+        .expect_exit(0);
+    assert_eq!(site.started(), ["a", "b", "other"]);
+}
+
+#[test]
+fn a_call_above_the_rate_waits_until_a_permit_returns() {
+    let [setup, call, _, _] = blocks("rate-limit.md");
+    let site = Site::new(&substitute(&setup, "100 --per 1m", "2 --per 2s"));
+    site.install("call.sh", SHORT);
+    let began = Instant::now();
+    for who in ["a", "b", "c"] {
+        site.start(who, &call).expect_exit(0);
+    }
+    assert!(began.elapsed() >= Duration::from_secs(2));
+    assert_eq!(site.started(), ["a", "b", "c"]);
+}
