@@ -20,6 +20,7 @@ type grant struct {
 	Lock      string
 	Token     string
 	Fence     uint64
+	TTL       int64  `json:"ttl_ms"` // 0 for a static lock
 	Remaining *int64 `json:"remaining_ms"`
 	Item      *grantedItem
 }

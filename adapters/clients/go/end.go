@@ -114,7 +114,7 @@ func (l *Lock) send(ctx context.Context, v verb, e *ending) error {
 		r.Patience = min(t.Patience(), max(l.lease.timeLeft(), transport.FirstTimeout, 8*t.Latency()))
 	}
 	var result struct{ Already bool }
-	_, err := l.lease.client.send(ctx, r, &result)
+	err := l.lease.sendEnd(ctx, r, &result)
 	switch {
 	case hasCode(err, "not-held"):
 		err = l.lease.lost(err)
@@ -137,9 +137,28 @@ func (l *Lock) abandon(ctx context.Context, v verb) {
 	r.Key, r.Patience, r.OutlivesClose = c.transport.NewKey(), transport.CleanupPatience, true
 	l.endings[v] = &ending{key: r.Key}
 	c.cleanUp(ctx, l.describeEnd(), func(ctx context.Context) error {
-		_, err := c.send(ctx, r, nil)
-		return err
+		return l.lease.sendEnd(ctx, r, nil)
 	})
+}
+
+// sendEnd sends the request of a verb, with the lease's minimum time. Servers of
+// version 0.2 refuse that time. Until it has passed, the lease is then left to
+// run out: its ttl is no shorter.
+func (l *lease) sendEnd(ctx context.Context, r *transport.Request, result any) error {
+	c := l.client
+	if l.atLeast > 0 {
+		r.Body = map[string]string{"at_least": transport.Millis(l.atLeast)}
+		if _, err := c.send(ctx, r, result); !hasCode(err, "unknown-field", "invalid") {
+			return err
+		}
+		if c.now() < l.received+l.atLeast+l.atLeast/1000 {
+			c.log.WarnContext(ctx, "tenure: the lock stays until its ttl ends: a release with a minimum time needs version 0.3 on all servers", "lock", l.name)
+			return nil
+		}
+		r.Body = nil
+	}
+	_, err := c.send(ctx, r, result)
+	return err
 }
 
 func (l *lease) timeLeft() time.Duration {

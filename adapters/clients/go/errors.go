@@ -16,6 +16,10 @@ var (
 	// ready: at once, or until the wait ended. The error is or wraps an [*Error].
 	ErrNotAcquired = errors.New("tenure: not acquired")
 
+	// ErrOwned means that the [Owner] of a claim already holds the lock. The error
+	// is an [*Error].
+	ErrOwned = errors.New("tenure: the owner already holds the lock")
+
 	// ErrLost means that another client may have the lock.
 	ErrLost = errors.New("tenure: lock lost")
 
@@ -47,6 +51,9 @@ func newError(refusal *transport.Refusal) *Error {
 	e := new(Error)
 	_ = json.Unmarshal(refusal.Body, e) // it is JSON, and a field of another type is left out
 	e.Status, e.Detail = refusal.Status, refusal.Detail
+	if e.Code == "unknown-field" && (e.Field == "owner" || e.Field == "adopt") {
+		e.Detail += "; owners and exclusive adoption need version 0.3 on all servers"
+	}
 	return e
 }
 
@@ -65,8 +72,11 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("tenure: %s (%s)", text, e.Code)
 }
 
-// Is reports whether the refusal is a case of [ErrNotAcquired].
+// Is reports whether the refusal is a case of [ErrNotAcquired] or [ErrOwned].
 func (e *Error) Is(target error) bool {
+	if target == ErrOwned {
+		return e.Code == "owned"
+	}
 	return target == ErrNotAcquired && hasCode(e, "held", "limited", "wait-timeout", "no-item", "cancelled")
 }
 
@@ -75,4 +85,16 @@ func (e *Error) Is(target error) bool {
 func hasCode(err error, codes ...string) bool {
 	refusal, ok := err.(*Error)
 	return ok && slices.Contains(codes, refusal.Code)
+}
+
+func lossOf(name string, reason error) error {
+	return fmt.Errorf("%w: %s: %w", ErrLost, name, reason)
+}
+
+// asLoss makes a refusal that says that a grant has ended match [ErrLost].
+func asLoss(name string, err error) error {
+	if hasCode(err, "not-held", "over") {
+		return lossOf(name, err)
+	}
+	return err
 }

@@ -77,20 +77,61 @@ func ExampleClient_WithLock() {
 	// Output: true
 }
 
-func ExampleClient_Adopt() {
-	lock, err := c.Lock(ctx, "migration", tenure.Static())
+func ExampleAtLeast() {
+	for range 2 {
+		lock, ok, err := c.TryLock(ctx, "cron/report", tenure.AtLeast(10*time.Minute))
+		if err != nil {
+			log.Fatal(err)
+		}
+		if ok {
+			fmt.Println("reporting")
+			lock.Release(ctx)
+		}
+	}
+	// Output: reporting
+}
+
+func ExampleClient_FindOwned() {
+	_, err := c.Lock(ctx, "staging/1", tenure.Owner("ann"), tenure.TTL(8*time.Hour), tenure.NoRenew())
 	if err != nil {
 		log.Fatal(err)
 	}
-	name, token := lock.Name(), lock.Token()
 
 	// Later, in another process:
-	lock, err = c.Adopt(ctx, name, token)
+	booking, ok, err := c.FindOwned(ctx, "staging/1", "ann")
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println(lock.Release(ctx))
-	// Output: <nil>
+	if ok {
+		fmt.Println(booking.Renew(ctx, 12*time.Hour))
+		fmt.Println(booking.Release(ctx))
+	}
+	// Output:
+	// 12h0m0s <nil>
+	// <nil>
+}
+
+func ExampleClient_AdoptExclusive() {
+	given, err := c.Lock(ctx, "import", tenure.TTL(10*time.Minute), tenure.NoRenew())
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	// In another process, which may get the task twice:
+	for range 2 {
+		lock, err := c.AdoptExclusive(ctx, given.Name(), given.Token())
+		if errors.Is(err, tenure.ErrLost) {
+			fmt.Println("skipped")
+			continue
+		} else if err != nil {
+			log.Fatal(err)
+		}
+		defer lock.Release(ctx)
+		fmt.Println("importing")
+	}
+	// Output:
+	// importing
+	// skipped
 }
 
 func ExampleClient_Watch() {

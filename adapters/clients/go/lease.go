@@ -26,6 +26,8 @@ type lease struct {
 	isStatic     bool
 	mayHaveDelay bool // a lock delay
 	renews       bool
+	atLeast      time.Duration   // the minimum time, which its release names
+	received     time.Duration   // when its grant arrived
 	ctx          context.Context // ends with a loss or a release
 	cancel       context.CancelCauseFunc
 
@@ -42,6 +44,7 @@ type lease struct {
 func newLease(ctx context.Context, c *Client, g *grant, t *terms, sent time.Duration) *lease {
 	l := &lease{client: c, name: g.Lock, token: g.Token, fence: g.Fence, sent: sent, length: forever}
 	l.isStatic, l.mayHaveDelay = t.isStatic, t.hasLockDelay()
+	l.atLeast, l.received = t.atLeast, c.now()
 	if !t.isStatic {
 		l.ttl, l.length, l.renews = t.ttl, t.ttl, t.renews
 	}
@@ -154,13 +157,24 @@ func (l *lease) keepAlive() {
 	l.tick()
 }
 
+// A renewal is the answer to a request that renews a lease.
+type renewal struct {
+	TTL     int64  `json:"ttl_ms"`
+	Revoked *int64 `json:"revoked_ms"`
+	Renewal uint32
+}
+
+// length returns how long the lease lasts at least.
+func (r renewal) length() time.Duration {
+	if r.Revoked != nil {
+		return transport.FromMillis(min(r.TTL, *r.Revoked))
+	}
+	return transport.FromMillis(r.TTL)
+}
+
 // renew sends one renewal. Only one runs at a time, and only it changes the ttl.
 func (l *lease) renew(ctx context.Context, patience time.Duration) error {
-	var renewed struct {
-		TTL     int64  `json:"ttl_ms"`
-		Revoked *int64 `json:"revoked_ms"`
-		Renewal uint32
-	}
+	var renewed renewal
 	r := l.request("PATCH", "")
 	r.IsRenewal, r.Patience, r.Timeout = true, patience, l.ttl/6
 	a, err := l.client.send(ctx, r, &renewed)
@@ -170,10 +184,8 @@ func (l *lease) renew(ctx context.Context, patience time.Duration) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.ttl, l.renewals = transport.FromMillis(renewed.TTL), renewed.Renewal
-	l.sent, l.length = a.Sent, l.ttl
-	if renewed.Revoked != nil {
-		l.isRevoked, l.length = true, min(l.ttl, transport.FromMillis(*renewed.Revoked))
-	}
+	l.sent, l.length = a.Sent, renewed.length()
+	l.isRevoked = l.isRevoked || renewed.Revoked != nil
 	return nil
 }
 
@@ -205,9 +217,7 @@ func (l *lease) lose(reason error) {
 	}
 }
 
-func (l *lease) lost(reason error) error {
-	return fmt.Errorf("%w: %s: %w", ErrLost, l.name, reason)
-}
+func (l *lease) lost(reason error) error { return lossOf(l.name, reason) }
 
 // warnIfHeld reports a lock that the program cannot release any more. Its
 // renewals go on: Go collects a variable after its last use, so the work under

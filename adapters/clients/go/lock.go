@@ -22,7 +22,7 @@ func (l *Lock) Name() string { return l.lease.name }
 func (l *Lock) Fence() uint64 { return l.lease.fence }
 
 // Token returns the secret that renews and releases the lock.
-// See [Client.Adopt].
+// See [Client.AdoptExclusive].
 func (l *Lock) Token() string { return l.lease.token }
 
 // Context returns a context that ends when the lock is released, or shortly

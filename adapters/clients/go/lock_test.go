@@ -136,6 +136,59 @@ func TestAnAdoptedLeaseIsRenewed(t *testing.T) {
 	Expect(t, lock.Err(), nil)
 }
 
+func TestAnExclusiveAdoptionWhoseGrantHasEndedIsALoss(t *testing.T) {
+	for _, code := range []string{"not-held", "over"} {
+		m := NewMock(t, OK(`{"lock":"a","fence":1,"held":true}`), Refuse(409, code))
+		_, err := clientOf(t, 0, m).AdoptExclusive(ctx, "a", "1.0")
+		Expect(t, err, tenure.ErrLost)
+	}
+}
+
+func TestATryReportsThatItsOwnerHoldsTheLock(t *testing.T) {
+	defer Must(c.Lock(ctx, t.Name(), tenure.Owner("ann"))).Release(ctx)
+	_, _, err := c.TryLock(ctx, t.Name(), tenure.Owner("ann"))
+	Expect(t, err, tenure.ErrOwned)
+	_, err = c.Lock(ctx, t.Name(), tenure.Owner("bob"), tenure.Wait(0))
+	Equal(t, errors.Is(err, tenure.ErrOwned), false)
+}
+
+func TestAnOldServerIsNamedAsTheReasonForARefusedOwner(t *testing.T) {
+	m := NewMock(t, Reply(400, "application/problem+json", `{"code":"unknown-field","field":"owner"}`))
+	_, err := clientOf(t, 0, m).Lock(ctx, "a", tenure.Owner("ann"))
+	Mentions(t, err, "version 0.3")
+}
+
+func TestOnlyALeaseOnALockHasAMinimumTime(t *testing.T) {
+	_, err := c.Lock(ctx, t.Name(), tenure.Static(), tenure.AtLeast(time.Minute))
+	Mentions(t, err, "static")
+	_, err = c.Take(ctx, t.Name(), tenure.Wait(0), tenure.AtLeast(time.Minute))
+	Mentions(t, err, "minimum time")
+}
+
+func TestOldServersGetAReleaseOnlyAfterTheMinimumTime(t *testing.T) {
+	for _, code := range []string{"unknown-field", "invalid"} {
+		for age, requests := range map[time.Duration]int{0: 2, 11 * time.Minute: 3} {
+			m := NewMock(t, OK(Granted), Refuse(400, code), OK(`{}`))
+			client := clientOf(t, 0, m)
+			suspend := tenure.Suspendable(client)
+			lock := Must(client.Lock(ctx, "a", tenure.TTL(time.Hour), tenure.AtLeast(10*time.Minute)))
+			suspend(age)
+			Expect(t, lock.Release(ctx), nil)
+			Equal(t, len(m.Requests), requests)
+		}
+	}
+}
+
+func TestTheReleaseOfALostLockKeepsItsMinimumTime(t *testing.T) {
+	client := server.Client(t)
+	suspend := tenure.Suspendable(client)
+	lock := Must(client.Lock(ctx, t.Name(), tenure.AtLeast(time.Hour), tenure.NoRenew()))
+	suspend(time.Hour)
+	Expect(t, lock.Release(ctx), tenure.ErrLost)
+	awaitState(t, t.Name(), func(state tenure.State) bool { return !state.Locked() })
+	Equal(t, Must(c.Inspect(ctx, t.Name())).Delayed, true)
+}
+
 func TestAWaitUnderTheLocksOwnContextIsRefused(t *testing.T) {
 	refused := func(ctx context.Context, name string, options ...tenure.Option) {
 		t.Helper()

@@ -21,6 +21,7 @@ type terms struct {
 	isSemaphore       bool
 	capacity, permits int // of a semaphore, or 0
 	lockDelay         time.Duration
+	atLeast           time.Duration
 	modes             map[string]string // of each lock, by its name as the program wrote it; "" is the default
 	fields            map[string]any    // further parameters of the request
 }
@@ -37,6 +38,13 @@ func newTerms(options []Option, names ...string) (*terms, error) {
 	if t.lockDelay < 0 {
 		return nil, errors.New("tenure: the lock delay must not be negative")
 	}
+	if t.atLeast < 0 {
+		return nil, errors.New("tenure: the minimum time must not be negative")
+	}
+	if t.atLeast > 0 && t.isStatic {
+		return nil, errors.New("tenure: a static lock cannot have a minimum time: leave out Static or AtLeast")
+	}
+	t.ttl = max(t.ttl, t.atLeast)
 	for _, own := range []string{"ttl", "ttl_ms", "wait", "wait_ms", "async"} {
 		if _, ok := t.fields[own]; ok {
 			return nil, fmt.Errorf("tenure: the client controls the field %s: use the options TTL, Static and Wait", own)
@@ -98,6 +106,18 @@ func Static() Option {
 func LockDelay(d time.Duration) Option {
 	return func(t *terms) { t.lockDelay = d }
 }
+
+// AtLeast keeps other claims out until this long after the grant, at most 24 hours,
+// however early the lock is released. So a scheduled job runs once. The ttl is
+// raised to this time, which also covers a crash.
+func AtLeast(d time.Duration) Option {
+	return func(t *terms) { t.atLeast = d }
+}
+
+// Owner names an owner, of at most 128 bytes, by which any client of the same user
+// finds the grant: see [Client.FindOwned]. A claim for a lock that its owner holds
+// fails with [ErrOwned].
+func Owner(name string) Option { return field("owner", name) }
 
 // Shared shares the lock with other readers.
 func Shared() Option { return Mode("shared") }

@@ -3,6 +3,7 @@ package tenure
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -77,6 +78,9 @@ func (c *Client) Take(ctx context.Context, queue string, options ...Option) (*It
 	t, err := newTerms(options)
 	if err != nil {
 		return nil, err
+	}
+	if t.atLeast > 0 {
+		return nil, errors.New("tenure: an item cannot have a minimum time: leave out AtLeast")
 	}
 	lock, g, err := c.acquire(ctx, c.queuePath(queue)+":take", t)
 	if err != nil {

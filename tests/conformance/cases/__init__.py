@@ -6,9 +6,20 @@ the machine's monotonic clock. A slow machine may fail a `timed` case, but never
 
 # Cases start in the order of these imports, so the long ones come first.
 from . import leases, retries, waits  # isort: skip
-from . import claims, groups, locks, members, queues, readmes, security, settings, withdrawals
+from . import (
+    claims,
+    groups,
+    handover,
+    locks,
+    members,
+    queues,
+    readmes,
+    security,
+    settings,
+    withdrawals,
+)
 from .rules import CASES, SLOW, TIMED, Case, check_loss, tls_choices
 
 __all__ = ["CASES", "SLOW", "TIMED", "Case", "check_loss", "tls_choices"]
-__all__ += ["claims", "groups", "leases", "locks", "members", "queues", "readmes", "retries"]
-__all__ += ["security", "settings", "waits", "withdrawals"]
+__all__ += ["claims", "groups", "handover", "leases", "locks", "members", "queues", "readmes"]
+__all__ += ["retries", "security", "settings", "waits", "withdrawals"]

@@ -4,14 +4,15 @@ import { createInterface } from "node:readline";
 import { setImmediate } from "node:timers/promises";
 import { Client, LockLost } from "tenure";
 
-/** @import { ClaimOptions, Item, Leader, Leadership, Lock, Mode } from "tenure" */
+/** @import { ClaimOptions, Item, Leader, Leadership, Lock, Mode, OwnedLock } from "tenure" */
 
 /**
  * The fields of all requests. Each operation reads those that it has.
  * @typedef {Record<"op" | "name" | "queue" | "value" | "data" | "group" | "limits" | "fence", string>
+ *     & Record<"token" | "owner", string>
  *     & Record<"id" | "client" | "handle" | "request" | "max", number>
  *     & Partial<Record<"api_key" | "ca" | "zone" | "channel" | "tolerates" | "reason", string>
- *         & Record<"patience_ms" | "ttl_ms" | "wait_ms" | "timeout_ms" | "block_ms", number>
+ *         & Record<"patience_ms" | "ttl_ms" | "wait_ms" | "timeout_ms" | "block_ms" | "at_least_ms", number>
  *         & Record<"permits" | "capacity" | "priority", number>
  *         & Record<"shared" | "renew" | "discovery", boolean>
  *         & Record<"urls" | "endpoints" | "names", string[]>
@@ -27,6 +28,8 @@ const clients = new Map();
 const cancels = new Map();
 /** @type {Map<number, { lock: Lock, stop: () => void }>} */
 const handles = new Map();
+/** @type {Map<number, OwnedLock>} */
+const owned = new Map();
 
 /** @type {<T>(map: Map<number, T>, id: number) => T} */
 const find = (map, id) => map.get(id) ?? assert.fail(`no request had the id ${id}`);
@@ -70,7 +73,8 @@ async function claim({ id, ttl_ms, wait_ms, timeout_ms, renew, tolerates, fields
     const times = { ttl: ttl_ms, wait: wait_ms, timeout: timeout_ms };
     const lock = await take({ ...times, renew, tolerates, fields, signal: cancel.signal });
     handles.set(id, { lock, stop: work(id, lock) });
-    return { lock: lock.name, fence: String(lock.fence), item: lock.id, data: lock.data, attempt: lock.attempt };
+    const { name, token, data, attempt } = lock;
+    return { lock: name, fence: String(lock.fence), token, item: lock.id, data, attempt };
 }
 
 /**
@@ -97,13 +101,27 @@ const operations = {
     },
     lock(request) {
         const { name, names = name, limits, shared, permits, capacity, priority, any, modes, mode = modes } = request;
+        const own = { limits, shared, permits, capacity, priority, any, mode, owner: request.owner };
         return claim(request, (options) =>
             names === undefined
                 ? clientOf(request).limits(limits, { ...options, permits, priority })
-                : clientOf(request).lock(names, { ...options, limits, shared, permits, capacity, priority, any, mode }),
+                : clientOf(request).lock(names, { ...options, ...own, atLeast: request.at_least_ms }),
         );
     },
     verify: async (request) => ({ held: await clientOf(request).verify(request.name, Number(request.fence)) }),
+    adopt: (request) =>
+        claim(request, ({ signal }) =>
+            clientOf(request).adopt(request.name, request.token, { exclusive: true, signal }),
+        ),
+    async find_owned(request) {
+        const lock = await clientOf(request).findOwned(request.name, request.owner);
+        if (lock) owned.set(request.id, lock);
+        return { fence: lock && String(lock.fence) };
+    },
+    verify_owned: async ({ handle }) => ({ held: await find(owned, handle).verify() }),
+    renew_owned: async ({ handle, ttl_ms }) => ({ lasts_ms: await find(owned, handle).renew({ ttl: ttl_ms }) }),
+    release_owned: ({ handle }) => find(owned, handle).release(),
+    close: (request) => clientOf(request).close(),
     take: (request) => claim(request, (options) => clientOf(request).take(request.queue, options)),
     campaign: (request) =>
         claim(request, (options) => clientOf(request).campaign(request.name, request.value, options)),

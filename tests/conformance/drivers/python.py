@@ -14,17 +14,18 @@ import tenure
 
 Json = dict[str, Any]
 STEP = 0.02
-CLAIMS = ("lock", "take", "campaign")
+CLAIMS = ("lock", "take", "campaign", "adopt")
 ENDINGS = ("release", "resign", "done", "fail")
 LOCK_OPTIONS = (
     *("shared", "mode", "any", "permits", "capacity", "limits"),
-    *("renew", "priority", "tolerates", "fields"),
+    *("renew", "priority", "tolerates", "fields", "owner"),
 )
 writing = threading.Lock()
 # By the id of the request that made them.
 clients: dict[int, Any] = {}
 cancels: dict[int, Callable[[], object]] = {}
 works: dict[int, "Work"] = {}
+owned: dict[int, Any] = {}
 
 
 class Failed(Exception):
@@ -58,7 +59,10 @@ def connect(kind: Callable[..., Any], ask: Json) -> None:
 
 
 def claim(ask: Json) -> Any:
-    client, ttl = clients[ask["client"]], f"{ask['ttl_ms']}ms"
+    client = clients[ask["client"]]
+    if ask["op"] == "adopt":
+        return client.adopt(ask["name"], ask["token"], exclusive=True)
+    ttl = f"{ask['ttl_ms']}ms"
     if ask["op"] == "campaign":
         return client.campaign(ask["name"], ask["value"], ttl=ttl)
     if ask["op"] == "take":
@@ -68,6 +72,8 @@ def claim(ask: Json) -> Any:
         named["mode"] = ask["modes"]
     if "timeout_ms" in ask:
         named["timeout"] = ask["timeout_ms"] / 1000
+    if "at_least_ms" in ask:
+        named["at_least"] = ask["at_least_ms"] / 1000
     name = ask.get("names", ask.get("name"))
     if name is None:
         return client.limits(named.pop("limits"), ttl=ttl, wait=ask["wait_ms"] / 1000, **named)
@@ -88,6 +94,16 @@ def call(ask: Json) -> Any:
             return client.leader(ask["name"])
         case "verify":
             return client.verify(ask["name"], int(ask["fence"]))
+        case "find_owned":
+            return client.find_owned(ask["name"], ask["owner"])
+        case "verify_owned":
+            return owned[ask["handle"]].verify()
+        case "renew_owned":
+            return owned[ask["handle"]].renew(ask["ttl_ms"] / 1000 if "ttl_ms" in ask else None)
+        case "release_owned":
+            return owned[ask["handle"]].release()
+        case "close":
+            return client.close() if isinstance(client, tenure.AsyncClient) else None
         case "proclaim":
             return works[ask["handle"]].lock.proclaim(ask["value"])
     raise ValueError(ask["op"])
@@ -97,8 +113,13 @@ def result(ask: Json, value: Any) -> Json:
     match ask["op"]:
         case "push":
             return {"item": value}
-        case "verify":
+        case "verify" | "verify_owned":
             return {"held": value}
+        case "find_owned":
+            owned[ask["id"]] = value
+            return {"fence": value and str(value.fence)}
+        case "renew_owned":
+            return {"lasts_ms": round(value * 1000)}
         case "leader":
             return shown(value)
     return {}
@@ -118,7 +139,7 @@ class Work:
         self.ending: Future[Json] = Future()
         self.ended: Future[BaseException | None] = Future()
         works[id] = self
-        ok: Json = {"fence": str(lock.fence), "lock": lock.name}
+        ok: Json = {"fence": str(lock.fence), "lock": lock.name, "token": lock.token}
         if isinstance(lock, tenure.Item | tenure.AsyncItem):
             ok |= {"item": lock.id, "data": lock.data.decode(), "attempt": lock.attempt}
         say({"id": id, "ok": ok})

@@ -62,7 +62,7 @@ async function claimWithKey(
     key: Key,
     until: number,
 ): Promise<Lease> {
-    const { path, ttl, renews, mayHaveDelay, timeout, signal, deadline } = claim;
+    const { path, ttl, renews, mayHaveDelay, timeout, atLeast, signal, deadline } = claim;
     const sent = now();
     // A wait of 0 would end with `held` instead of `wait-timeout`.
     const rest = () => (claim.wait > 0 ? Math.max(1, until - now()) : 0);
@@ -70,7 +70,7 @@ async function claimWithKey(
     const request = { method: "POST", path, body, key, wait: rest(), signal, deadline } as const;
     const { body: grant } = await transport.send<GrantBody>(request);
     if (path.endsWith(":take") && !grant.item) throw new LockLost("the attempt had ended when its answer arrived");
-    const lease = new Lease(transport, grant, { ttl, renews, mayHaveDelay, timeout }, sent);
+    const lease = new Lease(transport, grant, { ttl, renews, mayHaveDelay, timeout, atLeast }, sent);
     // Without renewals too, the time in the queue must not count against the ttl.
     const mayRenew = renews || claim.wait > 0 || lease.untilLoss <= 0;
     if (mayRenew && lease.untilRenewal <= 0) await lease.renew({ signal, deadline });
@@ -98,6 +98,22 @@ interface Adoption {
     path: string;
     token: string;
     signal: AbortSignal | undefined;
+}
+
+/** Exchanges a grant for one with a new token and fence. Only a retry has the same key, and gets it again. */
+export async function adoptExclusively(transport: Transport, request: Adoption, renews: boolean): Promise<Lease> {
+    const sent = now();
+    try {
+        const exchange = { ...request, method: "PATCH", body: { adopt: true }, key: newKey(Infinity) } as const;
+        const { body: grant } = await transport.send<GrantBody>(exchange);
+        const ttl = grant.ttl_ms ?? Infinity;
+        const lease = new Lease(transport, grant, { ttl, renews: renews && ttl < Infinity, mayHaveDelay: true }, sent);
+        if (lease.untilRenewal <= 0) await lease.renew({ signal: request.signal });
+        return started(lease);
+    } catch (cause) {
+        if (!hasCode(cause, "not-held", "over")) throw cause;
+        throw new LockLost("the grant of this token has ended, or another process has adopted it", { cause });
+    }
 }
 
 /** Renews a lease, and refuses one that a server renews too: that ends without notice when a connection closes. */

@@ -1,5 +1,5 @@
 import { type Wanted, coveringLock, refuseDeadlock } from "./blocks.js";
-import { type Verified, acquire, adopt } from "./claim.js";
+import { type Verified, acquire, adopt, adoptExclusively } from "./claim.js";
 import { NotAcquired } from "./errors.js";
 import type { Lease } from "./lease.js";
 import { Item, Leadership, Lock } from "./lock.js";
@@ -8,9 +8,10 @@ import { type Name, type Pairs, type Value, lockPath, nameText, pairsJson } from
 import type * as api from "./openapi.js";
 import type { AdoptOptions, CampaignOptions, Cancellable, LimitsOptions, LockOptions } from "./options.js";
 import type { PushOptions, RequestOptions, TakeOptions } from "./options.js";
+import { OwnedLock } from "./owned.js";
 import { type ClientOptions, settingsOf } from "./settings/settings.js";
 import { type Holder, type Leader, type LockState, follow, leaderOf, read, stateOf } from "./state.js";
-import { millis, span, timeoutMillis, ttlMillis } from "./time.js";
+import { type Duration, millis, span, timeoutMillis, ttlMillis } from "./time.js";
 import { type Request, newKey } from "./net/request.js";
 import { Transport } from "./net/transport.js";
 import { Withdrawals } from "./withdrawals.js";
@@ -61,6 +62,7 @@ export class Client implements AsyncDisposable {
             capacity,
             permits = capacity === undefined ? undefined : 1,
             reentrant,
+            atLeast = 0,
             ...rest
         } = options;
         if (shared && mode !== undefined) throw new TypeError("shared and mode are both given: leave one out");
@@ -79,8 +81,8 @@ export class Client implements AsyncDisposable {
             permits: capacity === undefined ? permits : undefined,
         };
         const claim = isList(names)
-            ? this.#claim("locks", { ...common, all })
-            : this.#claim(lockPath(names), { ...common, mode: all[0]!.mode, ...semaphore });
+            ? this.#claim("locks", { ...common, all }, atLeast)
+            : this.#claim(lockPath(names), { ...common, mode: all[0]!.mode, ...semaphore }, atLeast);
         return new Lock(await claim, wanted);
     }
 
@@ -117,9 +119,21 @@ export class Client implements AsyncDisposable {
         return Object.defineProperties(wrapper, { name: { value: work.name }, length: { value: work.length } });
     }
 
-    /** Takes over a lock by the `name` and `token` of its grant. Rejects with a `LockLost` if that has ended. */
-    async adopt(name: Name, token: string, { renew = true, signal }: AdoptOptions = {}): Promise<Lock> {
-        return new Lock(await adopt(this.#transport, { path: lockPath(name), token, signal }, renew));
+    /**
+     * Takes over a lock by the `name` and `token` of its grant. Rejects with a `LockLost` if that has ended.
+     * Pass `exclusive: true`, or a second process can adopt the same token.
+     */
+    async adopt(name: Name, token: string, { renew = true, exclusive, signal }: AdoptOptions = {}): Promise<Lock> {
+        const takeOver = exclusive ? adoptExclusively : adopt;
+        return new Lock(await takeOver(this.#transport, { path: lockPath(name), token, signal }, renew));
+    }
+
+    /** The grant by which an `owner` of this client's user holds a lock, or `null`. */
+    async findOwned(name: Name, owner: string, { signal }: Cancellable = {}): Promise<OwnedLock | null> {
+        const path = lockPath(name);
+        const request = { method: "POST", path: `${path}:verify`, body: { owner }, signal } as const;
+        const { held, fence } = (await this.#transport.send<Verified>(request)).body;
+        return held ? new OwnedLock(this.#transport, path, owner, fence) : null;
     }
 
     /** Whether the grant with this fencing token still holds the lock. */
@@ -261,18 +275,25 @@ export class Client implements AsyncDisposable {
     }
 
     /** The servers get all other options as they are, and so refuse a misspelt one. */
-    async #claim<Options extends CampaignOptions>(path: string, options: Options): Promise<Lease> {
+    async #claim<Options extends CampaignOptions>(
+        path: string,
+        options: Options,
+        minimum: Duration = 0,
+    ): Promise<Lease> {
         const { ttl: givenTtl = "30s", wait = Infinity, timeout = Infinity, renew = true, ...others } = options;
         const { lockDelay, fields = {}, signal, ...rest } = others;
         const own = OWN_FIELDS.find((name) => name in fields);
         if (own) throw new TypeError(`fields has ${own}, which the client controls: use the options ttl and wait`);
-        const ttl = ttlMillis(givenTtl);
+        const atLeast = millis("atLeast", minimum);
+        const ttl = Math.max(ttlMillis(givenTtl), atLeast);
+        if (atLeast > 0 && ttl === Infinity) throw new TypeError("atLeast needs a ttl, and both must be finite");
         const delay = lockDelay === undefined ? 0 : millis("lockDelay", lockDelay);
         const given = Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined));
         const claim = acquire(this.#transport, this.#withdrawals, {
             path,
             fields: { holder: this.#holder, ...fields, ...given, ...(delay > 0 && { lock_delay: span(delay) }) },
             ttl,
+            atLeast,
             wait: timeoutMillis("wait", wait),
             timeout: timeoutMillis("timeout", timeout),
             renews: renew && ttl < Infinity,

@@ -1,11 +1,11 @@
 // "End a lease" of docs/RETRIES.md.
 import { inspect, types } from "node:util";
 import { CLEANUP_MS, waitForCleanup } from "./abort.js";
-import { TenureError } from "./errors.js";
+import { TenureError, hasCode } from "./errors.js";
 import type { Lease } from "./lease.js";
 import type { ReleasedBody } from "./openapi.js";
-import { now } from "./time.js";
-import { type Key, newKey } from "./net/request.js";
+import { now, span } from "./time.js";
+import { type Key, type Request, newKey } from "./net/request.js";
 
 export type Verb = "release" | "done" | "fail";
 
@@ -91,8 +91,29 @@ export class Ending {
         const patience = Math.min(lease.patience, Math.max(lease.left, CLEANUP_MS));
         // The program's wait for it keeps the process alive.
         const cleanup = { key, patience, isCleanup: true, background: true };
-        const { body } = await lease.send<ReleasedBody>("", { method: "DELETE", ...cleanup });
-        if (body.already && isFirstCall && lease.left > 0) lease.lose("it had ended before its release");
+        const released = await this.#sendRelease(cleanup);
+        if (released?.already && isFirstCall && lease.left > 0) lease.lose("it had ended before its release");
+    }
+
+    /**
+     * Sends a release, with the lease's minimum time. Servers of version 0.2 refuse that time.
+     * Until it has passed, the lease is then left to run out: its ttl is no shorter.
+     */
+    async #sendRelease(options: Omit<Request, "method" | "path">): Promise<ReleasedBody | undefined> {
+        const lease = this.#lease;
+        const { atLeast } = lease.terms;
+        const send = async (body?: object) =>
+            (await lease.send<ReleasedBody>("", { method: "DELETE", body, ...options })).body;
+        if (!atLeast) return send();
+        try {
+            return await send({ at_least: span(atLeast) });
+        } catch (error) {
+            if (!hasCode(error, "unknown-field", "invalid")) throw error;
+        }
+        if (lease.age >= atLeast) return send();
+        const why = "a release with a minimum time needs version 0.3 on all servers";
+        lease.log.write("warn", `the lock ${lease.grant.lock} stays until its ttl ends: ${why}`);
+        return undefined;
     }
 
     async #report({ verb, key, reason }: Call): Promise<void> {
@@ -113,6 +134,6 @@ export class Ending {
         const lease = this.#lease;
         const cleanup = { key: newKey(), isCleanup: true, background: true };
         if (lease.grant.item) await lease.send(":fail", { method: "POST", body: { reason }, ...cleanup });
-        else if (!lease.terms.mayHaveDelay) await lease.send("", { method: "DELETE", ...cleanup });
+        else if (!lease.terms.mayHaveDelay) await this.#sendRelease(cleanup);
     }
 }

@@ -26,6 +26,11 @@ export class NotAcquired extends TenureError {
     }
 }
 
+/** The `owner` of a claim already holds the lock. */
+export class Owned extends TenureError {
+    override readonly name = "Owned";
+}
+
 /** The holder must not rely on its lock any more. */
 export class LockLost extends TenureError {
     override readonly name = "LockLost";
@@ -59,9 +64,15 @@ export function refusal(problem: ProblemBody): TenureError {
     const holders = holdersOf(problem);
     const more = holders.length > NAMED_HOLDERS ? " and others" : "";
     const heldBy = holders.length > 0 ? `; held by ${holders.slice(0, NAMED_HOLDERS).join(", ")}${more}` : "";
-    const advice = problem.code === "unauthenticated" ? `; ${API_KEY_ADVICE}` : "";
-    const message = `${field}${problem.detail} (${problem.code})${heldBy}${advice}`;
-    return new (isBusy ? NotAcquired : TenureError)(problem.code, message, { problem });
+    const message = `${field}${problem.detail} (${problem.code})${heldBy}${adviceFor(problem)}`;
+    const kind = isBusy ? NotAcquired : problem.code === "owned" ? Owned : TenureError;
+    return new kind(problem.code, message, { problem });
+}
+
+function adviceFor({ code, field }: ProblemBody): string {
+    if (code === "unauthenticated") return `; ${API_KEY_ADVICE}`;
+    const isOld = code === "unknown-field" && (field === "owner" || field === "adopt");
+    return isOld ? "; owners and exclusive adoption need version 0.3 on all servers" : "";
 }
 
 /** Whether `error` has one of these codes. */

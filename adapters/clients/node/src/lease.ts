@@ -24,6 +24,13 @@ export interface LeaseTerms {
     mayHaveDelay: boolean;
     /** The `timeout` of its claim. */
     timeout?: number;
+    /** The minimum time, which its release names. */
+    atLeast?: number;
+}
+
+/** How long a lease lasts at least after a renewal. */
+export function lengthOf({ ttl_ms, revoked_ms }: RenewedBody): number {
+    return Math.min(ttl_ms, revoked_ms ?? Infinity);
 }
 
 /** Renews one grant, and decides how long its holder may rely on it. */
@@ -34,6 +41,7 @@ export class Lease {
     readonly #lost = new AbortController();
     readonly #work = new AbortController();
     readonly #stopped = new AbortController();
+    readonly #received = now();
     /** When the client sent the request from which the lease counts. */
     #sent: number;
     #length: number;
@@ -86,6 +94,11 @@ export class Lease {
 
     get untilLoss(): number {
         return this.left - Math.min(this.terms.ttl / 4, STOP_MS);
+    }
+
+    /** How long ago the lock was granted, at least. */
+    get age(): number {
+        return (now() - this.#received) * TRUSTED;
     }
 
     get untilRenewal(): number {
@@ -156,7 +169,7 @@ export class Lease {
 
     onRenewed({ body, sent }: Answer<RenewedBody>): void {
         this.#sent = sent;
-        this.#length = Math.min(body.ttl_ms, body.revoked_ms ?? Infinity);
+        this.#length = lengthOf(body);
         this.#isRevoked ||= typeof body.revoked_ms === "number";
     }
 

@@ -322,6 +322,23 @@ class Options(WithClient):
                     self.assertEqual(second._lease.left() > 0, ttl is None)
             self.assertRaises(tenure.LockLost, self.client.adopt(self.name, token).acquire)
 
+    def test_a_try_reports_that_its_owner_holds_the_lock(self) -> None:
+        with self.client.lock(self.name, owner="ann"):
+            self.assertRaises(tenure.Owned, self.client.lock(self.name, owner="ann").acquire, False)
+            self.assertFalse(self.client.lock(self.name, owner="bob").acquire(False))
+
+    def test_a_static_lock_has_no_minimum_time(self) -> None:
+        for ttl in (None, "none"):
+            self.assertRaises(ValueError, self.client.lock, self.name, ttl=ttl, at_least="1m")
+
+    def test_the_release_of_a_lost_lock_keeps_its_minimum_time(self) -> None:
+        lock = self.client.lock(self.name, at_least="1h", renew=False).acquire()
+        with suspended(3600):
+            self.assertFalse(lock.held)
+        lock.release()
+        states = (seen.state for seen in self.client.watch(self.name) if not seen.locked)
+        self.assertEqual(next(states), "delayed")
+
     def test_the_release_of_a_lost_lock_does_not_skip_its_delay(self) -> None:
         lock = self.client.lock(self.name, lock_delay="1m", renew=False).acquire()
         with suspended(30):

@@ -253,6 +253,35 @@ class Rules(Core):
                 self.perform(adopt(spec, self, math.inf))
             self.assertGreater(self.attempts[2].at - self.attempts[1].at, 10 / 3)
 
+    def test_an_exclusive_adoption_reports_an_ended_grant_and_an_old_server(self) -> None:
+        spec = self.client.adopt("a", "t", exclusive=True)._spec
+        self.script(answer(held=True, mode="exclusive"), answer(409, code="over"))
+        self.assertRaises(tenure.LockLost, self.perform, adopt(spec, self, math.inf))
+        old = answer(400, code="unknown-field", field="adopt")
+        self.script(answer(held=True, mode="exclusive"), old)
+        with self.assertRaisesRegex(tenure.TenureError, "version 0.3"):
+            self.perform(adopt(spec, self, math.inf))
+
+    def test_old_servers_get_a_release_only_after_the_minimum_time(self) -> None:
+        for code in ("unknown-field", "invalid"):
+            for has_passed in (False, True):
+                self.script(answer())
+                ending = Ending(self.lease(at_least="1m"))
+                self.time += 61 if has_passed else 59
+                self.script(answer(400, code=code), answer())
+                with self.assertNoLogs("tenure") if has_passed else self.assertLogs("tenure"):
+                    self.perform(ending.call("release"))
+                bodies = [attempt.send.body for attempt in self.attempts]
+                self.assertEqual(bodies, [b'{"at_least": "60000ms"}', *[None] * has_passed])
+
+    def test_a_lock_that_the_program_never_got_has_no_minimum_time(self) -> None:
+        ending = Ending(self.lease(at_least="1m"))
+        self.perform(ending.abandon())
+        self.perform(self.jobs.pop())
+        self.assertEqual(
+            (self.attempts[-1].send.method, self.attempts[-1].send.body), ("DELETE", None)
+        )
+
     def test_done_after_a_loss_reports_what_the_servers_did(self) -> None:
         ending, self.time = Ending(self.lease()), 597
         self.script(None)

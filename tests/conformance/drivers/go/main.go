@@ -39,6 +39,8 @@ type request struct {
 	Timeout              *int64 `json:"timeout_ms"`
 	Fence                json.Number
 	Reason               *string
+	Owner, Token         string
+	AtLeast              int64 `json:"at_least_ms"`
 
 	Queue, Data, Channel, Value, Group string
 	Max                                int

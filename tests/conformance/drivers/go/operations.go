@@ -17,8 +17,12 @@ func serve(ctx context.Context, r request) (object, error) {
 	switch r.Op {
 	case "connect":
 		return object{}, connect(r)
-	case "lock", "take", "campaign":
+	case "lock", "take", "campaign", "adopt":
 		return claim(ctx, c, r)
+	case "find_owned", "verify_owned", "renew_owned", "release_owned":
+		return serveOwned(ctx, c, r)
+	case "close":
+		return object{}, c.Close()
 	case "cancel":
 		find[context.CancelFunc](&cancels, r.Request)()
 		return object{}, nil
@@ -64,6 +68,25 @@ func serve(ctx context.Context, r request) (object, error) {
 	return nil, fmt.Errorf("there is no operation %q", r.Op)
 }
 
+func serveOwned(ctx context.Context, c *tenure.Client, r request) (object, error) {
+	switch lock := find[*tenure.OwnedLock](&objects, r.Handle); r.Op {
+	case "verify_owned":
+		held, err := lock.Verify(ctx)
+		return object{"held": held}, err
+	case "renew_owned":
+		lasts, err := lock.Renew(ctx, millis(r.TTL))
+		return object{"lasts_ms": lasts.Milliseconds()}, err
+	case "release_owned":
+		return object{}, lock.Release(ctx)
+	}
+	lock, ok, err := c.FindOwned(ctx, r.Name, r.Owner)
+	if !ok {
+		return object{"fence": nil}, err
+	}
+	objects.Store(r.ID, lock)
+	return object{"fence": strconv.FormatUint(lock.Fence(), 10)}, nil
+}
+
 func connect(r request) error {
 	config := tenure.Config{URLs: r.URLs, APIKey: r.APIKey, CA: r.CA, Zone: r.Zone, Patience: millis(r.Patience)}
 	if r.URLs == nil {
@@ -100,6 +123,8 @@ func claim(ctx context.Context, c *tenure.Client, r request) (ok object, err err
 		if h.lead, err = c.Campaign(ctx, r.Name, r.Value, options(r)...); err == nil {
 			h.lock = h.lead.Lock
 		}
+	case r.Op == "adopt":
+		h.lock, err = c.AdoptExclusive(ctx, r.Name, r.Token)
 	case r.Any != "":
 		h.lock, err = c.LockAny(ctx, r.Names, options(r)...)
 	case r.Names != nil:
@@ -116,11 +141,15 @@ func claim(ctx context.Context, c *tenure.Client, r request) (ok object, err err
 	go h.work(r.ID)
 	ok["fence"] = strconv.FormatUint(h.lock.Fence(), 10)
 	ok["lock"] = h.lock.Name()
+	ok["token"] = h.lock.Token()
 	return ok, nil
 }
 
 func options(r request) []tenure.Option {
-	all := []tenure.Option{tenure.TTL(millis(r.TTL)), tenure.Fields(r.Fields)}
+	all := []tenure.Option{tenure.TTL(millis(r.TTL)), tenure.Fields(r.Fields), tenure.AtLeast(millis(r.AtLeast))}
+	if r.Owner != "" {
+		all = append(all, tenure.Owner(r.Owner))
+	}
 	if r.Wait != nil {
 		all = append(all, tenure.Wait(millis(*r.Wait)))
 	}

@@ -76,6 +76,9 @@ func (c *call) exchange(ctx context.Context, index uint64) (e exchange, err erro
 	}
 	set("Lock-Token", r.Token)
 	set("Idempotency-Key", r.Key.text)
+	if r.IfMatch != 0 {
+		set("If-Match", fmt.Sprintf(`"%d"`, r.IfMatch))
+	}
 	// A late copy of a release or a withdrawal is harmless.
 	if isRelease := r.Method == "DELETE" && r.Token != ""; r.Key.text != "" && !isRelease && !r.isWithdrawal {
 		set("Sent-After", strconv.FormatUint(index, 10))

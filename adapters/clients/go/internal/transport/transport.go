@@ -68,9 +68,10 @@ type Transport struct {
 type Request struct {
 	Method, Path  string
 	Body          any
-	Claim         map[string]any // the body of a claim, without its wait
+	Claim         map[string]any // the body of a claim or an adoption, without a wait
 	WaitsUntil    time.Duration  // when the wait of a claim ends, or 0 if it tries once
 	Token         string
+	IfMatch       uint64 // the fencing token of the only grant that it may affect, or 0
 	Key           Key
 	Patience      time.Duration // if not the client's
 	Timeout       time.Duration // the first timeout, if it is shorter than usual

@@ -22,6 +22,8 @@ interface Adoption {
     token: string;
     signal: AbortSignal | undefined;
 }
+/** Exchanges a grant for one with a new token and fence. Only a retry has the same key, and gets it again. */
+export declare function adoptExclusively(transport: Transport, request: Adoption, renews: boolean): Promise<Lease>;
 /** Takes over a grant by its token. A renewal proves that a lease holds, and `:verify` that a static lock does. */
 export declare function adopt(transport: Transport, request: Adoption, renews: boolean): Promise<Lease>;
 export {};

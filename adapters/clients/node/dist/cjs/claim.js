@@ -1,6 +1,7 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.acquire = acquire;
+exports.adoptExclusively = adoptExclusively;
 exports.adopt = adopt;
 // "Wait for a lock" of docs/RETRIES.md, and the adoption of a lock by its token.
 const abort_js_1 = require("./abort.js");
@@ -48,7 +49,7 @@ function isRefusal(error) {
     return error instanceof errors_js_1.TenureError && error.problem !== undefined;
 }
 async function claimWithKey(transport, claim, key, until) {
-    const { path, ttl, renews, mayHaveDelay, timeout, signal, deadline } = claim;
+    const { path, ttl, renews, mayHaveDelay, timeout, atLeast, signal, deadline } = claim;
     const sent = (0, time_js_1.now)();
     // A wait of 0 would end with `held` instead of `wait-timeout`.
     const rest = () => (claim.wait > 0 ? Math.max(1, until - (0, time_js_1.now)()) : 0);
@@ -57,7 +58,7 @@ async function claimWithKey(transport, claim, key, until) {
     const { body: grant } = await transport.send(request);
     if (path.endsWith(":take") && !grant.item)
         throw new errors_js_1.LockLost("the attempt had ended when its answer arrived");
-    const lease = new lease_js_1.Lease(transport, grant, { ttl, renews, mayHaveDelay, timeout }, sent);
+    const lease = new lease_js_1.Lease(transport, grant, { ttl, renews, mayHaveDelay, timeout, atLeast }, sent);
     // Without renewals too, the time in the queue must not count against the ttl.
     const mayRenew = renews || claim.wait > 0 || lease.untilLoss <= 0;
     if (mayRenew && lease.untilRenewal <= 0)
@@ -71,6 +72,24 @@ function started(lease) {
 }
 function fieldsOf({ fields, ttl }, wait) {
     return { ...fields, ttl: ttl === Infinity ? "none" : (0, time_js_1.span)(ttl), wait: (0, time_js_1.span)(wait) };
+}
+/** Exchanges a grant for one with a new token and fence. Only a retry has the same key, and gets it again. */
+async function adoptExclusively(transport, request, renews) {
+    const sent = (0, time_js_1.now)();
+    try {
+        const exchange = { ...request, method: "PATCH", body: { adopt: true }, key: (0, request_js_1.newKey)(Infinity) };
+        const { body: grant } = await transport.send(exchange);
+        const ttl = grant.ttl_ms ?? Infinity;
+        const lease = new lease_js_1.Lease(transport, grant, { ttl, renews: renews && ttl < Infinity, mayHaveDelay: true }, sent);
+        if (lease.untilRenewal <= 0)
+            await lease.renew({ signal: request.signal });
+        return started(lease);
+    }
+    catch (cause) {
+        if (!(0, errors_js_1.hasCode)(cause, "not-held", "over"))
+            throw cause;
+        throw new errors_js_1.LockLost("the grant of this token has ended, or another process has adopted it", { cause });
+    }
 }
 /** Renews a lease, and refuses one that a server renews too: that ends without notice when a connection closes. */
 async function takeOverRenewals(transport, request) {

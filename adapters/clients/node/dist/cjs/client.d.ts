@@ -2,6 +2,7 @@ import { Item, Leadership, Lock } from "./lock.js";
 import { type Name, type Pairs, type Value } from "./names.js";
 import type { AdoptOptions, CampaignOptions, Cancellable, LimitsOptions, LockOptions } from "./options.js";
 import type { PushOptions, RequestOptions, TakeOptions } from "./options.js";
+import { OwnedLock } from "./owned.js";
 import { type ClientOptions } from "./settings/settings.js";
 import { type Holder, type Leader, type LockState } from "./state.js";
 import { type Request } from "./net/request.js";
@@ -29,8 +30,13 @@ export declare class Client implements AsyncDisposable {
      * `currentLock()` gives `work` its lock.
      */
     wrap<This, Args extends unknown[], T>(names: Names | ((...args: NoInferred<Args>) => Names), ...block: WithOptions<LockOptions, (this: This, ...args: Args) => T | PromiseLike<T>>): (this: This, ...args: Args) => Promise<T>;
-    /** Takes over a lock by the `name` and `token` of its grant. Rejects with a `LockLost` if that has ended. */
-    adopt(name: Name, token: string, { renew, signal }?: AdoptOptions): Promise<Lock>;
+    /**
+     * Takes over a lock by the `name` and `token` of its grant. Rejects with a `LockLost` if that has ended.
+     * Pass `exclusive: true`, or a second process can adopt the same token.
+     */
+    adopt(name: Name, token: string, { renew, exclusive, signal }?: AdoptOptions): Promise<Lock>;
+    /** The grant by which an `owner` of this client's user holds a lock, or `null`. */
+    findOwned(name: Name, owner: string, { signal }?: Cancellable): Promise<OwnedLock | null>;
     /** Whether the grant with this fencing token still holds the lock. */
     verify(name: Name, fence: number, { signal }?: Cancellable): Promise<boolean>;
     /** The holder of a lock (the first, if it has several), or `null`. */

@@ -6,6 +6,7 @@ const claim_js_1 = require("./claim.js");
 const errors_js_1 = require("./errors.js");
 const lock_js_1 = require("./lock.js");
 const names_js_1 = require("./names.js");
+const owned_js_1 = require("./owned.js");
 const settings_js_1 = require("./settings/settings.js");
 const state_js_1 = require("./state.js");
 const time_js_1 = require("./time.js");
@@ -36,7 +37,7 @@ class Client {
     }
     /** Takes a lock, several at once, or `any` of several. Release it by `await using` or `release()`. */
     async lock(names, options = {}) {
-        const { shared, mode, capacity, permits = capacity === undefined ? undefined : 1, reentrant, ...rest } = options;
+        const { shared, mode, capacity, permits = capacity === undefined ? undefined : 1, reentrant, atLeast = 0, ...rest } = options;
         if (shared && mode !== undefined)
             throw new TypeError("shared and mode are both given: leave one out");
         const modes = modesOf(names, shared ? "shared" : mode);
@@ -55,8 +56,8 @@ class Client {
             permits: capacity === undefined ? permits : undefined,
         };
         const claim = isList(names)
-            ? this.#claim("locks", { ...common, all })
-            : this.#claim((0, names_js_1.lockPath)(names), { ...common, mode: all[0].mode, ...semaphore });
+            ? this.#claim("locks", { ...common, all }, atLeast)
+            : this.#claim((0, names_js_1.lockPath)(names), { ...common, mode: all[0].mode, ...semaphore }, atLeast);
         return new lock_js_1.Lock(await claim, wanted);
     }
     /** Like `lock`, but returns `null` if the lock is not available. By default it does not wait. */
@@ -87,9 +88,20 @@ class Client {
         };
         return Object.defineProperties(wrapper, { name: { value: work.name }, length: { value: work.length } });
     }
-    /** Takes over a lock by the `name` and `token` of its grant. Rejects with a `LockLost` if that has ended. */
-    async adopt(name, token, { renew = true, signal } = {}) {
-        return new lock_js_1.Lock(await (0, claim_js_1.adopt)(this.#transport, { path: (0, names_js_1.lockPath)(name), token, signal }, renew));
+    /**
+     * Takes over a lock by the `name` and `token` of its grant. Rejects with a `LockLost` if that has ended.
+     * Pass `exclusive: true`, or a second process can adopt the same token.
+     */
+    async adopt(name, token, { renew = true, exclusive, signal } = {}) {
+        const takeOver = exclusive ? claim_js_1.adoptExclusively : claim_js_1.adopt;
+        return new lock_js_1.Lock(await takeOver(this.#transport, { path: (0, names_js_1.lockPath)(name), token, signal }, renew));
+    }
+    /** The grant by which an `owner` of this client's user holds a lock, or `null`. */
+    async findOwned(name, owner, { signal } = {}) {
+        const path = (0, names_js_1.lockPath)(name);
+        const request = { method: "POST", path: `${path}:verify`, body: { owner }, signal };
+        const { held, fence } = (await this.#transport.send(request)).body;
+        return held ? new owned_js_1.OwnedLock(this.#transport, path, owner, fence) : null;
     }
     /** Whether the grant with this fencing token still holds the lock. */
     async verify(name, fence, { signal } = {}) {
@@ -209,19 +221,23 @@ class Client {
             await (0, blocks_js_1.refuseDeadlock)(wanted, this.#transport.log);
     }
     /** The servers get all other options as they are, and so refuse a misspelt one. */
-    async #claim(path, options) {
+    async #claim(path, options, minimum = 0) {
         const { ttl: givenTtl = "30s", wait = Infinity, timeout = Infinity, renew = true, ...others } = options;
         const { lockDelay, fields = {}, signal, ...rest } = others;
         const own = OWN_FIELDS.find((name) => name in fields);
         if (own)
             throw new TypeError(`fields has ${own}, which the client controls: use the options ttl and wait`);
-        const ttl = (0, time_js_1.ttlMillis)(givenTtl);
+        const atLeast = (0, time_js_1.millis)("atLeast", minimum);
+        const ttl = Math.max((0, time_js_1.ttlMillis)(givenTtl), atLeast);
+        if (atLeast > 0 && ttl === Infinity)
+            throw new TypeError("atLeast needs a ttl, and both must be finite");
         const delay = lockDelay === undefined ? 0 : (0, time_js_1.millis)("lockDelay", lockDelay);
         const given = Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined));
         const claim = (0, claim_js_1.acquire)(this.#transport, this.#withdrawals, {
             path,
             fields: { holder: this.#holder, ...fields, ...given, ...(delay > 0 && { lock_delay: (0, time_js_1.span)(delay) }) },
             ttl,
+            atLeast,
             wait: (0, time_js_1.timeoutMillis)("wait", wait),
             timeout: (0, time_js_1.timeoutMillis)("timeout", timeout),
             renews: renew && ttl < Infinity,

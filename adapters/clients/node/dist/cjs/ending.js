@@ -79,9 +79,32 @@ class Ending {
         const patience = Math.min(lease.patience, Math.max(lease.left, abort_js_1.CLEANUP_MS));
         // The program's wait for it keeps the process alive.
         const cleanup = { key, patience, isCleanup: true, background: true };
-        const { body } = await lease.send("", { method: "DELETE", ...cleanup });
-        if (body.already && isFirstCall && lease.left > 0)
+        const released = await this.#sendRelease(cleanup);
+        if (released?.already && isFirstCall && lease.left > 0)
             lease.lose("it had ended before its release");
+    }
+    /**
+     * Sends a release, with the lease's minimum time. Servers of version 0.2 refuse that time.
+     * Until it has passed, the lease is then left to run out: its ttl is no shorter.
+     */
+    async #sendRelease(options) {
+        const lease = this.#lease;
+        const { atLeast } = lease.terms;
+        const send = async (body) => (await lease.send("", { method: "DELETE", body, ...options })).body;
+        if (!atLeast)
+            return send();
+        try {
+            return await send({ at_least: (0, time_js_1.span)(atLeast) });
+        }
+        catch (error) {
+            if (!(0, errors_js_1.hasCode)(error, "unknown-field", "invalid"))
+                throw error;
+        }
+        if (lease.age >= atLeast)
+            return send();
+        const why = "a release with a minimum time needs version 0.3 on all servers";
+        lease.log.write("warn", `the lock ${lease.grant.lock} stays until its ttl ends: ${why}`);
+        return undefined;
     }
     async #report({ verb, key, reason }) {
         try {
@@ -103,7 +126,7 @@ class Ending {
         if (lease.grant.item)
             await lease.send(":fail", { method: "POST", body: { reason }, ...cleanup });
         else if (!lease.terms.mayHaveDelay)
-            await lease.send("", { method: "DELETE", ...cleanup });
+            await this.#sendRelease(cleanup);
     }
 }
 exports.Ending = Ending;

@@ -17,6 +17,10 @@ export declare class NotAcquired extends TenureError {
     /** The names of the holders that were in the way. */
     get holders(): string[];
 }
+/** The `owner` of a claim already holds the lock. */
+export declare class Owned extends TenureError {
+    readonly name = "Owned";
+}
 /** The holder must not rely on its lock any more. */
 export declare class LockLost extends TenureError {
     readonly name = "LockLost";

@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Unavailable = exports.LockLost = exports.NotAcquired = exports.TenureError = void 0;
+exports.Unavailable = exports.LockLost = exports.Owned = exports.NotAcquired = exports.TenureError = void 0;
 exports.refusal = refusal;
 exports.hasCode = hasCode;
 /** A request failed. `problem` is the server's whole answer, if there is one. */
@@ -24,6 +24,11 @@ class NotAcquired extends TenureError {
     }
 }
 exports.NotAcquired = NotAcquired;
+/** The `owner` of a claim already holds the lock. */
+class Owned extends TenureError {
+    name = "Owned";
+}
+exports.Owned = Owned;
 /** The holder must not rely on its lock any more. */
 class LockLost extends TenureError {
     name = "LockLost";
@@ -53,9 +58,15 @@ function refusal(problem) {
     const holders = holdersOf(problem);
     const more = holders.length > NAMED_HOLDERS ? " and others" : "";
     const heldBy = holders.length > 0 ? `; held by ${holders.slice(0, NAMED_HOLDERS).join(", ")}${more}` : "";
-    const advice = problem.code === "unauthenticated" ? `; ${API_KEY_ADVICE}` : "";
-    const message = `${field}${problem.detail} (${problem.code})${heldBy}${advice}`;
-    return new (isBusy ? NotAcquired : TenureError)(problem.code, message, { problem });
+    const message = `${field}${problem.detail} (${problem.code})${heldBy}${adviceFor(problem)}`;
+    const kind = isBusy ? NotAcquired : problem.code === "owned" ? Owned : TenureError;
+    return new kind(problem.code, message, { problem });
+}
+function adviceFor({ code, field }) {
+    if (code === "unauthenticated")
+        return `; ${API_KEY_ADVICE}`;
+    const isOld = code === "unknown-field" && (field === "owner" || field === "adopt");
+    return isOld ? "; owners and exclusive adoption need version 0.3 on all servers" : "";
 }
 /** Whether `error` has one of these codes. */
 function hasCode(error, ...codes) {

@@ -12,7 +12,11 @@ export interface LeaseTerms {
     mayHaveDelay: boolean;
     /** The `timeout` of its claim. */
     timeout?: number;
+    /** The minimum time, which its release names. */
+    atLeast?: number;
 }
+/** How long a lease lasts at least after a renewal. */
+export declare function lengthOf({ ttl_ms, revoked_ms }: RenewedBody): number;
 /** Renews one grant, and decides how long its holder may rely on it. */
 export declare class Lease {
     #private;
@@ -32,6 +36,8 @@ export declare class Lease {
     /** The time until another client may get the lock. */
     get left(): number;
     get untilLoss(): number;
+    /** How long ago the lock was granted, at least. */
+    get age(): number;
     get untilRenewal(): number;
     /** Whether the holder may rely on the lease. It reads the clock, since a timer may be overdue. */
     holds(): boolean;

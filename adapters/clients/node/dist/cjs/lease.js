@@ -1,6 +1,7 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Lease = void 0;
+exports.lengthOf = lengthOf;
 // "Renew a lease" of docs/RETRIES.md.
 const abort_js_1 = require("./abort.js");
 const errors_js_1 = require("./errors.js");
@@ -10,6 +11,10 @@ const time_js_1 = require("./time.js");
 const TRUSTED = 0.999;
 /** The work gets a quarter of the ttl to stop, and at most this. */
 const STOP_MS = 4000;
+/** How long a lease lasts at least after a renewal. */
+function lengthOf({ ttl_ms, revoked_ms }) {
+    return Math.min(ttl_ms, revoked_ms ?? Infinity);
+}
 /** Renews one grant, and decides how long its holder may rely on it. */
 class Lease {
     grant;
@@ -18,6 +23,7 @@ class Lease {
     #lost = new AbortController();
     #work = new AbortController();
     #stopped = new AbortController();
+    #received = (0, time_js_1.now)();
     /** When the client sent the request from which the lease counts. */
     #sent;
     #length;
@@ -61,6 +67,10 @@ class Lease {
     }
     get untilLoss() {
         return this.left - Math.min(this.terms.ttl / 4, STOP_MS);
+    }
+    /** How long ago the lock was granted, at least. */
+    get age() {
+        return ((0, time_js_1.now)() - this.#received) * TRUSTED;
     }
     get untilRenewal() {
         return this.#sent + this.terms.ttl / 3 - (0, time_js_1.now)();
@@ -127,7 +137,7 @@ class Lease {
     }
     onRenewed({ body, sent }) {
         this.#sent = sent;
-        this.#length = Math.min(body.ttl_ms, body.revoked_ms ?? Infinity);
+        this.#length = lengthOf(body);
         this.#isRevoked ||= typeof body.revoked_ms === "number";
     }
     #onClosed() {

@@ -36,10 +36,23 @@ export interface LockOptions extends CampaignOptions, Pick<api.AcquireLocksReque
     limits?: Pairs;
     /** Inside a block that holds the lock, enters it again. */
     reentrant?: boolean;
+    /** A name of at most 128 bytes, by which any client of the same user finds the grant: see `findOwned`. */
+    owner?: string;
+    /** Keeps other claims out until this long after the grant, however early it is released. It raises the ttl. */
+    atLeast?: Duration;
 }
 export interface LimitsOptions extends ClaimOptions, Pick<api.AcquireLocksRequest, "permits" | "priority"> {
 }
 export interface AdoptOptions extends Cancellable, Pick<ClaimOptions, "renew"> {
+    /**
+     * Gives the lock a new token and fencing token, so that only one process can adopt it. Without this, two
+     * processes that adopt one token both hold the lock. It needs version 0.3 on all servers.
+     */
+    exclusive?: boolean;
+}
+export interface RenewOptions extends Cancellable {
+    /** The new ttl. Default: the lock's own. */
+    ttl?: Duration;
 }
 export interface ReleaseOptions {
     /** Rejects with an `Unavailable` if no server answers. Default: only for a static lock, which has no ttl. */

@@ -36,7 +36,7 @@ function isRefusal(error) {
     return error instanceof TenureError && error.problem !== undefined;
 }
 async function claimWithKey(transport, claim, key, until) {
-    const { path, ttl, renews, mayHaveDelay, timeout, signal, deadline } = claim;
+    const { path, ttl, renews, mayHaveDelay, timeout, atLeast, signal, deadline } = claim;
     const sent = now();
     const rest = () => (claim.wait > 0 ? Math.max(1, until - now()) : 0);
     const body = () => fieldsOf(claim, rest());
@@ -44,7 +44,7 @@ async function claimWithKey(transport, claim, key, until) {
     const { body: grant } = await transport.send(request);
     if (path.endsWith(":take") && !grant.item)
         throw new LockLost("the attempt had ended when its answer arrived");
-    const lease = new Lease(transport, grant, { ttl, renews, mayHaveDelay, timeout }, sent);
+    const lease = new Lease(transport, grant, { ttl, renews, mayHaveDelay, timeout, atLeast }, sent);
     const mayRenew = renews || claim.wait > 0 || lease.untilLoss <= 0;
     if (mayRenew && lease.untilRenewal <= 0)
         await lease.renew({ signal, deadline });
@@ -57,6 +57,23 @@ function started(lease) {
 }
 function fieldsOf({ fields, ttl }, wait) {
     return { ...fields, ttl: ttl === Infinity ? "none" : span(ttl), wait: span(wait) };
+}
+export async function adoptExclusively(transport, request, renews) {
+    const sent = now();
+    try {
+        const exchange = { ...request, method: "PATCH", body: { adopt: true }, key: newKey(Infinity) };
+        const { body: grant } = await transport.send(exchange);
+        const ttl = grant.ttl_ms ?? Infinity;
+        const lease = new Lease(transport, grant, { ttl, renews: renews && ttl < Infinity, mayHaveDelay: true }, sent);
+        if (lease.untilRenewal <= 0)
+            await lease.renew({ signal: request.signal });
+        return started(lease);
+    }
+    catch (cause) {
+        if (!hasCode(cause, "not-held", "over"))
+            throw cause;
+        throw new LockLost("the grant of this token has ended, or another process has adopted it", { cause });
+    }
 }
 async function takeOverRenewals(transport, request) {
     const renew = () => transport.send({ ...request, method: "PATCH", isRenewal: true });

@@ -1,8 +1,9 @@
 import { coveringLock, refuseDeadlock } from "./blocks.js";
-import { acquire, adopt } from "./claim.js";
+import { acquire, adopt, adoptExclusively } from "./claim.js";
 import { NotAcquired } from "./errors.js";
 import { Item, Leadership, Lock } from "./lock.js";
 import { lockPath, nameText, pairsJson } from "./names.js";
+import { OwnedLock } from "./owned.js";
 import { settingsOf } from "./settings/settings.js";
 import { follow, leaderOf, read, stateOf } from "./state.js";
 import { millis, span, timeoutMillis, ttlMillis } from "./time.js";
@@ -27,7 +28,7 @@ export class Client {
         this.#scope = JSON.stringify([this.urls.toSorted(), settings.zone ?? "default", settings.holder]);
     }
     async lock(names, options = {}) {
-        const { shared, mode, capacity, permits = capacity === undefined ? undefined : 1, reentrant, ...rest } = options;
+        const { shared, mode, capacity, permits = capacity === undefined ? undefined : 1, reentrant, atLeast = 0, ...rest } = options;
         if (shared && mode !== undefined)
             throw new TypeError("shared and mode are both given: leave one out");
         const modes = modesOf(names, shared ? "shared" : mode);
@@ -45,8 +46,8 @@ export class Client {
             permits: capacity === undefined ? permits : undefined,
         };
         const claim = isList(names)
-            ? this.#claim("locks", { ...common, all })
-            : this.#claim(lockPath(names), { ...common, mode: all[0].mode, ...semaphore });
+            ? this.#claim("locks", { ...common, all }, atLeast)
+            : this.#claim(lockPath(names), { ...common, mode: all[0].mode, ...semaphore }, atLeast);
         return new Lock(await claim, wanted);
     }
     async tryLock(names, options = {}) {
@@ -71,8 +72,15 @@ export class Client {
         };
         return Object.defineProperties(wrapper, { name: { value: work.name }, length: { value: work.length } });
     }
-    async adopt(name, token, { renew = true, signal } = {}) {
-        return new Lock(await adopt(this.#transport, { path: lockPath(name), token, signal }, renew));
+    async adopt(name, token, { renew = true, exclusive, signal } = {}) {
+        const takeOver = exclusive ? adoptExclusively : adopt;
+        return new Lock(await takeOver(this.#transport, { path: lockPath(name), token, signal }, renew));
+    }
+    async findOwned(name, owner, { signal } = {}) {
+        const path = lockPath(name);
+        const request = { method: "POST", path: `${path}:verify`, body: { owner }, signal };
+        const { held, fence } = (await this.#transport.send(request)).body;
+        return held ? new OwnedLock(this.#transport, path, owner, fence) : null;
     }
     async verify(name, fence, { signal } = {}) {
         const request = { method: "POST", path: `${lockPath(name)}:verify`, body: { fence }, signal };
@@ -167,19 +175,23 @@ export class Client {
         if (wanted && (wait ?? timeout) === undefined)
             await refuseDeadlock(wanted, this.#transport.log);
     }
-    async #claim(path, options) {
+    async #claim(path, options, minimum = 0) {
         const { ttl: givenTtl = "30s", wait = Infinity, timeout = Infinity, renew = true, ...others } = options;
         const { lockDelay, fields = {}, signal, ...rest } = others;
         const own = OWN_FIELDS.find((name) => name in fields);
         if (own)
             throw new TypeError(`fields has ${own}, which the client controls: use the options ttl and wait`);
-        const ttl = ttlMillis(givenTtl);
+        const atLeast = millis("atLeast", minimum);
+        const ttl = Math.max(ttlMillis(givenTtl), atLeast);
+        if (atLeast > 0 && ttl === Infinity)
+            throw new TypeError("atLeast needs a ttl, and both must be finite");
         const delay = lockDelay === undefined ? 0 : millis("lockDelay", lockDelay);
         const given = Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined));
         const claim = acquire(this.#transport, this.#withdrawals, {
             path,
             fields: { holder: this.#holder, ...fields, ...given, ...(delay > 0 && { lock_delay: span(delay) }) },
             ttl,
+            atLeast,
             wait: timeoutMillis("wait", wait),
             timeout: timeoutMillis("timeout", timeout),
             renews: renew && ttl < Infinity,

@@ -1,7 +1,7 @@
 import { inspect, types } from "node:util";
 import { CLEANUP_MS, waitForCleanup } from "./abort.js";
-import { TenureError } from "./errors.js";
-import { now } from "./time.js";
+import { TenureError, hasCode } from "./errors.js";
+import { now, span } from "./time.js";
 import { newKey } from "./net/request.js";
 const REASON_BYTES = 255;
 function reasonText(reason) {
@@ -66,9 +66,28 @@ export class Ending {
         const lease = this.#lease;
         const patience = Math.min(lease.patience, Math.max(lease.left, CLEANUP_MS));
         const cleanup = { key, patience, isCleanup: true, background: true };
-        const { body } = await lease.send("", { method: "DELETE", ...cleanup });
-        if (body.already && isFirstCall && lease.left > 0)
+        const released = await this.#sendRelease(cleanup);
+        if (released?.already && isFirstCall && lease.left > 0)
             lease.lose("it had ended before its release");
+    }
+    async #sendRelease(options) {
+        const lease = this.#lease;
+        const { atLeast } = lease.terms;
+        const send = async (body) => (await lease.send("", { method: "DELETE", body, ...options })).body;
+        if (!atLeast)
+            return send();
+        try {
+            return await send({ at_least: span(atLeast) });
+        }
+        catch (error) {
+            if (!hasCode(error, "unknown-field", "invalid"))
+                throw error;
+        }
+        if (lease.age >= atLeast)
+            return send();
+        const why = "a release with a minimum time needs version 0.3 on all servers";
+        lease.log.write("warn", `the lock ${lease.grant.lock} stays until its ttl ends: ${why}`);
+        return undefined;
     }
     async #report({ verb, key, reason }) {
         try {
@@ -89,6 +108,6 @@ export class Ending {
         if (lease.grant.item)
             await lease.send(":fail", { method: "POST", body: { reason }, ...cleanup });
         else if (!lease.terms.mayHaveDelay)
-            await lease.send("", { method: "DELETE", ...cleanup });
+            await this.#sendRelease(cleanup);
     }
 }

@@ -14,6 +14,9 @@ export class NotAcquired extends TenureError {
         return holdersOf(this.problem);
     }
 }
+export class Owned extends TenureError {
+    name = "Owned";
+}
 export class LockLost extends TenureError {
     name = "LockLost";
     constructor(message, options) {
@@ -37,9 +40,15 @@ export function refusal(problem) {
     const holders = holdersOf(problem);
     const more = holders.length > NAMED_HOLDERS ? " and others" : "";
     const heldBy = holders.length > 0 ? `; held by ${holders.slice(0, NAMED_HOLDERS).join(", ")}${more}` : "";
-    const advice = problem.code === "unauthenticated" ? `; ${API_KEY_ADVICE}` : "";
-    const message = `${field}${problem.detail} (${problem.code})${heldBy}${advice}`;
-    return new (isBusy ? NotAcquired : TenureError)(problem.code, message, { problem });
+    const message = `${field}${problem.detail} (${problem.code})${heldBy}${adviceFor(problem)}`;
+    const kind = isBusy ? NotAcquired : problem.code === "owned" ? Owned : TenureError;
+    return new kind(problem.code, message, { problem });
+}
+function adviceFor({ code, field }) {
+    if (code === "unauthenticated")
+        return `; ${API_KEY_ADVICE}`;
+    const isOld = code === "unknown-field" && (field === "owner" || field === "adopt");
+    return isOld ? "; owners and exclusive adoption need version 0.3 on all servers" : "";
 }
 export function hasCode(error, ...codes) {
     return error instanceof TenureError && codes.includes(error.code);

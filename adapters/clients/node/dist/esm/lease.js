@@ -4,6 +4,9 @@ import { lockPath } from "./names.js";
 import { now, onResume, timerMillis } from "./time.js";
 const TRUSTED = 0.999;
 const STOP_MS = 4000;
+export function lengthOf({ ttl_ms, revoked_ms }) {
+    return Math.min(ttl_ms, revoked_ms ?? Infinity);
+}
 export class Lease {
     grant;
     terms;
@@ -11,6 +14,7 @@ export class Lease {
     #lost = new AbortController();
     #work = new AbortController();
     #stopped = new AbortController();
+    #received = now();
     #sent;
     #length;
     #isRevoked = false;
@@ -48,6 +52,9 @@ export class Lease {
     }
     get untilLoss() {
         return this.left - Math.min(this.terms.ttl / 4, STOP_MS);
+    }
+    get age() {
+        return (now() - this.#received) * TRUSTED;
     }
     get untilRenewal() {
         return this.#sent + this.terms.ttl / 3 - now();
@@ -108,7 +115,7 @@ export class Lease {
     }
     onRenewed({ body, sent }) {
         this.#sent = sent;
-        this.#length = Math.min(body.ttl_ms, body.revoked_ms ?? Infinity);
+        this.#length = lengthOf(body);
         this.#isRevoked ||= typeof body.revoked_ms === "number";
     }
     #onClosed() {

@@ -6,15 +6,22 @@ with tenure.Client().lock("deploy/prod", ttl="30s") as lock:
 
 from typing import TYPE_CHECKING
 
-from ._errors import Deadlock, LockLost, NotAcquired, TenureError, Unavailable
+from ._errors import Deadlock, LockLost, NotAcquired, Owned, TenureError, Unavailable
 from ._modes import Mode
 from ._names import Name, Pairs, path
 from ._requests import Holder, Leader, LockState
-from ._threads import Changes, Claim, Client, Item, Leadership, Lock
+from ._threads import Changes, Claim, Client, Item, Leadership, Lock, OwnedLock
 from ._time import Duration
 
 if TYPE_CHECKING:
-    from ._asyncio import AsyncClaim, AsyncClient, AsyncItem, AsyncLeadership, AsyncLock
+    from ._asyncio import (
+        AsyncClaim,
+        AsyncClient,
+        AsyncItem,
+        AsyncLeadership,
+        AsyncLock,
+        AsyncOwnedLock,
+    )
 else:
 
     def __getattr__(name: str) -> object:
@@ -35,6 +42,7 @@ __all__ = [
     "AsyncItem",
     "AsyncLeadership",
     "AsyncLock",
+    "AsyncOwnedLock",
     "Changes",
     "Claim",
     "Client",
@@ -50,6 +58,8 @@ __all__ = [
     "Mode",
     "Name",
     "NotAcquired",
+    "Owned",
+    "OwnedLock",
     "Pairs",
     "TenureError",
     "Unavailable",

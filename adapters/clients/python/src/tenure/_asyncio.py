@@ -18,6 +18,7 @@ from ._grants import ClaimSpec
 from ._held import Held, HeldItem
 from ._lease import Lease
 from ._names import Name
+from ._owned import BaseOwnedLock, owned_fence
 from ._requests import Leader, LockState, Watch
 from ._runtime.loops import Loop, Loops
 from ._steps import Cancelled, Result, Spawner, Steps
@@ -78,6 +79,32 @@ class AsyncLeadership(AsyncLock):
     async def resign(self, *, timeout: Duration | None = None) -> None:
         """Gives up the lead."""
         await self.release(timeout=timeout)
+
+
+class AsyncOwnedLock(BaseOwnedLock):
+    """A grant that was found by its owner. The client neither renews nor releases it by itself."""
+
+    def __init__(self, servers: Servers, name: Name, owner: str, fence: int, loops: Loops) -> None:
+        super().__init__(servers, name, owner, fence)
+        self._loops = loops
+
+    async def verify(self, *, timeout: Duration | None = None) -> bool:
+        """Asks whether the grant still holds the lock."""
+        runtime = self._loops.current()
+        return await runtime.run(self._verify(runtime, timeout))
+
+    async def renew(self, ttl: Duration | None = None, *, timeout: Duration | None = None) -> float:
+        """Restarts the lease, by default with its own ttl. Raises `LockLost` if it has ended.
+
+        Returns how many seconds the lock lasts at least: less than the ttl if it is revoked.
+        """
+        runtime = self._loops.current()
+        return await runtime.run(self._renew(runtime, ttl, timeout))
+
+    async def release(self, *, timeout: Duration | None = None) -> None:
+        """Frees the lock. It also succeeds if the grant has ended."""
+        runtime = self._loops.current()
+        await runtime.run(self._release(runtime, timeout))
 
 
 Granted = TypeVar("Granted", bound=AsyncLock)
@@ -212,6 +239,18 @@ class AsyncClient(
     inspect = _awaitable(_requests.inspect)
     verify = _awaitable(_requests.verify)
     request = _awaitable(_requests.request)
+
+    async def find_owned(
+        self, name: Name, owner: str, *, timeout: Duration | None = None
+    ) -> AsyncOwnedLock | None:
+        """The grant by which an `owner` of this client's user holds a lock."""
+        runtime = self._loops.current()
+        fence = await runtime.run(owned_fence(self._servers, runtime, name, owner, timeout))
+        return (
+            None
+            if fence is None
+            else AsyncOwnedLock(self._servers, name, owner, fence, self._loops)
+        )
 
     def observe(self, name: Name) -> AsyncGenerator[Leader | None, None]:
         """Yields the present leader, and then each change. It may skip a short one."""

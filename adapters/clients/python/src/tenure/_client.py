@@ -82,6 +82,8 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         renew: bool = True,
         lock_delay: Duration = 0,
         reentrant: bool = False,
+        owner: str | None = None,
+        at_least: Duration = 0,
         fields: Fields | None = None,
     ) -> ForLock:
         """A claim for a lock, or for all locks of a list. It waits without an end, or for `wait`.
@@ -90,7 +92,9 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         with one for each. With `any` the claim takes one lock of its list. With `capacity` it is a
         semaphore, of which the claim takes `permits`, by default 1. `limits` are pairs whose limits
         must have room, too. After a loss the next holder waits for `lock_delay`. With `reentrant`,
-        a thread or task that holds the lock gets it again.
+        a thread or task that holds the lock gets it again. By `owner`, any client of the same user
+        finds the grant with `find_owned`. Other claims stay out for `at_least` after the grant,
+        however early it is released; the ttl is raised to that time.
         """
         if reentrant and (capacity is not None or limits is not None or any):
             raise ValueError("claims with permits, limits or `any` are never re-entrant")
@@ -99,6 +103,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         is_list = isinstance(name, Sequence) and not isinstance(name, str | bytes | bytearray)
         modes = _modes(name if is_list else [name], "shared" if shared else mode)
         own = _queueing(priority, tolerates) | {"limits": _names.pairs("limits", limits)}
+        own["owner"] = owner
         each: dict[str, object] = {}
         if capacity is None:
             own["permits"] = permits
@@ -115,20 +120,31 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
             path, own = self._servers.lock_path(one), own | part
         if delay := seconds("lock_delay", lock_delay):
             own["lock_delay"] = millis(delay)
+        if minimum := seconds("at_least", at_least):
+            ttl = _raised(ttl, minimum)
         spec = self._spec(path, own, ttl, wait, timeout, fields)
         spec.renew, spec.reentrant, spec.names = renew, reentrant, tuple(modes)
+        spec.at_least = minimum
         spec.modes = modes if _SHAPING_FIELDS.isdisjoint(fields or ()) else {}
         if capacity is not None:
             spec.permits, spec.capacity = permits or 0, capacity
         return self._for_lock(spec)
 
-    def adopt(self, name: Name, token: str, *, renew: bool = True) -> ForLock:
-        """A claim for a grant that exists. It raises `LockLost` if that grant has ended."""
+    def adopt(
+        self, name: Name, token: str, *, renew: bool = True, exclusive: bool = False
+    ) -> ForLock:
+        """A claim for a grant that exists. It raises `LockLost` if that grant has ended.
+
+        With `exclusive` the lock gets a new token and fencing token, so that only one process can
+        adopt it. That needs version 0.3 on all servers. Without it, two processes that adopt one
+        token both hold the lock.
+        """
         if not isinstance(token, str) or not token.strip():
             raise ValueError("adopt() needs the token of a lock")
         names = (lock_name(name),)
         path = self._servers.lock_path(names[0])
         spec = ClaimSpec(self._servers, path, {}, 0, renew=renew, names=names, token=token.strip())
+        spec.replaces_token = exclusive
         return self._for_lock(spec)
 
     def limits(
@@ -201,9 +217,8 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
     ) -> ClaimSpec:
         if taken := _OWN_FIELDS.intersection(further or ()):
             raise ValueError(f"`fields` cannot have {min(taken)}: use the options `ttl` and `wait`")
-        is_static = ttl is None or (isinstance(ttl, str) and ttl.strip().lower() == "none")
         fields = {**own, "holder": self._holder, **(further or {})}
-        fields["ttl"] = "none" if ttl is None or is_static else millis(seconds("ttl", ttl))
+        fields["ttl"] = "none" if ttl is None or _is_none(ttl) else millis(seconds("ttl", ttl))
         waits, lasts = timeout_seconds("wait", wait), timeout_seconds("timeout", timeout)
         return ClaimSpec(self._servers, path, fields, min(waits, lasts), lasts)
 
@@ -215,6 +230,17 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
 
     @abstractmethod
     def _for_lead(self, spec: ClaimSpec) -> ForLead: ...
+
+
+def _is_none(ttl: Duration) -> bool:
+    return isinstance(ttl, str) and ttl.strip().lower() == "none"
+
+
+def _raised(ttl: Duration | None, at_least: float) -> float:
+    """A ttl that keeps the minimum time after a crash, too."""
+    if ttl is None or _is_none(ttl):
+        raise ValueError("a static lock cannot have `at_least`: give it a ttl")
+    return max(seconds("ttl", ttl), at_least)
 
 
 def _queueing(priority: int | None, tolerates: Pairs | None) -> dict[str, object]:

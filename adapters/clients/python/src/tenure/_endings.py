@@ -2,7 +2,7 @@
 
 import math
 import traceback
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal
 
 from ._cluster.messages import KEY_LIFETIME, Request, new_key
@@ -10,7 +10,7 @@ from ._cluster.retries import ask
 from ._errors import LockLost, TenureError, Unavailable
 from ._lease import Lease
 from ._steps import Join, Signal, Steps, log
-from ._time import now
+from ._time import millis, now
 
 Verb = Literal["release", "done", "fail"]
 # How long a program that is interrupted or has lost its lock waits for the servers.
@@ -107,6 +107,7 @@ class Ending:
     def abandon(self) -> Steps[None]:
         """Releases a lease that the program never got."""
         self._lease.stop()
+        self._lease.at_least = 0  # no work has run
         yield from self._in_background("release", math.inf)
 
     def _in_foreground(self, verb: Verb, ends: float) -> Steps[None]:
@@ -156,15 +157,35 @@ class Ending:
         request = Request(method, lease.path + suffix, fields, lease.grant["token"], call.key)
         request.last_attempt, request.ends = call.began + KEY_LIFETIME, ends
         try:
-            answer = yield from ask(lease.servers, request, lease.runtime)
+            had_ended = yield from _end(lease, request)
         except LockLost:
             self.is_settled = True
             if verb == "done":
                 raise
         else:
             call.has_succeeded = self.is_settled = True
-            if is_first and answer.body.get("already") and verb == "release" and lease.left() > 0:
+            if is_first and had_ended and verb == "release" and lease.left() > 0:
                 lease.record_loss("it had ended before its release")
+
+
+def _end(lease: Lease, request: Request) -> Steps[bool]:
+    """Sends the request, with the lease's minimum time. Returns whether the lease had ended before.
+
+    Servers of version 0.2 refuse that time. Until it has passed, the lease is then left to run
+    out: its ttl is no shorter.
+    """
+    if lease.at_least:
+        delayed = replace(request, fields={"at_least": millis(lease.at_least)})
+        try:
+            return bool((yield from ask(lease.servers, delayed, lease.runtime)).body["already"])
+        except TenureError as error:
+            if error.code not in ("unknown-field", "invalid"):
+                raise
+        if lease.age() < lease.at_least:
+            why = "a release with a minimum time needs version 0.3 on all servers"
+            log.warning("the lock %s stays until its ttl ends: %s", lease.grant["lock"], why)
+            return False
+    return bool((yield from ask(lease.servers, request, lease.runtime)).body.get("already"))
 
 
 def _describe(error: BaseException) -> str:

@@ -28,6 +28,10 @@ class Deadlock(NotAcquired):
     """The claim would wait for a lock that its own thread or task holds in an open block."""
 
 
+class Owned(TenureError):
+    """The `owner` of the claim already holds the lock."""
+
+
 class LockLost(TenureError):
     """The holder may no longer rely on its lock."""
 
@@ -49,7 +53,11 @@ def refusal(problem: ProblemBody) -> TenureError:
         return error
     if code == "not-held":
         return LockLost("lost", detail)
+    if code == "owned":
+        return Owned(code, detail)
     if code == "unauthenticated":
         detail = f"{detail}; set `api_key` or TENURE_API_KEY, or run `tenure login`"
     field = problem.get("field")
+    if code == "unknown-field" and field in ("owner", "adopt"):
+        detail = f"{detail}; owners and exclusive adoption need version 0.3 on all servers"
     return TenureError(code, f"{field}: {detail}" if field else detail)

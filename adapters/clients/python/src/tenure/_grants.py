@@ -44,10 +44,13 @@ class ClaimSpec:
     """The permits that it takes of each of `names`, if these are semaphores."""
     capacity: int | None = None
     reentrant: bool = False
+    at_least: float = 0
     value: str | None = None
     """What the winner of an election publishes."""
     token: str | None = field(default=None, repr=False)
     """The token of the grant to adopt."""
+    replaces_token: bool = False
+    """Whether the adoption is exclusive."""
 
 
 def obtain(spec: ClaimSpec, runtime: Runtime, wait: float, ends: float) -> Steps[Lease]:
@@ -104,11 +107,12 @@ def _lease(spec: ClaimSpec, runtime: Runtime, grant: GrantBody, sent: float) -> 
     lease = Lease(spec.servers, runtime, path, grant, sent)
     has_delay = "lock_delay" in spec.fields or "lock_delay_ms" in spec.fields
     lease.may_have_lock_delay = has_delay or spec.token is not None
+    lease.at_least = spec.at_least
     return lease
 
 
 def adopt(spec: ClaimSpec, runtime: Runtime, ends: float) -> Steps[tuple[ClaimSpec, Lease]]:
-    """Verifies a grant to learn its mode, and renews it to learn its deadline, if it has one."""
+    """Verifies a grant to learn its mode. Then exchanges it, or renews it to learn its deadline."""
     servers, token = spec.servers, spec.token or ""
     verify = Request("POST", f"{spec.path}:verify", token=token, ends=ends)
     answer = yield from ask(servers, verify, runtime)
@@ -118,6 +122,8 @@ def adopt(spec: ClaimSpec, runtime: Runtime, ends: float) -> Steps[tuple[ClaimSp
     modes = dict.fromkeys(spec.names, "ex" if found.get("permits") else short_name(found["mode"]))
     spec = replace(spec, modes=modes, permits=found.get("permits") or 0)
     spec.capacity = found.get("capacity")
+    if spec.replaces_token:
+        return spec, (yield from _exchange(spec, runtime, ends))
     renewal = Request("PATCH", spec.path, token=token, ends=ends)
     try:
         answer = yield from ask(servers, renewal, runtime)
@@ -137,6 +143,21 @@ def adopt(spec: ClaimSpec, runtime: Runtime, ends: float) -> Steps[tuple[ClaimSp
         lease.extend(answer)
     yield from lease.confirm(renewal.ends)
     return spec, lease
+
+
+def _exchange(spec: ClaimSpec, runtime: Runtime, ends: float) -> Steps[Lease]:
+    """Gets a grant with a new token and fence. Only a retry has the same key, and gets it again."""
+    request = Request("PATCH", spec.path, {"adopt": True}, spec.token, new_key(), ends=ends)
+    sent = now()
+    try:
+        grant: GrantBody = (yield from ask(spec.servers, request, runtime)).body
+    except TenureError as error:
+        if error.code != "over":
+            raise
+        raise LockLost("lost", error.detail) from error
+    lease = _lease(spec, runtime, grant, sent)
+    yield from lease.confirm(ends)
+    return lease
 
 
 def _refuse_if_connected(

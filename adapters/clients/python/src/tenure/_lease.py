@@ -55,12 +55,14 @@ class Lease:
         self.path = grant.get("location") or path
         self.revoked = False
         self.may_have_lock_delay = False
+        # The minimum time, which its release names.
+        self.at_least = 0.0
         self.is_ended = False
         # The time at which the timer must look at this lease.
         self.alarm = math.inf
         self._pid = os.getpid()
         self._ttl = (grant["ttl_ms"] or math.inf) / 1000
-        self._sent = sent
+        self._sent, self._received = sent, now()
         self._until = self._deadline(sent, grant.get("remaining_ms"))
         self._loss: str | None = None
         self._owner: weakref.ref[object] | None = None
@@ -75,6 +77,10 @@ class Lease:
         """The time until the loss, unless a renewal is answered before."""
         present = now()
         return self._until - present
+
+    def age(self) -> float:
+        """How long ago the lock was granted, at least."""
+        return (now() - self._received) * _TRUSTED
 
     def is_inherited(self) -> bool:
         """Whether this process is a fork of the holder, which may release the lock unnoticed."""

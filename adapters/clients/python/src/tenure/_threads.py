@@ -14,6 +14,7 @@ from ._frames import place
 from ._grants import ClaimSpec
 from ._held import Held, HeldItem
 from ._names import Name
+from ._owned import BaseOwnedLock, owned_fence
 from ._requests import Leader, LockState, Watch
 from ._runtime.threads import Cancellation, Flag, current
 from ._runtime.timer import TICK
@@ -80,6 +81,28 @@ class Leadership(Lock):
     def resign(self, *, timeout: Duration | None = None) -> None:
         """Gives up the lead."""
         self.release(timeout=timeout)
+
+
+class OwnedLock(BaseOwnedLock):
+    """A grant that was found by its owner. The client neither renews nor releases it by itself."""
+
+    def verify(self, *, timeout: Duration | None = None) -> bool:
+        """Asks whether the grant still holds the lock."""
+        runtime = current()
+        return runtime.run(self._verify(runtime, timeout))
+
+    def renew(self, ttl: Duration | None = None, *, timeout: Duration | None = None) -> float:
+        """Restarts the lease, by default with its own ttl. Raises `LockLost` if it has ended.
+
+        Returns how many seconds the lock lasts at least: less than the ttl if it is revoked.
+        """
+        runtime = current()
+        return runtime.run(self._renew(runtime, ttl, timeout))
+
+    def release(self, *, timeout: Duration | None = None) -> None:
+        """Frees the lock. It also succeeds if the grant has ended."""
+        runtime = current()
+        runtime.run(self._release(runtime, timeout))
 
 
 Granted = TypeVar("Granted", bound=Lock)
@@ -204,6 +227,14 @@ class Client(BaseClient[Claim[Lock], Claim[Item], Claim[Leadership]]):
     inspect = _blocking(_requests.inspect)
     verify = _blocking(_requests.verify)
     request = _blocking(_requests.request)
+
+    def find_owned(
+        self, name: Name, owner: str, *, timeout: Duration | None = None
+    ) -> OwnedLock | None:
+        """The grant by which an `owner` of this client's user holds a lock."""
+        runtime = current()
+        fence = runtime.run(owned_fence(self._servers, runtime, name, owner, timeout))
+        return None if fence is None else OwnedLock(self._servers, name, owner, fence)
 
     def observe(self, name: Name) -> Changes[Leader | None]:
         """Yields the present leader, and then each change. It may skip a short one."""
