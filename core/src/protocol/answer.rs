@@ -320,7 +320,7 @@ pub enum Refusal {
     #[error("too many hold and wait to say that this is no deadlock")]
     SearchLimit,
     /// A limit has no room for the claim, and the claim does not wait, or asks for more than the maximum.
-    #[error("{limit}")]
+    #[error("{}", limit.describe(by))]
     Limited {
         /// The limit.
         limit: Box<LimitFull>,

@@ -104,17 +104,19 @@ fn a_caller_that_has_said_all_is_answered() {
 }
 
 /// A client that converts held the lock before, and continues as if the conversion had been
-/// refused.
+/// refused. After an adoption, the giver may still be working.
 #[test]
-fn a_conversion_that_no_caller_heard_of_is_not_given_back() {
+fn a_conversion_or_adoption_that_no_caller_heard_of_is_not_given_back() {
     test(async {
         let world = World::real().await;
-        for turns in 0..40 {
-            let lock = format!("/v1/locks/{turns}");
+        let changes = ["mode=exclusive", "adopt=true"].into_iter().cycle();
+        for (number, change) in (0..80).zip(changes) {
+            let turns = number / 2;
+            let lock = format!("/v1/locks/{number}");
             let held = world.post(&format!("{lock}?mode=shared")).await;
             let header = format!("lock-token: {}", held.str("token"));
             let headers = [&*header];
-            let more = format!("{lock}?mode=exclusive");
+            let more = format!("{lock}?{change}");
             let mut request = pin!(world.request(M::PATCH, &more, &headers, ""));
             for _ in 0..turns {
                 let polled = poll_fn(|context| Poll::Ready(request.as_mut().poll(context)));
@@ -127,7 +129,7 @@ fn a_conversion_that_no_caller_heard_of_is_not_given_back() {
             request.set(world.request(M::PATCH, &more, &[], ""));
             for _ in 0..10 {
                 let now = world.get(&lock).await.json();
-                assert_eq!(now["state"], "held", "gone after {turns} turns");
+                assert_eq!(now["state"], "held", "{change}: gone after {turns} turns");
             }
         }
     });

@@ -110,9 +110,11 @@ fn view() -> LockView {
             ticket: TicketId::new(u64::MAX),
             waiting_ms: 6_000,
             priority: 0,
+            is_tainted: false,
         }],
         waiting: 1,
         card: None,
+        tainted_prefix: None,
     }
 }
 

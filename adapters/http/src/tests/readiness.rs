@@ -64,5 +64,6 @@ fn free() -> LockView {
         waiters: Vec::new(),
         waiting: 0,
         card: None,
+        tainted_prefix: None,
     }
 }

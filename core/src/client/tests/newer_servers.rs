@@ -106,6 +106,7 @@ fn a_query_whose_answer_is_not_understood_fails_alone() {
         waiters: vec![],
         waiting: 0,
         card: None,
+        tainted_prefix: None,
     };
     let (slot, stamp) = (Slot::new(9), ClusterTime::ZERO);
     world.answer_with(

@@ -220,3 +220,19 @@ proptest! {
         prop_assert!(new.grants.iter().all(|(_, grant)| grant.fence <= granted));
     }
 }
+
+#[test]
+fn bookings_freezes_rates_and_minimum_times_stay() {
+    let mut old = level_4_formats::world_and_commands().0;
+    let mut new = restored(&mut old, times(FOUNDED, FOUNDED));
+    assert_eq!(new.inspect("d/1").holders[0].owner, "ci");
+    assert!(matches!(
+        new.refusal_of(lease("cron")),
+        Refusal::Held { .. }
+    ));
+    let frozen = new.refusal_of(lease("d/3"));
+    assert!(matches!(frozen, Refusal::Tainted { .. }));
+    let call = || limit_claims::job("repo=\"web\"");
+    new.granted(RetryIdentity::None, call());
+    assert!(new.refusal_of(call()).retry_after_ms().is_some());
+}

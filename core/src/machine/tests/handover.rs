@@ -12,12 +12,12 @@ pub(super) fn with_owner(owner: &'static str, mut operation: Operation) -> Opera
     operation
 }
 
-fn adopt(name: &str, fence: Fence) -> Operation {
+pub(super) fn adopt(name: &str, fence: Fence) -> Operation {
     let key = path(name);
     Operation::Adopt { key, fence }
 }
 
-fn release_at_least(name: &str, fence: Fence, at_least_ms: u64) -> Operation {
+pub(super) fn release_at_least(name: &str, fence: Fence, at_least_ms: u64) -> Operation {
     Operation::ReleaseAtLeast {
         key: path(name),
         fence,

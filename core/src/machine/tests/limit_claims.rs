@@ -9,6 +9,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 
 mod overrides;
+pub(super) mod rates;
 
 pub(super) fn pairs(text: &str) -> Key {
     Key::from_pair_list(text).unwrap()
@@ -36,7 +37,7 @@ fn claim_of(text: &str, n: u32, names: &[&str], wait_ms: u64) -> Acquire {
     }
 }
 
-fn job(text: &str) -> Operation {
+pub(super) fn job(text: &str) -> Operation {
     Operation::Acquire(claim_of(text, 1, &[], 0))
 }
 
@@ -482,5 +483,21 @@ fn a_group_is_read_as_people_type_it() {
     assert_eq!(clean.to_string(), r#"kind="build", user"#);
     for wrong in ["", ",", "a=1 b", "a=", "{a", "a}", "a, a", "a=0x"] {
         assert!(Group::from_text(wrong).is_err(), "{wrong}");
+    }
+}
+
+#[test]
+fn an_offer_is_not_confirmed_beyond_a_limit_that_was_lowered_or_added() {
+    for (name, group) in [("per-repo", "repo"), ("per-user", "user")] {
+        let mut world = World::new();
+        let pairs = r#"repo="web", user="ann""#;
+        world.set_limit("per-repo", "repo", 1);
+        let first = world.granted(RetryIdentity::None, job(pairs));
+        let ticket = world.queued(RetryIdentity::None, waiting_job(pairs)).0;
+        let released = world.execute_with_events(RetryIdentity::None, release_grant(&first));
+        assert_eq!(offers(&released.1), [ticket]);
+        world.execute_with_events(RetryIdentity::None, set(name, group, Some(0)));
+        world.execute_with_events(RetryIdentity::None, Operation::Confirm { ticket });
+        assert_eq!(world.machine.grants_len(), 0, "{name}");
     }
 }

@@ -424,13 +424,13 @@ fn an_entry_of_the_second_level_makes_a_bounded_number_of_searches() {
     assert!(matches!(&events[1], Event::Answered { answer, .. } if *answer == outdated));
 }
 
-fn golden_line(name: &str, bytes: &[u8]) -> String {
+pub(super) fn golden_line(name: &str, bytes: &[u8]) -> String {
     let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
     format!("{name} {hex}\n")
 }
 
 /// Compares lines with a file of vectors, whose first line is a comment.
-fn assert_golden(file: &str, lines: &str) {
+pub(super) fn assert_golden(file: &str, lines: &str) {
     let (_, golden) = file.split_once('\n').unwrap();
     assert!(lines == golden, "frozen bytes changed; now:\n{lines}");
 }

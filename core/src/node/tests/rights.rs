@@ -9,6 +9,7 @@ use crate::protocol::answer::Refusal;
 use crate::protocol::command::{Cause, Configure, Force, Kill, Write};
 use crate::protocol::key::parse_pattern;
 use crate::protocol::lock_set::Part;
+use crate::protocol::tags::Tags;
 use crate::query::{EventQuery, HistoryQuery, Listing, Scope, SessionQuery, TicketQuery};
 use alloc::boxed::Box;
 
@@ -188,7 +189,7 @@ fn grant_requests(proof: impl Fn() -> Proof, ticket: TicketId) -> [ClientRequest
 }
 
 /// Operations on locks for which the client needs no grant.
-fn grantless_requests(lock: &str) -> [ClientRequest; 7] {
+fn grantless_requests(lock: &str) -> [ClientRequest; 8] {
     let key = || path(lock);
     let (fence, session, after_ms) = (Fence::new(7), SessionId::new(7), None);
     [
@@ -216,6 +217,10 @@ fn grantless_requests(lock: &str) -> [ClientRequest; 7] {
         ClientRequest::Pass {
             key: key(),
             fence: None,
+        },
+        ClientRequest::TaintPrefix {
+            prefix: Key::for_path_prefix(lock).unwrap(),
+            taints: Tags::NONE,
         },
         ClientRequest::Admin(Admin::HandOver { to: None }),
         configure_request(ChangeId::new(0), Change::Policy(Policy::default())),
@@ -304,7 +309,9 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
         ClientRequest::Complete { .. }
         | ClientRequest::FailAttempt { .. }
         | ClientRequest::ReportFailure { .. } => (ANY, false),
-        ClientRequest::SetLimit { .. } | ClientRequest::RemoveLimit { .. } => (ADMIN, false),
+        ClientRequest::SetLimit { .. }
+        | ClientRequest::SetRateLimit { .. }
+        | ClientRequest::RemoveLimit { .. } => (ADMIN, false),
         ClientRequest::Cancel { .. }
         | ClientRequest::Withdraw { .. }
         | ClientRequest::OpenSession { .. }
@@ -315,6 +322,7 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
         | ClientRequest::CloseSession { .. } => (ANY, false),
         ClientRequest::Servers | ClientRequest::Me => (ANY, false),
         ClientRequest::Force(_)
+        | ClientRequest::TaintPrefix { .. }
         | ClientRequest::RetryItem { .. }
         | ClientRequest::DropItem { .. }
         | ClientRequest::DropFailedItem { .. } => (FORCE, true),
@@ -359,7 +367,7 @@ fn every_command_is_allowed_exactly_to_users_with_the_right() {
     let mut world = world();
     assert_eq!(
         count_variants(&samples("deploy/prod")),
-        60,
+        62,
         "each command is tried"
     );
     for lock in ["deploy/prod", "billing/7"] {

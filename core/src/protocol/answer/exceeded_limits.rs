@@ -1,9 +1,10 @@
 //! The details of a refusal because a limit or a user's quota is reached.
 
+use super::Blocker;
 use crate::config::grant_command_hint;
 use crate::protocol::key::{Key, LIMIT_NAME, reserved_pair_text};
+use alloc::format;
 use alloc::string::{String, ToString};
-use core::fmt;
 
 /// The limit that stops a claim.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -21,18 +22,21 @@ impl LimitFull {
     pub fn limit(&self) -> &str {
         reserved_pair_text(self.counter.as_bytes(), LIMIT_NAME)
     }
-}
 
-impl fmt::Display for LimitFull {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (limit, max, used) = (self.limit(), self.max, self.used);
+    /// The text of a refusal that names these holders.
+    pub(super) fn describe(&self, holders: &[Blocker]) -> String {
+        let Self { max, used, .. } = *self;
+        let limit = self.limit();
         let values = self.counter.without_pair(LIMIT_NAME);
         let values = values.map(|key| key.to_string()).unwrap_or_default();
-        write!(f, "limit {limit} allows {max} at once for {values}")?;
+        // The permits of a rate have no holder.
+        let may_be_rate = Blocker::first_return_ms(holders).is_some();
+        let span = if may_be_rate { "" } else { " at once" };
+        let allowed = format!("limit {limit} allows {max}{span} for {values}");
         if used == 0 && max > 0 {
-            return f.write_str("; the claim asks for more permits");
+            return format!("{allowed}; the claim asks for more permits");
         }
-        write!(f, "; in use: {used}")
+        format!("{allowed}; in use: {used}")
     }
 }
 

@@ -22,6 +22,7 @@ mod bound_tokens;
 mod events;
 mod limits_and_queues;
 mod member_lists;
+mod owners_and_taints;
 mod registers;
 mod requests;
 mod users;

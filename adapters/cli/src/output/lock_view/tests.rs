@@ -31,6 +31,7 @@ fn held_by(holders: Vec<HolderView>) -> LockView {
         waiters: Vec::new(),
         waiting: 0,
         card: None,
+        tainted_prefix: None,
     }
 }
 

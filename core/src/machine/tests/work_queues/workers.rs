@@ -278,3 +278,25 @@ fn a_busy_channel_does_not_keep_a_limit_from_an_earlier_worker() {
         [earlier]
     );
 }
+
+#[test]
+fn an_offered_item_is_not_begun_after_its_queue_was_paused_or_tainted() {
+    let taint = crate::machine::tests::taints::taint;
+    let stops_and_starts = [
+        (set("all", "_queue", Some(0)), set("all", "_queue", None)),
+        (taint(channel("a"), "a=b"), taint(channel("a"), "")),
+    ];
+    for (stop, start) in stops_and_starts {
+        let mut world = World::new();
+        let ticket = world.queued(RetryIdentity::None, wait("")).0;
+        let push = push("a", "a1", PushOptions::default());
+        let pushed = world.execute_with_events(RetryIdentity::None, push);
+        assert_eq!(offers(&pushed.1), [ticket]);
+        world.execute_with_events(RetryIdentity::None, stop);
+        world.execute_with_events(RetryIdentity::None, Operation::Confirm { ticket });
+        assert_eq!(world.machine.grants_len(), 0);
+        world.execute_with_events(RetryIdentity::None, start);
+        world.confirmed(ticket);
+        assert_eq!(world.items()[0].attempts, 1);
+    }
+}

@@ -48,6 +48,12 @@ pub(super) fn samples(key: &Key, proof: &Proof) -> Vec<ClientRequest> {
     alloc::vec![
         push,
         set_limit(),
+        ClientRequest::SetRateLimit {
+            name: "calls".into(),
+            group: Group::from_text("customer").unwrap(),
+            max: Some(1),
+            period_ms: 1000,
+        },
         ClientRequest::RemoveLimit {
             name: "pool".into()
         },

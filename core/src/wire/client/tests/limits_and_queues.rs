@@ -30,7 +30,7 @@ fn samples() -> Vec<(&'static str, ClientRequest, Reply)> {
     let paging = Paging { selector: selector.clone(), order: Order::parse("-name").unwrap(), after: Some(queue.clone()), limit: 7 };
     let view = ItemView { id: item, channel: channel.clone(), data: data.clone(), state: ItemState::Taken, priority: 1, attempts: 2, attempts_max: 0, age_ms: 3, remaining_ms: None, fence: Some(Fence::new(17)), holder: Bytes::from_static(b"bob"), last_failure: None };
     let failed = ItemView { state: ItemState::Failed, data: Bytes::new(), remaining_ms: Some(4), fence: None, holder: Bytes::new(), ..view.clone() };
-    let limit = LimitView { name: name.clone(), group: group.clone(), max: Some(0), used: 1, waiting: 2, uncounted: Some(3), is_replaced: true, holders: blockers() };
+    let limit = LimitView { name: name.clone(), group: group.clone(), max: Some(0), period_ms: None, used: 1, waiting: 2, uncounted: Some(3), is_replaced: true, holders: blockers() };
     let unbounded = LimitView { max: None, uncounted: None, is_replaced: false, holders: vec![], ..limit.clone() };
     let depth = QueueView { name: "q".into(), depth: 1, ready: 2, taken: 3, failed: 4, bytes: 5, workers: 6, oldest_ms: Some(7) };
     let take = LockSet::next_item("q", selector.as_ref(), ChannelOrder::Random).unwrap();
@@ -61,8 +61,14 @@ fn samples() -> Vec<(&'static str, ClientRequest, Reply)> {
 
 #[test]
 fn requests_and_replies_arrive_as_they_were_sent_in_golden_bytes() {
+    let golden = include_str!("../../../../../tests/vectors/client_work.txt");
+    assert_exchanges(golden, samples());
+}
+
+/// Checks that each request and its reply arrive as they were sent, in these bytes.
+pub(super) fn assert_exchanges(golden: &str, samples: Vec<(&'static str, ClientRequest, Reply)>) {
     let mut all = Vec::new();
-    for (name, body, reply) in samples() {
+    for (name, body, reply) in samples {
         let (mut server, request) = (server(), requests::bytes_of(&RetryIdentity::Key(ID), &body));
         let (incoming, mut out) = read(&mut server, &request);
         assert_eq!(incoming[0].request.ask, body, "{name}");
@@ -71,6 +77,5 @@ fn requests_and_replies_arrive_as_they_were_sent_in_golden_bytes() {
         let message = expected_message(reply, false);
         assert_eq!(messages(&mut out), [Response { id: ID, message }], "{name}");
     }
-    let golden = include_str!("../../../../../tests/vectors/client_work.txt");
     assert_golden(golden, all.into_iter());
 }

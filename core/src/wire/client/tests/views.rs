@@ -64,10 +64,12 @@ pub(super) fn lock() -> LockView {
             ticket: TicketId::new(12),
             waiting_ms: 6_000,
             priority: 0,
+            is_tainted: false,
         }],
         waiting: 1,
         delays: vec![],
         card: None,
+        tainted_prefix: None,
     }
 }
 
@@ -144,6 +146,7 @@ pub(super) fn position_view() -> PositionView {
         position: 2,
         ahead: lock_with_priority().waiters,
         eta_ms: Some(90_000),
+        taints: Tags::NONE,
     }
 }
 
@@ -175,5 +178,6 @@ pub(super) fn free_lock() -> LockView {
         waiting: 0,
         delays: vec![],
         card: None,
+        tainted_prefix: None,
     }
 }
