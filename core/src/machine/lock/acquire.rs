@@ -24,6 +24,7 @@ impl Machine {
     ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
         self.check_value_quota(command.zone, &acquire.parts)?;
         if acquire.parts.indirect().is_some() {
+            self.check_overtakes_no_returning_claim(command.zone, &acquire.parts)?;
             return self.grant_or_queue_indirect_claim(origin, command, acquire, from);
         }
         let (zone, session) = (command.zone, from.session());
@@ -34,7 +35,7 @@ impl Machine {
             self.reenter_grant(grant, delay_ms);
             return Ok(self.granted_answer(grant, self.held_lock_set(grant)));
         }
-        self.check_overtakes_no_returning_claim(zone, &found)?;
+        self.check_overtakes_no_returning_claim(zone, &acquire.parts)?;
         let queue_key = QueueKey::for_claim(self.stamp, acquire.priority, origin.ticket_id());
         let holder = self.holder_name_to_store(command, acquire, session);
         let claim = ClaimPlanInput {

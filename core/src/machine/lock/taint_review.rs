@@ -152,12 +152,14 @@ impl Machine {
     pub(in crate::machine) fn check_overtakes_no_returning_claim(
         &self,
         zone: ZoneId,
-        locks: &[Option<Ref<Lock>>],
+        parts: &LockSet,
     ) -> Result<(), Refusal> {
         if !self.taint_reviews.contains_key(&zone) {
             return Ok(());
         }
-        let locks = locks.iter().flatten().map(|at| self.locks.at(*at));
+        let locks = parts
+            .iter()
+            .filter_map(|it| self.locks.get(zone, it.key.as_bytes()));
         let entries = locks.filter_map(|lock| self.queues.last(lock));
         let mut last = entries.map(|at| self.ticket_of_queue_entry(at));
         let returns = |it: &Ticket| {

@@ -128,7 +128,6 @@ fn a_zone_has_room_for_so_much() {
 fn taints_exclude_claims_that_do_not_tolerate_them() {
     let mut world = World::new();
     let fence = world.granted(RetryIdentity::None, lease("a")).fence;
-    let (waits, _) = world.queued(key(1), acquire("a", Exclusive, LEASE, 60_000));
     let taints = tags("broken");
     let tainted = Write {
         taints: Some(taints.clone()),
@@ -145,11 +144,7 @@ fn taints_exclude_claims_that_do_not_tolerate_them() {
             Answer::Refused(tainted.clone())
         );
     }
-    // A claim that waits already keeps its position, and a claim that tolerates the taint gets the
-    // lock.
-    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", fence));
-    assert!(events.contains(&Event::Offered { ticket: waits }));
-    world.execute_with_events(key(2), Operation::Cancel { ticket: waits });
+    world.execute(RetryIdentity::None, release("a", fence));
     let Operation::Acquire(mut tolerant) = lease("a") else {
         panic!("a claim")
     };

@@ -175,7 +175,7 @@ fn a_claim_must_tolerate_its_lock_and_each_of_its_prefixes_in_its_zone() {
     }
     world.granted(NONE, tolerating("all=x, some=x, one=x", lease("d/1")));
     world.granted(NONE, tolerating("all=x", lease("d")));
-    assert_eq!(world.inspect("d/7").tainted_prefix.unwrap().prefix, "d/");
+    assert_eq!(world.inspect("d/27").tainted_prefix.unwrap().prefix, "d/");
     let pairs = LockSet::one(Key::from_text("{env=prod}").unwrap(), Shared);
     world.granted(NONE, Operation::Acquire(Acquire::of(pairs, LEASE)));
     world.zone = 1;
@@ -206,13 +206,13 @@ fn a_zone_has_a_bounded_number_of_tainted_prefixes() {
     }
 }
 
-/// A machine that reviews one claim in each entry, with a holder and a waiting claim for `d/0` to `d/9`.
+/// A machine that reviews few claims in each entry, with a holder and a waiting claim for `d/0` to `d/29`.
 fn slow_reviews() -> (World, Vec<(Fence, TicketId)>) {
     let mut world = World::with_limits(Limits {
         expiry_batch: 1,
         ..Limits::default()
     });
-    let claims = (0..10).map(|number| {
+    let claims = (0..30).map(|number| {
         let name = format!("d/{number}");
         let holder = world.granted(NONE, lease(&name)).fence;
         (holder, world.queued(NONE, wait_for(&name)).0)
@@ -224,27 +224,35 @@ fn slow_reviews() -> (World, Vec<(Fence, TicketId)>) {
 #[test]
 fn a_claim_that_the_review_has_not_reached_gets_no_tainted_lock() {
     let (mut world, claims) = slow_reviews();
-    let offered = claims[8].1;
-    assert_eq!(world.offers_after(release("d/8", claims[8].0)), [offered]);
+    let offered = claims[28].1;
+    assert_eq!(world.offers_after(release("d/28", claims[28].0)), [offered]);
     world.offers_after(taint_prefix("d/", "freeze=audit"));
     assert!(!world.gets_lock_on_confirm(offered));
-    assert!(world.is_refused_for_taints(transfer("d/7", claims[7].0, claims[7].1)));
-    assert_eq!(world.offers_after(release("d/9", claims[9].0)), []);
-    assert!(!world.inspect("d/6").waiters[0].is_tainted, "still to come");
+    assert!(world.is_refused_for_taints(transfer("d/27", claims[27].0, claims[27].1)));
+    assert_eq!(world.offers_after(release("d/29", claims[29].0)), []);
+    assert!(
+        !world.inspect("d/26").waiters[0].is_tainted,
+        "still to come"
+    );
 }
 
 #[test]
 fn a_new_claim_does_not_overtake_one_that_the_review_has_yet_to_bring_back() {
-    let (mut world, claims) = slow_reviews();
+    let mut world = slow_reviews().0;
+    let read = acquire("d/read", Shared, LEASE, 0);
+    world.granted(NONE, read.clone());
+    world.queued(NONE, wait_for("d/read"));
     world.offers_after(taint_prefix("d/", "freeze=audit"));
-    world.offers_after(release("d/9", claims[9].0));
     while !world.machine.taint_reviews.is_empty() {
         world.advance(0);
     }
-    assert_eq!(world.offers_after(taint_prefix("d/", "")), []);
-    assert_eq!(world.refusal_of(lease("d/9")), Refusal::Outdated);
-    let later = Vec::from_iter((0..10).flat_map(|_| offers(&world.advance(0))));
-    assert_eq!(later, [claims[9].1]);
+    world.offers_after(taint_prefix("d/", ""));
+    let limits = Key::from_text("{repo=web}").unwrap().limited(1).unwrap();
+    let both = [path("d/read"), limits].map(|key| Part { key, mode: Shared });
+    let with_limits = Acquire::of(LockSet::new(both.into()).unwrap(), LEASE);
+    for claim in [read, Operation::Acquire(with_limits)] {
+        assert_eq!(world.refusal_of(claim), Refusal::Outdated);
+    }
 }
 
 #[test]

@@ -147,6 +147,8 @@ export interface components {
             });
             /** @description The most permits at once for each combination of values, up to 2^30. `0` denies; `none` counts without a bound. */
             max: string;
+            /** @description Makes a new limit a rate: each grant counts for this time, up to 24 h, whenever it is released. */
+            per?: string;
         };
         WriteOnLockRequest: {
             /** @description A signature by the key that the token is bound to, of the action and the token, such as `release 7.ab…`. In a claim: by `public_key`, of its locks and that key, such as `take "a" exclusive d7…`. */
@@ -359,6 +361,8 @@ export interface components {
              * @description The highest fence that has passed the gate, if the lock has one.
              */
             gate?: number | null;
+            /** @description The longest prefix of the path that has taints. They count like those of the lock. */
+            tainted_prefix?: components["schemas"]["TaintedPrefixBody"] | null;
         };
         /** @description A holder of a lock. */
         HolderBody: {
@@ -424,6 +428,8 @@ export interface components {
             waiting_ms: number;
             /** Format: uint8 */
             priority?: number;
+            /** @description The claim waits for the removal of a taint. Meanwhile all others go first. */
+            tainted?: boolean;
         };
         /** @description The data on a lock. */
         CardBody: {
@@ -438,6 +444,11 @@ export interface components {
             fence?: number | null;
             labels?: string | null;
             taints?: string | null;
+        };
+        /** @description The taints of all paths that begin with a prefix. */
+        TaintedPrefixBody: {
+            prefix: string;
+            taints: string;
         };
         /** @description An item that is in its channel. */
         PushedBody: {
@@ -488,7 +499,10 @@ export interface components {
              * @description The value of `Sent-After` with which a `late` request is repeated.
              */
             sent_after?: number | null;
-            /** Format: uint64 */
+            /**
+             * Format: uint64
+             * @description The earliest time for a retry. After `limited`, send a new `Idempotency-Key`.
+             */
             retry_after_ms?: number | null;
             /** @description The ID of the failed request in the log. */
             request?: string | null;
@@ -533,6 +547,7 @@ export type HolderBody = components['schemas']['HolderBody'];
 export type BlockerBody = components['schemas']['BlockerBody'];
 export type WaiterBody = components['schemas']['WaiterBody'];
 export type CardBody = components['schemas']['CardBody'];
+export type TaintedPrefixBody = components['schemas']['TaintedPrefixBody'];
 export type PushedBody = components['schemas']['PushedBody'];
 export type ProblemBody = components['schemas']['ProblemBody'];
 export type LimitFullBody = components['schemas']['LimitFullBody'];

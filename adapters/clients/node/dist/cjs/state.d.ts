@@ -33,6 +33,7 @@ export declare function read(transport: Transport, name: Name, signal: AbortSign
     waiting: number;
     written?: import("./openapi.js").components["schemas"]["CardBody"] | null;
     gate?: number | null;
+    tainted_prefix?: import("./openapi.js").components["schemas"]["TaintedPrefixBody"] | null;
 }>>;
 /** Yields a view of the lock, and then each change of that view. */
 export declare function follow<View>(transport: Transport, name: Name, viewOf: (lock: LockBody) => View, signal: AbortSignal | undefined): AsyncGenerator<View, never>;

@@ -30,6 +30,7 @@ class LockBody(TypedDict):
     waiting: int
     written: NotRequired[CardBody | None]
     gate: NotRequired[int | None]
+    tainted_prefix: NotRequired[TaintedPrefixBody | None]
 
 
 class ProblemBody(TypedDict):
@@ -141,6 +142,7 @@ class WaiterBody(TypedDict):
     ticket: str
     waiting_ms: int
     priority: NotRequired[int]
+    tainted: NotRequired[bool]
 
 
 class CardBody(TypedDict):
@@ -150,6 +152,11 @@ class CardBody(TypedDict):
     fence: NotRequired[int | None]
     labels: NotRequired[str | None]
     taints: NotRequired[str | None]
+
+
+class TaintedPrefixBody(TypedDict):
+    prefix: str
+    taints: str
 
 
 class LimitFullBody(TypedDict):

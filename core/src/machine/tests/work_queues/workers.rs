@@ -1,5 +1,6 @@
 //! The choice of a channel for a worker, and workers that wait.
 
+use super::super::taints::taint;
 use super::*;
 
 #[test]
@@ -281,7 +282,6 @@ fn a_busy_channel_does_not_keep_a_limit_from_an_earlier_worker() {
 
 #[test]
 fn an_offered_item_is_not_begun_after_its_queue_was_paused_or_tainted() {
-    let taint = crate::machine::tests::taints::taint;
     let stops_and_starts = [
         (set("all", "_queue", Some(0)), set("all", "_queue", None)),
         (taint(channel("a"), "a=b"), taint(channel("a"), "")),
