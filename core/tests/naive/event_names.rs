@@ -219,6 +219,7 @@ pub(crate) const fn refusal_name(refusal: &Refusal) -> &'static str {
             Table::QueueBytes => "refused: quota of a queue's bytes",
             Table::ItemBytes => "refused: quota of a zone's bytes",
             Table::Selectors => "refused: quota of selectors",
+            Table::TaintedPrefixes => "refused: quota of tainted prefixes",
         },
         Refusal::Limited { .. } => "refused: limited",
         Refusal::NoSuchLimit => "refused: no-such-limit",

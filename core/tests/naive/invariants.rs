@@ -15,6 +15,7 @@ mod metadata;
 mod min_fence;
 mod queue_order;
 mod revoked;
+mod taints;
 mod transfers;
 mod views;
 mod waiter_presence;
@@ -29,6 +30,7 @@ use metadata::LockMetadata;
 use min_fence::Gate;
 use queue_order::Arrival;
 use revoked::Revocation;
+use taints::TaintReview;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Boot, ChangeId, Fence, NodeId, SessionId, TicketId, Version, ZoneId};
 use tenure_core::base::limits::{GRACE, GRACE_INTERVAL};
@@ -37,6 +39,7 @@ use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{Answer, Event};
 use tenure_core::protocol::command::{Command, CommandId, Lifetime};
 use tenure_core::protocol::lock_set::LockSet;
+use tenure_core::protocol::tags::Tags;
 use waiter_presence::ClientPresence;
 
 /// A broken promise, and the evidence.
@@ -110,6 +113,7 @@ pub(crate) struct Ledger {
     boots: Vec<(NodeId, Boot)>,
     /// The clients to which a holder handed a lock in this entry, and the locks.
     chosen: Vec<(ZoneId, TicketId, LockSet)>,
+    review: TaintReview,
 }
 
 struct LiveGrant {
@@ -139,7 +143,7 @@ struct WaitingClaim {
     /// Whether any of the locks is enough.
     any: bool,
     has_owner: bool,
-    /// The alternatives when the claim came.
+    /// All alternatives that the claim named, with the tainted ones.
     any_of: Option<LockSet>,
     life: Lifetime,
     session: Option<SessionId>,
@@ -151,6 +155,12 @@ struct WaitingClaim {
     offered: bool,
     /// The grant that it converts.
     converts: Option<Fence>,
+    /// `None` if no taint stops it: a conversion, or a claim by the rules before 0.3.
+    tolerates: Option<Tags>,
+    /// Whether all others go first until a taint is removed.
+    is_blocked: bool,
+    /// Whether one of its locks has had a taint that it does not tolerate.
+    has_met_taint: bool,
 }
 
 struct LiveSession {
@@ -192,6 +202,7 @@ impl Ledger {
             requests: Vec::new(),
             anew: Vec::new(),
             chosen: Vec::new(),
+            review: TaintReview::default(),
             granted: Vec::new(),
         }
     }
@@ -228,9 +239,11 @@ impl Ledger {
             let (_, highest) = all.find(|(of, _)| *of == zone).expect("a zone");
             *highest = fence.max(*highest);
         }
+        self.begin_taint_review(step);
         self.on_events(step)?;
         self.check_limits()?;
         self.check_views(step)?;
+        self.end_taint_review_if_settled(step);
         self.check_no_deadlock(step)
     }
 

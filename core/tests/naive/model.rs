@@ -40,7 +40,10 @@
 //!   that lock, even while it still waits in another queue. It may be refused earlier.
 //! - Lists show a holder that is over by the leader's clock, with no time left, until an entry ends
 //!   it: a renewal may still save it. `verify` reports that it does not hold the lock.
-//!   still save it. `verify` says that it does not hold the lock.
+//! - A claim whose taints are removed returns like one that was passed over: if it would close a
+//!   deadlock at its old turn, it goes last, and is refused if that does not help.
+//! - A claim for any lock drops a repaired lock for good if that is shared in another way by then, or
+//!   if the zone has no room.
 
 mod any_of;
 mod claims;
@@ -58,6 +61,7 @@ mod machine_choices;
 mod metadata;
 mod min_fence;
 mod revoke;
+pub(crate) mod taints;
 mod transfer;
 mod undelivered;
 mod views;
@@ -79,7 +83,8 @@ use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{Answer, Blocker, Event, Loss, Refusal};
 use tenure_core::protocol::command::{Command, CommandId, Configure, Lifetime, Operation};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::LockSet;
+use tenure_core::protocol::lock_set::{LockSet, Part};
+use tenure_core::protocol::tags::Tags;
 use tenure_core::query::MetadataView;
 use waiter_presence::{ClientPresence, Server};
 
@@ -176,6 +181,12 @@ struct Ticket {
     any: Option<Key>,
     /// The grant that it converts. `None` for a claim.
     converts: Option<Fence>,
+    /// `None` if no taint stops it: a conversion, or a claim by the rules before 0.3.
+    tolerates: Option<Tags>,
+    /// Whether all others go first until a taint is removed.
+    is_blocked: bool,
+    /// The tainted locks that a claim for any does not wait for, in the order of their keys.
+    skipped: Vec<Part>,
 }
 
 struct Session {
@@ -465,6 +476,16 @@ impl Zone {
         }
         let at = self.grants.iter().position(|g| g.fence == fence);
         self.grants.remove(at.expect("a grant that stands"))
+    }
+
+    fn ticket(&self, id: TicketId) -> &Ticket {
+        let mut all = self.tickets.iter();
+        all.find(|ticket| ticket.id == id).expect("it waits")
+    }
+
+    fn ticket_mut(&mut self, id: TicketId) -> &mut Ticket {
+        let mut all = self.tickets.iter_mut();
+        all.find(|ticket| ticket.id == id).expect("it waits")
     }
 
     /// Removes a ticket from all queues, with this answer.

@@ -19,14 +19,14 @@ impl Ledger {
         ensure(whole, "all or nothing, or one of many", details)?;
         // A session that holds a lock keeps it in spite of taints, and may enter it again.
         let mut parts = grant.parts.iter();
-        let may =
-            grant.entered > 1 || parts.all(|part| self.tolerates_taints(grant.zone, claim, part));
+        let may = grant.entered > 1
+            || parts.all(|part| self.tolerates_taints(grant.zone, &claim.tolerates, part));
         ensure(may, "taints keep claims out", details)
     }
 
     /// The locks in whose queues a claim waits from now on.
     pub(super) fn awaited_locks(&self, zone: ZoneId, claim: &Acquire) -> Option<LockSet> {
-        let tolerated = |part: &&Part| self.tolerates_taints(zone, claim, part);
+        let tolerated = |part: &&Part| self.tolerates_taints(zone, &claim.tolerates, part);
         let open: Vec<Part> = claim.parts.iter().filter(tolerated).cloned().collect();
         let all = open.len() == claim.parts.count();
         LockSet::new(open)

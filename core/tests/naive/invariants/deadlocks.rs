@@ -26,7 +26,9 @@ impl Ledger {
     fn stuck_tickets(&self, zone: ZoneId) -> Vec<TicketId> {
         let waiting = self.waiting.iter().filter(|one| one.zone == zone);
         // A claim that has an offer, or was passed over, waits for no other client than its own.
-        let waiting = waiting.filter(|one| !one.offered && !one.callers.are_away);
+        // One that a taint blocks waits for an operator.
+        let waiting =
+            waiting.filter(|one| !one.offered && !one.callers.are_away && !one.is_blocked);
         let mut waiting: Vec<&WaitingClaim> = waiting.collect();
         loop {
             let waits = |id: SessionId| waiting.iter().any(|one| one.session == Some(id));

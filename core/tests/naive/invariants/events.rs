@@ -6,6 +6,7 @@ use super::queue_order::Arrival;
 use super::revoked::was_revoked_before;
 use super::waiter_presence::ClientPresence;
 use super::{Checked, Ledger, LiveGrant, LiveSession, Step, WaitingClaim, command_of, ensure};
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, SessionId, TicketId, ZoneId};
 use tenure_core::protocol::answer::{Answer, Event, Grant, Loss, Refusal};
 use tenure_core::protocol::command::{Command, Lifetime, Operation, RetryIdentity};
@@ -43,6 +44,7 @@ impl Ledger {
                     if !self.check_retry_answer(command, answer)? {
                         self.on_answer(step, command, answer)?;
                     }
+                    self.check_grants_before_answer(command)?;
                 }
                 Event::Offered { ticket } => self.on_offer(step, *ticket)?,
                 Event::PassedOver { ticket } => self.on_passed_over(*ticket)?,
@@ -56,6 +58,8 @@ impl Ledger {
                 Event::SessionKilled { session, .. } => self.on_session_killed(step, *session)?,
             }
         }
+        self.check_no_grant_past_taint()?;
+        self.record_reviewed_claims(step);
         self.record_absent_callers(step)
     }
 
@@ -275,11 +279,19 @@ impl Ledger {
             format!("{ticket}")
         })?;
         let at = self.now;
-        self.waiting.push(WaitingClaim {
+        let claim = match &command.operation {
+            Operation::Acquire(claim) => Some(claim),
+            _ => None,
+        };
+        // Before 0.3, a waiting claim keeps neither its tolerations nor its tainted alternatives.
+        let kept = claim.filter(|_| self.level >= Level::VERSION_0_3);
+        let requested = kept.map_or(&parts, |it| &it.parts);
+        let waiting = WaitingClaim {
             zone: command.zone,
             id: ticket,
-            has_owner: matches!(&command.operation, Operation::Acquire(it) if it.parts.owner().is_some()),
-            any_of: any.then(|| parts.clone()),
+            has_owner: claim.is_some_and(|it| it.parts.owner().is_some()),
+            any_of: any.then(|| requested.clone()),
+            has_met_taint: requested.count() > parts.count(),
             parts,
             any,
             life,
@@ -290,7 +302,11 @@ impl Ledger {
             callers: ClientPresence::from_command(command),
             offered: false,
             converts,
-        });
+            tolerates: kept.map(|it| it.tolerates.clone()),
+            is_blocked: false,
+        };
+        self.review.add_if_concerned(&waiting);
+        self.waiting.push(waiting);
         Ok(())
     }
 
@@ -332,6 +348,9 @@ impl Ledger {
         waiting.ends = waiting.offer_ends(now, level, boots);
         waiting.offered = true;
         waiting.callers.are_away = false;
+        if self.review.concerns(ticket) {
+            waiting.rejoin_all_queues();
+        }
         waiting.leave_other_queues(step);
         let outlives = waiting.session.is_none() || waiting.life == Lifetime::Static;
         ensure(
@@ -352,11 +371,12 @@ impl Ledger {
         let waiting = self.waiting.remove(at);
         if let Answer::Refused(Refusal::WaitTimeout { .. }) = answer {
             let (ends, now) = (waiting.ends, self.now);
-            // An offer can outlast the wait. The claim then ends when its client leaves.
+            // An offer can outlast the wait. The claim then ends when its client leaves, or with a taint.
             let is_left = waiting.needs_offer_in_session()
-                && waiting.waits_until <= now
                 && !Self::was_present(step, waiting.zone, waiting.id);
-            ensure(ends <= now || is_left, "no wait ends early", || {
+            let has_lost_offer = is_left || self.review.concerns(ticket);
+            let is_over = ends <= now || has_lost_offer && waiting.waits_until <= now;
+            ensure(is_over, "no wait ends early", || {
                 format!("{ticket}: {ends}, {now}")
             })?;
         }
@@ -385,11 +405,13 @@ impl Ledger {
             return self.on_upgrade(old, &waiting.parts, grant);
         }
         if self.held_mut(grant.zone, grant.fence).is_none() {
-            // A session's claim whose offer has ended may get another lock in the same entry.
+            self.record_queued_grant(&waiting, grant);
+            // A session's claim whose offer has ended may get another lock in the same entry, and so may
+            // a claim whose taints change.
             let again = waiting
                 .any_of
                 .as_ref()
-                .filter(|_| waiting.needs_offer_in_session());
+                .filter(|_| waiting.needs_offer_in_session() || self.review.concerns(ticket));
             let whole = is_complete_grant(&waiting.parts, waiting.any, &grant.parts)
                 || again.is_some_and(|all| is_complete_grant(all, true, &grant.parts));
             ensure(whole, "all or nothing, or one of many", || {

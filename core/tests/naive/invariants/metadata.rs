@@ -1,10 +1,10 @@
-//! What is written on a lock stays until it is overwritten, whichever client holds the lock. Taints
-//! keep new claims out.
+//! What is written on a lock stays until it is overwritten, whichever client holds the lock.
 
 use super::{Checked, Ledger, Step, ensure};
+use crate::model::taints::{taints_apply, tolerates_all, write_of};
 use bytes::Bytes;
 use tenure_core::base::ids::{Fence, Version, ZoneId};
-use tenure_core::protocol::command::{Acquire, Command, Operation, Write};
+use tenure_core::protocol::command::{Command, Write};
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::Part;
 use tenure_core::protocol::tags::Tags;
@@ -20,7 +20,7 @@ pub(super) struct LockMetadata {
 impl Ledger {
     pub(super) fn on_written(&mut self, command: &Command, version: Version) -> Checked {
         let details = || format!("{command:?}: {version}");
-        let Operation::Write(write) = &command.operation else {
+        let Some(write) = &write_of(&command.operation) else {
             return ensure(false, "only a write is answered as written", details);
         };
         let (zone, key) = (command.zone, &write.key);
@@ -72,14 +72,11 @@ impl Ledger {
         Ok(())
     }
 
-    /// Whether a new claim may take this lock, or wait for it.
-    pub(super) fn tolerates_taints(&self, zone: ZoneId, claim: &Acquire, part: &Part) -> bool {
-        let known = claim.tolerates.pairs();
-        let taints = self
-            .metadata(zone, &part.key)
-            .map(|metadata| metadata.taints.pairs());
-        let mut taints = taints.into_iter().flatten();
-        taints.all(|taint| known.contains(&taint))
+    /// Whether the taints of a lock and of its prefixes are all tolerated.
+    pub(super) fn tolerates_taints(&self, zone: ZoneId, tolerated: &Tags, part: &Part) -> bool {
+        let here = self.written.iter().filter(|one| one.zone == zone);
+        here.filter(|one| !tolerates_all(tolerated, &one.view.taints))
+            .all(|one| !taints_apply(&one.key, &part.key))
     }
 
     /// The size of everything that is written on the locks of a zone, with their names.
@@ -100,7 +97,7 @@ impl Ledger {
         bytes.sum::<usize>() + alone.map(|gate| gate.key.as_bytes().len()).sum::<usize>()
     }
 
-    fn metadata(&self, zone: ZoneId, key: &Key) -> Option<&MetadataView> {
+    pub(super) fn metadata(&self, zone: ZoneId, key: &Key) -> Option<&MetadataView> {
         let mut all = self.written.iter();
         let found = all.find(|one| (one.zone, &one.key) == (zone, key));
         found.map(|one| &one.view)

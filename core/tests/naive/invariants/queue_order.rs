@@ -23,7 +23,7 @@ pub(super) struct Arrival {
 
 impl Arrival {
     /// The arrival after the priority is taken into account.
-    fn effective_time(self) -> i128 {
+    pub(super) fn effective_time(self) -> i128 {
         i128::from(self.at) - i128::from(self.priority) * i128::from(MINUTE)
     }
 
@@ -35,11 +35,12 @@ impl Arrival {
 
 impl WaitingClaim {
     /// Whether a claim is ahead of another: first those with an offer, then conversions, then the
-    /// others, and last those whose clients are gone.
+    /// others, then those whose clients are gone, and last those that a taint blocks.
     pub(super) fn is_ahead_of(&self, other: &Self) -> bool {
         let kind = |one: &Self| {
             let waits = !one.offered && one.converts.is_none();
-            (one.callers.are_away, !one.offered, waits)
+            let is_aside = one.callers.are_away || one.is_blocked;
+            (one.is_blocked, is_aside, !one.offered, waits)
         };
         let turn = |one: &Self| (one.arrival.effective_time(), one.id);
         match kind(self).cmp(&kind(other)) {
@@ -109,7 +110,7 @@ impl Ledger {
     ) -> Checked {
         let before = step.before.wait_queue(zone, &lock.key);
         let after = step.after.wait_queue(zone, &lock.key);
-        let stays = |id: &TicketId| after.contains(id) && Self::was_present(step, zone, *id);
+        let stays = |id: &TicketId| after.contains(id) && self.has_kept_turn(step, zone, *id);
         let Some(at) = before.iter().position(stays) else {
             return Ok(());
         };
@@ -157,15 +158,8 @@ impl Ledger {
             let chosen = who.is_some_and(|who| self.was_transferred_to(zone, who, &lock.key));
             let ahead = who.is_some_and(|who| ahead.contains(&who));
             let has_returned = who.is_some_and(|who| {
-                let was = step.before.ticket(zone, who);
-                let passed =
-                    |event: &Event| matches!(event, Event::PassedOver { ticket } if *ticket == who);
-                // Reads do not show a claim whose offer is over, until an entry has room for it.
-                let was_hidden =
-                    was.is_none() && new_claim_priority(step, event, Some(who)).is_none();
-                was_hidden
-                    || was.is_some_and(|was| was.passed_over)
-                    || step.events.iter().any(passed)
+                may_have_client_again(step, zone, event, who)
+                    || self.review.returns_ahead_of(who, passed)
             });
             let fair =
                 !here || has_returned || entered || offered || ahead || is_new_arrival || chosen;
@@ -174,6 +168,12 @@ impl Ledger {
             })?;
         }
         Ok(())
+    }
+
+    /// Whether neither its client nor a taint set a claim aside during this entry.
+    fn has_kept_turn(&self, step: &Step<'_>, zone: ZoneId, id: TicketId) -> bool {
+        let is_blocked = step.after.ticket(zone, id).is_some_and(|it| it.is_tainted);
+        Self::was_present(step, zone, id) && !is_blocked && !self.review.concerns(id)
     }
 
     /// The requested modes, if a ticket converts a grant.
@@ -188,6 +188,15 @@ impl Ledger {
         let mut all = self.chosen.iter();
         all.any(|(of, to, parts)| (*of, *to) == (zone, ticket) && parts.of(key).is_some())
     }
+}
+
+/// Whether a claim that an event serves may have been passed over before.
+fn may_have_client_again(step: &Step<'_>, zone: ZoneId, event: &Event, who: TicketId) -> bool {
+    let was = step.before.ticket(zone, who);
+    let passed = |event: &Event| matches!(event, Event::PassedOver { ticket } if *ticket == who);
+    // Reads do not show a claim whose offer is over, until an entry has room for it.
+    let was_hidden = was.is_none() && new_claim_priority(step, event, Some(who)).is_none();
+    was_hidden || was.is_some_and(|was| was.passed_over) || step.events.iter().any(passed)
 }
 
 /// The priority of a claim that is served in the entry in which it came, at once or after it was

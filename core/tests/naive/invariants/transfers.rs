@@ -66,6 +66,8 @@ impl Ledger {
         let offered = self.waiting.iter().filter(|one| one.zone == zone);
         // No event tells which lock a claim for any of several was offered.
         let offered = offered.filter(|one| one.offered && !one.any && one.id != to);
+        // Nor does one tell that a taint has withdrawn an offer.
+        let offered = offered.filter(|one| !self.review.concerns(one.id));
         let others = held.map(|one| &one.parts);
         let mut others = others.chain(offered.map(|one| &one.parts));
         let fits = others.all(|others| are_compatible(others, &parts));

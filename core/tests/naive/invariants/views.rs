@@ -27,7 +27,12 @@ impl Ledger {
         self.check_session_expiry(step)?;
         self.check_positions(step)?;
         self.check_no_needless_wait(step)?;
-        check_refusal_has_no_effect(step)
+        self.check_claims_follow_taints(step)?;
+        // A review of taints changes claims without an event, also in later entries.
+        match self.review.is_running() {
+            true => Ok(()),
+            false => check_refusal_has_no_effect(step),
+        }
     }
 
     /// Checks that exactly the living grants are shown as holders, each with all of its keys.
@@ -152,7 +157,8 @@ impl Ledger {
                     let line = step.after.wait_queue(*zone, &part.key);
                     line.first() == Some(id) && is_grantable(step, *zone, part, own.converts)
                 };
-                !ticket.offered && !ticket.passed_over && own.is_due(ticket, is_free)
+                let is_aside = ticket.passed_over || ticket.is_tainted;
+                !ticket.offered && !is_aside && own.is_due(ticket, is_free)
             });
             ensure(!vain, "no claim waits in vain", || {
                 format!("{id}: {ticket:?}")

@@ -70,7 +70,7 @@ impl WaitingClaim {
     }
 
     /// A claim returns. If a session would deadlock otherwise, it is the last one from then on.
-    fn allow_last_position(&mut self, step: &Step<'_>, now: u64) {
+    pub(super) fn allow_last_position(&mut self, step: &Step<'_>, now: u64) {
         let arrival = &mut self.arrival;
         let mut lines = step.after.locks.iter().flat_map(|(_, lock)| &lock.waiters);
         let is_last = lines.any(|one| {
@@ -175,7 +175,10 @@ impl Ledger {
             }
             let was = step.before.ticket(waiting.zone, waiting.id);
             let is_probed = waiting.needs_offer_in_session();
-            let is_moved = is_probed || is_gone_now || was.is_some_and(|view| view.passed_over);
+            let is_moved = is_probed
+                || is_gone_now
+                || self.review.concerns(waiting.id)
+                || was.is_some_and(|view| view.passed_over);
             let view = step.after.ticket(waiting.zone, waiting.id);
             let is_back = waiting.offered && view.is_some_and(|view| !view.offered);
             if is_back && is_probed && !waiting.callers.is_present(boots) {
@@ -187,7 +190,8 @@ impl Ledger {
                     format!("{}: {view:?} of {all:?}", waiting.id)
                 })?;
                 waiting.parts.clone_from(&view.parts);
-                waiting.any = view.parts.count() > 1;
+                // It stays a claim for any while it skips tainted locks.
+                waiting.any = view.parts.count() > 1 || waiting.has_met_taint && !view.offered;
             }
         }
         Ok(())

@@ -12,10 +12,9 @@ impl Zone {
     pub(super) fn tolerated_locks(&self, claim: &Acquire) -> Result<LockSet, Vec<Answer>> {
         let (mut open, mut tainted) = (Vec::new(), Vec::new());
         for part in claim.parts.iter() {
-            match self.taint_refusal(claim, part) {
-                None => open.push(part.clone()),
-                Some(refusal) => tainted.push(Answer::Refused(refusal)),
-            }
+            let refusals = self.taint_refusals(&claim.tolerates, &part.key);
+            open.extend(refusals.is_empty().then(|| part.clone()));
+            tainted.extend(refusals);
         }
         if claim.any.is_none() && !tainted.is_empty() {
             return Err(tainted);
@@ -38,6 +37,20 @@ impl Zone {
 }
 
 impl Ticket {
+    /// Keeps what a claim tolerates, and the locks that it has left out for their taints.
+    pub(super) fn keep_tolerations(&mut self, claim: &Acquire) {
+        self.tolerates = Some(claim.tolerates.clone());
+        let is_skipped = |part: &&Part| self.parts.of(&part.key).is_none();
+        self.skipped = claim.parts.iter().filter(is_skipped).cloned().collect();
+        if !self.skipped.is_empty() {
+            self.wait_for_any();
+        }
+    }
+
+    pub(super) fn wait_for_any(&mut self) {
+        self.any = Some(self.parts.first().key.clone());
+    }
+
     /// All free locks of the claim, or one of them if any is enough. A new claim gets the first one
     /// from its starting point on. A waiting one gets any that became free in this entry, and
     /// `reported` shows which.

@@ -85,6 +85,9 @@ impl Zone {
             let served = Ticket { parts, ..ticket };
             return Answer::Granted(self.grant(&served, now, MachineChoices::fence(reported)));
         }
+        if self.level >= Level::VERSION_0_3 {
+            ticket.keep_tolerations(claim);
+        }
         self.enqueue(ticket)
     }
 
@@ -420,6 +423,9 @@ fn ticket(
         delay_ms: claim.delay_ms,
         priority: claim.priority,
         converts: None,
+        tolerates: None,
+        is_blocked: false,
+        skipped: Vec::new(),
     }
 }
 

@@ -4,6 +4,7 @@
 use super::claims::{Usage, reported_or_first, session_of};
 use super::dedup::invalid;
 use super::machine_choices::MachineChoices;
+use super::taints::write_of;
 use super::{Grant, MS, Nanos, Session, Ticket, Zone};
 use crate::event_names::refusal_name;
 use bytes::Bytes;
@@ -96,7 +97,13 @@ impl Zone {
             Operation::Kill(kill) => self.kill_session(kill, now, seen, emitted),
             Operation::Convert(convert) => self.convert(command, convert, now, limits, reported),
             Operation::Force(force) => self.force(force, now, limits, reported, emitted),
-            Operation::Write(write) => self.write(write, limits, reported),
+            Operation::Write(write) if is_plain_write_on_prefix(write) => invalid(reported),
+            Operation::Write(_) | Operation::TaintPrefix { .. } => {
+                let write = write_of(&command.operation).expect("it writes");
+                let answer = self.write(&write, limits, reported);
+                self.review_taints(now, limits, seen, emitted);
+                answer
+            }
             Operation::Pass { key, fence } => self.pass_gate(key, *fence, limits, reported),
             Operation::Configure(_) => panic!("it is about no zone"),
             other => panic!("no model of {other:?}: `work` has that of limits and queues"),
@@ -401,6 +408,7 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
         }
         Operation::Kill(kill) => is_valid_cause(&kill.cause),
         Operation::Write(write) => is_valid_write(write),
+        Operation::TaintPrefix { prefix, .. } => prefix.path_prefix().is_some(),
         // Servers send these without a client.
         Operation::Detach { .. }
         | Operation::CallerLeft { .. }
@@ -408,6 +416,7 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
         | Operation::ExpireOffer { .. } => command.client == RetryIdentity::None,
         Operation::Pass { .. }
         | Operation::SetLimit { .. }
+        | Operation::SetRateLimit { .. }
         | Operation::RemoveLimit { .. }
         | Operation::Push { .. }
         | Operation::Complete { .. }
@@ -463,6 +472,11 @@ fn is_valid_write(write: &Write) -> bool {
     has_content && value <= VALUE_BYTES_MAX
 }
 
+/// Only `TaintPrefix` changes the taints of a prefix, since it needs more permission.
+fn is_plain_write_on_prefix(write: &Write) -> bool {
+    write.taints.is_some() && write.key.path_prefix().is_some()
+}
+
 /// Whether a command that takes something from a client gives a reason.
 fn is_valid_cause(cause: &Cause) -> bool {
     cause.by.len() <= HOLDER_BYTES_MAX && (1..=REASON_BYTES_MAX).contains(&cause.reason.len())
@@ -503,6 +517,9 @@ pub(crate) fn make_non_retry(operation: &mut Operation, keys: &[Key]) -> Option<
         }
         Operation::Resize { capacity, .. } => *capacity += 1,
         Operation::Write(write) => write.value = Some(Bytes::from_static(b"other")),
+        Operation::TaintPrefix { prefix, .. } => {
+            *prefix = Key::for_path_prefix("other/").expect("a prefix");
+        }
         Operation::Renew { .. }
         | Operation::Detach { .. }
         | Operation::Confirm { .. }
@@ -511,6 +528,7 @@ pub(crate) fn make_non_retry(operation: &mut Operation, keys: &[Key]) -> Option<
         | Operation::Unheard { .. }
         | Operation::KeepAlive { .. }
         | Operation::SetLimit { .. }
+        | Operation::SetRateLimit { .. }
         | Operation::RemoveLimit { .. }
         | Operation::Push { .. }
         | Operation::Complete { .. }

@@ -69,6 +69,9 @@ impl Zone {
             priority: 0,
             any: None,
             converts: Some(fence),
+            tolerates: None,
+            is_blocked: false,
+            skipped: Vec::new(),
         };
         if self.grantable_locks(&ticket, None).is_some() {
             return Answer::Granted(self.grant(&ticket, now, MachineChoices::fence(reported)));

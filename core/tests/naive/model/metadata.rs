@@ -7,9 +7,8 @@ use bytes::Bytes;
 use tenure_core::base::ids::{Fence, Version};
 use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{Answer, Refusal, Table};
-use tenure_core::protocol::command::{Acquire, Write};
+use tenure_core::protocol::command::Write;
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Part;
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::MetadataView;
 
@@ -42,6 +41,10 @@ impl Zone {
         }
         if write.expect.is_some_and(|expected| expected != now) {
             reasons.push(Answer::Refused(Refusal::VersionMoved { now }));
+        }
+        if self.has_too_many_prefixes_after(write) {
+            let table = Table::TaintedPrefixes;
+            reasons.push(Answer::Refused(Refusal::Quota { what: table }));
         }
         let after = apply_write(before, write);
         if !self.has_quota_for(key, &after, limits) {
@@ -85,15 +88,6 @@ impl Zone {
         let mut all = self.lock_metadata.iter();
         let found = all.find(|(of, _)| of == key);
         found.map(|(_, view)| view.clone())
-    }
-
-    /// The refusal by the taints of a lock, if they keep this claim out.
-    pub(super) fn taint_refusal(&self, claim: &Acquire, part: &Part) -> Option<Refusal> {
-        let taints = self.metadata(&part.key)?.taints;
-        let known = claim.tolerates.pairs();
-        let mut each = taints.pairs().into_iter();
-        let tolerated = each.all(|taint| known.contains(&taint));
-        (!tolerated).then_some(Refusal::Tainted { taints })
     }
 
     fn is_holder(&self, fence: Fence, key: &Key) -> bool {

@@ -43,6 +43,7 @@ impl Zone {
         };
         let owned = |heir| self.owned_refusals(heir, Some(grant.fence));
         reasons.extend(heir.iter().flat_map(owned));
+        reasons.extend(heir.iter().flat_map(|heir| self.taint_refusals_of(heir)));
         reasons.extend(gets.clone().err().into_iter().flatten());
         if let Some(answer) = reported_or_first(&reasons, reported) {
             return answer;

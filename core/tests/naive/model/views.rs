@@ -82,6 +82,7 @@ impl Zone {
             waiters,
             delays: delays.map(|(_, one)| one).collect(),
             card: self.metadata(key),
+            tainted_prefix: self.longest_tainted_prefix(key),
         }
     }
 
@@ -110,6 +111,7 @@ impl Zone {
             ticket: ticket.id,
             waiting_ms: now.saturating_sub(ticket.since) / MS,
             priority: ticket.priority,
+            is_tainted: ticket.is_blocked,
         }
     }
 
@@ -120,6 +122,7 @@ impl Zone {
             session: ticket.session,
             passed_over: ticket.callers.are_away,
             offered: ticket.offered,
+            is_tainted: ticket.is_blocked,
             position: self.position(ticket),
         })
     }

@@ -40,7 +40,7 @@ impl Zone {
         emitted: &mut Vec<Event>,
     ) -> bool {
         let waiting = self.tickets.iter();
-        let waiting = waiting.filter(|ticket| !ticket.offered && !ticket.callers.are_away);
+        let waiting = waiting.filter(|ticket| !ticket.offered && !ticket.is_set_aside());
         let waiting: Vec<Ticket> = waiting.cloned().collect();
         for ticket in waiting {
             let id = ticket.id;
@@ -186,13 +186,18 @@ impl Zone {
 }
 
 impl Ticket {
+    pub(super) const fn is_set_aside(&self) -> bool {
+        self.callers.are_away || self.is_blocked
+    }
+
     /// The sort key of the queue: first claims with an offer, then conversions, then the others,
-    /// and last those whose clients are gone, each in order of arrival. Each level of priority
-    /// counts as a minute.
+    /// then those whose clients are gone, and last those that a taint blocks, each in order of arrival.
+    /// Each level of priority counts as a minute.
     pub(super) fn queue_key(&self) -> (u8, i128, TicketId) {
         let kind = match (self.offered, self.converts) {
             // An earlier offer must be answered earlier.
             (true, _) => return (0, self.until.into(), self.id),
+            (false, _) if self.is_blocked => 4,
             (false, _) if self.callers.are_away => 3,
             (false, Some(_)) => 1,
             (false, None) => 2,

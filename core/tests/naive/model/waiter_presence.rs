@@ -294,14 +294,28 @@ impl Zone {
     }
 
     /// Puts a claim back to its position after it was passed over, or offered in vain.
-    fn requeue(&mut self, id: TicketId, now: Nanos, limits: &Limits) {
-        self.rejoin_other_queues(id, limits);
+    pub(super) fn requeue(&mut self, id: TicketId, now: Nanos, limits: &Limits) {
+        let others = take(&mut self.ticket_mut(id).callers.others);
+        self.join_queues(id, others, limits);
+        let ticket = self.ticket_mut(id);
+        if !ticket.skipped.is_empty() {
+            ticket.wait_for_any();
+        }
+        ticket.callers.are_away = false;
+        ticket.offered = false;
+        ticket.is_blocked = false;
+        ticket.until = ticket.waits_until;
+        self.avoid_deadlock(id, now, limits);
+        if !self.ticket(id).callers.closes_cycle {
+            self.apply_taints(id, now, limits);
+        }
+    }
+
+    /// The session of a returning claim may have come to wait for clients that the claim would be ahead
+    /// of. Then it goes to the end, and is refused if the cycle remains.
+    pub(super) fn avoid_deadlock(&mut self, id: TicketId, now: Nanos, limits: &Limits) {
         let at = self.tickets.iter().position(|one| one.id == id);
         let mut ticket = self.tickets.remove(at.expect("it waits"));
-        (ticket.callers.are_away, ticket.offered) = (false, false);
-        ticket.until = ticket.waits_until;
-        // Its session may have come to wait for clients that it would be ahead of. Then it goes to
-        // the end, and is refused if the cycle remains.
         let is_cycle = |ticket: &Ticket| {
             let cycle = self.deadlock_refusal(ticket, limits, None);
             matches!(cycle, Some(Answer::Refused(Refusal::Deadlock { .. })))
@@ -331,22 +345,20 @@ impl Zone {
         }
     }
 
-    /// Lets a claim for any lock wait again for those whose queues it left, unless they are used in
-    /// another way or there is no room.
-    fn rejoin_other_queues(&mut self, id: TicketId, limits: &Limits) {
-        let at = self.tickets.iter().position(|one| one.id == id);
-        let at = at.expect("it waits");
-        for part in take(&mut self.tickets[at].callers.others) {
+    /// Lets a claim for any lock wait for more of them, unless they are used in another way or there is
+    /// no room.
+    pub(super) fn join_queues(&mut self, id: TicketId, parts: Vec<Part>, limits: &Limits) {
+        for part in parts {
             let one = LockSet::one(part.key.clone(), part.mode);
             if self.usage_conflict(&part).is_some()
                 || !self.full_refusals(&one, true, limits).is_empty()
             {
                 continue;
             }
-            let ticket = &mut self.tickets[at];
+            let ticket = self.ticket_mut(id);
             let parts = ticket.parts.iter().cloned().chain([part]).collect();
             ticket.parts = LockSet::new(parts).expect("each of them once");
-            ticket.any = ticket.parts.iter().next().map(|first| first.key.clone());
+            ticket.wait_for_any();
         }
     }
 
@@ -376,7 +388,17 @@ impl Zone {
                 false => self.pass_over(id, now, limits, emitted),
             }
         }
-        // Its wait may have ended during the offer.
+        self.end_wait_if_over(id, now, seen, emitted);
+    }
+
+    /// Ends a claim that has lost its offer, if its wait has ended meanwhile.
+    pub(super) fn end_wait_if_over(
+        &mut self,
+        id: TicketId,
+        now: Nanos,
+        seen: &MachineChoices<'_>,
+        emitted: &mut Vec<Event>,
+    ) {
         let mut all = self.tickets.iter();
         let over = all.find(|one| one.id == id && !one.offered && one.until <= now);
         if let Some(ticket) = over.cloned() {

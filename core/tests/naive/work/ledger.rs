@@ -5,6 +5,7 @@ mod claims;
 mod grant_checks;
 mod item_accounting;
 mod state_checks;
+mod withdrawals;
 
 use super::items::Items;
 use super::limits::{Need, Rules};
@@ -107,6 +108,9 @@ impl Ledger {
             let has_one_cause = answered.is_some_and(|(command, _)| has_one_effect(command));
             self.is_in_order = self.pace == Pace::Calm && has_one_cause;
             answered.map_or(Ok(()), |(command, answer)| {
+                if let Operation::Confirm { ticket } = command.operation {
+                    self.on_confirm(ticket, answer, &rest[..count])?;
+                }
                 self.apply_command(command, answer)
             })?;
             (0..count).try_for_each(|at| self.on_events(&rest[at..], machine))?;
@@ -119,6 +123,7 @@ impl Ledger {
             let view = machine.ticket_view(ZONE, claim.ticket());
             claim.set_away(view.is_none_or(|view| view.passed_over));
         }
+        self.record_withdrawn_offers(machine)?;
         self.check_state(machine, items)
     }
 
@@ -154,9 +159,8 @@ impl Ledger {
                 own.into_iter().try_for_each(|fence| self.release(fence))?;
             }
             (Operation::Write(write), _) => {
-                self.tainted.retain(|key| *key != write.key);
-                let has_some = write.taints.as_ref().is_some_and(|it| !it.is_empty());
-                self.tainted.extend(has_some.then(|| write.key.clone()));
+                let has_taint = write.taints.as_ref().is_some_and(|it| !it.is_empty());
+                self.on_taints_written(&write.key, has_taint);
             }
             _ => self.accounts.on_answer(operation, answer, self.now)?,
         }

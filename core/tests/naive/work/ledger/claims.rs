@@ -1,6 +1,7 @@
 //! Claims, and what stops them.
 
 use super::{Allocation, Ledger};
+use crate::model::taints::taints_apply;
 use crate::work::MS;
 use crate::work::clients::SELECTED;
 use crate::work::limits::{Need, Pairs, Resource};
@@ -57,6 +58,11 @@ pub(super) struct Claim {
     /// Whether others go first because it has no client.
     is_away: bool,
     offer: Option<Allocation>,
+    pub(super) is_tolerant: bool,
+    /// Whether others go first because a lock that it named has a taint.
+    pub(super) is_blocked_by_taint: bool,
+    /// Whether a review of taints may have withdrawn its offer. The offer does not count meanwhile.
+    pub(super) may_have_lost_offer: bool,
     /// The resources that it lacked when it began to wait.
     pub(super) lacked: Vec<Resource>,
 }
@@ -80,6 +86,9 @@ impl Claim {
             turn: (arrival, ticket.unwrap_or(TicketId::new(u64::MAX))),
             is_away: false,
             offer: None,
+            is_tolerant: !claim.tolerates.is_empty(),
+            is_blocked_by_taint: false,
+            may_have_lost_offer: false,
             lacked: Vec::new(),
         }
     }
@@ -94,10 +103,17 @@ impl Claim {
 
     pub(super) fn set_offer(&mut self, share: Allocation) {
         self.offer = Some(share);
+        self.may_have_lost_offer = false;
+    }
+
+    pub(super) const fn take_offer(&mut self) -> Option<Allocation> {
+        self.may_have_lost_offer = false;
+        self.offer.take()
     }
 
     pub(super) fn pass_over(&mut self) {
-        (self.offer, self.is_away) = (None, true);
+        self.take_offer();
+        self.is_away = true;
     }
 
     pub(super) const fn set_away(&mut self, is_away: bool) {
@@ -106,7 +122,7 @@ impl Claim {
 
     /// Whether it waits for its turn.
     pub(super) const fn is_present(&self) -> bool {
-        !self.is_away && self.offer.is_none()
+        !self.is_away && !self.is_blocked_by_taint && self.offer.is_none()
     }
 }
 
@@ -115,7 +131,8 @@ impl Ledger {
     pub(super) fn used(&self, is_meant: impl Fn(&Need) -> bool) -> u32 {
         let held = self.held.iter();
         let held = held.filter(|held| held.free_from.is_none_or(|from| from > self.now));
-        let offered = self.waiting.iter().filter_map(Claim::offer);
+        let waiting = self.waiting.iter().filter(|it| !it.may_have_lost_offer);
+        let offered = waiting.filter_map(Claim::offer);
         let shares = held.map(|held| &held.share).chain(offered);
         let needs = shares.flat_map(|share| &share.needs);
         needs.filter(|need| is_meant(need)).map(|need| need.n).sum()
@@ -162,7 +179,13 @@ impl Ledger {
     }
 
     pub(super) fn accepts(&self, worker: &Worker, channel: &Key) -> bool {
-        worker.selects(channel) && (worker.is_tolerant || !self.tainted.contains(channel))
+        worker.selects(channel) && (worker.is_tolerant || !self.has_taint(channel))
+    }
+
+    pub(super) fn has_taint(&self, key: &Key) -> bool {
+        self.tainted
+            .iter()
+            .any(|tainted| taints_apply(tainted, key))
     }
 
     /// Whether a claim could be served. `ready` are the next items of the channels.

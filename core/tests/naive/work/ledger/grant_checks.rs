@@ -113,7 +113,10 @@ impl Ledger {
     fn on_grant(&mut self, claim: &Claim, grant: &Grant) -> Checked {
         let channel = matches!(claim.wish, ClaimTarget::Item(_)).then(|| grant.key().clone());
         let share = match claim.offer() {
-            Some(offer) => offer.clone(),
+            Some(offer) => {
+                self.check_confirmation(claim, offer)?;
+                offer.clone()
+            }
             None => self.serve(claim, channel)?,
         };
         if let Some(channel) = share.channel.as_ref().filter(|_| self.pace == Pace::Calm) {
@@ -136,6 +139,10 @@ impl Ledger {
         let full = needs.iter().find(|need| !self.has_capacity(need));
         let promise = "no limit is exceeded, and no lock or channel has two holders";
         ensure(full.is_none(), promise, || format!("{full:?}"))?;
+        let is_tainted = self.is_tainted_for(claim, &needs);
+        ensure(!is_tainted, "no grant past a taint", || {
+            format!("{claim:?}")
+        })?;
         let is_alike = |other: &&Claim| self.is_in_order && other.wish == claim.wish;
         let passed = self.claims_ahead(claim).find(is_alike);
         let promise = "equal claims are served in turn";
