@@ -97,9 +97,7 @@ impl Machine {
             }
             Operation::Force(force) => self.force_release_or_revoke(command, force, events),
             Operation::Kill(kill) => self.kill_session(command, kill, events),
-            Operation::Write(write) => self
-                .check_writes_no_prefix(write)
-                .and_then(|()| self.write_metadata(origin, command, write, events)),
+            Operation::Write(write) => self.write_metadata(origin, command, write, events),
             Operation::TaintPrefix { prefix, taints } => {
                 let write = Write::of_prefix_taints(prefix, taints);
                 self.check_prefix_quota(zone, &write)

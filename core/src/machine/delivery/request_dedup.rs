@@ -271,6 +271,12 @@ impl Machine {
         if let Operation::Configure(configure) = &command.operation {
             return self.apply_config_change(origin, command, configure);
         }
+        // An invalid command is never remembered: snapshots cannot store its refusal.
+        if let Operation::Write(write) = &command.operation
+            && let Err(invalid) = self.check_writes_no_prefix(write)
+        {
+            return Answer::Refused(invalid);
+        }
         if !self.is_zone_open_for(command, origin.slot) {
             return Answer::Refused(Refusal::Outdated);
         }
