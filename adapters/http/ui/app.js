@@ -17,12 +17,13 @@ import { ofGroup, otherOwner, severalGroups } from "./views/cluster/groups.js";
 import { Limit } from "./views/limits/limit.js";
 import { Locks } from "./views/locks/list.js";
 import { Overview } from "./views/overview/overview.js";
+import { HAS_LABELS, Pools } from "./views/pools/pools.js";
 import { Queue } from "./views/queues/queue.js";
 import { Waits } from "./waits.js";
 import { Limits, Queues, useHasAny } from "./work.js";
 
-const VIEWS = { overview: Overview, locks: Locks, history: History, waits: Waits, limits: Limits, queues: Queues, sessions: Sessions, events: Events, cluster: Cluster };
-const TITLES = { overview: "Overview", locks: "Locks", history: "History", waits: "Waits", limits: "Limits", queues: "Queues", sessions: "Sessions", events: "Events", cluster: "Cluster" };
+const VIEWS = { overview: Overview, locks: Locks, pools: Pools, history: History, waits: Waits, limits: Limits, queues: Queues, sessions: Sessions, events: Events, cluster: Cluster };
+const TITLES = { overview: "Overview", locks: "Locks", pools: "Pools", history: "History", waits: "Waits", limits: "Limits", queues: "Queues", sessions: "Sessions", events: "Events", cluster: "Cluster" };
 /// The pages of one lock, limit or queue, by the view that lists them.
 const DETAILS = { locks: Lock, limits: Limit, queues: Queue };
 
@@ -70,7 +71,7 @@ function Frame() {
   const groups = severalGroups(groupList);
   const me = useMe();
   const View = name ? DETAILS[view] : VIEWS[view];
-  const hasAny = { limits: useHasAny("limits"), queues: useHasAny("queues"), cluster: !isHidden(servers) };
+  const hasAny = { pools: useHasAny("locks", { labels: HAS_LABELS }), limits: useHasAny("limits"), queues: useHasAny("queues"), cluster: !isHidden(servers) };
   const offered = Object.entries(TITLES).filter(([other]) => other === view || (hasAny[other] ?? true));
   useEffect(() => {
     document.title = `${escapeInvisible(name) || TITLES[view]} · Tenure`;
@@ -92,7 +93,7 @@ function Frame() {
     ${goneSince && html`<${Gone} since=${goneSince} servers=${servers.body?.servers ?? []} groups=${groups} />`}
     ${outage && !goneSince && html`<${Outage} ...${outage} />`}
     <main id="main" tabindex="-1" class=${goneSince || (outage && view !== "cluster") ? "old" : ""}>
-      <${View} key=${name} name=${name} params=${params} servers=${servers} groups=${groups} />
+      <${View} key=${name} name=${name} params=${params} servers=${servers} groups=${groups} me=${me} />
     </main>`;
 }
 

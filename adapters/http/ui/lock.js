@@ -3,14 +3,15 @@
 import { addressOf } from "./ask.js";
 import { useDialog } from "./common/hooks.js";
 import { html } from "./common/html.js";
-import { limitRoute, pathOf, queueRoute, reservedText } from "./common/names.js";
+import { limitRoute, listPairs, pathOf, queueRoute, reservedText } from "./common/names.js";
+import { PrefixLink } from "./common/widgets.js";
 import { about, count, sharing } from "./format.js";
 import { HistorySection } from "./history/views.js";
 import { now, useAsk, useLive } from "./live.js";
 import { Empty, State, Table, Trouble } from "./parts.js";
 import { CancelButton, HolderActions } from "./views/locks/actions.js";
+import { timeLeft } from "./views/locks/describe.js";
 import { FolderTrail } from "./views/locks/folders.js";
-import { timeLeft } from "./views/locks/list.js";
 
 export function Lock({ name: lock, params }) {
   useLive();
@@ -25,12 +26,18 @@ export function Lock({ name: lock, params }) {
     <${Trouble} told=${told} />
     ${body && html`
       <p class="verdict"><${State} kind=${body.state} /> ${body.waiting > 0 && html`<span class="soft">· ${body.waiting} waiting</span>`}</p>
+      ${body.tainted_prefix && html`<${InheritedTaints} ...${body.tainted_prefix} />`}
       <${Holders} lock=${lock} holders=${body.holders} lost=${body.lost ?? []} grown=${grown} openDialog=${openDialog} />
       <${Line} body=${body} grown=${grown} openDialog=${openDialog} />
       <${Written} body=${body} />`}
     ${limit ? html`<${CounterHistory} limit=${limit} />` : html`<${HistorySection} scope=${{ lock }} params=${params} hasTimeline />`}
     ${dialog}`;
 }
+
+/** @param {import("./common/api.js").TaintedPrefix} props */
+const InheritedTaints = ({ prefix, taints }) => html`<p class="notice">
+  This lock has the taints of <${PrefixLink} prefix=${prefix} />: <code>${listPairs(taints)}</code>. Only claims that tolerate them get it.
+</p>`;
 
 /**
  * The history records the claims that a limit counts, but not the locks in which it counts them.
@@ -62,19 +69,20 @@ function Holders({ lock, holders, lost, grown, openDialog }) {
     holders.some(({ session }) => session) && ["Session", ({ session }) => session && html`<code title=${session}>…${session.slice(-8)}</code>`],
     ["", (holder) => html`<${HolderActions} lock=${lock} holder=${holder} openDialog=${openDialog} />`, "act"],
   ];
+  const effect = reservedText(lock, "_limit") ? "counts towards the limit" : "no longer holds the lock. A lock delay or a minimum time keeps it closed";
   return html`<section>
     <h2>Holders</h2>
     ${holders.length > 0 && html`<${Table} label="Holders" columns=${columns} rows=${holders} keyOf=${({ fence }) => fence} />`}
     ${!holders.length && !lost.length && html`<${Empty}>None.<//>`}
     ${lost.map(({ holder, lock_delay_remaining_ms: left }) => html`
-      <p>${holder} no longer holds the lock. A lock delay or a minimum time keeps it closed for another ${about(Math.max(0, left - grown))}.</p>`)}
+      <p>${holder} ${effect} for another ${about(Math.max(0, left - grown))}.</p>`)}
   </section>`;
 }
 
 function Line({ body, grown, openDialog }) {
   const columns = [
     ["Position", ({ place }) => place, "fit"],
-    ["Client", ({ holder }) => holder, "main"],
+    ["Client", ({ holder, tainted }) => html`${holder}${tainted && html` <span class="warning">held back by a taint</span>`}`, "main"],
     ["Mode", sharing],
     ["Waiting for", ({ waiting_ms: ms }) => about(ms + grown), "num"],
     body.waiters.some(({ priority }) => priority) && ["Priority", ({ priority }) => priority, "num"],

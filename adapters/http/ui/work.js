@@ -9,17 +9,18 @@ import { about, count, number } from "./format.js";
 import { now, useAsk, useLive } from "./live.js";
 import { Empty, Pages, Table, Trouble } from "./parts.js";
 import { useState } from "./vendor/preact.js";
+import { describeMaximum } from "./views/limits/maximum.js";
 
 const PAGE = 100;
 
-/// Whether the zone has any `limits`, or any `queues`.
-export const useHasAny = (list) => useAsk(`/v1/${list}?limit=1&stale=true`, 15, false).body?.[list].length > 0;
+/// Whether the zone has any `locks`, `limits` or `queues` that match the filter.
+export const useHasAny = (list, filter = {}) => useAsk(withParams(`/v1/${list}`, { ...filter, limit: 1, stale: true }), 15, false).body?.[list].length > 0;
 
 export function Limits() {
   const columns = () => [
     ["Limit", ({ name }) => html`<${LimitLink} name=${name} />`, "main"],
     ["Group", ({ group }) => html`<code>${group}</code>`],
-    ["Maximum for each value", ({ max }) => (max === null ? "none" : number(max)), "num"],
+    ["Maximum for each value", describeMaximum, "num"],
     ["In use, all values", ({ used }) => number(used), "num"],
     ["Waiting", ({ waiting }) => emphasized(waiting), "num"],
   ];

@@ -4,11 +4,15 @@ import { now, useAsk, useLive } from "../live.js";
 
 /**
  * @typedef {{ mode: string, permits?: number, capacity?: number }} Mode
- * @typedef {Mode & { holder: string, fence: number, held_ms: number, remaining_ms: number | null, revoked_ms?: number }} Holder
- * @typedef {Mode & { holder: string, ticket: string, waiting_ms: number }} Waiter
+ * @typedef {Mode & {
+ *   holder: string, user?: string, owner?: string, fence: number, held_ms: number, remaining_ms: number | null, revoked_ms?: number,
+ * }} Holder
+ * @typedef {Mode & { holder: string, ticket: string, waiting_ms: number, tainted?: boolean }} Waiter
+ * @typedef {{ prefix: string, taints: string }} TaintedPrefix
  * @typedef {{
  *   lock: string, state: string, holders: Holder[], waiters: Waiter[], waiting: number,
- *   lost?: { holder: string, lock_delay_remaining_ms: number }[], written?: { taints?: string },
+ *   lost?: (Mode & { holder: string, lock_delay_remaining_ms: number })[],
+ *   written?: { labels?: string, taints?: string }, tainted_prefix?: TaintedPrefix,
  * }} Lock
  * @typedef {{ locks: Lock[], cursor?: string }} LockPage
  *
@@ -19,7 +23,9 @@ import { now, useAsk, useLive } from "../live.js";
  * }} Ticket
  * @typedef {{ tickets: Ticket[], cursor?: string }} TicketPage
  *
- * @typedef {{ name: string, group: string, max: number | null, used: number, waiting: number, uncounted?: number, overrides?: Limit[] }} Limit
+ * @typedef {{
+ *   name: string, group: string, max: number | null, per_ms?: number, used: number, waiting: number, uncounted?: number, overrides?: Limit[],
+ * }} Limit
  * @typedef {{ limits: Limit[], cursor?: string }} LimitPage
  *
  * @typedef {{ queue: string, depth: number, taken: number, failed: number, workers: number, oldest_ms: number | null }} Queue
@@ -31,6 +37,7 @@ import { now, useAsk, useLive } from "../live.js";
  * }} Item
  * @typedef {{ items: Item[], cursor?: string }} ItemPage
  *
+ * @typedef {{ user: string | null, rights: { locks: string, zone: string }[] }} Me
  * @typedef {{ message?: string, detail?: string, code?: string, outcome?: string, holders?: Holder[] }} Problem
  * @typedef {Record<string, string | undefined>} Params The query in the address of a view.
  * @typedef {<Body>(path: string) => Promise<Body>} Request Requests one document.

@@ -24,6 +24,12 @@ export function pathOf(lock) {
 }
 
 /**
+ * The pattern for all paths with a prefix, as `tenure write` takes it: `deploy/*`.
+ * @param {string} prefix
+ */
+export const prefixPattern = (prefix) => `${/^[{"\s]|[*\p{Cc}]|\s$/u.test(prefix) ? quote(prefix) : prefix}*`;
+
+/**
  * The pairs in braces, with names and values as they are printed. A path has none.
  * @param {string} text
  * @returns {Map<string, string>}
@@ -57,6 +63,9 @@ export const isWorkersLock = (lock) => pairsOf(lock).has("_take");
  * @param {import("./api.js").Ticket} ticket
  */
 export const isIdleWorker = ({ locks }) => isWorkersLock(locks[0]);
+
+/** @param {string} prefix */
+export const folderRoute = (prefix) => withParams("#/locks", { prefix });
 
 /** @param {string} name */
 export const limitRoute = (name) => `#/limit/${encodeURIComponent(name)}`;

@@ -3,7 +3,7 @@
 import { number } from "../format.js";
 import { LockLink } from "../parts.js";
 import { html } from "./html.js";
-import { limitRoute, listPairs } from "./names.js";
+import { folderRoute, limitRoute, listPairs, prefixPattern } from "./names.js";
 
 /** How many names a cell lists. */
 const NAMES_SHOWN = 3;
@@ -37,6 +37,12 @@ export function LimitLink({ name, pairs }) {
   const values = listPairs(pairs);
   return html`<a class="name" href=${limitRoute(name)}>${name}</a>${values && html` <code class="soft">${values}</code>`}`;
 }
+
+/**
+ * A link to the locks with a prefix.
+ * @param {{ prefix: string }} props
+ */
+export const PrefixLink = ({ prefix }) => html`<a class="name" href=${folderRoute(prefix)}>${prefixPattern(prefix)}</a>`;
 
 /**
  * What a claim waits for: a full limit, or locks.

@@ -8,6 +8,7 @@ import { about, count, number } from "../../format.js";
 import { HistorySection } from "../../history/views.js";
 import { Empty, Table, Trouble } from "../../parts.js";
 import { CancelButton } from "../locks/actions.js";
+import { describeMaximum } from "./maximum.js";
 import { UsageTable, useUsage } from "./usage.js";
 
 /**
@@ -17,9 +18,6 @@ import { UsageTable, useUsage } from "./usage.js";
  */
 
 const ROWS_SHOWN = 100;
-
-/** @param {number | null} max */
-const maximum = (max) => (max === null ? "none" : number(max));
 
 /** @param {{ name: string, params: Params }} props `name` is that of a limit, or `LIMIT/OVERRIDE`. */
 export function Limit({ name, params }) {
@@ -39,7 +37,7 @@ export function Limit({ name, params }) {
     ${answer.body && !limit && html`<${Empty}>There is no such limit.<//>`}
     ${limit && html`
       <${Figures} figures=${[
-        [html`Maximum for each <code>${limit.group}</code>`, maximum(limit.max)],
+        [html`Maximum for each <code>${limit.group}</code>`, describeMaximum(limit)],
         ["In use, all values", total("used")],
         ["Waiting", total("waiting")],
       ]} />
@@ -85,7 +83,7 @@ function Overrides({ overrides }) {
   const columns = [
     ["Override", ({ name }) => html`<${LimitLink} name=${name} />`, "main"],
     ["Group", ({ group }) => html`<code>${group}</code>`],
-    ["Maximum", ({ max }) => maximum(max), "num"],
+    ["Maximum", describeMaximum, "num"],
   ];
   return html`<section>
     <h2>Overrides</h2>

@@ -8,13 +8,17 @@ import { listPairs, reservedText } from "../../common/names.js";
 import { emphasized, firstNames, LimitLink } from "../../common/widgets.js";
 import { number } from "../../format.js";
 import { lockRoute, Table } from "../../parts.js";
+import { holderName } from "../locks/describe.js";
+import { describeMaximum } from "./maximum.js";
 
 /**
  * @import { Column, LimitPage, LockPage, Request, Waiter } from "../../common/api.js"
- * @typedef {{ lock: string, limit: string, max: number | null, used: number, waiting: number, holders: string[], waiters: Waiter[] }} Usage
+ * @typedef {{
+ *   lock: string, limit: string, max: number | null, per_ms?: number, used: number, waiting: number, holders: string[], waiters: Waiter[],
+ * }} Usage
  */
 
-/** The most holders that the server lists for one lock. */
+/** The most holders, present and former, that the server lists for one lock. */
 const HOLDERS_LISTED_MAX = 100;
 
 /** @param {Usage} usage */
@@ -45,12 +49,15 @@ async function readUsage(selector, limitsPath, request) {
   const limitsByName = new Map(limits.map((limit) => [limit.name, limit]));
   /** @type {Usage[]} */
   const values = [];
-  for (const { lock, holders, waiters, waiting } of page.locks) {
+  for (const { lock, holders, lost = [], waiters, waiting } of page.locks) {
     const limit = limitsByName.get(reservedText(lock, "_limit") ?? "");
     if (!limit) continue;
-    const listed = holders.reduce((sum, { permits = 1 }) => sum + permits, 0);
-    const used = holders.length < HOLDERS_LISTED_MAX ? listed : await readUsedPermits(limit.name, lock, request) ?? listed;
-    values.push({ lock, limit: limit.name, max: limit.max, used, waiting, waiters, holders: holders.map(({ holder }) => holder) });
+    // The permits of a rate have no holder. They count as lost until their period ends.
+    const grants = [...holders, ...lost];
+    const listed = grants.reduce((sum, { permits = 1 }) => sum + permits, 0);
+    const used = grants.length < HOLDERS_LISTED_MAX ? listed : await readUsedPermits(limit.name, lock, request) ?? listed;
+    const names = [...holders.map(holderName), ...(limit.per_ms ? lost.map(({ holder }) => holder) : [])];
+    values.push({ lock, limit: limit.name, max: limit.max, per_ms: limit.per_ms, used, waiting, waiters, holders: names });
   }
   /** @param {Usage} usage */
   const share = ({ used, max }) => (max === null ? 0 : used / Math.max(1, max));
@@ -95,5 +102,5 @@ export function UsageTable({ label, values, limit }) {
 function UsageBar({ usage }) {
   const { used, max } = usage;
   if (max === null) return number(used);
-  return html`<meter class=${isFull(usage) ? "full" : ""} max=${max} value=${used} aria-hidden="true"></meter>${number(used)} of ${number(max)}`;
+  return html`<meter class=${isFull(usage) ? "full" : ""} max=${max} value=${used} aria-hidden="true"></meter>${number(used)} of ${describeMaximum(usage)}`;
 }

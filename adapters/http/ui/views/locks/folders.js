@@ -4,7 +4,7 @@
 import { withParams } from "../../ask.js";
 import { PAGE_MAX, useAnswer } from "../../common/api.js";
 import { html } from "../../common/html.js";
-import { pathOf, quote } from "../../common/names.js";
+import { folderRoute, pathOf, quote } from "../../common/names.js";
 import { count, number } from "../../format.js";
 import { useState } from "../../vendor/preact.js";
 
@@ -18,9 +18,6 @@ const REQUESTS_MAX = 5;
 const REFRESH_SECONDS = 5;
 /** How many folders are shown until the user asks for all. */
 const FOLDERS_SHOWN = 12;
-
-/** @param {string} prefix */
-const folderRoute = (prefix) => withParams("#/locks", { prefix });
 
 /**
  * Reads the folders directly below `prefix`. If a page ends inside a folder, the next one begins

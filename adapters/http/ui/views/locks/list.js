@@ -4,14 +4,14 @@ import { Silence, withParams } from "../../ask.js";
 import { PAGE_MAX, useAnswer } from "../../common/api.js";
 import { useCursors } from "../../common/hooks.js";
 import { html } from "../../common/html.js";
-import { isWorkersLock } from "../../common/names.js";
-import { about, count, number, sharing } from "../../format.js";
+import { about, count, number } from "../../format.js";
 import { Empty, Field, LockLink, Pages, State, Table, Trouble } from "../../parts.js";
 import { useState } from "../../vendor/preact.js";
+import { describeHolders, describeQueue, describeTaints, timeLeft } from "./describe.js";
 import { Folders, FolderTrail } from "./folders.js";
 import { searchLocks } from "./search.js";
 
-/** @import { Column, Holder, Lock, LockPage, Params, Request } from "../../common/api.js" */
+/** @import { Column, Lock, LockPage, Params, Request } from "../../common/api.js" */
 
 const PAGE = 100;
 const BASIC_FILTERS = [
@@ -109,52 +109,16 @@ function SearchResults({ params: { search = "", prefix, selector, labels, sort }
 /** @param {{ locks: Lock[], elapsedMs: number, children: unknown }} props `children` stand for an empty list. */
 function LockTable({ locks, elapsedMs, children }) {
   if (!locks.length) return html`<${Empty}>${children}<//>`;
+  /** @param {string} taints */
+  const taintNote = (taints) => taints && `tainted: ${taints}`;
   /** @type {Column<Lock>[]} */
   const columns = [
     ["Lock", ({ lock }) => html`<${LockLink} lock=${lock} />`, "main"],
     ["State", ({ state }) => html`<${State} kind=${state} />`, "fit"],
-    ["Holder", (lock) => describeHolders(lock, elapsedMs)],
+    ["Holder", (lock) => describeHolders(lock, elapsedMs, taintNote(describeTaints(lock)))],
     ["Held for", ({ holders: [first] }) => first && about(first.held_ms + elapsedMs), "num"],
     ["Ends in", ({ holders: [first] }) => first && timeLeft(first, elapsedMs), "num"],
     ["Queue", (lock) => describeQueue(lock, elapsedMs)],
   ];
   return html`<${Table} label="Locks" columns=${columns} rows=${locks} keyOf=${(/** @type {Lock} */ { lock }) => lock} />`;
-}
-
-/**
- * The holder of a lock, or why it has none.
- * @param {Lock} lock
- * @param {number} elapsedMs
- */
-function describeHolders({ state, holders, waiters, lost = [], written }, elapsedMs) {
-  const [first, ...others] = holders;
-  const permits = holders.reduce((sum, holder) => sum + (holder.permits ?? 0), 0);
-  const notes = [
-    others.length > 0 && `and ${others.length} more`,
-    first && first.mode !== "exclusive" && sharing({ mode: first.mode, capacity: first.capacity, permits }),
-    first?.revoked_ms !== undefined && "revoked by an operator",
-    state === "kept" && `${waiters[0]?.holder ?? "a client"} is first in the queue`,
-    state === "delayed" && `${lost[0].holder} lost it; free in ${about(Math.max(0, lost[0].lock_delay_remaining_ms - elapsedMs))}`,
-    written?.taints && `tainted: ${written.taints}`,
-  ].filter(Boolean);
-  const name = first?.holder ?? (state !== "free" && html`<span class="soft">none:</span>`);
-  return html`${name}${notes.length > 0 && html` <span class="soft">${notes.join(", ")}</span>`}`;
-}
-
-/**
- * When a holder loses the lock if it does not renew it.
- * @param {Holder} holder
- * @param {number} elapsedMs
- */
-export const timeLeft = ({ remaining_ms: left }, elapsedMs) => (left === null ? "never" : about(Math.max(0, left - elapsedMs)));
-
-/**
- * @param {Lock} lock
- * @param {number} elapsedMs
- */
-function describeQueue({ lock, waiting, waiters: [first] }, elapsedMs) {
-  if (!waiting) return null;
-  if (isWorkersLock(lock)) return html`<span class="soft">${count(waiting, "idle worker")}</span>`;
-  return html`<strong class="warning">${number(waiting)} waiting</strong>
-    ${first && html` <span class="soft">${first.holder} for ${about(first.waiting_ms + elapsedMs)}</span>`}`;
 }

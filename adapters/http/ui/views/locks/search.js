@@ -10,8 +10,8 @@ const PAGES_MAX = 10;
 const normalized = (text) => text.normalize().toLowerCase();
 
 /**
- * Finds the locks of a list that have each word of `text` in their name, or in that of a holder or
- * waiter. Letter case and quotes around a word do not matter.
+ * Finds the locks of a list that have each word of `text` in their name, or in that of a holder, its
+ * user or owner, or a waiter. Letter case and quotes around a word do not matter.
  * @param {string} text
  * @param {string} listPath
  * @param {Request} request
@@ -21,7 +21,8 @@ export async function searchLocks(text, listPath, request) {
   const words = normalized(text).split(/\s+/).map((word) => word.replace(/^["'“‘]|["'”’]$/g, ""));
   /** @param {Lock} lock */
   const matches = ({ lock, holders, waiters }) => {
-    const names = normalized([lock, ...[...holders, ...waiters].map(({ holder }) => holder)].join("\n"));
+    const clients = [...holders.flatMap(({ holder, user, owner }) => [holder, user, owner]), ...waiters.map(({ holder }) => holder)];
+    const names = normalized([lock, ...clients].join("\n"));
     return words.every((word) => names.includes(word));
   };
   const locks = [];

@@ -13,15 +13,16 @@ import { ofGroup, OwnerNote } from "../cluster/groups.js";
 import { isFull, UsageTable, useUsage } from "../limits/usage.js";
 import { describeFailure } from "../queues/items.js";
 import { findLongWaits, LONG_WAIT_MS, readFailingQueues, ROWS_SHOWN } from "./findings.js";
+import { Freezes } from "./freezes.js";
 
 /**
- * @import { Answer, Column, Params, Ticket, TicketPage } from "../../common/api.js"
+ * @import { Answer, Column, Me, Params, Ticket, TicketPage } from "../../common/api.js"
  * @import { Groups } from "../cluster/groups.js"
  * @import { FailingQueue, LongWait } from "./findings.js"
  */
 
-/** @param {{ servers: Answer<unknown>, groups?: Groups, params: Params }} props */
-export function Overview({ servers, groups, params }) {
+/** @param {{ servers: Answer<unknown>, groups?: Groups, me?: Me, params: Params }} props */
+export function Overview({ servers, groups, me, params }) {
   /** @type {Answer<TicketPage>} */
   const tickets = useAnswer(`/v1/tickets?limit=${PAGE_MAX}`);
   const usage = useUsage("_limit = any");
@@ -38,6 +39,7 @@ export function Overview({ servers, groups, params }) {
   const isPartial = tickets.body?.cursor || usage.body?.hasMore || failures.body?.hasMore;
   return html`
     <h1>Overview</h1>
+    <${Freezes} me=${me} />
     ${unfinished && html`<${Trouble} told=${unfinished} />`}
     ${!answers.length && html`<${Empty}>You may not read any lock in this zone. An admin can allow it with <code>tenure user allow</code>.<//>`}
     ${answers.length > 0 && !unfinished && html`<dl class="summary">
@@ -97,9 +99,9 @@ function LongWaits({ waits, elapsedMs }) {
 }
 
 /** @param {Ticket} ticket */
-function describeBlockers({ blocked_by: blockers }) {
+function describeBlockers({ blocked_by: blockers, tainted }) {
   const names = blockers.map(({ holder, fence }) => (fence ? holder : `${holder} (ahead in the queue)`));
-  return firstNames(names) || html`<span class="soft">no client</span>`;
+  return firstNames(tainted ? ["a taint", ...names] : names) || html`<span class="soft">no client</span>`;
 }
 
 /** @param {{ queues: FailingQueue[] }} props */
