@@ -32,6 +32,7 @@ pub(crate) mod push_item;
 pub(crate) mod queue_items;
 pub(crate) mod resize;
 pub(crate) mod serve;
+pub(crate) mod tainted_prefixes;
 pub(crate) mod verify;
 pub(crate) mod write_metadata;
 

@@ -5,7 +5,7 @@ use crate::args::{
 };
 use crate::commands::paged_list::{ListArgs, ListRow};
 use crate::connect::native_client::{NOTICE_DELAY, connect_client};
-use crate::output::duration::format_duration;
+use crate::output::duration::format_exact_duration;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::lock_fields::blocker_to_json;
@@ -214,7 +214,7 @@ async fn set_limit(
     let verb = if is_new { "Added" } else { "Changed" };
     let span = row
         .period_ms
-        .map(|ms| format!("in any {}", format_duration(ms)));
+        .map(|ms| format!("in any {}", format_exact_duration(ms)));
     let span = span.as_deref().unwrap_or("at once");
     let bound = row.max.map(|max| format!("at most {max} {span}"));
     let bound = bound.as_deref().unwrap_or("no maximum");
@@ -280,7 +280,9 @@ impl ListRow<5> for LimitView {
     fn cells(&self) -> [String; 5] {
         let (used, waiting) = (self.used.to_string(), self.waiting.to_string());
         let group = terminal_safe_text(self.group.to_string());
-        let period = self.period_ms.map(|ms| format!("/{}", format_duration(ms)));
+        let period = self
+            .period_ms
+            .map(|ms| format!("/{}", format_exact_duration(ms)));
         [
             terminal_safe_text(&self.name),
             format_or_none(self.max) + &period.unwrap_or_default(),

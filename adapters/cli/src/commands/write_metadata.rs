@@ -2,13 +2,14 @@
 
 use crate::args::{DryRunArgs, ServiceArgs, parse_lock_name, parse_number, tags_parser};
 use crate::commands::claim::explain::print_dry_run;
+use crate::commands::tainted_prefixes;
 use crate::connect::native_client::connect_client;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
-use crate::output::lock_fields::format_prefix;
+use crate::output::lock_fields::{format_lock_name, format_prefix};
 use crate::output::print::{OutputFormat, print_line};
 use clap::Args;
-use tenure_client::{ClientRequest, Key, Tags, Version};
+use tenure_client::{ClientRequest, Key, LockView, Tags, Version};
 
 /// The arguments of `write`.
 #[derive(Debug, Args)]
@@ -83,14 +84,55 @@ async fn taint_prefix(write: &WriteArgs, prefix: &str, taints: &Tags) -> Result<
         };
         return print_dry_run(&client, request, OutputFormat::Table).await;
     }
+    let before = tainted_prefixes::find_overlapping(&client, prefix, false).await?;
     client.taint_prefix(prefix, taints.clone()).await?;
-    print_line(match taints.is_empty() {
-        true => format!("Removed the taints of {pattern}."),
-        false => format!(
+    print_line(describe_prefix_change(prefix, taints, &before).join("\n"))
+}
+
+/// What a write of the taints of a prefix has changed, and which overlapping prefixes stay tainted.
+fn describe_prefix_change(prefix: &str, taints: &Tags, before: &[LockView]) -> Vec<String> {
+    let shown = |tags: &Tags| terminal_safe_text(tags.to_string());
+    let pattern = format_prefix(prefix);
+    let mut lines = Vec::new();
+    let mut had_taints = false;
+    for view in before {
+        let old = view.card.as_ref().map(|it| &it.taints);
+        let Some(old) = old.filter(|it| !it.is_empty()) else {
+            continue;
+        };
+        if view.key.path_prefix().as_deref() == Some(prefix) {
+            had_taints = true;
+            if !taints.is_empty() && !taints.tolerate(old.as_bytes()) {
+                lines.push(format!("This replaces its taints {}.", shown(old)));
+            }
+            continue;
+        }
+        let other = format_lock_name(&view.key);
+        lines.push(format!("{other} stays tainted with {}.", shown(old)));
+        if let Some(name) = name_with_two_values(taints, old) {
+            let name = terminal_safe_text(name);
+            lines.push(format!(
+                "No claim can tolerate both values of {name}: to let a hotfix pass, give one taint another name."
+            ));
+        }
+    }
+    let result = match (taints.is_empty(), had_taints) {
+        (true, true) => format!("Removed the taints of {pattern}."),
+        (true, false) => format!("{pattern} had no taints."),
+        (false, _) => format!(
             "Tainted {pattern}: only claims that tolerate {} are granted. Present holders stay.",
-            terminal_safe_text(taints.to_string())
+            shown(taints)
         ),
-    })
+    };
+    lines.insert(0, result);
+    lines
+}
+
+fn name_with_two_values(one: &Tags, other: &Tags) -> Option<String> {
+    let others = other.pairs();
+    let mut pairs = one.pairs().into_iter();
+    let found = pairs.find(|pair| others.iter().any(|it| it.0 == pair.0 && it.1 != pair.1));
+    found.map(|pair| pair.0)
 }
 
 pub(crate) async fn write_metadata(write: &WriteArgs) -> Result<(), Exit> {

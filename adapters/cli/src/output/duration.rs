@@ -22,6 +22,14 @@ pub(crate) fn format_duration(millis: u64) -> String {
     }
 }
 
+/// A duration that a user has set, in the largest unit that loses nothing.
+pub(crate) fn format_exact_duration(millis: u64) -> String {
+    let units = [(3_600_000, "h"), (60_000, "min"), (1_000, "s")];
+    let unit = units.iter().find(|unit| millis.is_multiple_of(unit.0));
+    let (size, name) = unit.unwrap_or(&(1, "ms"));
+    format!("{} {name}", millis / size)
+}
+
 /// An upper limit for a duration. It is rounded up, so that an operator waits long enough.
 pub(crate) fn format_duration_rounded_up(millis: u64) -> String {
     let unit = match millis {
@@ -36,7 +44,7 @@ pub(crate) fn format_duration_rounded_up(millis: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{format_duration, format_duration_rounded_up};
+    use super::{format_duration, format_duration_rounded_up, format_exact_duration};
 
     #[test]
     fn times_are_printed_for_people() {
@@ -44,6 +52,8 @@ mod tests {
             .map(format_duration)
             .into();
         assert_eq!(times, ["7 ms", "1 s", "119 s", "2 min", "2 h"]);
+        let exact = [1_500, 90_000, 150_000, 60_000, 86_400_000].map(format_exact_duration);
+        assert_eq!(exact, ["1500 ms", "90 s", "150 s", "1 min", "24 h"]);
         let bounds: Vec<String> = [7, 1_001, 119_999, 120_001, 299_999, 7_200_001]
             .map(format_duration_rounded_up)
             .into();

@@ -172,6 +172,10 @@ fn metadata_lines(metadata: &MetadataView) -> impl Iterator<Item = String> {
     written.into_iter().chain(gate)
 }
 
+fn has_taints(view: &LockView) -> bool {
+    view.tainted_prefix.is_some() || view.card.as_ref().is_some_and(|it| !it.taints.is_empty())
+}
+
 /// A row of `ls`.
 pub(crate) fn to_row(view: &LockView) -> [String; 5] {
     let (held, left, holder_name) = match (&*view.holders, view.delays.first()) {
@@ -190,7 +194,7 @@ pub(crate) fn to_row(view: &LockView) -> [String; 5] {
             terminal_safe_text(&lost.holder),
         ),
         ([], None) if has_idle_workers(view) => ("no item".to_owned(), None, String::new()),
-        ([], None) if view.key.path_prefix().is_some() || waits_only_for_taints(view) => {
+        ([], None) if has_taints(view) && (view.waiting == 0 || waits_only_for_taints(view)) => {
             ("tainted".to_owned(), None, String::new())
         }
         ([], None) if view.waiting > 0 => ("reserved".to_owned(), None, String::new()),

@@ -21,9 +21,9 @@ use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::RetryIdentity;
-use tenure_core::protocol::key::{Key, encode_path_prefix};
+use tenure_core::protocol::key::{Key, PREFIX_NAME, encode_path_prefix};
 use tenure_core::protocol::lock_set::LockSet;
-use tenure_core::query::Listing;
+use tenure_core::query::{Listing, Selector};
 
 pub(crate) mod all_zones;
 pub(crate) mod capacity;
@@ -282,6 +282,11 @@ fn read_listing(context: &Context, fields: LocksParams) -> Result<Listing, Probl
         after: None,
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     };
+    // The keys of prefixes begin with this pair, so the dashboard finds freezes without a visit to every lock.
+    if prefix.is_none() && fields.selector == Selector::parse(&format!("{PREFIX_NAME} = any")).ok()
+    {
+        listing.prefix = PREFIX_NAME.into();
+    }
     let cursors = context.cursors();
     if let Some(last) = cursors.decode(fields.cursor.as_deref(), LockCursor::parse)? {
         last.apply_to_listing(&mut listing);

@@ -19,6 +19,7 @@ const CASES: &[&str] = &[
     "POST locks/a; * POST locks/a:revoke?fence=<fence>&after=1h&reason=x; DELETE locks/a; POST locks/a",
     "POST locks/a; * POST locks/a:force-unlock?fence=<fence>&hard=true&reason=x; POST locks/a",
     "* POST locks/a:write?value=1 => POST locks/a:write?value=2",
+    "* POST locks:write?prefix=a&taints=x%3Dy => POST locks:write?prefix=a&taints=",
     "POST locks/a; * POST locks/a:gate?fence=<fence> => POST locks/a:gate?remove=true",
     "POST locks/a?permits=1&capacity=2; * POST locks/a:resize?capacity=3 => POST locks/a:resize?capacity=4",
     "* PUT limits/l?group=g&max=1 => DELETE limits/l",

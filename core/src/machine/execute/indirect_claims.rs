@@ -188,7 +188,8 @@ impl Machine {
         let exceeded = match &resolved {
             ResolvedLocks::Free { parts, .. } => self.exceeded_zone_limit(zone, parts.len(), true),
             ResolvedLocks::Blocked(part) if acquire.wait_ms == 0 => {
-                return Err(self.refusal_for_blocking_lock(zone, queue_key, part));
+                let first = self.refusal_for_blocking_lock(zone, queue_key, part);
+                return Err(self.refusal_with_latest_retry(zone, queue_key, &acquire.parts, first));
             }
             ResolvedLocks::Blocked(part) => {
                 let is_new = part.key.kind() == KeyKind::Workers

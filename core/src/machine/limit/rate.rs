@@ -8,7 +8,10 @@ use crate::base::ids::ZoneId;
 use crate::machine::Machine;
 use crate::machine::lock::grant::ClaimedLock;
 use crate::machine::store::records::{Grant, GrantState};
+use crate::machine::store::wait_queue_order::QueueKey;
+use crate::protocol::answer::Refusal;
 use crate::protocol::key::{LIMIT_NAME, is_limit_counter, reserved_pair_text};
+use crate::protocol::lock_set::LockSet;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -28,6 +31,27 @@ impl Machine {
             }
             period.is_none()
         });
+    }
+
+    /// If several rates are full, a retry must wait for the last of them. So that one is named instead of `first`.
+    pub(in crate::machine) fn refusal_with_latest_retry(
+        &self,
+        zone: ZoneId,
+        queue_key: QueueKey,
+        requested: &LockSet,
+        first: Refusal,
+    ) -> Refusal {
+        let own = &requested.last().key;
+        let is_limited = self.limit_store.has_rates() && matches!(first, Refusal::Limited { .. });
+        let Some(permits) = own.limit_permits().filter(|_| is_limited) else {
+            return first;
+        };
+        let counters = self.applicable_counters(zone, own.as_bytes(), permits);
+        let counters = counters.iter().flatten();
+        let full = counters.filter(|it| !self.can_take_part_now(zone, queue_key, it));
+        let refusals = full.map(|it| self.limit_full_refusal(zone, queue_key, it));
+        let later = refusals.filter(|it| it.retry_after_ms() > first.retry_after_ms());
+        later.max_by_key(Refusal::retry_after_ms).unwrap_or(first)
     }
 
     /// The period of the limit, if the lock is the counter of a rate.

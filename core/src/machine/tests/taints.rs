@@ -186,8 +186,8 @@ fn a_claim_must_tolerate_its_lock_and_each_of_its_prefixes_in_its_zone() {
 fn a_plain_write_cannot_lift_the_taints_of_a_prefix() {
     let mut world = World::new();
     world.offers_after(taint_prefix("d/", "freeze=audit"));
-    let refusal = world.refusal_of(taint(Key::for_path_prefix("d/").unwrap(), ""));
-    assert!(matches!(refusal, Refusal::Invalid { .. }));
+    let answer = world.execute(key(1), taint(Key::for_path_prefix("d/").unwrap(), ""));
+    assert!(matches!(answer, Answer::Refused(Refusal::Invalid { .. })));
     world.offers_after(taint(path("d/*"), ""));
     assert!(world.is_refused_for_taints(lease("d/1")));
 }

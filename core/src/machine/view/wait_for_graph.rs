@@ -62,9 +62,11 @@ impl Machine {
     }
 
     fn blocking_limit(&self, ticket: &Ticket) -> Option<LimitFull> {
+        if ticket.offered || ticket.is_blocked_by_taint() {
+            return None;
+        }
         let at = self.claimed_locks(ticket).next()?.lock;
-        let key =
-            Some(&self.locks.at(at).key).filter(|key| is_limit_counter(key) && !ticket.offered)?;
+        let key = Some(&self.locks.at(at).key).filter(|key| is_limit_counter(key))?;
         let limit = self.find_limit(ticket.zone, reserved_pair_text(key, LIMIT_NAME))?;
         Some(LimitFull {
             counter: Key::copied(key),

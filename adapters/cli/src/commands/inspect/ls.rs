@@ -1,19 +1,19 @@
 //! `ls`: lists the locks with holders or waiting clients.
 
 use crate::args::{LsArgs, ShowReservedArgs};
+use crate::commands::tainted_prefixes;
 use crate::connect::native_client::{await_with_slow_notice, connect_client};
 use crate::output::exit::Exit;
 use crate::output::lock_view;
 use crate::output::print::{self, OutputFormat};
 use crate::output::table::TablePrinter;
 use bytes::Bytes;
-use tenure_client::{Error, Listing, Selector, codes};
+use tenure_client::{Client, Error, Listing, LockView, Selector, codes};
 use tenure_core::base::limits::PAGE_MAX;
 use tenure_core::protocol::key::encode_path_prefix;
 use tenure_core::query::selector_including_reserved;
 
 mod all_zones;
-mod tainted_prefixes;
 
 pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
     if ls.view.service.zone() == "*" {
@@ -33,10 +33,7 @@ pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
         after: None,
         limit: PAGE_MAX,
     };
-    let mut prefixes = match ls.view.output {
-        OutputFormat::Table => tainted_prefixes::find(&client, ls).await?,
-        OutputFormat::Json => Vec::new(),
-    };
+    let mut prefixes = find_tainted_prefixes(&client, ls).await?;
     loop {
         let read = async |selector| {
             let listing = Listing {
@@ -91,5 +88,16 @@ pub(super) async fn read_with_reserved_locks<T>(
         // Servers of the first release have no such locks, and do not know their names.
         Err(error) if error.is(codes::BAD_VALUE) => read(selector.cloned()).await,
         result => result,
+    }
+}
+
+/// The freezes that a table of all locks under a prefix begins with.
+async fn find_tainted_prefixes(client: &Client, ls: &LsArgs) -> Result<Vec<LockView>, Exit> {
+    let is_filtered = ls.selector.is_some() || ls.labels.is_some() || ls.tolerates.is_some();
+    match (&ls.prefix, ls.view.output) {
+        (Some(prefix), OutputFormat::Table) if !is_filtered => {
+            tainted_prefixes::find_overlapping(client, prefix, ls.freshness.stale).await
+        }
+        _ => Ok(Vec::new()),
     }
 }

@@ -63,6 +63,9 @@ pub(crate) async fn list_waiting_claims(queue: &QueueArgs) -> Result<(), Exit> {
 
 /// What a claim waits for, if that is not a lock.
 fn format_wait_target(ticket: &Value) -> Option<String> {
+    if ticket["tainted"] == true {
+        return Some("a taint".to_owned());
+    }
     let limit = &ticket["limit"];
     if limit.is_object() {
         let (name, used, max) = (

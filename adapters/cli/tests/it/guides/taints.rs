@@ -69,6 +69,9 @@ fn a_freeze_holds_back_waiting_deployments_and_ci_cannot_lift_it() {
         assert!(late.expect_exit(73).contains("release week"));
     }
     site.start("ci", &lift).expect_exit(77);
+    for command in ["tenure queue", "tenure top --once"] {
+        assert!(site.run(command).contains("a taint"), "{command}");
+    }
     site.run("tenure write deploy/prod --taints ''");
     site.expect_outputs(&look, &["release week", "release week", "oncall"]);
     site.end("hotfix", 0);
@@ -79,4 +82,22 @@ fn a_freeze_holds_back_waiting_deployments_and_ci_cannot_lift_it() {
     site.end("waiting", 0);
     waiting.expect_exit(0);
     assert_eq!(site.started(), ["running", "hotfix", "waiting"]);
+}
+
+#[test]
+fn a_change_of_a_freeze_tells_what_it_replaced_and_what_stays() {
+    let [setup, ..] = blocks::<6>("deployment-freeze.md");
+    let site = Site::new(&setup);
+    let write = |arguments: &str| site.run_as_operator(&format!("tenure write {arguments}"));
+    write("'deploy/*' --taints freeze=week");
+    for (arguments, expected) in [
+        ("'deploy*' --taints ''", "deploy* had no taints"),
+        ("'*' --taints ''", "deploy/* stays tainted"),
+        ("'deploy/eu/*' --taints freeze=bug", "both values of freeze"),
+        ("'deploy/*' --taints incident=7", "replaces its taints"),
+    ] {
+        let output = write(arguments);
+        assert!(output.contains(expected), "{arguments}: {output}");
+    }
+    assert!(site.run("tenure ls deploy/").contains("tainted"));
 }

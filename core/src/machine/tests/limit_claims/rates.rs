@@ -88,3 +88,16 @@ fn limits_share_a_group_only_with_different_periods_which_overrides_inherit() {
         assert_eq!(world.limit_view(name).period_ms, Some(60_000));
     }
 }
+
+#[test]
+fn a_refusal_names_the_full_rate_whose_permit_returns_last() {
+    for periods in [[1000, 9000], [9000, 1000]] {
+        let mut world = World::new();
+        world.set_limit("a", "repo", 1);
+        world.execute(NONE, set_rate("b", 1, periods[0]));
+        world.execute(NONE, set_rate("c", 1, periods[1]));
+        world.execute(NONE, set_rate("with-room", 2, 60_000));
+        world.granted(NONE, job(WEB));
+        assert_eq!(world.refusal_of(job(WEB)).retry_after_ms(), Some(9001));
+    }
+}

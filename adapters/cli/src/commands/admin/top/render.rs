@@ -46,7 +46,7 @@ pub(super) struct LockRow {
     held_ms: Option<u64>,
     remaining_ms: Option<u64>,
     /// The holder that keeps the others waiting: the first one, or during a lock delay the one that
-    /// lost the lock. Empty while the lock goes to the next client.
+    /// lost the lock, or a taint. Empty while the lock goes to the next client.
     holder: String,
     /// The number of further holders.
     other_holders: usize,
@@ -58,6 +58,7 @@ impl LockRow {
         let (holder, lost) = (&lock["holders"][0], &lock["lost"][0]);
         let name = match (holder.is_object(), lost.is_object()) {
             (false, true) => format!("{} (lock delay)", safe_json_text(&lost["holder"])),
+            (false, false) if lock["waiters"][0]["tainted"] == true => "a taint".to_owned(),
             _ => safe_json_text(&holder["holder"]),
         };
         let left_ms = holder["remaining_ms"].as_u64();
