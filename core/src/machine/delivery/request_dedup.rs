@@ -218,9 +218,13 @@ fn write_lock_set(scratch: &mut Vec<u8>, parts: &LockSet) {
 }
 
 impl Answer {
-    /// Whether the command is proposed again, so that its retry must find no answer.
-    const fn needs_reproposal(&self) -> bool {
-        matches!(self, Self::Refused(Refusal::Outdated))
+    /// Whether a retry gets this answer from memory. An outdated command is proposed again, and an
+    /// invalid one is refused again. Snapshots can hold neither answer.
+    const fn is_remembered(&self) -> bool {
+        !matches!(
+            self,
+            Self::Refused(Refusal::Outdated | Refusal::Invalid { .. })
+        )
     }
 }
 
@@ -352,7 +356,7 @@ impl Machine {
         let at = self.requests.insert(zone, id, hash);
         let (answer, outcome) =
             self.execute_operation(origin, command, RequestSource::Key(at), events);
-        if answer.needs_reproposal() {
+        if !answer.is_remembered() {
             self.start_request_expiry(at);
             self.requests.remove_expired(at);
             return answer;
@@ -442,7 +446,7 @@ impl Machine {
         let (answer, outcome) =
             self.execute_operation(origin, command, RequestSource::Session(at, seq), events);
         // The session may have closed itself.
-        if self.find_live_session(command.zone, id) == Some(at) && !answer.needs_reproposal() {
+        if self.find_live_session(command.zone, id) == Some(at) && answer.is_remembered() {
             let outcome = outcome.unwrap_or_else(|| RequestOutcome::from_answer(&answer));
             let answers = self.sessions.answers_mut(at);
             let index = answers.partition_point(|answer| answer.seq < seq);
