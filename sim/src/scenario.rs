@@ -4,6 +4,7 @@ mod backlog;
 mod contention;
 mod disk_rollbacks;
 mod elections;
+mod environments;
 pub mod failure_pattern;
 mod fault_schedules;
 mod history;
@@ -109,6 +110,8 @@ pub enum Scenario {
     LateRights,
     /// Clients also use limits and work queues, under the faults of the swarm or of another scenario.
     Work,
+    /// Clients also use owners, adoption, minimum times, taints and rates, under the faults of another scenario.
+    Environments,
     /// Servers keep a history on disk and are asked who held locks, under the faults of another scenario.
     History,
     /// Zones move between groups, and groups are restored ([`crate::groups`]).
@@ -150,6 +153,7 @@ impl Scenario {
         ("backlog", Self::Backlog),
         ("late-rights", Self::LateRights),
         ("work", Self::Work),
+        ("environments", Self::Environments),
         ("history", Self::History),
         ("groups", Self::Groups),
     ];
@@ -418,6 +422,7 @@ impl Plan {
             Scenario::Calm => {}
             Scenario::Groups => return plan.with_groups(),
             Scenario::Work => return Self::with_limits_and_queues(seed),
+            Scenario::Environments => return Self::with_environments(seed),
             Scenario::History => return Self::with_history(seed),
             Scenario::IdleTimes => return Self::with_idle_times(seed),
             Scenario::Lite => plan.set_up_crashes_only(&mut rand),
@@ -537,6 +542,7 @@ impl Plan {
                 delay_ppm: 100_000,
                 read_ppm: 150_000,
                 work_ppm: 0,
+                environment_ppm: 0,
             },
             host: HostKnobs::without_faults(rand),
             nemesis: NemesisKnobs {

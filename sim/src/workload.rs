@@ -9,18 +9,24 @@ mod capacity;
 mod claim_options;
 mod convert;
 mod dry_run;
+mod environments;
 mod force_release;
+mod handover;
 mod limits_and_queues;
 mod listing;
 pub mod membership_operator;
 mod metadata;
 mod operation;
+mod owners;
 mod reenter;
 mod renew;
 mod request_generation;
 mod request_timing;
+mod taints;
 mod transfer;
 mod watch;
+
+pub use taints::{SPARE_PREFIX, SPARE_SUBPREFIX};
 
 use crate::Nanos;
 use crate::check::Checkers;
@@ -28,6 +34,7 @@ use crate::hardware::clock::Clock;
 use crate::hardware::clock::lease_validity_ns;
 use crate::rand::Rand;
 use crate::run::coverage::{Mark, Marks};
+use bytes::Bytes;
 use operation::{Attempt, Op};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -107,6 +114,10 @@ pub struct LoadKnobs {
     /// How often a client decides to do something with limits or work queues.
     #[serde(default)]
     pub work_ppm: u64,
+    /// How often a client decides to do something with owners, adoption, taints or rates. If this is not
+    /// zero, claims also have owners, and releases minimum times.
+    #[serde(default)]
+    pub environment_ppm: u64,
 }
 
 /// How a client names its requests.
@@ -250,6 +261,8 @@ pub struct Client {
     index: usize,
     /// The identity that the client proves to servers.
     principal: Principal,
+    /// The name of its user. It is empty if the client needs no rights.
+    user: Bytes,
     crashes: u64,
     /// When the client starts again after a crash.
     dead_until: Nanos,
@@ -317,6 +330,7 @@ impl Client {
         Self {
             index,
             principal: Principal::Local,
+            user: Bytes::new(),
             crashes: 0,
             dead_until: 0,
             polls_at: 0,
@@ -353,6 +367,7 @@ impl Client {
     pub fn with_users(mut self, count: usize) -> Self {
         if let Some(which) = self.index.checked_rem(count) {
             self.principal = Principal::Key(KeyHash::of(user_name(which)));
+            self.user = user_name(which).into();
         }
         self
     }

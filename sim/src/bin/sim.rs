@@ -159,7 +159,7 @@ fn run_search(options: &SearchOptions) -> ExitCode {
 
 /// In a hunt one seed in so many also runs each of these scenarios. Turns of their own would give
 /// the seeds other scenarios, and the fixed seeds of `.ci/run` would miss rare marks.
-const EXTRA: [(Scenario, u64); 8] = [
+const EXTRA: [(Scenario, u64); 9] = [
     (Scenario::Work, 32),
     (Scenario::LateRequests, 32),
     (Scenario::History, 32),
@@ -167,6 +167,7 @@ const EXTRA: [(Scenario, u64); 8] = [
     (Scenario::SecondFailures, 32),
     (Scenario::Backlog, 32),
     (Scenario::LateRights, 32),
+    (Scenario::Environments, 16),
     // Its seeds are quick, and only one in ten has its rarest marks.
     (Scenario::Groups, 8),
 ];

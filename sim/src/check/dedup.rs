@@ -90,6 +90,11 @@ impl DedupChecker {
         true
     }
 
+    /// Whether the request has had an answer that retries get from memory.
+    pub fn has_final_answer(&self, command: &Command) -> bool {
+        self.ends.contains_key(&request_identity(command))
+    }
+
     /// Whether a request is refused for the first time. When the refusal is repeated from memory,
     /// its reason may be gone.
     pub fn is_first_refusal(&mut self, command: &Command) -> bool {

@@ -109,6 +109,8 @@ impl GrantChecker {
                 }
             }
             Operation::Release { fence, .. }
+            | Operation::ReleaseAtLeast { fence, .. }
+            | Operation::Adopt { fence, .. }
             | Operation::Transfer { fence, .. }
             | Operation::Complete { fence, .. }
             | Operation::FailAttempt { fence, .. }

@@ -1,26 +1,32 @@
 //! The permits of limits, counted from the log by simple rules of the checkers' own. A grant is
 //! counted until the log ends it, and other checkers see to it that its holder has stopped relying on
-//! it by then.
+//! it by then. A rate counts a grant for its period instead.
 //!
 //! The log does not tell whether a claim was served before or after a change of limits in the same
-//! entry, or between its offer and its grant. Then only what holds in both cases is checked.
+//! entry. Then only what holds in both cases is checked. The limits at the time of an offer do not count.
 
 use super::Violations;
 use super::lock_holders::LockChecker;
 use crate::run::coverage::{Mark, Marks};
-use std::collections::BTreeMap;
-use tenure_core::base::ids::{Fence, TicketId, ZoneId};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tenure_core::base::ids::{Fence, ZoneId};
 use tenure_core::base::limits::PERMITS_MAX;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::answer::{Answer, Event, Grant, LimitFull};
 use tenure_core::protocol::key::{Key, KeyKind, Value};
 use tenure_core::query::{Group, LimitView};
 
+/// Longer than the period of any simulated rate, with the grace period after a change of leader.
+const RATE_MEMORY: Duration = Duration::from_secs(4);
+
 #[derive(Clone, Debug)]
 struct Rule {
     /// The group, for an override together with that of its limit.
     pairs: Vec<(String, Option<Value>)>,
     max: u32,
+    /// How long a grant counts, if the limit is a rate.
+    period: Option<Duration>,
 }
 
 /// The limits and overrides by their names.
@@ -52,7 +58,7 @@ fn parent_limit(name: &str) -> Option<&str> {
 }
 
 /// A grant for limits or for an item.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct CountedGrant {
     key: Key,
     permits: u64,
@@ -67,9 +73,11 @@ pub struct LimitChecker {
     versions: Vec<Rules>,
     /// The version with which the present entry began.
     entry_version: usize,
-    /// The earliest version by which each offer may have been made.
-    offers: BTreeMap<TicketId, usize>,
     counted: BTreeMap<(ZoneId, Fence), CountedGrant>,
+    /// The grants that a rate may still count, whether they have ended or not.
+    recent: Vec<CountedGrant>,
+    /// All grants that were ever counted.
+    known: BTreeSet<(ZoneId, Fence)>,
 }
 
 impl Default for LimitChecker {
@@ -77,8 +85,9 @@ impl Default for LimitChecker {
         Self {
             versions: vec![Rules::new()],
             entry_version: 0,
-            offers: BTreeMap::new(),
             counted: BTreeMap::new(),
+            recent: Vec::new(),
+            known: BTreeSet::new(),
         }
     }
 }
@@ -89,13 +98,21 @@ impl LimitChecker {
     }
 
     /// A limit or an override was added, or got another maximum.
-    pub fn on_limit_set(&mut self, name: &str, group: &Group, max: Option<u32>) {
+    pub fn on_limit_set(
+        &mut self,
+        name: &str,
+        group: &Group,
+        max: Option<u32>,
+        period_ms: Option<u64>,
+    ) {
         let mut rules = self.current_limits().clone();
         let limit = parent_limit(name).and_then(|limit| rules.get(limit));
         let mut pairs = limit.map(|limit| limit.pairs.clone()).unwrap_or_default();
         pairs.extend(group.pairs());
         let max = max.unwrap_or(PERMITS_MAX);
-        rules.insert(name.to_owned(), Rule { pairs, max });
+        let inherited = limit.and_then(|limit| limit.period);
+        let period = period_ms.map(Duration::from_millis).or(inherited);
+        rules.insert(name.to_owned(), Rule { pairs, max, period });
         self.versions.push(rules);
     }
 
@@ -128,100 +145,109 @@ impl LimitChecker {
     ) {
         self.counted
             .retain(|(zone, fence), it| locks.is_blocking(*zone, *fence, &it.key));
-        let grants = self.grants_with_versions(events);
-        let new = grants.iter().filter(|(grant, version)| {
-            locks.is_blocking(grant.zone, grant.fence, grant.key())
-                && self.count_grant(grant, *version, stamp)
-        });
-        let new: Vec<&(&Grant, usize)> = new.collect();
-        for (grant, version) in new {
-            self.check_counters((grant.zone, grant.fence), *version, errors, marks);
+        self.recent.retain(|it| stamp.since(it.since) < RATE_MEMORY);
+        let mut new = Vec::new();
+        for event in events {
+            if let Event::Answered { answer, .. } | Event::Ended { answer, .. } = event
+                && let Answer::Granted(grant) = answer
+                && let Some(counted) = self.count_grant(grant, stamp)
+            {
+                if locks.is_blocking(grant.zone, grant.fence, &counted.key) {
+                    self.counted
+                        .insert((grant.zone, grant.fence), counted.clone());
+                }
+                self.recent.push(counted.clone());
+                new.push(((grant.zone, grant.fence), counted.counters));
+            }
+        }
+        for (grant_id, counters) in new {
+            for counter in &counters {
+                match self.current_limits()[&counter.0].period {
+                    Some(period) => self.check_rate(counter, period, stamp, errors, marks),
+                    None if self.counted.contains_key(&grant_id) => {
+                        self.check_counter(counter, errors, marks)
+                    }
+                    None => {}
+                }
+            }
         }
         self.entry_version = self.versions.len() - 1;
     }
 
-    /// The grants of an entry, each with the earliest version by which it may have been made. Those
-    /// of waiters are first, because the answer to a command may repeat them.
-    fn grants_with_versions<'a>(&mut self, events: &'a [Event]) -> Vec<(&'a Grant, usize)> {
-        let (mut waited, mut at_once) = (Vec::new(), Vec::new());
-        for event in events {
-            match event {
-                Event::Offered { ticket } => {
-                    self.offers.entry(*ticket).or_insert(self.entry_version);
-                }
-                Event::PassedOver { ticket } => {
-                    self.offers.remove(ticket);
-                }
-                Event::Ended { ticket, answer } => {
-                    let version = self.offers.remove(ticket).unwrap_or(self.entry_version);
-                    if let Answer::Granted(grant) = answer {
-                        waited.push((grant, version));
-                    }
-                }
-                Event::Answered {
-                    answer: Answer::Granted(grant),
-                    ..
-                } => at_once.push((grant, self.entry_version)),
-                _ => {}
-            }
+    /// An adopted grant keeps its permits, and no limit counts it again.
+    pub fn on_adopted(&mut self, zone: ZoneId, old: Fence, new: Fence) {
+        if let Some(counted) = self.counted.remove(&(zone, old)) {
+            self.counted.insert((zone, new), counted);
+            self.known.insert((zone, new));
         }
-        waited.extend(at_once);
-        waited
     }
 
-    /// Counts a grant in the counters that it has by all versions from this one on. Returns false if
-    /// limits do not concern it, or if it is counted already.
-    fn count_grant(&mut self, grant: &Grant, version: usize, since: ClusterTime) -> bool {
+    /// A new grant, with the counters that it has by all versions of this entry. `None` if limits do
+    /// not concern it, or if it is counted already.
+    fn count_grant(&mut self, grant: &Grant, since: ClusterTime) -> Option<CountedGrant> {
         let mut keys = grant.parts.iter().map(|part| &part.key);
-        let key = keys.find(|key| key.kind() != KeyKind::Plain);
-        let grant_id = (grant.zone, grant.fence);
-        let Some(key) = key.filter(|_| !self.counted.contains_key(&grant_id)) else {
-            return false;
-        };
+        let key = keys.find(|key| key.kind() != KeyKind::Plain)?;
+        if !self.known.insert((grant.zone, grant.fence)) {
+            return None;
+        }
         let pairs = key.pairs();
         let permits = pairs.iter().find_map(|(name, value)| match value {
             Value::U32(permits) if name == "_limits" => Some(u64::from(*permits)),
             _ => None,
         });
         let mut common = counters_for(self.current_limits(), &pairs);
-        for rules in &self.versions[version..] {
+        for rules in &self.versions[self.entry_version..] {
             let then = counters_for(rules, &pairs);
             common.retain(|counter| then.contains(counter));
         }
-        let counted = CountedGrant {
+        Some(CountedGrant {
             key: key.clone(),
             permits: permits.unwrap_or(1),
             counters: common,
             since,
-        };
-        self.counted.insert(grant_id, counted);
-        true
+        })
     }
 
-    /// Checks the counters of a new grant, by their highest maxima from this version on.
-    fn check_counters(
+    /// The highest maximum that a counter had in this entry.
+    fn highest_maximum(&self, counter: &Counter) -> u64 {
+        let versions = self.versions[self.entry_version..].iter();
+        u64::from(versions.map(|it| it[&counter.0].max).max().unwrap_or(0))
+    }
+
+    fn check_counter(&self, counter: &Counter, errors: &mut Violations, marks: &mut Marks) {
+        let users = self.counted.iter();
+        let users = users.filter(|(_, it)| it.counters.contains(counter));
+        let used: u64 = users.clone().map(|(_, it)| it.permits).sum();
+        let max = self.highest_maximum(counter);
+        errors.check(used <= max, "no limit is exceeded", || {
+            let users: Vec<_> = users.clone().collect();
+            format!("{counter:?} allows {max}, and counts {users:?}")
+        });
+        let has = |kind| users.clone().any(|(_, it)| it.key.kind() == kind);
+        let has_both = has(KeyKind::Limited) && has(KeyKind::Channel);
+        marks.hit_if(has_both, Mark::LimitOfBoth);
+        marks.hit_if(used == max, Mark::LimitFilled);
+        marks.hit_if(parent_limit(&counter.0).is_some(), Mark::Overridden);
+    }
+
+    /// Checks the period that ends at `now`.
+    fn check_rate(
         &self,
-        grant_id: (ZoneId, Fence),
-        version: usize,
+        counter: &Counter,
+        period: Duration,
+        now: ClusterTime,
         errors: &mut Violations,
         marks: &mut Marks,
     ) {
-        for counter in &self.counted[&grant_id].counters {
-            let users = self.counted.iter();
-            let users = users.filter(|(_, it)| it.counters.contains(counter));
-            let used: u64 = users.clone().map(|(_, it)| it.permits).sum();
-            let maxima = self.versions[version..].iter().map(|it| it[&counter.0].max);
-            let max = u64::from(maxima.max().unwrap_or(0));
-            errors.check(used <= max, "no limit is exceeded", || {
-                let users: Vec<_> = users.clone().collect();
-                format!("{counter:?} allows {max}, and counts {users:?}")
-            });
-            let has = |kind| users.clone().any(|(_, it)| it.key.kind() == kind);
-            let has_both = has(KeyKind::Limited) && has(KeyKind::Channel);
-            marks.hit_if(has_both, Mark::LimitOfBoth);
-            marks.hit_if(used == max, Mark::LimitFilled);
-            marks.hit_if(parent_limit(&counter.0).is_some(), Mark::Overridden);
-        }
+        let counts =
+            |it: &&CountedGrant| it.counters.contains(counter) && now.since(it.since) < period;
+        let users: Vec<&CountedGrant> = self.recent.iter().filter(counts).collect();
+        let used: u64 = users.iter().map(|it| it.permits).sum();
+        let max = self.highest_maximum(counter);
+        errors.check(used <= max, "no rate is exceeded", || {
+            format!("{counter:?} allows {max} in {period:?}, and counts {users:?}")
+        });
+        marks.hit_if(used == max, Mark::RateFilled);
     }
 
     /// When the oldest grant for limits or for an item was made, if there is one.
@@ -237,8 +263,12 @@ impl LimitChecker {
         marks: &mut Marks,
     ) {
         let held: u64 = self.counted.values().map(|it| it.permits).sum();
+        let recent: u64 = self.recent.iter().map(|it| it.permits).sum();
         for limit in limits {
-            errors.check(limit.used <= held, "no permit is lost", || {
+            let rule = self.current_limits().get(&limit.name);
+            let is_rate = rule.is_some_and(|it| it.period.is_some());
+            let most = if is_rate { recent } else { held };
+            errors.check(limit.used <= most, "no permit is lost", || {
                 format!("{limit:?} beside {:?}", self.counted)
             });
         }

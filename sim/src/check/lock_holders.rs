@@ -1,6 +1,7 @@
 //! The holders of each lock, computed from the log alone: a second, simple record of grants, in agreed time.
 
 mod convert;
+mod min_hold_time;
 mod renewals;
 mod sessions;
 
@@ -24,6 +25,8 @@ pub struct LiveGrant {
     pub parts: LockSet,
     /// The session that owns the grant, if any.
     pub session: Option<SessionId>,
+    /// When the grant was made.
+    since: ClusterTime,
     /// When the grant ends, if it has an end of its own.
     deadline: Option<ClusterTime>,
     /// How often the lease was renewed under this fence.
@@ -36,11 +39,13 @@ pub struct LiveGrant {
     revoked_end: Option<ClusterTime>,
 }
 
-/// A lost grant, which keeps other clients out until its lock delay is over.
+/// A lost or released grant, which keeps other clients out until its minimum time and lock delay are over.
 #[derive(Clone, Debug)]
 struct LostGrant {
     parts: LockSet,
     until: ClusterTime,
+    /// When the lock delay begins, if the grant was released with a minimum time.
+    min_hold_end: Option<ClusterTime>,
 }
 
 /// After a change of leader everything that was alive lives a little longer, at most once in ten seconds.
@@ -173,6 +178,30 @@ impl LockChecker {
         let lost = self.lost.get(&grant_id).map(|lost| &lost.parts);
         let parts = self.live.get(&grant_id).map(|live| &live.parts).or(lost);
         parts.is_some_and(|parts| parts.of(key).is_some())
+    }
+
+    /// Whether no grant holds this lock or keeps clients out of it.
+    pub fn is_free(&self, zone: ZoneId, key: &Key) -> bool {
+        let mut all = self.live.keys().chain(self.lost.keys());
+        !all.any(|(_, fence)| self.is_blocking(zone, *fence, key))
+    }
+
+    /// Whether a grant is active, and its time is not over. An expired one may not be swept yet.
+    pub fn is_unexpired(&self, zone: ZoneId, fence: Fence, stamp: ClusterTime) -> bool {
+        let is_ahead = |deadline| self.grace.extend_deadline(deadline) > stamp;
+        self.live_grant(zone, fence).is_some_and(|live| {
+            live.deadline.is_none_or(is_ahead) && live.revoked_end.is_none_or(is_ahead)
+        })
+    }
+
+    /// Whether a session has an active grant.
+    pub fn has_session_grant(&self, session: SessionId) -> bool {
+        self.live.values().any(|live| live.session == Some(session))
+    }
+
+    /// Whether a lock was ever shared by permits.
+    pub fn has_had_permits(&self, zone: ZoneId, key: &Key) -> bool {
+        self.capacities.contains_key(&(zone, key.clone()))
     }
 
     /// The number of keys that are held, or blocked by a lock delay.
@@ -311,6 +340,7 @@ impl LockChecker {
         let live = LiveGrant {
             parts: grant.parts.clone(),
             session: grant.session,
+            since: stamp,
             deadline,
             renewals: 0,
             entered: grant.entered,
@@ -490,8 +520,12 @@ impl LockChecker {
         stamp: ClusterTime,
     ) {
         if live.delay_ms > 0 {
-            let (parts, until) = (live.parts.clone(), after_ms(stamp, live.delay_ms));
-            self.lost.insert(grant_id, LostGrant { parts, until });
+            let lost = LostGrant {
+                parts: live.parts.clone(),
+                until: after_ms(stamp, live.delay_ms),
+                min_hold_end: None,
+            };
+            self.lost.insert(grant_id, lost);
         }
     }
 
@@ -532,7 +566,11 @@ impl LockChecker {
         }
         for (old, new, part) in self.overlaps.drain(..) {
             let lost = self.lost.get(&old);
-            errors.check(lost.is_none(), "a lock delay keeps others out", || {
+            let property = match lost.and_then(|it| it.min_hold_end) {
+                Some(_) => "a minimum time keeps others out",
+                None => "a lock delay keeps others out",
+            };
+            errors.check(lost.is_none(), property, || {
                 format!("granted under {new} while {} was lost: {lost:?}", old.1)
             });
             let live = self.live.get(&old);

@@ -1,6 +1,7 @@
 //! What the log means: the chosen entries in order, applied to the checkers' own machine, and all checks that follow from its
 //! answers.
 
+mod adoption;
 mod closed_zones;
 mod command_decoding;
 mod config_changes;
@@ -15,6 +16,7 @@ mod lock_updates;
 mod metadata;
 mod offer_timeouts;
 mod outdated_refusals;
+mod owners;
 mod past_holders;
 mod reentry;
 mod refusals;
@@ -23,6 +25,7 @@ mod restored_machines;
 mod taints;
 mod undelivered_grants;
 
+pub use owners::Owner;
 pub use past_holders::{Holders, WALL_CLOCK_ERROR_MAX, true_time_of_day};
 
 use super::Violations;
@@ -84,7 +87,9 @@ pub struct LogReplay {
     tickets: BTreeMap<TicketId, PendingClaim>,
     released: BTreeMap<(ZoneId, Fence), Nanos>,
     /// Grants that end with the client's connection, with the names of their holders.
-    owners: BTreeMap<(ZoneId, Fence), Bytes>,
+    returnable: BTreeMap<(ZoneId, Fence), Bytes>,
+    owners: owners::OwnerLedger,
+    taints: taints::TaintLedger,
     forced: forced_releases::ForcedGrants,
     /// The grants and their holders.
     pub locks: LockChecker,
@@ -142,7 +147,9 @@ impl LogReplay {
             slots: Vec::new(),
             tickets: BTreeMap::new(),
             released: BTreeMap::new(),
-            owners: BTreeMap::new(),
+            returnable: BTreeMap::new(),
+            owners: owners::OwnerLedger::default(),
+            taints: taints::TaintLedger::default(),
             forced: forced_releases::ForcedGrants::default(),
             locks: LockChecker::default(),
             grants: GrantChecker::default(),
@@ -259,26 +266,14 @@ impl LogReplay {
         let keyed = commands
             .values()
             .filter(|command| is_answer_remembered(command));
-        let mut spent = (remembered + keyed.count()).saturating_sub(self.machine.requests_len());
-        // The machine reports a transferred grant after the grant of its new holder.
-        for event in &events {
-            if let Event::Answered {
-                answer: Answer::Transferred { to, .. },
-                ..
-            } = event
-            {
-                self.queue_order.on_transferred(*to);
-            }
-        }
-        for event in &events {
-            spent += self.event_budget_cost(event);
-            self.check_zone_open(event, &commands, errors, marks);
-            self.track_limit_or_item_event(event, marks);
-            self.on_machine_event(slot, event, &commands, beliefs, errors, marks);
-        }
+        let forgotten = (remembered + keyed.count()).saturating_sub(self.machine.requests_len());
+        let spent = forgotten + self.on_machine_events(&events, &commands, beliefs, errors, marks);
         self.track_static_grants(&commands, &events, marks);
         let budget = self.remaining_entry_budget(spent, commands.len());
         self.locks.on_entry_applied(self.stamp, budget, errors);
+        self.check_owners(errors);
+        self.finish_taint_review(slot);
+        self.check_returned_claims_are_served(errors);
         let entry = (&events[..], self.stamp);
         self.permits
             .on_entry_applied(entry, &self.locks, errors, marks);
@@ -293,6 +288,39 @@ impl LogReplay {
             started: self.machine.last_leader_start(),
             events,
         });
+    }
+
+    /// Shows the events of an entry to the checkers. Returns how much of its work limit they used.
+    fn on_machine_events(
+        &mut self,
+        events: &[Event],
+        commands: &BTreeMap<CommandId, Command>,
+        beliefs: &mut LeaseValidityChecker,
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) -> usize {
+        // The machine reports a transferred grant after the grant of its new holder.
+        for event in events {
+            if let Event::Answered {
+                answer: Answer::Transferred { to, .. },
+                ..
+            } = event
+            {
+                self.queue_order.on_transferred(*to);
+            }
+        }
+        let slot = self.applied_slot().next();
+        let mut spent = 0;
+        for of_command in events.split_inclusive(|it| matches!(it, Event::Answered { .. })) {
+            self.read_ahead_for_taints(of_command, commands, marks);
+            for event in of_command {
+                spent += self.event_budget_cost(event);
+                self.check_zone_open(event, commands, errors, marks);
+                self.track_limit_or_item_event(event, marks);
+                self.on_machine_event(slot, event, commands, beliefs, errors, marks);
+            }
+        }
+        spent
     }
 
     fn on_machine_event(
@@ -368,7 +396,12 @@ impl LogReplay {
         }
     }
 
-    fn record_answer(&mut self, case: &AnsweredCommand<'_>, errors: &mut Violations) {
+    fn record_answer(
+        &mut self,
+        case: &AnsweredCommand<'_>,
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) {
         let (command, answer, stamp) = (case.command, case.answer, case.stamp);
         self.check_effect_allowed(case, errors);
         self.dedup.on_answer(command, answer, stamp, errors);
@@ -381,6 +414,10 @@ impl LogReplay {
         {
             let all = !matches!(command.operation, Operation::Release { all: false, .. });
             let grant_id = (command.zone, fence);
+            if let Operation::ReleaseAtLeast { at_least_ms, .. } = command.operation {
+                let is_closed = self.locks.begin_min_hold_time(grant_id, at_least_ms, stamp);
+                marks.hit_if(is_closed, Mark::MinHoldTime);
+            }
             self.locks
                 .on_released(grant_id, (already, entered), all, errors);
             self.lease_ends.on_ended(grant_id);
@@ -397,6 +434,9 @@ impl LogReplay {
         {
             let (grant_id, left_ms) = ((command.zone, fence), remaining_ms.unwrap_or(ttl_ms));
             self.lease_ends.on_lease_set(grant_id, left_ms, errors);
+            if matches!(command.operation, Operation::Unheard(_)) {
+                self.check_undone_grant_has_no_owner(command.zone, fence, errors);
+            }
         }
     }
 
@@ -411,7 +451,7 @@ impl LogReplay {
         if self.dedup.is_replayed_answer(command, case.answer, errors) {
             return;
         }
-        self.record_answer(case, errors);
+        self.record_answer(case, errors, marks);
         match (case.answer, &command.operation) {
             (Answer::Granted(grant), _) if grant.replayed => {
                 marks.hit(Mark::GrantReplayed);
@@ -422,18 +462,19 @@ impl LogReplay {
                 self.on_reentered(command, grant, errors);
             }
             (Answer::Granted(grant), Operation::Acquire(acquire)) => {
-                self.check_taints(command, acquire, errors);
                 let got = grants_match_claims::narrow_to_grant(acquire, grant);
                 self.queue_order
                     .on_granted_at_once(command.zone, (&got, case.stamp), errors);
                 marks.hit_if(grant.parts.count() > 1, Mark::ClaimOfMany);
-                record_mode_coverage(&grant.parts, marks);
-                self.track_returnable_grant(command, grant);
+                self.on_request_granted(command, grant, errors, marks);
                 self.on_granted(grant, true, beliefs, errors);
             }
+            (Answer::Granted(grant), Operation::Adopt { fence, .. }) => {
+                marks.hit(Mark::Adopted);
+                self.on_adopted(*fence, grant, beliefs, errors);
+            }
             (Answer::Queued { ticket, .. }, Operation::Acquire(acquire)) => {
-                let goes_before = self.on_queued(command, acquire, *ticket, errors);
-                marks.hit_if(goes_before, Mark::WentBefore);
+                self.on_queued(command, acquire, *ticket, errors, marks);
             }
             (
                 Answer::Converted { .. } | Answer::Granted(_) | Answer::Queued { .. },
@@ -444,7 +485,7 @@ impl LogReplay {
             (Answer::Transferred { fence, .. }, _) => {
                 self.check_release_proof(case, *fence, beliefs, errors);
             }
-            (Answer::Released { fence, entered, .. }, Operation::Release { .. }) => {
+            (Answer::Released { fence, entered, .. }, _) => {
                 marks.hit_if(*entered > 0, Mark::LeftOnce);
                 self.check_release_proof(case, *fence, beliefs, errors);
             }
@@ -459,7 +500,6 @@ impl LogReplay {
                 Answer::Granted(_)
                 | Answer::Queued { .. }
                 | Answer::Offered { .. }
-                | Answer::Released { .. }
                 | Answer::Renewed { .. }
                 | Answer::SessionOpened { .. }
                 | Answer::KeptAlive { .. }
@@ -495,9 +535,12 @@ impl LogReplay {
         }
         let grant_id = (case.command.zone, fence);
         // A server releases grants that no client was told of.
-        let undelivered = self.owners.contains_key(&grant_id)
+        let undelivered = self.returnable.contains_key(&grant_id)
             && !beliefs.is_relied_on(errors.now, case.command.zone, fence);
         let proved = self.released.contains_key(&grant_id);
+        if !proved {
+            self.check_undone_grant_has_no_owner(case.command.zone, fence, errors);
+        }
         errors.check(
             proved || undelivered,
             "only a client with the proof releases",
@@ -511,14 +554,22 @@ impl LogReplay {
         acquire: &Acquire,
         ticket: TicketId,
         errors: &mut Violations,
-    ) -> bool {
+        marks: &mut Marks,
+    ) {
         let (zone, parts) = (command.zone, &acquire.parts);
         let claim = (acquire, self.stamp);
         let goes_before = self.queue_order.on_queued(zone, ticket, claim, errors);
         if self.tickets.contains_key(&ticket) {
-            return false;
+            return;
         }
-        self.check_taints(command, acquire, errors);
+        marks.hit_if(goes_before, Mark::WentBefore);
+        self.rights
+            .check_claim_still_allowed(self.stamp, command, errors);
+        errors.check(
+            self.are_taints_tolerated(zone, acquire),
+            "no claim begins to wait for a lock that is tainted for it",
+            || format!("{acquire:?}"),
+        );
         self.locks.on_queued(zone, parts);
         self.check_no_self_wait(command, acquire, errors);
         let claim = PendingClaim {
@@ -526,7 +577,7 @@ impl LogReplay {
             parts: parts.clone(),
         };
         self.tickets.insert(ticket, claim);
-        goes_before
+        self.apply_taints_to_claim(ticket, marks);
     }
 
     fn on_ticket_ended(
@@ -557,16 +608,12 @@ impl LogReplay {
                 self.queue_order.on_served(ticket, errors);
                 self.queue_order.on_ticket_ended(ticket);
                 marks.hit_if(grant.parts.count() > 1, Mark::ClaimOfManyWaited);
-                record_mode_coverage(&grant.parts, marks);
+                marks.hit_if(self.has_met_taint(ticket), Mark::GrantedAfterTaint);
                 let old = claim
                     .as_ref()
                     .and_then(|claim| converted_fence(&claim.command));
                 if let Some(claim) = claim {
-                    if old.is_none() {
-                        self.rights
-                            .check_claim_still_allowed(self.stamp, &claim.command, errors);
-                    }
-                    self.track_returnable_grant(&claim.command, grant);
+                    self.on_request_granted(&claim.command, grant, errors, marks);
                     errors.check(
                         is_granted_as_requested(&claim, &grant.parts),
                         "a grant is what was asked for",
@@ -589,6 +636,10 @@ impl LogReplay {
                 if let Some(claim) = &claim {
                     self.dedup.is_first_refusal(&claim.command);
                     self.check_reentry_refusal(&claim.command, refusal, errors, marks);
+                    if let Refusal::Owned { by } = refusal {
+                        marks.hit(Mark::OwnedInQueue);
+                        self.on_owned_refusal(&claim.command, by, errors, marks);
+                    }
                 }
                 let is_beyond = matches!(refusal, Refusal::HasCapacity { .. });
                 marks.hit_if(is_beyond, Mark::BeyondCapacity);
@@ -596,6 +647,24 @@ impl LogReplay {
             }
             _ => self.queue_order.on_ticket_ended(ticket),
         }
+    }
+
+    /// A claim or a waiting conversion got a new grant.
+    fn on_request_granted(
+        &mut self,
+        command: &Command,
+        grant: &Grant,
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) {
+        if let Operation::Acquire(acquire) = &command.operation {
+            self.rights
+                .check_claim_still_allowed(self.stamp, command, errors);
+            self.check_grant_tolerates_taints(acquire, grant, errors);
+        }
+        record_mode_coverage(&grant.parts, marks);
+        self.owners.on_granted(command, grant);
+        self.track_returnable_grant(command, grant);
     }
 
     fn on_granted(

@@ -1,5 +1,5 @@
-//! Checks that no static grant stays without an owner. It has no end of its own, so if no server
-//! ever told a client of it, the servers must end it.
+//! Checks that no static grant stays without a holder. It has no end of its own, so if no server
+//! ever told a client of it, and its claim named no owner, the servers must end it.
 //!
 //! A server cannot do so for an answer that it never saw: it restarted, or a snapshot replaced the
 //! entry. The client's retry or an operator settles such a grant, and it is not checked.
@@ -37,6 +37,7 @@ impl StaticGrantChecker {
     pub fn on_command(&mut self, command: &Command) {
         if let Operation::Acquire(acquire) = &command.operation
             && acquire.life == Lifetime::Static
+            && acquire.parts.owner().is_none()
             && !self.unchecked.contains(&acquire.holder)
         {
             let CommandId { node, boot, .. } = command.command_id;

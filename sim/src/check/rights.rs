@@ -11,7 +11,7 @@ use tenure_core::base::limits::{LEADERLESS_TIMEOUT, REQUEST_TIMEOUT};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::config::{self, Locks, SharedConfig, Verb};
 use tenure_core::protocol::command::{Command, CommandId, Operation};
-use tenure_core::protocol::key::Key;
+use tenure_core::protocol::key::{Key, encode_path_prefix};
 
 /// How long rights may be outdated when a command reaches the log: a server accepts requests for
 /// some time without a leader, and then keeps sending them for some time.
@@ -44,8 +44,7 @@ impl RightsChecker {
             .filter(|command| !command.principal.is_empty())
         {
             let user = String::from_utf8_lossy(&command.principal);
-            let past = self.past.iter().map(|(_, rights)| rights);
-            let mut known = past.chain(self.last.iter().map(|(_, rights)| rights));
+            let mut known = self.recent_rights();
             let may = |rights: &config::Rights| {
                 let mut keys = locks_needing_rights(&command.operation).into_iter();
                 keys.all(|key| may_lock(rights, &user, key))
@@ -55,7 +54,20 @@ impl RightsChecker {
                 "no user takes a lock without a right",
                 || format!("{user}: {:?}", command.operation),
             );
+            if let Operation::TaintPrefix { prefix, .. } = &command.operation {
+                errors.check(
+                    self.recent_rights()
+                        .any(|it| may_force_prefix(it, &user, prefix)),
+                    "no user taints a prefix without the right to force",
+                    || format!("{user}: {:?}", command.operation),
+                );
+            }
         }
+    }
+
+    fn recent_rights(&self) -> impl Iterator<Item = &config::Rights> {
+        let past = self.past.iter().map(|(_, rights)| rights);
+        past.chain(self.last.iter().map(|(_, rights)| rights))
     }
 
     /// Checks that a user still has the right to the locks of its claim when it gets them or begins
@@ -100,10 +112,12 @@ fn locks_needing_rights(operation: &Operation) -> Vec<&Key> {
         Operation::Acquire(acquire) => acquire.parts.iter().map(|part| &part.key).collect(),
         Operation::Convert(convert) => convert.parts.iter().map(|part| &part.key).collect(),
         Operation::Renew { key, .. }
+        | Operation::Adopt { key, .. }
         | Operation::Transfer { key, .. }
         | Operation::Resize { key, .. }
         | Operation::Pass { key, .. } => vec![key],
-        Operation::Write(write) => vec![&write.key],
+        // The machine refuses a plain write on a prefix.
+        Operation::Write(write) if write.key.path_prefix().is_none() => vec![&write.key],
         _ => Vec::new(),
     }
 }
@@ -113,6 +127,15 @@ pub(super) fn may_lock(rights: &config::Rights, user: &str, key: &Key) -> bool {
     rights.rules().iter().any(|rule| {
         let is_it = matches!(&rule.right.locks, Locks::One(one) if one == key.as_bytes());
         rule.user == user && rule.right.verb == Verb::Lock && is_it
+    })
+}
+
+/// Whether a user may force all locks under a prefix.
+fn may_force_prefix(rights: &config::Rights, user: &str, prefix: &Key) -> bool {
+    let beginning = encode_path_prefix(&prefix.path_prefix().unwrap_or_default());
+    rights.rules().iter().any(|rule| {
+        let covers = matches!(&rule.right.locks, Locks::Under(it) if beginning.starts_with(it));
+        rule.user == user && rule.right.verb == Verb::Force && covers
     })
 }
 

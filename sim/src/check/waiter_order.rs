@@ -219,7 +219,34 @@ impl QueueOrderChecker {
         self.by_ticket.remove(&ticket);
     }
 
-    fn leave_queues(&mut self, ticket: TicketId) {
+    /// Whether a ticket has no offer, and its client was never disconnected.
+    pub fn awaits_offer(&self, ticket: TicketId) -> bool {
+        !self.served.contains(&ticket) && !self.disconnected.contains(&ticket)
+    }
+
+    /// A claim for named locks has no offer, if it had one.
+    pub fn on_offer_withdrawn(&mut self, ticket: TicketId) {
+        if !self.any_of.contains(&ticket) {
+            self.served.remove(&ticket);
+        }
+    }
+
+    /// A ticket has its old position again, if the log tells in which queues that is.
+    pub fn rejoin_queues(&mut self, ticket: TicketId) {
+        let Some((zone, turn, parts)) = self.by_ticket.get(&ticket) else {
+            return;
+        };
+        let is_known = !self.any_of.contains(&ticket)
+            && !self.disconnected.contains(&ticket)
+            && parts.indirect().is_none();
+        for part in parts.iter().filter(|_| is_known) {
+            let line = self.queues.entry((*zone, part.key.clone())).or_default();
+            line.insert(*turn, part.mode);
+        }
+    }
+
+    /// Other claims may go before this ticket.
+    pub fn leave_queues(&mut self, ticket: TicketId) {
         let Some((zone, turn, parts)) = self.by_ticket.get(&ticket) else {
             return;
         };

@@ -4,7 +4,7 @@ use super::operation::{Op, OpKind};
 use super::{Client, ClientAction, ClientContext, WakeReason};
 use crate::Nanos;
 use crate::run::coverage::Mark;
-use tenure_core::base::ids::{Slot, Tag};
+use tenure_core::base::ids::{Slot, Tag, TicketId};
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::Key;
 
@@ -39,9 +39,9 @@ impl Client {
         self.abandon_attempt(attempt.server, request, scene);
     }
 
-    /// The single locks that the client waits for without having disconnected, and the slots since
-    /// when.
-    pub fn awaited_locks(&self) -> impl Iterator<Item = (&Key, Slot)> {
+    /// The single locks that the client waits for without having disconnected, with the tickets and
+    /// the slots since when.
+    pub fn awaited_locks(&self) -> impl Iterator<Item = (&Key, TicketId, Slot)> {
         let waits = |op: &&Op| op.ticket.is_some() && !op.cancelling && !op.disconnected;
         self.attempts.values().filter_map(move |attempt| {
             let op = self.ops.get(&attempt.op).filter(waits)?;
@@ -49,7 +49,7 @@ impl Client {
                 OpKind::Acquire(acquire)
                     if acquire.any.is_none() && acquire.parts.indirect().is_none() =>
                 {
-                    Some((&acquire.parts.first().key, op.queued))
+                    Some((&acquire.parts.first().key, op.ticket?, op.queued))
                 }
                 _ => None,
             }

@@ -74,6 +74,9 @@ impl Client {
             Reply::Locks { page, slot, .. } => {
                 self.on_list_page(attempt.op, page, (attempt.min_slot, *slot), scene);
             }
+            Reply::OwnedGrant { proof, slot } => {
+                self.on_own_grant_found(attempt.op, proof.as_ref(), *slot, scene);
+            }
             Reply::Config { .. }
             | Reply::History(_)
             | Reply::Sessions { .. }
@@ -84,7 +87,6 @@ impl Client {
             | Reply::Queues { .. }
             | Reply::Servers { .. }
             | Reply::Snapshot { .. }
-            | Reply::OwnedGrant { .. }
             | Reply::Me { .. } => {
                 self.finish_operation(attempt.op, scene);
             }
@@ -270,6 +272,8 @@ impl Client {
             // release as a release.
             (Answer::Granted(grant), _) if !self.is_first_grant_answer(grant) => {}
             (Answer::Released { entered: 1.., .. }, _) => {}
+            // No client may have been told of the grant. The release stays a call without an answer.
+            (Answer::Released { .. }, _) if matches!(op.kind, OpKind::ReleaseWithoutBelief) => {}
             (Answer::Granted(grant), _) => {
                 let op = &self.backdate_to_first_claim(op, grant);
                 for part in grant.parts.iter() {
@@ -290,7 +294,9 @@ impl Client {
             }
             (
                 Answer::Released { fence, .. } | Answer::Transferred { fence, .. },
-                ClientRequest::Release { proof, .. } | ClientRequest::Transfer { proof, .. },
+                ClientRequest::Release { proof, .. }
+                | ClientRequest::ReleaseAtLeast { proof, .. }
+                | ClientRequest::Transfer { proof, .. },
             ) => {
                 let fence = *fence;
                 let already = matches!(answer, Answer::Released { already: true, .. });
@@ -493,6 +499,8 @@ impl Client {
                 | Refusal::Entered { .. }
                 | Refusal::Converting
                 | Refusal::Revoked
+                | Refusal::Tainted { .. }
+                | Refusal::Owned { .. }
                 | Refusal::ZoneClosed,
             ) => {
                 scene.marks.hit(Mark::NotHandedOn);
@@ -566,6 +574,14 @@ impl Client {
             Failure::Invalid(reason) => {
                 let detail = format!("{:?}: {reason}", op.kind);
                 errors.record("a right request is taken", detail);
+                return;
+            }
+            Failure::Forbidden(_)
+                if matches!(op.kind, OpKind::TaintPrefix { .. })
+                    && op.request.principal != Principal::Local =>
+            {
+                scene.marks.hit(Mark::PrefixForbidden);
+                self.finish_operation(id, scene);
                 return;
             }
             // The client retries until it has the right, or gives up.

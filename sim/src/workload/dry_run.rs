@@ -2,7 +2,6 @@
 
 use super::operation::OpKind;
 use super::{Client, ClientContext, ZONE};
-use bytes::Bytes;
 use tenure_core::base::ids::{Boot, NodeId, Slot};
 use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::command::{Command, CommandId, Convert, Operation, Validity};
@@ -23,6 +22,15 @@ fn to_log_operation(request: &ClientRequest) -> Option<Operation> {
             key: proof.key,
             fence: proof.fence,
             all,
+        },
+        ClientRequest::ReleaseAtLeast { proof, at_least_ms } => Operation::ReleaseAtLeast {
+            key: proof.key,
+            fence: proof.fence,
+            at_least_ms,
+        },
+        ClientRequest::Adopt { proof } => Operation::Adopt {
+            key: proof.key,
+            fence: proof.fence,
         },
         ClientRequest::Transfer { proof, to } => Operation::Transfer {
             key: proof.key,
@@ -65,7 +73,7 @@ impl Client {
         let command = Command {
             validity: Validity::ALWAYS,
             zone: ZONE,
-            principal: Bytes::new(),
+            principal: self.user.clone(),
             client,
             command_id: COMMAND_ID,
             operation,

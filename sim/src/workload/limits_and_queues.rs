@@ -29,6 +29,13 @@ const LIMITS: [(&str, &str, u64); 6] = [
     ("per-queue/mail", r#"_queue="mail""#, 1),
 ];
 const MAX_HIGHEST: u64 = 4;
+/// The names of rates and of an override, with their groups and periods in milliseconds. The rate that
+/// applies to channels lets the workers finish in time.
+const RATES: [(&str, &str, Option<u64>); 3] = [
+    ("calls", "user", Some(1_200)),
+    ("calls/bob", r#"user="bob""#, None),
+    ("back-parts", r#"part="back""#, Some(200)),
+];
 
 /// How long a client waits between two requests for items, at the end of a run.
 const POLL: Nanos = 300 * MS;
@@ -53,7 +60,7 @@ impl Client {
         }
     }
 
-    fn random_element<T: Copy>(&mut self, all: &[T]) -> T {
+    pub(super) fn random_element<T: Copy>(&mut self, all: &[T]) -> T {
         all[self.rand.index(all.len())]
     }
 
@@ -67,6 +74,37 @@ impl Client {
             let max = self.rand.range(lowest, MAX_HIGHEST) as u32;
             let max = self.rand.chance(900_000).then_some(max);
             ClientRequest::SetLimit { name, group, max }
+        };
+        let name = RetryIdentity::Key(self.next_request_id());
+        self.start_operation(OpKind::Write, name, request, scene);
+    }
+
+    pub(super) fn change_rate_limit(&mut self, scene: &mut ClientContext<'_>) {
+        let (name, group, period_ms) = self.random_element(&RATES);
+        let name = name.to_owned();
+        let group = Group::from_text(group).expect("this is a group");
+        let max = Some(self.rand.range(1, MAX_HIGHEST) as u32);
+        let request = match period_ms {
+            _ if self.rand.chance(100_000) => ClientRequest::RemoveLimit { name },
+            Some(period_ms) => ClientRequest::SetRateLimit {
+                name,
+                group,
+                max,
+                period_ms,
+            },
+            None => ClientRequest::SetLimit { name, group, max },
+        };
+        let name = RetryIdentity::Key(self.next_request_id());
+        self.start_operation(OpKind::Write, name, request, scene);
+    }
+
+    /// Gives a limit its lowest maximum.
+    pub(super) fn lower_limit(&mut self, scene: &mut ClientContext<'_>) {
+        let (name, group, lowest) = self.random_element(&LIMITS);
+        let request = ClientRequest::SetLimit {
+            name: name.to_owned(),
+            group: Group::from_text(group).expect("this is a group"),
+            max: Some(lowest as u32),
         };
         let name = RetryIdentity::Key(self.next_request_id());
         self.start_operation(OpKind::Write, name, request, scene);

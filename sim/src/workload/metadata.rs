@@ -1,16 +1,13 @@
 //! A client that writes the metadata of locks: their values, taints and lowest accepted fences.
 
 use super::operation::OpKind;
+use super::taints::sample_taints;
 use super::{Client, ClientContext};
 use bytes::Bytes;
 use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::command::{RetryIdentity, Write};
-use tenure_core::protocol::key::{Key, Value};
+use tenure_core::protocol::key::Key;
 use tenure_core::protocol::tags::Tags;
-
-fn sample_taints() -> Tags {
-    Tags::of(&[("night", Value::U8(1))]).expect("one pair is a set of pairs")
-}
 
 impl Client {
     /// Writes metadata on a lock, as its holder if the client holds it. Every other write is
@@ -72,14 +69,5 @@ impl Client {
             ClientRequest::Pass { key, fence },
             scene,
         );
-    }
-
-    /// The taints that the client tolerates. Half of the clients tolerate all.
-    pub(super) fn tolerated_taints(&self) -> Tags {
-        if self.index.is_multiple_of(2) {
-            sample_taints()
-        } else {
-            Tags::NONE
-        }
     }
 }

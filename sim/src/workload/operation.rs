@@ -19,6 +19,9 @@ pub(super) enum OpKind {
     Release {
         fence: Fence,
     },
+    /// The release of a grant that the client has handed over, or has found by its owner.
+    ReleaseWithoutBelief,
+    Adopt,
     Transfer {
         fence: Fence,
     },
@@ -29,6 +32,10 @@ pub(super) enum OpKind {
     Cancel,
     /// A change of a lock's data or capacity, of a limit, or of a queue's items.
     Write,
+    /// A write of the taints of a prefix. A user gives up if it lacks the right.
+    TaintPrefix {
+        as_operator: bool,
+    },
     Inspect,
     Verify {
         /// Until when the client believed in the grant when it asked; zero if it did not.

@@ -65,7 +65,9 @@ impl Client {
             self.open_session(scene);
             return;
         }
-        if self.rand.chance(self.knobs.work_ppm) {
+        if self.environment_chance(self.knobs.environment_ppm) {
+            self.start_environment_action(scene);
+        } else if self.rand.chance(self.knobs.work_ppm) {
             self.start_limit_or_item_action(scene);
         } else if self.rand.chance(self.knobs.read_ppm) {
             self.read_or_verify(scene);
@@ -322,8 +324,9 @@ impl Client {
     ) {
         let waits = !scene.draining && self.rand.chance(self.knobs.wait_ppm);
         let any = self.any_of_option(&parts, reentrant);
+        let owner = self.random_owner(&parts, life);
         let acquire = Acquire {
-            parts,
+            parts: parts.with_owner(owner),
             life,
             reentrant,
             wait_ms: if waits {
@@ -495,6 +498,7 @@ impl Client {
             _ => self.release_or_transfer_request((fence, &parts), proof, all),
         };
         self.start_operation(doing, name, request, scene);
+        self.maybe_restrict_released_lock(&parts, scene);
     }
 
     pub(super) fn start_operation(
@@ -507,9 +511,11 @@ impl Client {
         self.maybe_dry_run(&doing, &call, scene);
         let id = self.next_serial_number();
         let first_sent = self.local_time(scene.now);
-        let principal = match &call {
-            ClientRequest::Admin(_) => Principal::Local,
-            _ => self.principal,
+        let as_operator = matches!(call, ClientRequest::Admin(_))
+            || matches!(doing, OpKind::TaintPrefix { as_operator: true });
+        let principal = match as_operator {
+            true => Principal::Local,
+            false => self.principal,
         };
         let request = Request {
             zone: ZONE,

@@ -41,10 +41,7 @@ impl Client {
                 OpKind::Transfer { fence },
                 ClientRequest::Transfer { proof, to },
             ),
-            None => (
-                OpKind::Release { fence },
-                ClientRequest::Release { proof, all },
-            ),
+            None => (OpKind::Release { fence }, self.release_request(proof, all)),
         }
     }
 

@@ -4,11 +4,11 @@ use super::event_queue::Event;
 use super::{Phase, World, lock_key};
 use crate::Nanos;
 use crate::scenario::MS;
-use crate::workload::{ZONE, user_name};
+use crate::workload::{SPARE_PREFIX, SPARE_SUBPREFIX, ZONE, user_name};
 use tenure_core::config::{
     Change, Enforcement, KeyHash, Locks, Right, Rights, Rule, UserQuota, Verb,
 };
-use tenure_core::protocol::key::Key;
+use tenure_core::protocol::key::{Key, encode_path_prefix};
 
 /// How often the operator checks whether users have their intended rights.
 const POLL_EVERY: Nanos = 100 * MS;
@@ -72,7 +72,27 @@ impl World {
                 (true, false) | (false, true) => None,
             }
         });
-        changes.next()
+        changes.next().or_else(|| self.next_prefix_right(rights))
+    }
+
+    /// All users may lock under a prefix. Only the first may force there, and the second in a part of it.
+    fn next_prefix_right(&self, rights: &Rights) -> Option<Change> {
+        if self.plan.load.environment_ppm == 0 {
+            return None;
+        }
+        let rule = |who, verb, prefix| Rule {
+            user: user_name(who),
+            right: new_right(verb, Locks::Under(encode_path_prefix(prefix).to_vec())),
+        };
+        let forcing = [
+            rule(0, Verb::Force, SPARE_PREFIX),
+            rule(1, Verb::Force, SPARE_SUBPREFIX),
+        ];
+        let locking = (0..self.plan.users).map(|who| rule(who, Verb::Lock, SPARE_PREFIX));
+        let mut rules = locking.chain(forcing);
+        rules
+            .find(|it| !rights.rules().contains(it))
+            .map(Change::Allow)
     }
 }
 

@@ -22,7 +22,8 @@ impl World {
             .clients
             .iter()
             .flat_map(|client| client.awaited_locks());
-        for (key, since) in waiting {
+        for (key, ticket, queued) in waiting {
+            let since = queued.max(history.last_held_back_slot(ticket));
             let free = history.lock_free_duration(ZONE, key, since);
             let errors = &mut self.checkers.errors;
             errors.check(

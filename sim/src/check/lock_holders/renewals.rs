@@ -3,9 +3,19 @@
 use super::{LockChecker, Violations, after_ms};
 use tenure_core::base::ids::Fence;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::protocol::command::{Command, Operation};
+use tenure_core::protocol::answer::Grant;
+use tenure_core::protocol::command::{Command, Lifetime, Operation};
 
 impl LockChecker {
+    /// An adopted lease has its full time to live again, unless more was left.
+    pub fn restart_lease(&mut self, grant: &Grant, stamp: ClusterTime) {
+        if let Some(live) = self.live.get_mut(&(grant.zone, grant.fence))
+            && let Lifetime::Lease { ttl_ms } = grant.life
+        {
+            live.deadline = live.deadline.max(Some(after_ms(stamp, ttl_ms)));
+        }
+    }
+
     /// A grant got `ttl_ms` from now on: by a renewal, or because no client has heard of it.
     pub(super) fn on_renewed(
         &mut self,

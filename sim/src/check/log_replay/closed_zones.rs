@@ -39,7 +39,9 @@ impl ClosedZones {
             Operation::Acquire(_) | Operation::OpenSession { .. } | Operation::Push { .. } => {
                 access != Access::Open
             }
-            Operation::Convert(_) | Operation::Transfer { .. } => access == Access::Frozen,
+            Operation::Convert(_) | Operation::Transfer { .. } | Operation::Adopt { .. } => {
+                access == Access::Frozen
+            }
             _ => false,
         }
     }
@@ -105,9 +107,10 @@ impl LogReplay {
     /// Whether this answer gives the command something new, and does not repeat an earlier one.
     fn is_new_effect(&mut self, command: &Command, answer: &Answer) -> bool {
         match (answer, &command.operation) {
-            (Answer::Granted(grant), Operation::Acquire(_) | Operation::Convert(_)) => {
-                !grant.replayed && !self.is_live_grant(grant)
-            }
+            (
+                Answer::Granted(grant),
+                Operation::Acquire(_) | Operation::Convert(_) | Operation::Adopt { .. },
+            ) => !grant.replayed && !self.is_live_grant(grant),
             (Answer::Queued { ticket, .. }, Operation::Acquire(_)) => {
                 !self.tickets.contains_key(ticket)
             }

@@ -32,6 +32,7 @@ impl LogReplay {
                     self.queue_order
                         .on_converted_at_once(command.zone, &parts, self.stamp, errors);
                 }
+                self.owners.on_granted(command, grant);
                 self.on_upgraded((convert.fence, grant), true, beliefs, errors);
                 marks.hit(Mark::HadMore);
             }

@@ -41,7 +41,7 @@ impl LogReplay {
         let answer = self.apply_to_machine_copy(command);
         let is_valid = answer
             .as_ref()
-            .is_some_and(|it| is_same_outcome(outcome, it));
+            .is_some_and(|it| is_same_outcome(command, outcome, it));
         marks.hit(Mark::ForetoldAndTried);
         errors.check(is_valid, "what is foretold is what would happen", || {
             format!("{command:?} at {slot}: {outcome:?}, and then {answer:?}")
@@ -104,7 +104,7 @@ fn finish_search(machine: &mut Machine, take: TicketId) -> Option<Answer> {
     })
 }
 
-fn is_same_outcome(outcome: &DryRun, answer: &Answer) -> bool {
+fn is_same_outcome(command: &Command, outcome: &DryRun, answer: &Answer) -> bool {
     let is_refused = |predicted: &Refusal| match answer {
         Answer::Refused(actual) => {
             std::mem::discriminant(predicted) == std::mem::discriminant(actual)
@@ -129,10 +129,12 @@ fn is_same_outcome(outcome: &DryRun, answer: &Answer) -> bool {
             Answer::Granted(_) | Answer::Offered { .. } | Answer::Converted { .. },
         )
         | (DryRun::Wait { .. }, Answer::Queued { .. }) => true,
-        (DryRun::Do { .. }, answer) => !matches!(
-            answer,
-            Answer::Refused(_) | Answer::Granted(_) | Answer::Queued { .. }
-        ),
+        (DryRun::Do { .. }, Answer::Granted(_)) => {
+            matches!(command.operation, Operation::Adopt { .. })
+        }
+        (DryRun::Do { .. }, answer) => {
+            !matches!(answer, Answer::Refused(_) | Answer::Queued { .. })
+        }
         (DryRun::Get(_) | DryRun::Wait { .. }, _) => false,
     }
 }

@@ -55,7 +55,19 @@ impl LogReplay {
         match (case.answer, &case.command.operation) {
             (Answer::LimitSet { is_new }, Operation::SetLimit { name, group, max }) => {
                 marks.hit_if(!is_new, Mark::MaximumChanged);
-                self.permits.on_limit_set(name, group, *max);
+                self.permits.on_limit_set(name, group, *max, None);
+            }
+            (
+                Answer::LimitSet { .. },
+                Operation::SetRateLimit {
+                    name,
+                    group,
+                    max,
+                    period_ms,
+                },
+            ) => {
+                self.permits
+                    .on_limit_set(name, group, *max, Some(*period_ms));
             }
             (Answer::LimitRemoved { .. }, Operation::RemoveLimit { name }) => {
                 marks.hit(Mark::LimitRemoved);
@@ -168,6 +180,14 @@ impl LogReplay {
                     marks.hit_if(waited_for(KeyKind::Limited), Mark::LimitAfterWait);
                     let has_lock = waited_for(KeyKind::Limited) && grant.parts.count() > 1;
                     marks.hit_if(has_lock, Mark::LimitWithLock);
+                }
+                Answer::Queued { ticket, .. } if self.queue_order.is_served(*ticket) => {
+                    let claim = self.tickets.get(ticket);
+                    let is_work = claim.is_some_and(|it| is_limit_or_item_command(&it.command));
+                    marks.hit_if(
+                        is_work && !self.has_met_taint(*ticket),
+                        Mark::OfferBeyondLimit,
+                    );
                 }
                 Answer::Refused(Refusal::Quota { .. } | Refusal::ZoneClosed) => {
                     self.items.stop_expecting_workers();

@@ -20,12 +20,24 @@ impl LogReplay {
                 marks.hit(Mark::Written);
                 self.on_metadata_written(command, write, *version, errors);
             }
+            (Answer::Written { version }, Operation::TaintPrefix { prefix, .. }) => {
+                marks.hit_if(!command.principal.is_empty(), Mark::PrefixTaintedByUser);
+                let slot = self.applied_slot().next();
+                self.metadata.record(slot, command.zone, prefix, *version);
+            }
             (Answer::Passed { gate }, Operation::Pass { key, fence }) => {
                 self.on_min_fence_changed((command.zone, key), *fence, *gate, errors);
             }
             (Answer::Resized { capacity }, Operation::Resize { key, .. }) => {
                 marks.hit(Mark::Resized);
                 self.locks.on_resized(command.zone, key, *capacity);
+            }
+            (Answer::Forced { hard: true, .. }, Operation::Force(force))
+                if self
+                    .locks
+                    .end_min_hold_time((command.zone, force.fence), case.stamp) =>
+            {
+                marks.hit(Mark::MinHoldTimeForced);
             }
             (Answer::Forced { fence, hard, .. }, Operation::Force(force)) => {
                 marks.hit_if(*hard, Mark::Forced);

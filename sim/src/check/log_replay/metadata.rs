@@ -1,4 +1,4 @@
-//! Writes, reads and refusals agree with the metadata of each lock: its version, its taints and the
+//! Writes, reads and refusals agree with the metadata of each lock: its version, and the
 //! lowest fence that it accepts.
 
 use super::super::Violations;
@@ -9,11 +9,10 @@ use tenure_core::base::ids::{Fence, Slot, Version, ZoneId};
 use tenure_core::protocol::answer::Refusal;
 use tenure_core::protocol::command::{Command, Operation, Write};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::tags::Tags;
 use tenure_core::query::LockView;
 
-/// The versions and taints written on a lock, each with the slot of its entry.
-type MetadataWrites = Vec<(Slot, Version, Tags)>;
+/// The versions written on a lock, each with the slot of its entry.
+type MetadataWrites = Vec<(Slot, Version)>;
 
 /// All metadata and fence limits of locks.
 #[derive(Debug, Default)]
@@ -23,12 +22,15 @@ pub(super) struct MetadataLedger(BTreeMap<(ZoneId, Key), MetadataWrites>, MinFen
 type MinFences = BTreeMap<(ZoneId, Key), Fence>;
 
 impl MetadataLedger {
-    pub(super) fn latest(&self, zone: ZoneId, key: &Key) -> (Version, Tags) {
+    pub(super) fn latest(&self, zone: ZoneId, key: &Key) -> Version {
         let all = self.0.get(&(zone, key.clone()));
         let last = all.and_then(|all| all.last());
-        last.map_or_else(Default::default, |(_, version, taints)| {
-            (*version, taints.clone())
-        })
+        last.map_or(Version::default(), |(_, version)| *version)
+    }
+
+    pub(super) fn record(&mut self, slot: Slot, zone: ZoneId, key: &Key, version: Version) {
+        let all = self.0.entry((zone, key.clone())).or_default();
+        all.push((slot, version));
     }
 
     fn min_fence(&self, zone: ZoneId, key: &Key) -> Fence {
@@ -55,7 +57,7 @@ impl LogReplay {
         errors: &mut Violations,
     ) {
         let (zone, slot) = (command.zone, self.applied_slot().next());
-        let (before, taints) = self.metadata.latest(zone, &write.key);
+        let before = self.metadata.latest(zone, &write.key);
         let follows = write.expect.is_none_or(|expect| expect == before);
         errors.check(
             follows && version > before,
@@ -68,13 +70,12 @@ impl LogReplay {
             "only the holder writes with its token",
             || format!("{write:?}"),
         );
-        let taints = write.taints.clone().unwrap_or(taints);
-        let all = self
-            .metadata
-            .0
-            .entry((zone, write.key.clone()))
-            .or_default();
-        all.push((slot, version, taints));
+        errors.check(
+            write.key.path_prefix().is_none(),
+            "no plain write changes the taints of a prefix",
+            || format!("{write:?}"),
+        );
+        self.metadata.record(slot, zone, &write.key, version);
     }
 
     /// A lock's lowest accepted fence was raised, or removed.
@@ -107,11 +108,23 @@ impl LogReplay {
         let is_valid = match (refusal, &command.operation) {
             (Refusal::Tainted { .. }, Operation::Acquire(acquire)) => {
                 marks.hit(Mark::Tainted);
+                marks.hit_if(
+                    self.is_stopped_by_prefix(command.zone, acquire),
+                    Mark::PrefixTainted,
+                );
                 !self.are_taints_tolerated(command.zone, acquire)
+            }
+            (Refusal::Tainted { .. }, Operation::Transfer { to, .. }) => {
+                marks.hit(Mark::TransferTainted);
+                self.is_ticket_tainted(*to)
+            }
+            (Refusal::Invalid { .. }, Operation::Write(write)) => {
+                marks.hit(Mark::PrefixWriteRefused);
+                write.key.path_prefix().is_some()
             }
             (Refusal::VersionMoved { now }, Operation::Write(write)) => {
                 marks.hit(Mark::VersionMoved);
-                let (last, _) = self.metadata.latest(command.zone, &write.key);
+                let last = self.metadata.latest(command.zone, &write.key);
                 *now == last && write.expect.is_some_and(|expect| expect != last)
             }
             (Refusal::FenceBehind { gate }, Operation::Pass { key, fence }) => {

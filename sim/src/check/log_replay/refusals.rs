@@ -22,36 +22,18 @@ impl LogReplay {
             Refusal::Quota { what: table } => {
                 self.check_table_full_refusal(command, *table, errors, marks)
             }
-            Refusal::RequestIdReused
-            | Refusal::Invalid { .. }
-            | Refusal::Owned { .. }
-            | Refusal::UserFull(_) => {
+            Refusal::RequestIdReused | Refusal::UserFull(_) => {
                 errors.record("no refusal without its reason", format!("{refusal:?}"));
             }
             Refusal::ZoneClosed => self.check_zone_closed_refusal(command, errors, marks),
-            Refusal::HasCapacity { capacity } => {
-                marks.hit(Mark::HasCapacity);
-                if self.dedup.is_first_refusal(command) {
-                    self.check_refused_capacity(command, *capacity, errors);
-                }
-            }
+            Refusal::HasCapacity { .. }
+            | Refusal::NotCovered { .. }
+            | Refusal::FenceChanged { .. }
+            | Refusal::Deadlock { .. }
+            | Refusal::Owned { .. } => self.check_conflict_refusal(command, refusal, errors, marks),
             Refusal::NoPermits => marks.hit(Mark::NoPermits),
-            Refusal::NotCovered { .. } => {
-                if self.dedup.is_first_refusal(command) {
-                    self.check_reentry_refusal(command, refusal, errors, marks);
-                }
-            }
-            Refusal::FenceChanged { by } => {
-                if self.dedup.is_first_refusal(command) {
-                    self.check_grant_changed_refusal(command, by, errors, marks);
-                }
-            }
-            Refusal::Deadlock { by } => {
-                if self.dedup.is_first_refusal(command) {
-                    self.check_deadlock_refusal(command, by, errors, marks);
-                }
-            }
             Refusal::Tainted { .. }
+            | Refusal::Invalid { .. }
             | Refusal::VersionMoved { .. }
             | Refusal::FenceBehind { .. } => {
                 self.check_metadata_refusal(command, refusal, errors, marks);
@@ -61,6 +43,9 @@ impl LogReplay {
             }
             Refusal::SearchLimit => marks.hit(Mark::SearchLimit),
             Refusal::SessionBusy => marks.hit(Mark::SessionBusy),
+            Refusal::NotHeld if matches!(command.operation, Operation::Adopt { .. }) => {
+                marks.hit(Mark::AdoptedLate)
+            }
             Refusal::NotHeld => marks.hit(Mark::NotHeld),
             Refusal::Over => marks.hit(Mark::RetriedAfterTheEnd),
             Refusal::NotLeased => marks.hit(Mark::NotLeased),
@@ -84,6 +69,31 @@ impl LogReplay {
             | Refusal::SessionKilled
             | Refusal::ConfigMoved { .. }
             | Refusal::ConfigUnfit { .. } => {}
+        }
+    }
+
+    /// Checks a refusal that follows from other grants or claims, unless it is repeated from memory.
+    fn check_conflict_refusal(
+        &mut self,
+        command: &Command,
+        refusal: &Refusal,
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) {
+        if !self.dedup.is_first_refusal(command) {
+            return;
+        }
+        match refusal {
+            Refusal::HasCapacity { capacity } => {
+                marks.hit(Mark::HasCapacity);
+                self.check_refused_capacity(command, *capacity, errors);
+            }
+            Refusal::FenceChanged { by } => {
+                self.check_grant_changed_refusal(command, by, errors, marks)
+            }
+            Refusal::Deadlock { by } => self.check_deadlock_refusal(command, by, errors, marks),
+            Refusal::Owned { by } => self.on_owned_refusal(command, by, errors, marks),
+            _ => self.check_reentry_refusal(command, refusal, errors, marks),
         }
     }
 

@@ -68,7 +68,8 @@ impl RestoredMachines {
             marks.hit(match work {
                 UnfinishedWork::Queue => Mark::RestoredInQueue,
                 UnfinishedWork::Session => Mark::RestoredInSessionEnd,
-                UnfinishedWork::LimitReview | UnfinishedWork::TaintReview => Mark::RestoredInReview,
+                UnfinishedWork::LimitReview => Mark::RestoredInReview,
+                UnfinishedWork::TaintReview => Mark::RestoredInTaintReview,
                 UnfinishedWork::ClaimRecheck => Mark::RestoredInRecheck,
             });
             match write_and_restore(original, limits) {

@@ -36,11 +36,11 @@ impl LogReplay {
             let gone = self.not_applied.disconnect_slot(holder);
             gone.is_some_and(|gone| self.stamp.since(self.stamp_at(gone)) > SOON)
         };
-        let owners = self
-            .owners
+        let held = self
+            .returnable
             .iter()
             .filter(|(grant_id, _)| self.locks.live_grant(grant_id.0, grant_id.1).is_some());
-        let mut late = owners.filter(|(_, holder)| is_late(holder));
+        let mut late = held.filter(|(_, holder)| is_late(holder));
         let first = late.next();
         errors.check(
             first.is_none(),
@@ -78,10 +78,12 @@ impl LogReplay {
     }
 
     /// Remembers the holder of a grant that a server may have to give back: the claim had no key, or
-    /// its user may have lost the right while it waited.
+    /// its user may have lost the right while it waited. An owner keeps its grant.
     pub(super) fn track_returnable_grant(&mut self, command: &Command, grant: &Grant) {
-        if command.client == RetryIdentity::None || !command.principal.is_empty() {
-            self.owners
+        let may_be_undelivered =
+            command.client == RetryIdentity::None || !command.principal.is_empty();
+        if may_be_undelivered && !self.owners.has_owner(grant.zone, grant.fence) {
+            self.returnable
                 .insert((grant.zone, grant.fence), grant.holder.clone());
         }
     }
