@@ -54,8 +54,8 @@ const CASES: [(&str, [&str; 2]); 21] = [
     ("tenure history deploy/", ["LOCK", "deploy/prod"]),
     ("tenure show 'deploy/*'", ["deploy/*   free", "deploy/prod"]),
     (
-        "tenure write 'gpu/*' --taints freeze=yes",
-        ["Written", "gpu/1"],
+        "tenure write gpu/ --taints freeze=yes",
+        ["Written", "Tainted gpu/*"],
     ),
     (r#"tenure push mails '{"to":"ann"}'"#, ["Pushed", "Pushed"]),
     ("tenure zone add locks=3", ["", ""]),
@@ -114,7 +114,6 @@ fn each_ambiguous_line_is_reported_with_a_working_spelling_of_both_readings() {
     fs::write(&remote, "#!/bin/sh\necho remote got \"$@\"\n").expect("there is room");
     fs::set_permissions(remote, fs::Permissions::from_mode(0o755)).expect("it is ours");
     service.run_line("acquire deploy/prod --ttl 1h");
-    service.run_line("write gpu/1 --labels a=b");
     for (line, results) in CASES {
         let refusal = at_terminal(&service, line, 2);
         for (command, result) in advised_commands(&refusal).into_iter().zip(results) {

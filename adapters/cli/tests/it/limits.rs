@@ -188,7 +188,7 @@ fn wrong_arguments_get_a_message_that_shows_the_right_ones() {
         ),
         ("limit add a/b --group repo --max 1", "a name must have"),
         ("limit add a --group repo --max many", "or none"),
-        (r#"acquire --limits a="b" --permits 2/5"#, "<NAME>"),
+        (r#"acquire --limits a="b" --permits 2/5"#, "<NAME|--labels"),
         ("acquire a --limit-permits 2", "--limits"),
         ("push jobs cart", "Example: repo=web"),
         ("push jobs --attempts 0", "or none"),

@@ -34,7 +34,7 @@ fn finished_calls_count_towards_the_rate_and_a_refusal_says_when_to_retry() {
     );
     let answer = site.send(&request);
     assert!(answer.starts_with("HTTP/1.1 423"), "{answer}");
-    let seconds = header(&answer, "Retry-After").and_then(|it| it.parse::<u64>().ok());
+    let seconds = header(&answer, "retry-after").and_then(|it| it.parse::<u64>().ok());
     assert!(matches!(seconds, Some(3_000..=3_601)), "{answer}");
     let problem = json_body(&answer);
     assert_eq!(problem["code"], "limited");
