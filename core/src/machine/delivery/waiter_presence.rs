@@ -193,7 +193,7 @@ impl Machine {
         if ticket.offered
             && (self.awaits_taint_review(ticket) || self.is_offer_beyond_limits(ticket))
         {
-            self.restore_queue_position(at, events);
+            self.withdraw_offer(at, events);
             self.budget.allow_at_least_one_lock();
             self.serve_marked_locks(false, events);
             let ticket = self.tickets.get(zone, &id).ok_or(Refusal::NoSuchTicket)?;
@@ -273,14 +273,20 @@ impl Machine {
         self.serve_marked_locks(false, events);
     }
 
+    /// Takes an offer back, and ends the claim if its wait has ended meanwhile. The caller must then call
+    /// [`Self::serve_marked_locks`].
+    pub(in crate::machine) fn withdraw_offer(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
+        self.restore_queue_position(at, events);
+        let kept = self.tickets.try_at(at); // it may have been refused as a deadlock
+        if kept.is_some_and(|ticket| !self.is_ticket_alive(ticket)) {
+            self.expire_ticket(at, events);
+        }
+    }
+
     /// Returns a claim that was offered its locks or passed over to its position. If that would
     /// make a session wait for itself, the claim goes behind all others, and is refused if that does
     /// not help. The caller must then call [`Self::serve_marked_locks`].
-    pub(in crate::machine) fn restore_queue_position(
-        &mut self,
-        at: Ref<Ticket>,
-        events: &mut Vec<Event>,
-    ) {
+    fn restore_queue_position(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
         self.rejoin_other_queues(at);
         if self.tickets.at(at).offered {
             self.requeue_with_presence(at, PresenceState::Unresponsive); // at the front, the search would find the claim itself

@@ -180,7 +180,7 @@ impl Machine {
             return;
         }
         if ticket.offered {
-            return self.restore_queue_position(at, events);
+            return self.withdraw_offer(at, events);
         }
         let is_blocked = match ticket.is_any_of_claim() {
             true => !self.wait_for_untainted_locks(at),
