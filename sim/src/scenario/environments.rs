@@ -28,6 +28,9 @@ impl Plan {
         // Only a shared lock could be granted twice to an owner.
         load.shared_ppm = rand.range(200_000, 700_000);
         load.hang_up_ppm = load.hang_up_ppm.max(50_000);
+        if !plan.lines {
+            load.convert_ppm = load.convert_ppm.max(100_000);
+        }
         // Users may neither set limits nor take locks from others.
         if plan.users == 0 {
             load.force_ppm = load.force_ppm.max(10_000);

@@ -75,7 +75,7 @@ impl Client {
                 self.on_list_page(attempt.op, page, (attempt.min_slot, *slot), scene);
             }
             Reply::OwnedGrant { proof, slot } => {
-                self.on_own_grant_found(attempt.op, proof.as_ref(), *slot, scene);
+                self.on_owned_grant_found(attempt.op, proof.as_ref(), *slot, scene);
             }
             Reply::Config { .. }
             | Reply::History(_)

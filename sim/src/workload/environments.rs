@@ -17,16 +17,16 @@ impl Client {
 
     pub(super) fn start_environment_action(&mut self, scene: &mut ClientContext<'_>) {
         match self.rand.below(100) {
-            0..20 => {
+            0..15 => {
                 let key = self.random_lock_key();
                 self.write_lock_taints(key, scene);
             }
-            20..35 => self.write_prefix_taints(scene),
-            35..45 if self.knobs.work_ppm > 0 => self.change_rate_limit(scene),
-            45..50 => self.book_lock(scene),
-            50..65 => self.hand_over_lease(scene),
-            65..80 => self.look_for_waiters(scene),
-            _ => self.find_own_grant(scene),
+            15..25 => self.write_prefix_taints(scene),
+            25..35 if self.knobs.work_ppm > 0 => self.change_rate_limit(scene),
+            35..40 => self.book_lock(scene),
+            40..55 => self.hand_over_lease(scene),
+            55..70 => self.look_for_waiters(scene),
+            _ => self.find_owned_grant(scene),
         }
     }
 

@@ -18,37 +18,47 @@ impl Client {
         Bytes::from(format!("host-{}", self.index))
     }
 
-    /// The owner of a new claim. A lock without an end gets one by which the client can release it.
-    pub(super) fn random_owner(&mut self, parts: &LockSet, life: Lifetime) -> Option<Bytes> {
-        if life == Lifetime::Session || parts.is_for_item() || !self.environment_chance(700_000) {
-            None
-        } else if life == Lifetime::Static || self.rand.chance(300_000) {
-            Some(self.own_owner_name())
-        } else {
-            Some(COMMON_OWNER)
+    fn random_owner_name(&mut self) -> Bytes {
+        match self.rand.chance(400_000) {
+            true => self.own_owner_name(),
+            false => COMMON_OWNER,
         }
     }
 
-    /// Claims a lock without an end.
+    /// The owner of a new claim. A lock without an end gets one by which the client can release it.
+    pub(super) fn random_owner(&mut self, parts: &LockSet, life: Lifetime) -> Option<Bytes> {
+        if self.knobs.environment_ppm == 0 || life == Lifetime::Session || parts.is_for_item() {
+            None
+        } else if life == Lifetime::Static {
+            Some(self.own_owner_name())
+        } else {
+            self.rand.chance(700_000).then(|| self.random_owner_name())
+        }
+    }
+
+    /// Claims a lock without an end. Sometimes the client crashes before the answer.
     pub(super) fn book_lock(&mut self, scene: &mut ClientContext<'_>) {
         let key = self.random_lock_key();
         if self.naming == RequestNaming::Keyed && !self.is_holding_or_claiming(&key) {
             let parts = LockSet::one(key, Mode::Shared);
             self.start_claim(parts, Lifetime::Static, false, scene);
+            if self.rand.chance(300_000) {
+                self.crash(scene);
+            }
         }
     }
 
-    /// Asks whether the client's own owner holds a lock.
-    pub(super) fn find_own_grant(&mut self, scene: &mut ClientContext<'_>) {
+    /// Asks whether an owner holds a lock.
+    pub(super) fn find_owned_grant(&mut self, scene: &mut ClientContext<'_>) {
         let key = self.random_lock_key();
-        let owner = self.own_owner_name();
+        let owner = self.random_owner_name();
         let request = ClientRequest::Read(Query::OwnedGrant { key, owner });
         self.start_operation(OpKind::Inspect, RetryIdentity::None, request, scene);
     }
 
-    /// A server has named the grant of the client's owner. If the client does not know of it, because it
-    /// crashed or the answer was lost, it releases the grant.
-    pub(super) fn on_own_grant_found(
+    /// A server has named the grant of an owner. If it is the client's, and the client does not know of it
+    /// because it crashed or the answer was lost, it releases the grant.
+    pub(super) fn on_owned_grant_found(
         &mut self,
         id: u64,
         proof: Option<&Proof>,
@@ -75,7 +85,8 @@ impl Client {
         let found = proof.map(|it| it.fence);
         let replay = &checkers.replay;
         replay.check_owner_lookup(slot, &owner, &key, found, &mut checkers.errors);
-        if let Some(proof) = proof.filter(|_| !self.is_holding_or_claiming(&key)) {
+        let is_forgotten = owner.name != COMMON_OWNER && !self.is_holding_or_claiming(&key);
+        if let Some(proof) = proof.filter(|_| is_forgotten) {
             scene.marks.hit(Mark::ReleasedByOwner);
             self.release_without_belief(proof.clone(), scene);
         }
