@@ -1,6 +1,7 @@
 //! Reads of the lock state.
 
 use crate::base::ids::{Fence, ZoneId};
+use crate::base::lock_name_pairs::is_prefix_key_under;
 use crate::base::time::ClusterTime;
 use crate::config::PermittedLocks;
 pub use crate::machine::limit::LimitView;
@@ -11,7 +12,6 @@ pub use crate::machine::{
 };
 use crate::machine::{Machine, ReadBudget};
 pub use crate::protocol::history_record::Claim;
-use crate::base::lock_name_pairs::is_prefix_key_under;
 use crate::protocol::key::{Key, has_reserved_pairs};
 pub use crate::protocol::limit_group_pattern::Group;
 pub use crate::protocol::lock_event::{EventId, LockEventKind};

@@ -238,7 +238,7 @@ impl Machine {
             .entries_of(ticket)
             .zip(self.claimed_locks(ticket))
         {
-            let edge = WaitEdge {
+            let mut edge = WaitEdge {
                 queue_key: ticket.queue_key(),
                 claimed,
                 predecessor: self.queues.previous_entry(at),
@@ -246,6 +246,11 @@ impl Machine {
                 converts: ticket.converted_grant(),
                 parent: Some(from),
             };
+            // It will have its old turn again, so it does not wait for the claims that pass it meanwhile.
+            if ticket.is_blocked_by_taint() {
+                edge.queue_key = ticket.queue_key_when_connected();
+                edge.predecessor = self.queue_predecessor(edge.queue_key, claimed);
+            }
             self.follow_wait_edge(edge, search)?;
         }
         Ok(())
