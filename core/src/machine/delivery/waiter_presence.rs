@@ -291,7 +291,9 @@ impl Machine {
         if self.tickets.at(at).offered {
             self.requeue_with_presence(at, PresenceState::Unresponsive); // at the front, the search would find the claim itself
         }
-        if self.avoid_deadlock_at_old_turn(at, events) {
+        // A claim that a taint sets aside is searched when the taint is removed.
+        let is_tainted = self.taints_against_ticket(self.tickets.at(at)).is_some();
+        if is_tainted || self.avoid_deadlock_at_old_turn(at, events) {
             self.requeue_with_presence(at, PresenceState::Present);
             self.apply_taints_to_ticket(at, events);
         }

@@ -305,7 +305,10 @@ impl Zone {
         ticket.offered = false;
         ticket.is_blocked = false;
         ticket.until = ticket.waits_until;
-        self.avoid_deadlock(id, now, limits);
+        // A claim that a taint blocks is searched when the taint is removed.
+        if self.taint_refusals_of(self.ticket(id)).is_empty() {
+            self.avoid_deadlock(id, now, limits);
+        }
         if !self.ticket(id).callers.closes_cycle {
             self.apply_taints(id, now, limits);
         }
