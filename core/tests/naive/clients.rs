@@ -5,6 +5,7 @@ mod claims;
 mod invalid;
 mod metadata;
 mod servers;
+mod taints;
 
 use crate::model::commands::make_non_retry;
 use crate::observe::{Observation, ReadTargets};
@@ -13,6 +14,7 @@ use bytes::Bytes;
 use callers::Caller;
 use claims::{grace_of, revoke_delay_of, ttl_of};
 use servers::RetryableGrant;
+use taints::TaintCandidates;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{
     Boot, ChangeId, Fence, NodeId, RequestId, SessionId, TicketId, Version, ZoneId,
@@ -56,6 +58,7 @@ pub(crate) struct Clients {
     waiting: Vec<(ZoneId, Key, TicketId)>,
     /// The versions of what is written on locks.
     written: Vec<(ZoneId, Key, Version)>,
+    taint_candidates: TaintCandidates,
     /// The last known change of the configuration.
     configured: ChangeId,
     /// The last grant that an operator revoked, or that waits for a conversion.
@@ -79,7 +82,7 @@ impl Clients {
         Self {
             known: ReadTargets {
                 zones: zones.to_vec(),
-                keys: vec![path("a"), path("b"), path("pool"), pairs],
+                keys: vec![path("dev/a"), path("dev/b"), path("pool"), pairs],
                 ..ReadTargets::default()
             },
             level,
@@ -92,6 +95,7 @@ impl Clients {
             living: 0,
             waiting: Vec::new(),
             written: Vec::new(),
+            taint_candidates: TaintCandidates::default(),
             configured: ChangeId::new(0),
             changes: None,
             converts: Vec::new(),
@@ -123,6 +127,7 @@ impl Clients {
             Some((*zone, lock.key.clone(), metadata.version))
         });
         self.written = written.collect();
+        self.taint_candidates = TaintCandidates::from_observation(at);
         self.update_callers(at);
         self.known.tickets.sort_by_key(|(zone, id)| {
             let view = at.ticket(*zone, *id);
@@ -309,11 +314,8 @@ impl Clients {
                 self.command_from(sender, zone_of(*zone), Operation::Resize { key, capacity })
             }
             RequestSpec::Write(writing) => return self.write_command(writing),
-            RequestSpec::Access(choice) => command(
-                zone_of(0),
-                RetryIdentity::None,
-                self.access_operation(*choice),
-            ),
+            RequestSpec::Taint(spec) => return self.taint_command(spec),
+            RequestSpec::Access(choice) => self.access_command(*choice),
             RequestSpec::Pass {
                 sender,
                 grant,
@@ -492,18 +494,19 @@ impl Clients {
     }
 
     /// The zone is open most of the time. Otherwise little else would happen.
-    fn access_operation(&self, choice: u8) -> Operation {
+    fn access_command(&self, choice: u8) -> Command {
         let access = match choice {
             0 => Access::Draining,
             1 => Access::Frozen,
             _ => Access::Open,
         };
         let name = "default".to_owned();
-        Operation::Configure(Configure {
+        let configure = Operation::Configure(Configure {
             expect: self.configured,
             by: "olga".to_owned(),
             change: Change::Access { name, access },
-        })
+        });
+        command(zone_of(0), RetryIdentity::None, configure)
     }
 
     /// One of the last grants, the one that is being changed, an old one, or one that never

@@ -39,12 +39,14 @@ pub(crate) const EVENT_NAMES: &[&str] = &[
     "not handed on: no-such-ticket",
     "not handed on: not-held",
     "not handed on: revoked",
+    "not handed on: tainted",
     "not handed on: zone-closed",
     "offered",
     "opened",
     "passed",
     "queued",
     "queued: one of many",
+    "refused: a plain write on a prefix",
     "refused: all of many are tainted",
     "refused: config-moved",
     "refused: converting",
@@ -166,6 +168,10 @@ fn special_name(request: &Command, answer: &Answer) -> Option<&'static str> {
         (Operation::Transfer { .. }, Refusal::Revoked) => "not handed on: revoked",
         (Operation::Transfer { .. }, Refusal::ZoneClosed) => "not handed on: zone-closed",
         (Operation::Transfer { .. }, Refusal::NoSuchTicket) => "not handed on: no-such-ticket",
+        (Operation::Transfer { .. }, Refusal::Tainted { .. }) => "not handed on: tainted",
+        (Operation::Write(write), Refusal::Invalid { .. }) if write.key.path_prefix().is_some() => {
+            "refused: a plain write on a prefix"
+        }
         (Operation::Acquire(_), Refusal::Deadlock { .. }) if !in_session => {
             "refused: deadlock of a claim without a session"
         }

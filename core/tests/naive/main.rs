@@ -16,6 +16,7 @@
 //! | `zone_isolation` | the same histories beside a zone with a backlog |
 //! | `seeds` | which histories are drawn |
 //! | `event_names` | the names of all events |
+//! | `taint_cases` | the names of what a change of taints does to waiting claims |
 //! | `work` | the same for limits and work queues, with a model and steps of its own |
 
 mod clients;
@@ -27,5 +28,6 @@ mod observe;
 mod run;
 mod seeds;
 mod strategy;
+mod taint_cases;
 mod work;
 mod zone_isolation;

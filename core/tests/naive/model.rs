@@ -42,6 +42,7 @@
 //!   it: a renewal may still save it. `verify` reports that it does not hold the lock.
 //! - A claim whose taints are removed returns like one that was passed over: if it would close a
 //!   deadlock at its old turn, it goes last, and is refused if that does not help.
+//! - If a taint withdraws an offer that has outlasted its wait, the claim ends at once.
 //! - A claim for any lock drops a repaired lock for good if that is shared in another way by then, or
 //!   if the zone has no room.
 

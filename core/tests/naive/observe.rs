@@ -2,6 +2,7 @@
 
 use core::time::Duration;
 use tenure_core::base::ids::{SessionId, TicketId, ZoneId};
+use tenure_core::base::limits::TAINTED_PREFIXES_MAX;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::machine::{LockView, Machine, TicketView};
 use tenure_core::protocol::key::Key;
@@ -23,6 +24,8 @@ pub(crate) struct Observation {
     pub(crate) now: u64,
     pub(crate) locks: Vec<(ZoneId, LockView)>,
     pub(crate) tickets: Vec<(ZoneId, TicketId, TicketView)>,
+    /// The claims that were moved behind all others at this time, because of a deadlock.
+    pub(crate) moved_last: Vec<TicketId>,
     /// The living sessions.
     pub(crate) sessions: Vec<(ZoneId, SessionId)>,
 }
@@ -38,6 +41,11 @@ impl Observation {
             for key in &known.keys {
                 let lock = query::inspect_lock(machine, *zone, key, now);
                 seen.locks.push((*zone, lock));
+                // Such a claim counts as if it came a nanosecond from now.
+                let later = now.plus(Duration::from_millis(1));
+                let waiters = query::inspect_lock(machine, *zone, key, later).waiters;
+                let moved = waiters.iter().filter(|it| it.waiting_ms == 0);
+                seen.moved_last.extend(moved.map(|it| it.ticket));
             }
             for (_, id) in known.tickets.iter().filter(|(of, _)| of == zone) {
                 if let Some(view) = machine.ticket_view(*zone, *id) {
@@ -57,6 +65,8 @@ impl Observation {
     pub(crate) fn sorted(mut self) -> Self {
         self.tickets.sort_by_key(|(zone, id, _)| (*zone, *id));
         self.sessions.sort_unstable();
+        self.moved_last.sort_unstable();
+        self.moved_last.dedup();
         for (_, lock) in &mut self.locks {
             lock.holders.sort_by_key(|holder| holder.fence);
             lock.delays.sort_by_key(|lost| lost.fence);
@@ -67,6 +77,7 @@ impl Observation {
     /// Removes everything that changes with time alone.
     pub(crate) fn without_time(mut self) -> Self {
         self.now = 0;
+        self.moved_last.clear();
         for (_, lock) in &mut self.locks {
             for holder in &mut lock.holders {
                 holder.held_ms = 0;
@@ -132,7 +143,7 @@ pub(crate) fn check_reads_agree(
 ) -> Result<(), String> {
     for zone in &known.zones {
         let listing = query::Listing {
-            limit: known.keys.len() + 1,
+            limit: known.keys.len() + TAINTED_PREFIXES_MAX + 1,
             ..query::Listing::default()
         };
         let page = query::list_locks(machine, *zone, &listing, later);

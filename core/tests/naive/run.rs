@@ -7,7 +7,10 @@ use crate::invariants::{self, Ledger, Violation};
 use crate::model::Model;
 use crate::observe::{Observation, check_reads_agree};
 use crate::seeds::{config, fixed_runner};
-use crate::strategy::{self, RequestSpec, Sender, Step, TimeGap, TimedRequest};
+use crate::strategy::{
+    self, RequestSpec, Sender, Step, TaintSpec, TaintTarget, TimeGap, TimedRequest,
+};
+use crate::taint_cases::{TAINT_CASES, taint_cases};
 use core::sync::atomic::AtomicU32;
 use core::sync::atomic::Ordering::Relaxed;
 use core::time::Duration;
@@ -17,6 +20,7 @@ use proptest::test_runner::TestCaseError;
 use std::collections::BTreeMap;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{ClusterId, NodeId, Seed, Slot, ZoneId};
+use tenure_core::base::limits::TAINTED_PREFIXES_MAX;
 use tenure_core::config::{Member, SharedConfig};
 use tenure_core::machine::snapshot::{SnapshotRestorer, SnapshotSlice};
 use tenure_core::machine::{Limits, Machine};
@@ -156,6 +160,9 @@ impl World {
             after: &after,
             settled,
         };
+        for case in taint_cases(&seen) {
+            *self.coverage.entry(case).or_default() += 1;
+        }
         self.ledger.check(&seen)?;
         let audit = self.machine.audit();
         let details = || format!("{audit:?}");
@@ -382,7 +389,8 @@ proptest! {
 fn every_answer_is_met() {
     let mut runner = fixed_runner();
     let mut coverage = Coverage::new();
-    for nth in 0..200 {
+    let expected = [EVENT_NAMES, TAINT_CASES].concat();
+    for nth in 0..600 {
         let level = [Level::LATEST, Level::FIRST, Level::LATEST, Level::IN_TIME][nth % 4];
         let tree = strategy::steps(200..300).new_tree(&mut runner);
         let steps = tree.expect("a drawing").current();
@@ -391,11 +399,38 @@ fn every_answer_is_met() {
         for (word, count) in one.coverage {
             *coverage.entry(word).or_default() += count;
         }
-        if EVENT_NAMES.iter().all(|word| coverage.contains_key(*word)) {
+        if expected.iter().all(|word| coverage.contains_key(*word)) {
             return;
         }
     }
     let is_missing = |word: &&&str| !coverage.contains_key(**word);
-    let missing: Vec<_> = EVENT_NAMES.iter().filter(is_missing).collect();
+    let missing: Vec<_> = expected.iter().filter(is_missing).collect();
     panic!("{missing:?} never occur, but {coverage:#?}");
+}
+
+#[test]
+fn a_zone_has_room_for_a_limited_number_of_tainted_prefixes() {
+    let taint = |prefix, taints| {
+        let spec = RequestSpec::Taint(TaintSpec {
+            sender: Sender::Anonymous,
+            target: TaintTarget::Prefix(prefix),
+            taints,
+        });
+        Step::Batch {
+            gap: TimeGap::Millis(0),
+            requests: vec![TimedRequest { spec, until: None }],
+        }
+    };
+    let extra = u8::try_from(TAINTED_PREFIXES_MAX).expect("a small number");
+    let mut steps = Vec::from_iter((0..=extra).map(|prefix| taint(prefix, 1)));
+    steps.extend([
+        taint(0, 2),
+        Step::Restart,
+        taint(extra, 1),
+        taint(0, 0),
+        taint(extra, 1),
+    ]);
+    let world = run(Level::LATEST, Limits::default(), true, &steps);
+    let world = world.unwrap_or_else(|Violation(promise, details)| panic!("{promise}: {details}"));
+    assert_eq!(world.coverage["refused: quota of tainted prefixes"], 2);
 }

@@ -10,7 +10,7 @@ mod contention;
 mod metadata;
 
 use core::fmt;
-pub(crate) use metadata::WriteSpec;
+pub(crate) use metadata::{TaintSpec, TaintTarget, WriteSpec};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use tenure_core::base::feature_level::Level;
@@ -189,6 +189,7 @@ pub(crate) enum RequestSpec {
         capacity: u8,
     },
     Write(WriteSpec),
+    Taint(TaintSpec),
     /// An operator closes or opens the first zone.
     Access(u8),
     /// A storage checks a fence at a gate, or removes the gate.
@@ -345,6 +346,7 @@ fn request(mood: Contention) -> impl Strategy<Value = RequestSpec> {
         50 => acquiring_request(mood).boxed(),
         mood.end_weight(20) => sustaining_request(mood).boxed(),
         mood.end_weight(24) => ending_request(mood).boxed(),
+        7 => metadata::taint_spec(mood).prop_map(RequestSpec::Taint).boxed(),
     ]
 }
 

@@ -28,7 +28,8 @@ impl Ledger {
                 self.on_renewal(command, answer)?;
             }
         }
-        for event in step.events {
+        for (at, event) in step.events.iter().enumerate() {
+            self.end_min_hold_time_if_forced(step, &step.events[at..]);
             match event {
                 Event::Answered { command_id, answer } => {
                     let command = command_of(step, *command_id);
@@ -154,10 +155,6 @@ impl Ledger {
                 hard: false,
                 ..
             } => self.on_revoked(step, command, *fence, *remaining_ms),
-            Answer::Forced { fence, .. } => {
-                self.end_min_hold_time(zone, *fence);
-                Ok(())
-            }
             _ => Ok(()),
         }
     }
@@ -348,10 +345,11 @@ impl Ledger {
         waiting.ends = waiting.offer_ends(now, level, boots);
         waiting.offered = true;
         waiting.callers.are_away = false;
-        if self.review.concerns(ticket) {
-            waiting.rejoin_all_queues();
+        // If a taint withdraws the offer in this entry, the reads do not show which lock it was for.
+        match self.review.concerns(ticket) {
+            true => waiting.rejoin_all_queues(),
+            false => waiting.leave_other_queues(step),
         }
-        waiting.leave_other_queues(step);
         let outlives = waiting.session.is_none() || waiting.life == Lifetime::Static;
         ensure(
             outlives,

@@ -4,7 +4,7 @@
 use super::{Checked, Ledger, LiveGrant, Step, ensure};
 use crate::model::compatible;
 use tenure_core::base::ids::{Fence, ZoneId};
-use tenure_core::protocol::answer::Grant;
+use tenure_core::protocol::answer::{Answer, Event, Grant};
 use tenure_core::protocol::command::{Command, Operation};
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::LockSet;
@@ -59,8 +59,24 @@ impl Ledger {
         }
     }
 
+    /// Applies the next answer among these events if it is that of a force. The grants that a force allows
+    /// come before its answer.
+    pub(super) fn end_min_hold_time_if_forced(&mut self, step: &Step<'_>, events: &[Event]) {
+        if let Some(event) = events
+            .iter()
+            .find(|it| matches!(it, Event::Answered { .. }))
+            && let Event::Answered { answer, .. } = event
+            && let Answer::Forced {
+                fence, hard: true, ..
+            } = answer
+            && let Some(command) = step.input.command_of(event)
+        {
+            self.end_min_hold_time(command.zone, *fence);
+        }
+    }
+
     /// Records that an operator has forced this fence. Of a released grant only the lock delay is left.
-    pub(super) fn end_min_hold_time(&mut self, zone: ZoneId, fence: Fence) {
+    fn end_min_hold_time(&mut self, zone: ZoneId, fence: Fence) {
         let floor = self.grace_floor();
         let mut all = self.delayed.iter_mut();
         if let Some(delayed) = all.find(|it| (it.zone, it.fence) == (zone, fence)) {

@@ -148,6 +148,8 @@ impl Ledger {
                 (None, Some(grant)) => grant.parts.of(&lock.key).is_some(),
                 (None, None) => who.is_some_and(|who| {
                     let view = step.after.ticket(zone, who);
+                    // A taint may have withdrawn the offer, which was for another lock.
+                    let view = view.filter(|view| view.offered || !self.review.concerns(who));
                     view.is_some_and(|view| view.parts.of(&lock.key).is_some())
                 }),
             };

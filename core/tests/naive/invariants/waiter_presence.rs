@@ -71,14 +71,9 @@ impl WaitingClaim {
 
     /// A claim returns. If a session would deadlock otherwise, it is the last one from then on.
     pub(super) fn allow_last_position(&mut self, step: &Step<'_>, now: u64) {
-        let arrival = &mut self.arrival;
-        let mut lines = step.after.locks.iter().flat_map(|(_, lock)| &lock.waiters);
-        let is_last = lines.any(|one| {
-            let arrived_before = arrival.at + MS <= now || one.priority != arrival.priority;
-            one.ticket == self.id && one.waiting_ms == 0 && arrived_before
-        });
-        if is_last {
-            (arrival.at, arrival.priority) = (now + 1, 0);
+        if step.after.moved_last.contains(&self.id) {
+            self.arrival.at = now + 1;
+            self.arrival.priority = 0;
         }
     }
 }

@@ -42,11 +42,12 @@ impl Ticket {
         self.tolerates = Some(claim.tolerates.clone());
         let is_skipped = |part: &&Part| self.parts.of(&part.key).is_none();
         self.skipped = claim.parts.iter().filter(is_skipped).cloned().collect();
-        if !self.skipped.is_empty() {
+        if self.any.is_some() || !self.skipped.is_empty() {
             self.wait_for_any();
         }
     }
 
+    /// Makes it a waiting claim for any of its locks. It tries them in the order of their keys.
     pub(super) fn wait_for_any(&mut self) {
         self.any = Some(self.parts.first().key.clone());
     }

@@ -66,22 +66,7 @@ impl Zone {
             Operation::ExpireOffer { ticket, until } => {
                 self.expire_offer(*ticket, until.as_nanos(), now)
             }
-            Operation::CallerLeft {
-                ticket,
-                last,
-                returns,
-            } => {
-                let last = CommandId {
-                    seq: *last,
-                    ..command.command_id
-                };
-                if !self.tracks_presence_of(*ticket) {
-                    return Answer::Refused(Refusal::NoSuchTicket);
-                }
-                self.on_client_left(*ticket, last, *returns, (now, limits), seen, emitted);
-                self.serve(now, limits, seen, emitted);
-                self.answer_report(*ticket, reported)
-            }
+            Operation::CallerLeft { .. } => self.caller_left(command, now, limits, seen, emitted),
             Operation::Unheard(undelivered) => {
                 let request = CommandId {
                     seq: undelivered.request,
@@ -97,7 +82,6 @@ impl Zone {
             Operation::Kill(kill) => self.kill_session(kill, now, seen, emitted),
             Operation::Convert(convert) => self.convert(command, convert, now, limits, reported),
             Operation::Force(force) => self.force(force, now, limits, reported, emitted),
-            Operation::Write(write) if is_plain_write_on_prefix(write) => invalid(reported),
             Operation::Write(_) | Operation::TaintPrefix { .. } => {
                 let write = write_of(&command.operation).expect("it writes");
                 let answer = self.write(&write, limits, reported);
@@ -108,6 +92,34 @@ impl Zone {
             Operation::Configure(_) => panic!("it is about no zone"),
             other => panic!("no model of {other:?}: `work` has that of limits and queues"),
         }
+    }
+
+    fn caller_left(
+        &mut self,
+        command: &Command,
+        now: Nanos,
+        limits: &Limits,
+        seen: &MachineChoices<'_>,
+        emitted: &mut Vec<Event>,
+    ) -> Answer {
+        let Operation::CallerLeft {
+            ticket,
+            last,
+            returns,
+        } = command.operation
+        else {
+            panic!("it reports no client");
+        };
+        let last = CommandId {
+            seq: last,
+            ..command.command_id
+        };
+        if !self.tracks_presence_of(ticket) {
+            return Answer::Refused(Refusal::NoSuchTicket);
+        }
+        self.on_client_left(ticket, last, returns, (now, limits), seen, emitted);
+        self.serve(now, limits, seen, emitted);
+        self.answer_report(ticket, seen.answer(command.command_id))
     }
 
     pub(super) fn release(
@@ -469,12 +481,9 @@ fn has_valid_modes(parts: &LockSet) -> bool {
 fn is_valid_write(write: &Write) -> bool {
     let has_content = write.value.is_some() || write.labels.is_some() || write.taints.is_some();
     let value = write.value.as_ref().map_or(0, Bytes::len);
-    has_content && value <= VALUE_BYTES_MAX
-}
-
-/// Only `TaintPrefix` changes the taints of a prefix, since it needs more permission.
-fn is_plain_write_on_prefix(write: &Write) -> bool {
-    write.taints.is_some() && write.key.path_prefix().is_some()
+    // Only `TaintPrefix` changes these, since it needs more permission.
+    let taints_prefix = write.taints.is_some() && write.key.path_prefix().is_some();
+    has_content && !taints_prefix && value <= VALUE_BYTES_MAX
 }
 
 /// Whether a command that takes something from a client gives a reason.

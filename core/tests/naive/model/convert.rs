@@ -30,11 +30,7 @@ impl Zone {
         let Some(grant) = all.find(|one| one.fence == fence && has_all(one)).cloned() else {
             return Answer::Refused(Refusal::NotHeld);
         };
-        let is_less = |part: &Part| {
-            let held = grant.parts.of(&part.key);
-            held.is_some_and(|held| is_covered(held.mode, part.mode))
-        };
-        let is_less = convert.parts.iter().all(is_less);
+        let is_less = is_downgrade(&grant.parts, &convert.parts);
         let mut reasons = self.conversion_refusals(&grant, &convert.parts);
         // The holder of a revoked grant may change it to less, but not to more.
         if grant.revoked.is_some() && !is_less {
@@ -272,4 +268,12 @@ fn after_conversion(parts: &LockSet, changed: &LockSet) -> LockSet {
     let parts = parts.iter();
     let parts = parts.map(|part| changed.of(&part.key).unwrap_or(part).clone());
     LockSet::new(parts.collect()).expect("a claim stays one")
+}
+
+/// Whether the held modes cover all requested ones.
+fn is_downgrade(held: &LockSet, requested: &LockSet) -> bool {
+    requested.iter().all(|part| {
+        let held = held.of(&part.key);
+        held.is_some_and(|held| is_covered(held.mode, part.mode))
+    })
 }

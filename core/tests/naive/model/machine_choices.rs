@@ -62,8 +62,14 @@ impl<'a> MachineChoices<'a> {
         first == Some(true)
     }
 
-    /// The locks that a waiting claim was granted, or is offered.
+    /// The locks that a waiting claim was granted, or is offered. Nothing shows those of an offer that
+    /// another one replaces later in the entry.
     pub(super) fn locks_of(&self, of: TicketId) -> Option<&'a LockSet> {
+        let offer = Event::Offered { ticket: of };
+        let (so_far, later) = self.all.split_at(self.by_now);
+        if so_far.contains(&offer) && later.contains(&offer) {
+            return None;
+        }
         if let Some(Answer::Granted(grant)) = self.end_of(of) {
             return Some(&grant.parts);
         }

@@ -1,7 +1,8 @@
 //! The beginning of a history: clients with one thread come, and soon wait for each other.
 
 use super::{
-    Claim, Contention, RequestNumber, RequestSpec, Sender, Step, TimeGap, TimedRequest, step,
+    Claim, Contention, RequestNumber, RequestSpec, Sender, Server, Step, TaintSpec, TaintTarget,
+    TimeGap, TimedRequest, server, step,
 };
 use proptest::collection::vec;
 use proptest::option;
@@ -12,7 +13,13 @@ const CROWD: usize = 30;
 
 /// Mostly nothing ends and no time passes.
 pub(super) fn contention_steps() -> impl Strategy<Value = Vec<Step>> {
-    let knot = prop_oneof![8 => deadlock_steps(), 1 => queued_reentry_steps(), 1 => shrinking_capacity_steps()];
+    let knot = prop_oneof![
+        12 => deadlock_steps(),
+        3 => queued_reentry_steps(),
+        2 => shrinking_capacity_steps(),
+        3 => return_into_deadlock_steps(),
+        8 => tainted_pool_steps().boxed(),
+    ];
     let crowd = (option::of(knot), vec(step(Contention::Crowd), 0..CROWD));
     let some = crowd.prop_map(|(knot, rest)| {
         let come = batch((1..4).map(|name| open(name, false)).collect());
@@ -102,15 +109,117 @@ fn shrinking_capacity_steps() -> impl Strategy<Value = Vec<Step>> {
     Just(steps)
 }
 
+/// A claim for two locks is set aside by a taint of the second. The holder of the first one tolerates the
+/// taint, and waits ahead of it. When the taint is removed, the claim would close a cycle at its old turn.
+fn return_into_deadlock_steps() -> impl Strategy<Value = Vec<Step>> {
+    let sender = prop_oneof![Just(Sender::Anonymous), Just(session(2))];
+    (sender, 0u8..NONE).prop_map(|(sender, priority)| {
+        let tolerant = Claim {
+            tolerates: TAINT,
+            ..plain_claim(session(0), vec![(1, EXCLUSIVE)])
+        };
+        let specs = [
+            claim(session(0), vec![(0, EXCLUSIVE)], NONE),
+            claim(session(1), vec![(1, EXCLUSIVE)], NONE),
+            claim(sender, vec![(0, EXCLUSIVE), (1, EXCLUSIVE)], priority),
+            taint(TaintTarget::Lock(1), TAINT),
+            RequestSpec::Acquire(tolerant),
+            taint(TaintTarget::Lock(1), 0),
+        ];
+        specs.into_iter().map(|spec| batch(vec![spec])).collect()
+    })
+}
+
+/// The locks of a pool are held, and claims wait for any of them. Locks become free while taints come and
+/// go.
+fn tainted_pool_steps() -> impl Strategy<Value = Vec<Step>> {
+    let request = prop_oneof![
+        4 => pool_claim(),
+        4 => (pool_taint_target(), 1u8..3).prop_map(|(target, taints)| taint(target, taints)),
+        4 => (0u8..4).prop_map(|nth| taint(TaintTarget::Tainted(nth), 0)),
+        3 => (0u8..3).prop_map(|grant| RequestSpec::Release { sender: Sender::Anonymous, grant, key: 0, all: true }),
+        1 => (0u8..2, server()).prop_map(|(ticket, by)| RequestSpec::Confirm { ticket, by }),
+        1 => (0u8..3, server(), any::<bool>())
+            .prop_map(|(ticket, by, returns)| RequestSpec::Left { ticket, by, last: 0, returns }),
+        1 => (0u8..3, 0u8..3)
+            .prop_map(|(grant, ticket)| RequestSpec::Transfer { sender: Sender::Anonymous, grant, key: 0, ticket }),
+    ].boxed();
+    // The shortest wait ends during an offer.
+    let gap = prop_oneof![8 => Just(0), 1 => Just(400)];
+    let requests = prop_oneof![
+        8 => vec(request.clone(), 1),
+        4 => vec(request, 2..4),
+        2 => confirmation_during_review(),
+    ];
+    let step = (gap, requests).prop_map(|(gap_ms, requests)| batch_after(gap_ms, requests));
+    (vec(pool_claim(), 1..4), vec(step, 0..CROWD)).prop_map(|(claims, rest)| {
+        let holders = POOL.map(|key| claim(Sender::Anonymous, vec![(key, EXCLUSIVE)], NONE));
+        let first = [batch(holders.to_vec()), batch(claims)];
+        first.into_iter().chain(rest).collect()
+    })
+}
+
+/// An offered lock is tainted while the review of another taint may be running, and the offer is confirmed
+/// before the review can reach it.
+fn confirmation_during_review() -> impl Strategy<Value = Vec<RequestSpec>> {
+    (1u8..5, 1u8..3).prop_map(|(other_taints, node)| {
+        let by = Server { node, late: 0 };
+        vec![
+            taint(TaintTarget::Prefix(UNUSED_PREFIX), other_taints),
+            taint(TaintTarget::Offered(0), TAINT),
+            RequestSpec::Confirm { ticket: 0, by },
+        ]
+    })
+}
+
+/// A claim for some locks of the pool, mostly for any of them.
+fn pool_claim() -> impl Strategy<Value = RequestSpec> {
+    let sender = prop_oneof![
+        Just(Sender::Anonymous),
+        Just(Sender::Named),
+        (0u8..3).prop_map(session)
+    ];
+    let keys = proptest::sample::subsequence(POOL.to_vec(), 1..=POOL.len());
+    let times = (0u8..4, prop_oneof![3 => Just(LONG), 1 => Just(SHORT)]);
+    (sender, keys, times, 0u8..6, 0u8..8).prop_map(
+        |(sender, keys, (life, wait), any, tolerates)| {
+            let parts = keys.into_iter().map(|key| (key, EXCLUSIVE)).collect();
+            RequestSpec::Acquire(Claim {
+                life,
+                wait,
+                any,
+                tolerates,
+                ..plain_claim(sender, parts)
+            })
+        },
+    )
+}
+
+fn pool_taint_target() -> impl Strategy<Value = TaintTarget> {
+    prop_oneof![
+        (0u8..8).prop_map(TaintTarget::Awaited),
+        (0u8..2).prop_map(TaintTarget::Offered),
+        (1u8..3).prop_map(TaintTarget::Prefix),
+    ]
+}
+
 // Drawn numbers and their meaning, as `clients` reads them.
 const EXCLUSIVE: u8 = 0;
 const SHARED: u8 = 6;
+const POOL: [u8; 3] = [0, 1, 3];
+const SHORT: u8 = 2;
 const LONG: u8 = 7;
+const TAINT: u8 = 1;
+const UNUSED_PREFIX: u8 = 4;
 /// No priority, no lock delay, and all of the locks.
 const NONE: u8 = 11;
 
 fn batch(requests: Vec<RequestSpec>) -> Step {
-    let gap = TimeGap::Millis(0);
+    batch_after(0, requests)
+}
+
+fn batch_after(gap_ms: u64, requests: Vec<RequestSpec>) -> Step {
+    let gap = TimeGap::Millis(gap_ms);
     let requests = requests
         .into_iter()
         .map(|spec| TimedRequest { spec, until: None });
@@ -135,8 +244,23 @@ const fn session(nth: u8) -> Sender {
     Sender::Session { nth, number }
 }
 
-const fn claim(sender: Sender, parts: Vec<(u8, u8)>, priority: u8) -> RequestSpec {
+const fn taint(target: TaintTarget, taints: u8) -> RequestSpec {
+    RequestSpec::Taint(TaintSpec {
+        sender: Sender::Anonymous,
+        target,
+        taints,
+    })
+}
+
+fn claim(sender: Sender, parts: Vec<(u8, u8)>, priority: u8) -> RequestSpec {
     RequestSpec::Acquire(Claim {
+        priority,
+        ..plain_claim(sender, parts)
+    })
+}
+
+const fn plain_claim(sender: Sender, parts: Vec<(u8, u8)>) -> Claim {
+    Claim {
         owner: NONE,
         sender,
         zone: 0,
@@ -145,8 +269,8 @@ const fn claim(sender: Sender, parts: Vec<(u8, u8)>, priority: u8) -> RequestSpe
         wait: LONG,
         reentrant: false,
         delay: NONE,
-        priority,
+        priority: NONE,
         any: NONE,
         tolerates: 0,
-    })
+    }
 }

@@ -37,3 +37,46 @@ pub(super) fn write_spec(mood: Contention) -> impl Strategy<Value = WriteSpec> {
         },
     )
 }
+
+/// An operator replaces the taints of a lock or of a prefix.
+#[derive(Clone, Debug)]
+pub(crate) struct TaintSpec {
+    pub(crate) sender: Sender,
+    pub(crate) target: TaintTarget,
+    /// Zero removes them.
+    pub(crate) taints: u8,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum TaintTarget {
+    Lock(u8),
+    /// A lock for which a claim waits.
+    Awaited(u8),
+    /// A lock that is offered to a claim.
+    Offered(u8),
+    /// A lock or a prefix that has taints.
+    Tainted(u8),
+    Prefix(u8),
+    /// The lock that stands for a prefix. It refuses a plain write.
+    KeyOfPrefix,
+}
+
+/// Most taints are soon removed, so that the claims that they have set aside still wait.
+pub(super) fn taint_spec(mood: Contention) -> impl Strategy<Value = TaintSpec> {
+    let target = prop_oneof![
+        8 => (0u8..8).prop_map(TaintTarget::Awaited),
+        8 => (0u8..4).prop_map(TaintTarget::Offered),
+        2 => (0u8..8).prop_map(TaintTarget::Tainted),
+        8 => (0u8..5).prop_map(TaintTarget::Prefix),
+        1 => Just(TaintTarget::KeyOfPrefix),
+    ];
+    let change = prop_oneof![
+        1 => (target, 1u8..5),
+        3 => ((0u8..8).prop_map(TaintTarget::Tainted), Just(0)),
+    ];
+    (sender(mood), change).prop_map(|(sender, (target, taints))| TaintSpec {
+        sender,
+        target,
+        taints,
+    })
+}

@@ -31,7 +31,7 @@ pub(super) const PAIRS: [&str; 5] = [
 pub(super) const SELECTED: [&str; 2] = [r#"repo="web""#, r#"user="bob""#];
 
 /// Names and groups. The last three conflict with others.
-const LIMITS: [(&str, &str); 11] = [
+const LIMITS: [(&str, &str); 14] = [
     ("repo", "repo"),
     ("user", "user"),
     ("web", r#"repo="web", user"#),
@@ -40,6 +40,9 @@ const LIMITS: [(&str, &str); 11] = [
     ("repo/bob", r#"user="bob""#),
     ("user/api", r#"repo="api""#),
     ("queue/api", r#"repo="api""#),
+    ("rate", "repo"),
+    ("rate/bob", r#"user="bob""#),
+    ("rate-of-items", "_queue"),
     ("twin", "repo"),
     ("user", "user, repo"),
     ("web/api", r#"repo="api""#),
@@ -137,7 +140,7 @@ impl Clients {
             Verb::Release | Verb::Renew | Verb::Force | Verb::Done | Verb::Fail => {
                 self.grant_operation(verb, dice)?
             }
-            Verb::Convert | Verb::Transfer => self.grant_operation(verb, dice)?,
+            Verb::Adopt | Verb::Convert | Verb::Transfer => self.grant_operation(verb, dice)?,
             Verb::Open | Verb::Close | Verb::Kill => self.session_operation(verb, dice)?,
             Verb::Push => self.push(dice),
             Verb::Retry | Verb::Drop => {
@@ -275,6 +278,7 @@ impl Clients {
         Some(match verb {
             Verb::Release => Operation::Release { key, fence, all },
             Verb::Renew => Operation::Renew { key, fence, ttl_ms },
+            Verb::Adopt => Operation::Adopt { key, fence },
             Verb::Done => Operation::Complete { key, fence },
             Verb::Fail => Operation::FailAttempt { key, fence },
             Verb::Transfer => {
@@ -318,19 +322,11 @@ const NEW_KEY: RetryIdentity = RetryIdentity::Key(RequestId::new(0));
 fn operator_operation(verb: Verb, dice: &mut Dice, machine: &Machine) -> Operation {
     let (name, group) = dice.one_of(LIMITS);
     match verb {
-        Verb::SetLimit => Operation::SetLimit {
-            name: name.to_owned(),
-            group: Group::from_text(group).expect("a group"),
-            max: Some(dice.one_of([0, 1, 1, 1, 2, 2, 2, 2, 3, 3, 3, 4]))
-                .filter(|_| !dice.one_in(8)),
-        },
+        Verb::SetLimit => set_limit(name, group, dice),
         Verb::RemoveLimit => Operation::RemoveLimit {
             name: name.to_owned(),
         },
-        Verb::Taint => Operation::Write(Write {
-            taints: Some(taints(dice.one_in(4))),
-            ..Write::on(channel(dice))
-        }),
+        Verb::Taint => write_taints(dice),
         Verb::Resize => Operation::Resize {
             key: path("pool"),
             capacity: dice.one_of([1, 2, 3]),
@@ -348,6 +344,40 @@ fn operator_operation(verb: Verb, dice: &mut Dice, machine: &Machine) -> Operati
             })
         }
     }
+}
+
+/// Mostly the name tells whether it is a rate.
+fn set_limit(name: &str, group: &str, dice: &mut Dice) -> Operation {
+    let has_period = name.starts_with("rate") != dice.one_in(10);
+    let name = name.to_owned();
+    let group = Group::from_text(group).expect("a group");
+    let max = Some(dice.one_of([0, 1, 1, 1, 2, 2, 2, 2, 3, 3, 3, 4])).filter(|_| !dice.one_in(8));
+    if !has_period {
+        return Operation::SetLimit { name, group, max };
+    }
+    Operation::SetRateLimit {
+        name,
+        group,
+        max,
+        period_ms: dice.one_of([2000, 2000, 2000, 700]),
+    }
+}
+
+/// Mostly on a channel, or else on an ordinary lock or on all paths.
+fn write_taints(dice: &mut Dice) -> Operation {
+    let taints = taints(dice.one_in(3));
+    if dice.one_in(8) {
+        let prefix = Key::for_path_prefix("").expect("a prefix");
+        return Operation::TaintPrefix { prefix, taints };
+    }
+    let key = match dice.one_in(4) {
+        true => path("a"),
+        false => channel(dice),
+    };
+    Operation::Write(Write {
+        taints: Some(taints),
+        ..Write::on(key)
+    })
 }
 
 fn next_item(dice: &mut Dice) -> LockSet {

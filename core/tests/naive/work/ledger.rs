@@ -4,6 +4,7 @@
 mod claims;
 mod grant_checks;
 mod item_accounting;
+mod rates;
 mod state_checks;
 mod withdrawals;
 
@@ -12,9 +13,11 @@ use super::limits::{Need, Rules};
 use super::{MS, Pace, ZONE};
 use crate::input::Input;
 use crate::invariants::{Checked, ensure};
+use crate::model::taints::write_of;
 use crate::run::{Coverage, check_same};
 use claims::{Claim, Worker};
 use item_accounting::Accounts;
+use rates::SpentPermits;
 use tenure_core::base::ids::{Fence, ItemId, SessionId};
 use tenure_core::machine::Machine;
 use tenure_core::protocol::answer::{Answer, Event, Loss, Refusal};
@@ -49,8 +52,10 @@ pub(super) struct Ledger {
     /// Only at a calm pace.
     items: Items,
     accounts: Accounts,
+    /// The locks, channels and prefixes that have the taint.
     tainted: Vec<Key>,
     held: Vec<LiveGrant>,
+    spent: Vec<SpentPermits>,
     waiting: Vec<Claim>,
     /// For each channel that the round robin of a worker took, those that it could have taken at each of its turns since.
     overdue: Vec<(Turn, Option<Vec<Key>>)>,
@@ -69,6 +74,7 @@ impl Ledger {
             accounts: Accounts::default(),
             tainted: Vec::new(),
             held: Vec::new(),
+            spent: Vec::new(),
             waiting: Vec::new(),
             overdue: Vec::new(),
             is_in_order: false,
@@ -97,6 +103,7 @@ impl Ledger {
         self.items.advance_to(now);
         self.held
             .retain(|held| held.free_from.is_none_or(|from| from > now));
+        self.return_spent_permits();
         let mut rest = events;
         while !rest.is_empty() {
             let count = rest.iter().take_while(|it| input.command_of(it).is_none());
@@ -134,7 +141,15 @@ impl Ledger {
         }
         let operation = &command.operation;
         let expected = match operation {
-            Operation::SetLimit { name, group, max } => Some(self.rules.set(name, group, *max)),
+            Operation::SetLimit { name, group, max } => {
+                Some(self.rules.set(name, group, *max, None))
+            }
+            Operation::SetRateLimit {
+                name,
+                group,
+                max,
+                period_ms,
+            } => Some(self.rules.set(name, group, *max, Some(*period_ms))),
             Operation::RemoveLimit { name } => Some(self.rules.remove(name)),
             _ if self.pace == Pace::Calm => self.apply_item_command(operation, answer),
             _ => None,
@@ -158,7 +173,11 @@ impl Ledger {
                 let own: Vec<Fence> = own.map(|held| held.fence).collect();
                 own.into_iter().try_for_each(|fence| self.release(fence))?;
             }
-            (Operation::Write(write), _) => {
+            (Operation::Adopt { fence, .. }, Answer::Granted(grant)) => {
+                self.adopt(*fence, grant.fence)?;
+            }
+            (Operation::Write(_) | Operation::TaintPrefix { .. }, _) => {
+                let write = write_of(operation).expect("it writes");
                 let has_taint = write.taints.as_ref().is_some_and(|it| !it.is_empty());
                 self.on_taints_written(&write.key, has_taint);
             }
@@ -194,6 +213,19 @@ impl Ledger {
                 self.items.retry_or_drop(*item, retries, &offered)
             }
             _ => return None,
+        })
+    }
+
+    /// The new grant has the permits of the old one, and spends no rate again.
+    fn adopt(&mut self, old: Fence, new: Fence) -> Checked {
+        let is_held = |held: &&mut LiveGrant| held.fence == old && held.free_from.is_none();
+        let found = self.held.iter_mut().find(is_held);
+        let was_held = found.map(|held| held.fence = new);
+        if self.spent.iter().any(|spent| spent.fence == old) {
+            self.count_coverage("a grant is adopted within the period of its rate");
+        }
+        ensure(was_held.is_some(), "only what is held is adopted", || {
+            old.to_string()
         })
     }
 

@@ -49,6 +49,8 @@ struct Rule {
     /// Ordered by name. That of an override includes the pairs of its limit.
     group: Vec<(String, Option<Value>)>,
     max: Option<u32>,
+    /// How long a grant counts, if it is a rate. An override has the period of its limit.
+    period_ms: Option<u64>,
 }
 
 impl Rule {
@@ -99,11 +101,17 @@ impl Rules {
         applying().filter(counts).map(need).collect()
     }
 
+    pub(super) fn period_ms(&self, name: &str) -> Option<u64> {
+        self.all.iter().find(|rule| rule.name == name)?.period_ms
+    }
+
+    /// Without a period, a limit keeps the one that it has.
     pub(super) fn set(
         &mut self,
         name: &str,
         group: &Group,
         max: Option<u32>,
+        requested_period_ms: Option<u64>,
     ) -> Result<Answer, Refusal> {
         let mut group = group.pairs();
         if let Some(limit) = overridden(name) {
@@ -117,6 +125,12 @@ impl Rules {
             }
             group.sort_by(|a, b| a.0.cmp(&b.0));
         }
+        let limit = overridden(name).unwrap_or(name);
+        let existing = self.all.iter().find(|rule| rule.name == limit);
+        let period_ms = existing.map_or(requested_period_ms, |rule| rule.period_ms);
+        if requested_period_ms.is_some() && requested_period_ms != period_ms {
+            return Err(Refusal::OtherGroup);
+        }
         if let Some(old) = self.all.iter_mut().find(|rule| rule.name == name) {
             if old.group != group {
                 return Err(Refusal::OtherGroup);
@@ -124,7 +138,11 @@ impl Rules {
             old.max = max;
             return Ok(Answer::LimitSet { is_new: false });
         }
-        let is_same = |it: &&Rule| it.group == group && overridden(&it.name) == overridden(name);
+        let is_same = |it: &&Rule| {
+            it.group == group
+                && it.period_ms == period_ms
+                && overridden(&it.name) == overridden(name)
+        };
         if let Some(other) = self.all.iter().find(is_same) {
             let by = other.name.clone();
             return Err(Refusal::GroupInUse { by });
@@ -133,7 +151,12 @@ impl Rules {
             return Err(Refusal::Quota { what: Table::Rules });
         }
         let name = name.to_owned();
-        self.all.push(Rule { name, group, max });
+        self.all.push(Rule {
+            name,
+            group,
+            max,
+            period_ms,
+        });
         Ok(Answer::LimitSet { is_new: true })
     }
 

@@ -41,6 +41,7 @@ pub(super) enum Verb {
     Cancel,
     Release,
     Renew,
+    Adopt,
     Force,
     Done,
     Fail,
@@ -60,7 +61,7 @@ pub(super) enum Verb {
 }
 
 /// How often each verb is drawn.
-const WEIGHTS: [(usize, Verb); 25] = [
+const WEIGHTS: [(usize, Verb); 26] = [
     (4, Verb::Lock),
     (22, Verb::Limited),
     (24, Verb::Take),
@@ -70,6 +71,7 @@ const WEIGHTS: [(usize, Verb); 25] = [
     (2, Verb::Cancel),
     (10, Verb::Release),
     (2, Verb::Renew),
+    (4, Verb::Adopt),
     (4, Verb::Force),
     (10, Verb::Done),
     (7, Verb::Fail),
@@ -78,12 +80,12 @@ const WEIGHTS: [(usize, Verb); 25] = [
     (4, Verb::Open),
     (1, Verb::Close),
     (2, Verb::Kill),
-    (12, Verb::SetLimit),
+    (15, Verb::SetLimit),
     (6, Verb::RemoveLimit),
     (22, Verb::Push),
     (3, Verb::Retry),
     (3, Verb::Drop),
-    (4, Verb::Taint),
+    (10, Verb::Taint),
     (1, Verb::Resize),
     (3, Verb::Access),
 ];

@@ -127,7 +127,7 @@ impl Claim {
 }
 
 impl Ledger {
-    /// The amount of a resource that is held or offered.
+    /// The amount of a resource that is held or offered, or was granted within the period of a rate.
     pub(super) fn used(&self, is_meant: impl Fn(&Need) -> bool) -> u32 {
         let held = self.held.iter();
         let held = held.filter(|held| held.free_from.is_none_or(|from| from > self.now));
@@ -135,6 +135,7 @@ impl Ledger {
         let offered = waiting.filter_map(Claim::offer);
         let shares = held.map(|held| &held.share).chain(offered);
         let needs = shares.flat_map(|share| &share.needs);
+        let needs = needs.chain(self.spent.iter().map(|spent| &spent.need));
         needs.filter(|need| is_meant(need)).map(|need| need.n).sum()
     }
 

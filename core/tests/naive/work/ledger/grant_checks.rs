@@ -112,7 +112,7 @@ impl Ledger {
 
     fn on_grant(&mut self, claim: &Claim, grant: &Grant) -> Checked {
         let channel = matches!(claim.wish, ClaimTarget::Item(_)).then(|| grant.key().clone());
-        let share = match claim.offer() {
+        let mut share = match claim.offer() {
             Some(offer) => {
                 self.check_confirmation(claim, offer)?;
                 offer.clone()
@@ -123,6 +123,7 @@ impl Ledger {
             let is_ready = self.items.take(channel, grant.fence, &grant.holder);
             ensure(is_ready, "a worker gets an item", || format!("{grant:?}"))?;
         }
+        self.spend_rates(grant.fence, &mut share);
         self.held.push(LiveGrant {
             fence: grant.fence,
             share,
@@ -137,7 +138,10 @@ impl Ledger {
     fn serve(&mut self, claim: &Claim, channel: Option<Key>) -> Result<Allocation, Violation> {
         let needs = self.needs(claim, channel.as_ref());
         let full = needs.iter().find(|need| !self.has_capacity(need));
-        let promise = "no limit is exceeded, and no lock or channel has two holders";
+        let promise = match full.and_then(|need| self.period_of(need)) {
+            Some(_) => "a rate grants at most its maximum in any period",
+            None => "no limit is exceeded, and no lock or channel has two holders",
+        };
         ensure(full.is_none(), promise, || format!("{full:?}"))?;
         let is_tainted = self.is_tainted_for(claim, &needs);
         ensure(!is_tainted, "no grant past a taint", || {

@@ -51,7 +51,8 @@ impl Ledger {
         Ok(())
     }
 
-    /// Checks that the limits count the permits of the grants and offers, and no others.
+    /// Checks that the limits count the permits of the grants and offers, and no others. So neither waiting
+    /// nor an adoption spends a rate.
     fn check_use(&self, machine: &Machine) -> Checked {
         let page = query::list_limits(machine, ZONE, &LimitQuery::default(), &PermittedLocks::ALL);
         let rows = page.expect("a list").rows;
@@ -77,12 +78,22 @@ impl Ledger {
     /// The situations in which claims wait.
     fn reasons_to_wait(&self, ready: &[ItemView]) -> Vec<&'static str> {
         let mut cases = Vec::new();
+        if self.waiting.iter().any(|claim| claim.is_blocked_by_taint) {
+            cases.push("a claim is set aside by a taint");
+        }
+        let is_spent = |need: &Need| {
+            let mut spent = self.spent.iter();
+            !self.has_capacity(need) && spent.any(|it| it.need.resource == need.resource)
+        };
         let is_over = |need: &Need| self.used(|it| it.resource == need.resource) > need.max;
         for claim in self.waiting.iter().filter(|claim| claim.is_present()) {
             let lacks = self.lacking_resources(claim);
             let has_moved = lacks.iter().all(|it| !claim.lacked.contains(it));
             if has_moved && !lacks.is_empty() && !claim.lacked.is_empty() {
                 cases.push("a claim waits for another lock than at first");
+            }
+            if self.needs(claim, None).iter().any(is_spent) {
+                cases.push("a claim is stopped by a rate");
             }
             let ClaimTarget::Item(worker) = &claim.wish else {
                 continue;
@@ -95,6 +106,8 @@ impl Ledger {
                     cases.push("a channel is stopped by a taint");
                 } else if lost.any(|held| held.share.channel.as_ref() == Some(channel)) {
                     cases.push("a channel is stopped by a lock delay");
+                } else if self.needs(claim, Some(channel)).iter().any(is_spent) {
+                    cases.push("a channel is stopped by a rate");
                 } else if self.needs(claim, Some(channel)).iter().any(is_full) {
                     cases.push("a channel is stopped by a limit");
                 }
