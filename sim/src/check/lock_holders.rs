@@ -283,6 +283,12 @@ impl LockChecker {
         mine.filter_map(|(_, parts)| of(parts)).sum()
     }
 
+    /// Permits were granted without an offer, so they must fit at the end of the entry.
+    fn on_permits_taken(&mut self, zone: ZoneId, key: &Key, capacity: u32) {
+        let most = self.permitted.entry((zone, key.clone())).or_default();
+        *most = capacity.max(*most);
+    }
+
     /// A lock was granted; `at_once` if the client got no offer before.
     pub fn on_grant(
         &mut self,
@@ -304,11 +310,9 @@ impl LockChecker {
             });
             *highest = grant.fence;
             if let Mode::Permits { capacity, .. } = part.mode {
-                let lock = (grant.zone, part.key.clone());
-                self.capacities.insert(lock.clone(), capacity);
+                self.on_resized(grant.zone, &part.key, capacity);
                 if at_once {
-                    let most = self.permitted.entry(lock).or_default();
-                    *most = capacity.max(*most);
+                    self.on_permits_taken(grant.zone, &part.key, capacity);
                 }
             }
             for ((zone, fence), live) in &self.live {

@@ -4,6 +4,7 @@ use super::{LockChecker, Violations};
 use tenure_core::base::ids::{Fence, ZoneId};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::answer::Grant;
+use tenure_core::protocol::command::Mode;
 use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// These locks, with the mode of one replaced by that of `part`.
@@ -35,7 +36,16 @@ impl LockChecker {
             errors.record("only what stands is converted", format!("fence {old}"));
             return;
         };
-        self.on_grant(grant, stamp, at_once, errors);
+        self.on_grant(grant, stamp, false, errors);
+        // The permits that the holder had stay, even if the capacity was lowered since.
+        for part in grant.parts.iter().filter(|_| at_once) {
+            let before = was.parts.of(&part.key).map(|it| it.mode);
+            if let Mode::Permits { n, capacity } = part.mode
+                && !matches!(before, Some(Mode::Permits { n: had, .. }) if n <= had)
+            {
+                self.on_permits_taken(zone, &part.key, capacity);
+            }
+        }
         let Some(live) = self.live.get_mut(&(zone, grant.fence)) else {
             return;
         };
