@@ -97,6 +97,11 @@ impl Zone {
         if ticket.any.is_some() {
             return all;
         }
+        // A claim that a taint blocks will have its old turn again.
+        let turn = match ticket.is_blocked {
+            true => ticket.own_turn(),
+            false => ticket.queue_key(),
+        };
         for part in ticket.parts.iter() {
             // Any holder of permits may release what is waited for.
             if matches!(part.mode, Mode::Permits { .. }) {
@@ -114,7 +119,7 @@ impl Zone {
                 }
             }
             let line = self.tickets.iter().chain([new_claim]);
-            let before = line.filter(|one| one.queue_key() < ticket.queue_key());
+            let before = line.filter(|one| one.queue_key() < turn);
             for one in before.filter(|one| !one.offered) {
                 let next = if one.id == new_claim.id {
                     WaitTarget::Own

@@ -194,14 +194,19 @@ impl Ticket {
     /// then those whose clients are gone, and last those that a taint blocks, each in order of arrival.
     /// Each level of priority counts as a minute.
     pub(super) fn queue_key(&self) -> (u8, i128, TicketId) {
-        let kind = match (self.offered, self.converts) {
+        let (kind, arrival, id) = self.own_turn();
+        match self.offered {
             // An earlier offer must be answered earlier.
-            (true, _) => return (0, self.until.into(), self.id),
-            (false, _) if self.is_blocked => 4,
-            (false, _) if self.callers.are_away => 3,
-            (false, Some(_)) => 1,
-            (false, None) => 2,
-        };
+            true => (0, self.until.into(), id),
+            false if self.is_blocked => (4, arrival, id),
+            false if self.callers.are_away => (3, arrival, id),
+            false => (kind, arrival, id),
+        }
+    }
+
+    /// The sort key while the claim has no offer and is not set aside.
+    pub(super) fn own_turn(&self) -> (u8, i128, TicketId) {
+        let kind = if self.converts.is_some() { 1 } else { 2 };
         let earlier = u64::from(self.priority) * nanos(PRIORITY_STEP);
         let arrival = i128::from(self.since) - i128::from(earlier);
         (kind, arrival, self.id)
