@@ -323,6 +323,25 @@ fn a_user_whose_api_key_expires_while_it_waits_gets_no_lock() {
     }
 }
 
+#[test]
+fn a_user_whose_api_key_expires_is_not_told_that_its_booking_has_failed() {
+    let mut world = world();
+    add_expiring_user(&mut world);
+    let held = granted(&mut world, "", acquire(LOCK, 0));
+    let parts = LockSet::one(path(LOCK), Mode::Exclusive).with_owner(Some("qa".into()));
+    let booking = ClientRequest::Acquire(Acquire {
+        wait_ms: WAIT_MS,
+        ..Acquire::of(parts, Lifetime::Static)
+    });
+    world.principal = key_of("brief");
+    let tag = world.submit(1, RetryIdentity::None, booking);
+    world.run(MS * 4_000);
+    request_as(&mut world, "", ClientRequest::release(held));
+    world.run(MS * 1_000);
+    assert!(!is_free(&world));
+    assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::Unknown)));
+}
+
 /// After a start the configuration is that of the last snapshot. The server would refuse a new
 /// user, and accept a removed one.
 #[test]
