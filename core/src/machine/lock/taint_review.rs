@@ -284,6 +284,8 @@ impl Machine {
         self.budget.allow_at_least_one_lock();
         self.serve_marked_locks(false, events);
         if !is_finished {
+            // If that one key were left, the entry would go on with this review.
+            self.spend_lock_budget(1);
             self.defer_work(DeferredTask::TaintReview(zone));
         }
     }

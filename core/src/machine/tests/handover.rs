@@ -62,16 +62,24 @@ fn an_owner_finds_its_grant_by_any_lock_and_only_for_its_user_and_zone() {
 }
 
 #[test]
-fn an_owner_keeps_a_grant_that_is_replaced_and_not_one_that_has_ended() {
+fn an_owner_keeps_a_grant_that_is_upgraded_and_not_one_that_is_adopted_or_has_ended() {
     let mut world = World::new();
     let booking = || with_lock_delay(5000, with_owner("ci", acquire("a", Shared, LEASE, 0)));
     let fence = world.granted(NONE, booking()).fence;
-    let fence = world.granted(NONE, adopt("a", fence)).fence;
+    let upgrade = Operation::Convert(Convert {
+        fence,
+        parts: parts(&[("a", Mode::ProtectedWrite)]),
+        wait_ms: 0,
+    });
+    let fence = world.granted(NONE, upgrade).fence;
     assert_eq!(world.fence_of_owner("ann", "ci", "a"), Some(fence));
     assert!(is_owned(&world.execute(NONE, booking())));
     world.advance(10_000);
     assert_eq!(world.fence_of_owner("ann", "ci", "a"), None);
-    world.granted(NONE, booking());
+    world.advance(5000);
+    let fence = world.granted(NONE, booking()).fence;
+    world.granted(NONE, adopt("a", fence));
+    assert_eq!(world.fence_of_owner("ann", "ci", "a"), None);
 }
 
 #[test]

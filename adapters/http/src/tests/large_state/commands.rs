@@ -375,7 +375,7 @@ impl Sender<'_> {
             ClientRequest::SetRateLimit {
                 name: format!("rate{n}"),
                 group: Group::from_text(&format!("y={n}u32")).expect("it is a group"),
-                max: Some(1),
+                max: Some(100),
                 period_ms: LONG_MS,
             }
         });
