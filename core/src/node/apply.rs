@@ -198,12 +198,10 @@ impl Node {
             let found = found.map(|grant| ClaimRef::Grant(grant.fence));
             let barred =
                 found.and_then(|found| self.recheck_rights((&identity, waiters.zone), found));
-            // A refusal says that nothing was changed, and only an anonymous grant without an owner is
-            // released at once.
-            let is_owned = |grant: &Grant| self.machine.has_owner(grant.zone, grant.fence);
+            // A refusal says that nothing was changed, and only an anonymous grant is released at once.
             let barred = barred.map(|failure| match client {
-                RetryIdentity::None if !granted.is_some_and(is_owned) => failure,
-                _ => Failure::Unknown,
+                RetryIdentity::None => failure,
+                RetryIdentity::Key(_) | RetryIdentity::Session { .. } => Failure::Unknown,
             });
             if let Some(failure) = barred.or(is_unknown.then_some(Failure::Unknown)) {
                 self.reply_failure(tag, failure);

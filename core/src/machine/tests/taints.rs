@@ -241,7 +241,9 @@ fn a_new_claim_does_not_overtake_one_that_the_review_has_yet_to_bring_back() {
     let mut world = slow_reviews().0;
     let read = acquire("d/read", Shared, LEASE, 0);
     world.granted(NONE, read.clone());
+    world.queued(NONE, claim(&[("d/read", Exclusive), ("x", Shared)], 60_000));
     world.queued(NONE, wait_for("d/read"));
+    world.offers_after(taint(path("x"), "stays=yes"));
     world.offers_after(taint_prefix("d/", "freeze=audit"));
     while !world.machine.taint_reviews.is_empty() {
         world.advance(0);

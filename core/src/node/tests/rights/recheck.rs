@@ -324,19 +324,23 @@ fn a_user_whose_api_key_expires_while_it_waits_gets_no_lock() {
 }
 
 #[test]
-fn a_user_whose_api_key_expires_is_not_told_that_its_booking_has_failed() {
+fn a_user_whose_api_key_is_replaced_during_an_offer_is_not_told_that_its_booking_has_failed() {
     let mut world = world();
-    add_expiring_user(&mut world);
     let held = granted(&mut world, "", acquire(LOCK, 0));
     let parts = LockSet::one(path(LOCK), Mode::Exclusive).with_owner(Some("qa".into()));
     let booking = ClientRequest::Acquire(Acquire {
         wait_ms: WAIT_MS,
         ..Acquire::of(parts, Lifetime::Static)
     });
-    world.principal = key_of("brief");
+    world.principal = key_of("lock");
     let tag = world.submit(1, RetryIdentity::None, booking);
-    world.run(MS * 4_000);
-    request_as(&mut world, "", ClientRequest::release(held));
+    world.run(MS * 20);
+    world.principal = Principal::Local;
+    let release = world.request(RetryIdentity::None, ClientRequest::release(held));
+    world.gathered.extend([release.1, Input::Flush]);
+    // The change follows the release, and precedes the confirmation of the offer.
+    configure_with_next(&mut world, replace_api_keys("lock"));
+    world.step(1, Input::Tick);
     world.run(MS * 1_000);
     assert!(!is_free(&world));
     assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::Unknown)));
