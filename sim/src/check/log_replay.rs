@@ -236,6 +236,7 @@ impl LogReplay {
     ) {
         let before = self.stamp;
         let remembered = self.machine.requests_len();
+        let reviews_taints = self.is_taint_review_running();
         let mut events = Vec::new();
         self.machine.apply(slot, entry, &mut events);
         if self.machine.snapshot_due().is_some() {
@@ -269,7 +270,7 @@ impl LogReplay {
         let forgotten = (remembered + keyed.count()).saturating_sub(self.machine.requests_len());
         let spent = forgotten + self.on_machine_events(&events, &commands, beliefs, errors, marks);
         self.track_static_grants(&commands, &events, marks);
-        let budget = self.remaining_entry_budget(spent, commands.len());
+        let budget = self.remaining_entry_budget(spent, commands.len(), reviews_taints);
         self.locks.on_entry_applied(self.stamp, budget, errors);
         self.check_owners(errors);
         self.finish_taint_review(slot);

@@ -28,9 +28,14 @@ pub(super) fn is_limit_or_item_command(command: &Command) -> bool {
 
 impl LogReplay {
     /// How many more keys an entry with so many commands could have ended, if its events used `spent`.
-    /// Counters and items use room without an event, which matters only if entries have little.
-    pub(super) fn remaining_entry_budget(&self, spent: usize, commands: usize) -> usize {
-        if self.has_work && self.limits.expiry_batch < EXPIRY_BATCH_MAX {
+    /// Counters, items and reviews of taints use room without an event, which matters only if entries have little.
+    pub(super) fn remaining_entry_budget(
+        &self,
+        spent: usize,
+        commands: usize,
+        has_reviewed_taints: bool,
+    ) -> usize {
+        if (self.has_work || has_reviewed_taints) && self.limits.expiry_batch < EXPIRY_BATCH_MAX {
             return 0;
         }
         let batch = match self.machine.level() >= Level::SENDER_TIME {
