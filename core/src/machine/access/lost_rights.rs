@@ -88,7 +88,7 @@ impl Machine {
             .iter()
             .flat_map(|callers| &callers.other_locks);
         let others = others.map(|part| part.key.as_bytes());
-        let mut locks = self.requested_lock_keys(ticket).chain(others);
+        let mut locks = self.candidate_lock_keys(ticket).chain(others);
         locks.any(|lock| !reach.contains(lock))
     }
 

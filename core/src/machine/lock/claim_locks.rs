@@ -35,7 +35,7 @@ impl Machine {
             }
             ClaimRef::Ticket(id) => {
                 let ticket = self.tickets.get(zone, &id)?;
-                self.requested_lock_keys(ticket).find(is_other)
+                self.candidate_lock_keys(ticket).find(is_other)
             }
             ClaimRef::Session(id) | ClaimRef::HeldBy(id) => {
                 let session = self.sessions.at(self.find_live_session(zone, id)?);
@@ -43,7 +43,7 @@ impl Machine {
                 let held = grants.flat_map(|grant| self.visible_grant_lock_keys(grant));
                 let with_claims = found == ClaimRef::Session(id);
                 let tickets = self.tickets.in_session(session).take_while(|_| with_claims);
-                let requested = tickets.flat_map(|ticket| self.requested_lock_keys(ticket));
+                let requested = tickets.flat_map(|ticket| self.candidate_lock_keys(ticket));
                 held.chain(requested).find(is_other)
             }
         };
@@ -87,6 +87,17 @@ impl Machine {
         self.visible_grant_lock_keys(grant)
             .map(Key::copied)
             .collect()
+    }
+
+    /// The keys that need a permission: those of [`Self::requested_lock_keys`], and those that a claim
+    /// for any skips until they have no taint.
+    pub(in crate::machine) fn candidate_lock_keys<'a>(
+        &'a self,
+        ticket: &'a Ticket,
+    ) -> impl Iterator<Item = &'a [u8]> {
+        let skipped = ticket.taints.iter().flat_map(|it| &it.skipped_locks);
+        let skipped = skipped.map(|part| part.key.as_bytes());
+        self.requested_lock_keys(ticket).chain(skipped)
     }
 
     /// The keys that a waiting claim named.

@@ -2,8 +2,10 @@
 
 use super::config::{apply_change, world};
 use super::snapshots::WrittenSnapshot;
+use super::taints::{taint, wait_for_any};
 use super::*;
 use crate::config::{Change, Enforcement, Quota, Right, Rule, UserQuota, Verb};
+use crate::machine::ClaimRef;
 use crate::protocol::key::parse_pattern;
 use alloc::string::ToString;
 use core::num::NonZeroU32;
@@ -307,6 +309,30 @@ fn a_claim_for_any_does_not_return_to_a_forbidden_lock() {
     world.execute_with_events(RetryIdentity::None, release("b", b));
     world.execute_with_events(RetryIdentity::None, Operation::Confirm { ticket });
     assert!(world.inspect("b").holders.is_empty());
+}
+
+#[test]
+fn a_lock_that_a_claim_skips_for_a_taint_still_needs_a_permission() {
+    let mut world = world();
+    allow(&mut world, "ann", "d/1", 0);
+    allow(&mut world, "ann", "d/2", 0);
+    world.principal = "";
+    world.granted(RetryIdentity::None, lease("d/2"));
+    world.execute(RetryIdentity::None, taint(path("d/1"), "broken=screen"));
+    world.principal = "ann";
+    let ticket = world.queued(key(1), wait_for_any()).0;
+    world.principal = "";
+    let is_second = |key: &[u8]| key == path("d/2").as_bytes();
+    let claim = ClaimRef::Ticket(ticket);
+    let other = world
+        .machine
+        .find_unmatched_lock(ZoneId::new(0), claim, is_second);
+    assert_eq!(other, Some(path("d/1")));
+
+    disallow(&mut world, "ann", "d/1");
+    world.execute_with_events(RetryIdentity::None, taint(path("d/1"), ""));
+    world.execute_with_events(RetryIdentity::None, Operation::Confirm { ticket });
+    assert!(world.inspect("d/1").holders.is_empty());
 }
 
 #[test]
