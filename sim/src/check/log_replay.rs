@@ -314,7 +314,7 @@ impl LogReplay {
         let mut spent = 0;
         for of_command in events.split_inclusive(|it| matches!(it, Event::Answered { .. })) {
             self.read_ahead_for_taints(of_command, commands, marks);
-            for event in of_command {
+            for event in adoption::in_order_of_grants(of_command, commands) {
                 spent += self.event_budget_cost(event);
                 self.check_zone_open(event, commands, errors, marks);
                 self.track_limit_or_item_event(event, marks);

@@ -25,13 +25,13 @@ impl Client {
             25..35 if self.knobs.work_ppm > 0 => self.change_rate_limit(scene),
             35..40 => self.book_lock(scene),
             40..55 => self.hand_over_lease(scene),
-            55..70 => self.look_for_waiters(scene),
+            55..70 => self.inspect_held_lock(scene),
             _ => self.find_owned_grant(scene),
         }
     }
 
     /// Reads a held lock, so that the client can transfer it to a waiter.
-    fn look_for_waiters(&mut self, scene: &mut ClientContext<'_>) {
+    fn inspect_held_lock(&mut self, scene: &mut ClientContext<'_>) {
         let mut keys = self.held.iter().map(|held| &held.proof.key);
         if let Some(key) = keys.find(|key| key.kind() == KeyKind::Plain).cloned() {
             let request = ClientRequest::Read(Query::Inspect { key });

@@ -3,9 +3,41 @@
 use super::super::Violations;
 use super::super::lease_validity::LeaseValidityChecker;
 use super::LogReplay;
+use std::collections::BTreeMap;
 use tenure_core::base::ids::Fence;
-use tenure_core::protocol::answer::Grant;
+use tenure_core::protocol::answer::{Answer, Event, Grant};
+use tenure_core::protocol::command::{Command, CommandId, Operation};
 use tenure_core::protocol::lock_set::Part;
+
+/// The events of one command, in the order in which they happened. The answer is reported last, but an
+/// adoption or an upgrade makes its grant before it serves the claims that can share its locks.
+pub(super) fn in_order_of_grants<'a>(
+    events: &'a [Event],
+    commands: &BTreeMap<CommandId, Command>,
+) -> Vec<&'a Event> {
+    let mut ordered: Vec<&Event> = events.iter().collect();
+    let Some(Event::Answered {
+        command_id,
+        answer: Answer::Granted(new),
+    }) = events.last()
+    else {
+        return ordered;
+    };
+    let replaces_grant = commands.get(command_id).is_some_and(|command| {
+        matches!(
+            command.operation,
+            Operation::Adopt { .. } | Operation::Convert(_)
+        )
+    });
+    let first_served = events.iter().position(|event| {
+        matches!(event, Event::Ended { answer: Answer::Granted(other), .. }
+            if other.zone == new.zone && other.fence > new.fence)
+    });
+    if let Some(first) = first_served.filter(|_| replaces_grant && !new.replayed) {
+        ordered[first..].rotate_right(1);
+    }
+    ordered
+}
 
 impl LogReplay {
     /// The token of the grant `old` was exchanged for a new grant.

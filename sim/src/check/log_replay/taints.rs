@@ -252,10 +252,10 @@ impl LogReplay {
                 .tickets
                 .iter()
                 .filter(|(other, rival)| **other != ticket && rival.parts.of(&part.key).is_some());
-            let is_alike = |(other, rival): (&TicketId, &PendingClaim)| {
-                rival.parts.count() == 1 && self.is_returned_and_waiting(*other)
-            };
-            self.locks.is_free(zone, &part.key) && rivals.all(is_alike)
+            self.locks.is_free(zone, &part.key)
+                && rivals.all(|(other, rival)| {
+                    rival.parts.count() == 1 && self.is_returned_and_waiting(*other)
+                })
         };
         if claim.acquire().is_none_or(|it| it.any.is_none()) {
             return claim.parts.iter().all(is_free);
