@@ -16,7 +16,9 @@ import (
 // Granted answers a claim, a renewal or a push.
 const Granted = `{"lock":"a","token":"1.0","fence":1,"ttl_ms":30000,"item":{"item":"1","attempts":1}}`
 
-// A Mock answers with its handlers in turn, and then repeats the last.
+// A Mock answers with its handlers in turn, and then repeats the last. The client
+// checks /readyz in the background, in no fixed order with its other requests. So
+// a check gets the next handler without using up its turn, and is not in Requests.
 type Mock struct {
 	*httptest.Server
 	Requests chan *http.Request
@@ -28,9 +30,12 @@ func NewMock(t *testing.T, handlers ...http.HandlerFunc) *Mock {
 	var count atomic.Int64
 	m.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
-		handler := handlers[min(int(count.Add(1)), len(handlers))-1]
-		m.Requests <- r
-		handler(w, r)
+		turn := count.Load()
+		if r.URL.Path != "/readyz" {
+			turn = count.Add(1) - 1
+			m.Requests <- r
+		}
+		handlers[min(int(turn), len(handlers)-1)](w, r)
 	}))
 	t.Cleanup(m.Close)
 	return m
