@@ -3,11 +3,11 @@
 use serde_json::Value;
 use std::process::Command;
 use tenure_tests::binary::tenure;
+use tenure_tests::doctor::is_about_speed;
 use tenure_tests::members::{Members, PATIENCE, wait_until};
 use tenure_tests::network::in_network_namespace;
 
-/// The problems that `doctor` reports, without those of disks: the disk of the test machine may be
-/// slow.
+/// The problems that `doctor` reports, without those of the test machine's disk and speed.
 fn reported_problems(words: &[&str]) -> Vec<String> {
     let output = Command::new(tenure())
         .args(["doctor", "-o", "json"])
@@ -25,7 +25,7 @@ fn reported_problems(words: &[&str]) -> Vec<String> {
         check["state"] != "ok" && !is_of_disks
     });
     let odd = odd.map(|check| format!("{}: {}", check["state"], check["what"]).replace('"', ""));
-    odd.collect()
+    odd.filter(|problem| !is_about_speed(problem)).collect()
 }
 
 /// Waits until all servers know the leader, which knows it first.

@@ -554,11 +554,10 @@ fn a_connection_lock_outlives_the_server_that_has_forwarded_it() {
 #[test]
 fn a_rotation_of_the_token_key_waits_for_all_groups_and_doctor_works_in_each() {
     let mut groups = Groups::start(&["--require-keys"], 1);
+    let report = text(&groups.try_operate(1, "doctor").stdout);
     assert!(
-        groups
-            .operate(1, "doctor")
-            .0
-            .contains("the other groups serve their zones")
+        report.contains("the other groups serve their zones"),
+        "{report}"
     );
     let [home_key, perth_key] = [HOME, 1].map(|it| groups.data(it).join("token.key"));
     groups.operate(HOME, &format!("token-key --add {}", home_key.display()));

@@ -11,6 +11,7 @@ use std::time::Duration;
 use tenure_client::{Client, Fence, GrantEvent, Options};
 use tenure_core::base::feature_level::Level;
 use tenure_rt::block_on;
+use tenure_tests::doctor::is_about_speed;
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE, wait_until};
 use tenure_tests::process::Process;
@@ -103,9 +104,11 @@ fn exercise_features(members: &mut Members, released: &Path) {
         let doctor = doctor.args(["doctor", "--endpoints", &one]).output();
         let found = String::from_utf8(doctor.expect("it runs").stdout).expect("it is text");
         let is_problem = |line: &&str| line.contains("✗") || line.contains("! warning");
-        let mut problems = found.lines().filter(is_problem);
         assert!(found.contains("3 of 3 answer"), "{found}");
-        assert!(problems.all(|line| line.contains("versions")), "{found}");
+        for problem in found.lines().filter(is_problem) {
+            let is_expected = problem.contains("versions") || is_about_speed(problem);
+            assert!(is_expected, "{problem}\n{found}");
+        }
     }
     members.leader(PATIENCE);
     let state = |member| members.state(member, PATIENCE).expect("it answers");

@@ -3,6 +3,7 @@
 
 pub mod balancer;
 pub mod binary;
+pub mod doctor;
 pub mod files;
 pub mod full_log;
 pub mod http;
