@@ -271,10 +271,22 @@ pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> HandlerResul
     }
 }
 
+/// What the keys of all listed locks begin with.
+fn key_prefix(path_prefix: Option<&str>, selector: Option<&Selector>) -> Bytes {
+    let of_tainted_prefixes = || Selector::parse(&format!("{PREFIX_NAME} = any")).ok();
+    match path_prefix {
+        Some(prefix) => encode_path_prefix(prefix),
+        // Their keys have only this pair, so the dashboard finds freezes without a visit to every lock.
+        None if selector.is_some() && selector == of_tainted_prefixes().as_ref() => {
+            PREFIX_NAME.into()
+        }
+        None => Bytes::new(),
+    }
+}
+
 fn read_listing(context: &Context, fields: LocksParams) -> Result<Listing, Problem> {
-    let prefix = fields.prefix.as_deref();
     let mut listing = Listing {
-        prefix: prefix.map_or_else(Bytes::new, encode_path_prefix),
+        prefix: key_prefix(fields.prefix.as_deref(), fields.selector.as_ref()),
         labels: fields.condition,
         selector: apply_reserved_filter(fields.selector.as_ref(), fields.reserved),
         tolerates: fields.tolerates,
@@ -282,11 +294,6 @@ fn read_listing(context: &Context, fields: LocksParams) -> Result<Listing, Probl
         after: None,
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     };
-    // The keys of prefixes begin with this pair, so the dashboard finds freezes without a visit to every lock.
-    if prefix.is_none() && fields.selector == Selector::parse(&format!("{PREFIX_NAME} = any")).ok()
-    {
-        listing.prefix = PREFIX_NAME.into();
-    }
     let cursors = context.cursors();
     if let Some(last) = cursors.decode(fields.cursor.as_deref(), LockCursor::parse)? {
         last.apply_to_listing(&mut listing);
@@ -307,5 +314,24 @@ pub(crate) async fn list(context: Context, fields: Box<LocksParams>) -> HandlerR
             Ok(add_header_if_stale(json_ok_at_slot(slot, &body), is_stale))
         }
         reply => Err(reply_to_problem(reply)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_of_tainted_prefixes_visits_no_other_lock() {
+        let visits = |selector: &str, key: &Key| {
+            let selector = Selector::parse(selector).unwrap();
+            key.as_bytes()
+                .starts_with(&key_prefix(None, Some(&selector)))
+        };
+        let freeze = Key::for_path_prefix("deploy/").unwrap();
+        let lock = Key::from_text("{env=prod}").unwrap();
+        assert!(visits("_prefix=any", &freeze));
+        assert!(!visits("_prefix=any", &lock));
+        assert!(visits("_prefix=any or env=prod", &lock));
     }
 }
