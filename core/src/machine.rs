@@ -86,7 +86,7 @@ pub use snapshot::from_backup::{RestoreClockError, RestoreTimes};
 pub(crate) use view::StoredLock;
 pub use view::contended::ContendedLock;
 pub use view::grant_validity::Verdict;
-pub(crate) use view::history::live_grants::LiveHold;
+pub(crate) use view::history::live_claims::{LiveHold, LiveWait};
 pub use view::hold_times::EndedGrant;
 pub(crate) use view::live_holder_search::HolderSearches;
 pub(crate) use view::lock_events::EventSearch;

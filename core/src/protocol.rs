@@ -1,6 +1,7 @@
 //! Commands, their answers, the names of locks, and their bytes in the log.
 
 pub mod answer;
+pub mod claim_outcome;
 pub mod command;
 pub mod history_record;
 pub mod key;

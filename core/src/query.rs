@@ -20,25 +20,31 @@ use crate::protocol::tags::Tags;
 pub use crate::protocol::worker_request::ChannelOrder;
 use alloc::vec::Vec;
 use bytes::Bytes;
+pub use claim_filter::{ClaimFilter, FilteredClaim};
+pub use claim_page::{
+    ClaimEnd, ClaimPage, ClaimPeriod, GrantPage, GrantPeriod, LockWait, WaitPage, WaitPeriod,
+};
 pub use event_query::{EventQuery, Scope, list_lock_events};
-pub use grant_page::{GrantPage, GrantPeriod};
-pub use history_query::{HistoryAccess, HistoryQuery, LiveGrantQuery};
+pub use history_query::{HistoryAccess, HistoryQuery, LiveClaimQuery, LiveClaims};
 pub(crate) use incremental_reader::{QueryProgress, QueryReader};
 pub use limits_and_queues::{
     ItemQuery, LimitQuery, Paging, RowPage, list_limits, list_queue_items,
 };
+pub use lock_search::LockSearch;
 pub(crate) use lock_view::lock_text_bytes;
 pub use session_contents::SessionContents;
 pub use session_list::{SessionPage, SessionQuery};
 pub use sort_order::Order;
 pub use waiting_claim_list::{TicketPage, TicketQuery};
 
+mod claim_filter;
+mod claim_page;
 mod event_query;
-mod grant_page;
 mod history_query;
 mod incremental_reader;
 mod limits_and_queues;
 mod lock_list;
+mod lock_search;
 mod lock_view;
 mod page_search;
 mod session_contents;
@@ -107,7 +113,7 @@ pub fn list_locks(machine: &Machine, zone: ZoneId, listing: &Listing, now: Clust
     let sight = PermittedLocks::ALL;
     let reader = QueryReader::new(machine, zone, &sight, now);
     QueryProgress::run_to_completion(|progress, budget| {
-        reader.poll_lock_list(listing, progress, budget)
+        reader.poll_lock_list(listing, None, progress, budget)
     })
 }
 

@@ -9,10 +9,10 @@ use crate::input_choices::Choices;
 use crate::memory_limit::with_memory_limit;
 use sample::{CLUSTER, END, ZONE};
 use std::sync::Arc;
-use tenure_core::base::ids::Fence;
+use tenure_core::base::ids::{Fence, TicketId};
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::protocol::history_record::{HistoryBatch, LogPoint, LogSpan, RecordReader};
-use tenure_core::query::{GrantPage, Scope};
+use tenure_core::query::{GrantPage, Scope, WaitPage};
 use tenure_history::{EventSearch, Extract, Files, Filter, MemoryFiles, Period, Store};
 
 /// The bytes of a frame's length and checksum.
@@ -72,7 +72,7 @@ fn fill_from_extract(mut choices: Choices<'_>) {
 fn search_damaged_files(mut choices: Choices<'_>) {
     let files = sample::files();
     let (expected, is_complete) = search(&open(Arc::clone(&files)));
-    assert!(is_complete && !expected.grants().is_empty());
+    assert!(is_complete && !expected.claims().is_empty());
     change_file(&files, &mut choices, |_, bytes, choices| {
         change_bytes(bytes, choices);
     });
@@ -121,8 +121,9 @@ fn search(store: &Store) -> (GrantPage, bool) {
         limit: 100,
     };
     view.find_events(&one, events);
+    view.find_waits(&all, period, WaitPage::new(TicketId::default(), 100));
     let to = END.time;
-    view.statistics(&all, Period { to, ..period }, 4, (&[], to));
+    view.statistics(&all, Period { to, ..period }, 4, &WaitPage::default());
     (grants, is_complete)
 }
 

@@ -15,6 +15,8 @@ use tenure_tests::http::{Http, Response};
 use tenure_tests::members::{Members, PATIENCE, wait_until};
 use tenure_tests::small_disk::{SmallDisk, with_small_disks};
 
+mod waits;
+
 const CLIENTS: u64 = 4;
 /// The locks that each client holds at once.
 const HELD: usize = 5;
@@ -172,7 +174,7 @@ fn listed_grants(members: &Members, member: usize) -> BTreeMap<u64, (String, [i6
         let page = get(
             members,
             member,
-            &format!("/v1/history/grants?limit=97{suffix}"),
+            &format!("/v1/history/grants?prefix=jobs/&limit=97{suffix}"),
         );
         assert_eq!(page["complete"], true, "{}", page["coverage"]);
         for grant in page["grants"].as_array().expect("a list") {
@@ -187,7 +189,7 @@ fn listed_grants(members: &Members, member: usize) -> BTreeMap<u64, (String, [i6
 }
 
 #[test]
-fn every_server_knows_who_held_the_locks_at_any_moment() {
+fn every_server_knows_who_held_and_who_waited_at_any_moment() {
     let mut members = Members::bootstrap(4);
     for member in [2, 3] {
         members.invite(member, &[]);
@@ -195,7 +197,10 @@ fn every_server_knows_who_held_the_locks_at_any_moment() {
         wait_until_voter(&members, member);
     }
     let (servers, load) = ([1, 2, 3, 4].map(|it| members.http(it)), Load::default());
+    assert_eq!(take(&members, waits::GATE), 200);
+    let mut seen_waits = BTreeMap::new();
     let seen: BTreeMap<u64, Seen> = thread::scope(|scope| {
+        scope.spawn(|| seen_waits = waits::run_waiter(&servers, &load));
         let start = |client| {
             scope.spawn({
                 let (servers, load) = (&servers, &load);
@@ -241,6 +246,7 @@ fn every_server_knows_who_held_the_locks_at_any_moment() {
     assert_eq!(take(&members, "last"), 200);
     assert!([1, 3, 4].into_iter().all(is_whole));
     assert_holders_at_random_moments(&members, &listed);
+    waits::assert_waits_at_random_moments(&members, &seen_waits);
 }
 
 /// Stops the clients, also if the test fails.
@@ -278,7 +284,7 @@ fn assert_holders_at_random_moments(members: &Members, listed: &BTreeMap<u64, (S
         );
         let at = jiff::Timestamp::from_millisecond(moment).expect("a time");
         // Each server has applied all releases, since it has answered a linearizable read.
-        let target = format!("/v1/history/grants?lock={lock}&at={at}&stale=true");
+        let target = format!("/v1/history/grants?lock={lock}&at={at:.3}&stale=true");
         for server in &mut servers {
             let answer = server
                 .request("GET", &target, &[], PATIENCE)
@@ -312,32 +318,46 @@ fn take(members: &Members, lock: &str) -> u16 {
 }
 
 #[test]
-fn a_nearly_full_disk_costs_the_history_and_no_lock() {
+fn a_nearly_full_disk_costs_no_event_and_no_lock() {
     with_small_disks(
-        "history::a_nearly_full_disk_costs_the_history_and_no_lock",
+        "history::a_nearly_full_disk_costs_no_event_and_no_lock",
         || {
             let mut members = Members::new(1);
             let _disk = SmallDisk::mount(&members.data(1), "400m");
             members.start_all();
             assert_eq!(take(&members, "before"), 200);
             make_snapshot(&members, 1);
-            let segment = members.data(1).join("history/zone-0-0000000000");
-            assert!(segment.exists());
             let ballast = fs::File::create(members.data(1).join("ballast")).expect("there is room");
             rustix::fs::fallocate(&ballast, rustix::fs::FallocateFlags::empty(), 0, 300 << 20)
                 .expect("there is room");
-            wait_until("the history is deleted", || !segment.exists());
+            wait_until("the server notices", || {
+                get(&members, 1, "/v1/server")["history_short_of_space"] == true
+            });
             assert_eq!(take(&members, "after"), 200);
-            let answer = get(&members, 1, "/v1/history/grants");
-            assert_eq!(answer["complete"], false, "{answer}");
+            let answer = get(&members, 1, "/v1/history");
+            assert_eq!(answer["complete"], true, "{answer}");
             assert_eq!(
-                answer["grants"].as_array().map(Vec::len),
+                answer["events"].as_array().map(Vec::len),
                 Some(2),
-                "both still hold their locks"
+                "{answer}"
             );
-            assert!(members.output().contains("this server keeps no history"));
+            let report = run_tenure(&members, &[1], &["doctor"]).stdout;
+            assert!(
+                String::from_utf8_lossy(&report)
+                    .contains("the history of server 1 has no room to grow")
+            );
         },
     );
+}
+
+fn run_tenure(members: &Members, servers: &[usize], words: &[&str]) -> std::process::Output {
+    let endpoints = Vec::from_iter(servers.iter().map(|it| members.client(*it).to_string()));
+    let mut command = std::process::Command::new(tenure());
+    command
+        .args(words)
+        .args(["--endpoints", &endpoints.join(",")])
+        .output()
+        .expect("it runs")
 }
 
 #[test]
@@ -413,5 +433,38 @@ fn the_time_between_a_backup_and_its_restore_is_a_gap_also_with_the_old_history(
     assert_eq!(
         events[2]["lock"], "last",
         "a server that stops writes its last events"
+    );
+}
+
+#[test]
+fn the_command_line_asks_the_other_servers_if_one_lacks_the_history() {
+    with_small_disks(
+        "history::the_command_line_asks_the_other_servers_if_one_lacks_the_history",
+        || {
+            let mut members = Members::new(3);
+            let _disk = SmallDisk::mount(&members.data(1), "800m");
+            members.start_all();
+            assert_eq!(take(&members, "first"), 200);
+            let free = rustix::fs::statvfs(members.data(1)).expect("it is mounted");
+            let ballast = fs::File::create(members.data(1).join("ballast")).expect("there is room");
+            let len = free.f_bavail * free.f_frsize - (90 << 20);
+            rustix::fs::fallocate(&ballast, rustix::fs::FallocateFlags::empty(), 0, len)
+                .expect("there is room");
+            wait_until("it stops recording", || {
+                members.output().contains("records no history")
+            });
+            assert_eq!(take(&members, "second"), 200);
+            make_snapshot(&members, 1);
+            wait_until("it has a gap", || {
+                get(&members, 1, "/v1/history")["complete"] == false
+            });
+            let output = run_tenure(&members, &[1, 2, 3], &["history", "--from=1h"]);
+            let [rows, notes] =
+                [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
+            assert!(
+                rows.contains("second") && !notes.contains("incomplete"),
+                "{rows}{notes}"
+            );
+        },
     );
 }

@@ -10,12 +10,13 @@ use tenure_core::base::ids::{ClusterId, Fence, Seed, Slot, ZoneId};
 use tenure_core::base::rng::Rng;
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::config::Retention;
+use tenure_core::protocol::claim_outcome::EventDetails;
 use tenure_core::protocol::command::Mode;
 use tenure_core::protocol::history_record::{
     Claim, HistoryBatch, HistoryEvent, HistoryRecord, LogPoint, LogSpan, RecordedLockEvent,
 };
 use tenure_core::protocol::key::{Key, encode_path_prefix};
-use tenure_core::query::{GrantPage, LockEventKind, Scope};
+use tenure_core::query::{GrantPage, LockEventKind, Scope, WaitPage};
 use tenure_history::{DiskFiles, EventSearch, Filter, Period, Store, ZoneView};
 
 const BYTES: u64 = 1 << 30;
@@ -47,6 +48,7 @@ fn append_event(records: &mut Vec<u8>, kind: LockEventKind, [slot, began]: [u64;
             mode: Mode::Exclusive,
             delay_ms: 0,
             elapsed_ms: point(slot).time.as_millis() - point(began).time.as_millis(),
+            details: EventDetails::NONE,
         }),
         lock: lock.as_bytes(),
         holder: &format!("runner-{}", began % 200).into_bytes(),
@@ -131,7 +133,7 @@ fn measure_questions(store: &Store, grants: u64) {
             },
             page,
         )
-        .grants()
+        .claims()
         .len()
     };
     let last_events = |view: &mut ZoneView, filter: &Filter| {
@@ -148,7 +150,8 @@ fn measure_questions(store: &Store, grants: u64) {
             from: point(0).time,
             to: point(grants).time,
         };
-        view.statistics(filter, period, 60, (&[], period.to)).grants as usize
+        view.statistics(filter, period, 60, &WaitPage::default())
+            .grants as usize
     };
     let prefix = || Scope::Locks {
         prefix: encode_path_prefix("builds/"),

@@ -15,7 +15,7 @@
 //! | `format` | blocks, their summaries and filters; checksums |
 //! | `zone_log` | the segments and gaps of one zone |
 //! | `view` | reads the history of a zone as it was at one moment |
-//! | `search` | events, grants, statistics, and extracts for other servers |
+//! | `search` | events, grants, waits, statistics, and extracts for other servers |
 //! | `store` | appends, commits, fills gaps, and deletes what is too old or too much |
 //! | `threads` | runs a store and its searches, with the feature of this name |
 
@@ -31,10 +31,11 @@ mod view;
 mod zone_log;
 
 pub use files::{DiskFiles, DiskRoom, FOLDER, Files, MemoryFiles};
+pub use search::deletion::estimate_deleted_events;
 pub use search::events::{EventCursor, EventSearch, FoundEvents};
 pub use search::extract::Extract;
 pub use search::filter::{Filter, Period};
-pub use search::statistics::{LockWaits, Percentiles, Statistics, Step};
+pub use search::statistics::{ItemCounts, LockWaits, Percentiles, Statistics, Step};
 pub use store::{OpenError, Store};
 #[cfg(feature = "threads")]
 pub use threads::{History, HistoryThread, Unavailable};

@@ -12,6 +12,7 @@ use crate::format::summary::Summary;
 use crate::search::extract::Extract;
 use crate::view::ZoneView;
 use crate::zone_log::{Segment, ZoneLog};
+use disk_space::DiskSpace;
 use manifest::Manifest;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
@@ -20,6 +21,8 @@ use tenure_core::base::ids::{ClusterId, ZoneId};
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::protocol::history_record::{HistoryBatch, LogSpan, RecordReader};
 
+mod archive;
+mod disk_space;
 mod manifest;
 mod retention;
 
@@ -42,9 +45,7 @@ pub struct Store {
     is_dirty: bool,
     /// Whether the last write has failed. Only the first failure is logged.
     is_failing: bool,
-    /// Whether the disk has too little room for any history.
-    is_disk_low: bool,
-    has_room_to_fill: bool,
+    space: DiskSpace,
 }
 
 impl Store {
@@ -69,11 +70,10 @@ impl Store {
             unsynced: BTreeSet::new(),
             is_dirty: false,
             is_failing: false,
-            is_disk_low: false,
-            has_room_to_fill: true,
+            space: DiskSpace::default(),
         };
         for (zone, log) in store.manifest.zones.clone() {
-            for segment in log.segments() {
+            for segment in log.all_segments() {
                 if !unlisted.remove(&segment.file_name(zone)) {
                     store.mark_damaged(zone, segment.number);
                 }
@@ -121,7 +121,7 @@ impl Store {
     /// Adds the records of another server to a gap of `zone`, or in place of a damaged segment.
     /// Returns false if they are not missing, or were not stored.
     pub fn fill(&mut self, zone: ZoneId, extract: &Extract) -> bool {
-        if !self.has_room_to_fill {
+        if !self.space.has_room_to_fill() {
             return false;
         }
         let log = self.manifest.log_mut(zone);
@@ -143,10 +143,12 @@ impl Store {
         }
         self.write_open_blocks();
         for (zone, number) in std::mem::take(&mut self.unsynced) {
-            let mut segments = self.manifest.log(zone).segments().iter();
-            let name = segments
-                .find(|it| it.number == number)
-                .map(|it| it.file_name(zone));
+            let segment = self
+                .manifest
+                .log(zone)
+                .all_segments()
+                .find(|it| it.number == number);
+            let name = segment.map(|it| it.file_name(zone));
             if name.is_some_and(|name| self.files.sync(&name).is_err()) {
                 self.mark_damaged(zone, number);
             }
@@ -159,8 +161,14 @@ impl Store {
     /// The history of a zone, for searches.
     pub fn view(&self, zone: ZoneId) -> ZoneView {
         let open = self.open.get(&zone).cloned().unwrap_or_default();
-        let log = (zone, self.manifest.log(zone).clone());
-        ZoneView::new(Arc::clone(&self.files), log, open, self.manifest.through)
+        let log = self.manifest.log(zone).clone();
+        ZoneView::new(
+            Arc::clone(&self.files),
+            zone,
+            log,
+            open,
+            self.manifest.through,
+        )
     }
 
     /// Marks the segments in which the searches of a view have found damage.
@@ -180,7 +188,7 @@ impl Store {
     /// The entries for which another server may have records of `zone` that this one lacks, and has
     /// room for.
     pub fn missing_spans(&self, zone: ZoneId) -> Vec<LogSpan> {
-        match self.has_room_to_fill {
+        match self.space.has_room_to_fill() {
             true => self.manifest.log(zone).missing_spans(),
             false => Vec::new(),
         }
@@ -189,13 +197,24 @@ impl Store {
     /// A number that changes when entries go missing, or are no longer missing.
     pub(crate) fn missing_fingerprint(&self) -> u64 {
         let spans = self.manifest.logs().flat_map(ZoneLog::missing_spans);
-        spans.fold(self.has_room_to_fill.into(), |sum: u64, span| {
+        spans.fold(self.space.has_room_to_fill().into(), |sum: u64, span| {
             sum.wrapping_add(span.through.slot.get())
         })
     }
 
     pub(crate) const fn last_entry_time(&self) -> TimeOfDay {
         self.manifest.through.time
+    }
+
+    /// Whether the disk has little or no room for the history to grow.
+    pub const fn is_short_of_space(&self) -> bool {
+        !self.space.has_room_to_fill()
+    }
+
+    /// The histories of all zones that have events.
+    pub fn views(&self) -> Vec<ZoneView> {
+        let zones = BTreeSet::from_iter(self.manifest.zones.keys().chain(self.open.keys()));
+        zones.into_iter().map(|zone| self.view(*zone)).collect()
     }
 
     /// The size of all segments.
@@ -237,12 +256,12 @@ impl Store {
         let Some((summary, bytes)) = block.seal() else {
             return;
         };
-        if self.is_disk_low {
-            return self.evict_through(zone, summary.span().through);
-        }
-        let written = self.append_to_segment(zone, summary, &bytes);
-        if !self.log_write_result(&written) {
-            self.manifest.log_mut(zone).add_gap(summary.span());
+        let is_written = !self.space.is_needed_by_log() && {
+            let written = self.append_to_segment(zone, summary, &bytes);
+            self.log_write_result(&written)
+        };
+        if !is_written {
+            self.manifest.log_mut(zone).add_gap_for_block(&summary);
         }
     }
 
@@ -277,6 +296,18 @@ impl Store {
                 }
             }
         }
+        let segment = self.create_segment(zone, summary, block)?;
+        self.manifest.log_mut(zone).insert_segment(segment);
+        Ok(())
+    }
+
+    /// Writes a file with its first block. The caller must add it to the zone's log.
+    fn create_segment(
+        &mut self,
+        zone: ZoneId,
+        summary: Summary,
+        block: &[u8],
+    ) -> io::Result<Segment> {
         let number = self.manifest.next_segment;
         let segment = Segment {
             number,
@@ -285,10 +316,9 @@ impl Store {
             is_damaged: false,
         };
         self.files.write_at(&segment.file_name(zone), 0, block)?;
-        self.manifest.log_mut(zone).insert_segment(segment);
         self.manifest.next_segment += 1;
         self.unsynced.insert((zone, number));
-        Ok(())
+        Ok(segment)
     }
 
     fn remove_segment_files(&mut self, zone: ZoneId, segments: &[Segment]) {

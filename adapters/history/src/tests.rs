@@ -7,18 +7,21 @@ use tenure_core::base::ids::{ClusterId, Fence, Slot, ZoneId};
 use tenure_core::base::rng::Rng;
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::config::Retention;
+use tenure_core::protocol::claim_outcome::EventDetails;
 use tenure_core::protocol::command::Mode;
 use tenure_core::protocol::history_record::{
     Claim, HistoryBatch, HistoryEvent, HistoryRecord, LogPoint, LogSpan, RecordReader,
     RecordedLockEvent,
 };
 use tenure_core::protocol::key::Key;
-use tenure_core::query::{GrantPage, GrantPeriod, LockEventKind, Scope};
+use tenure_core::query::{GrantPage, GrantPeriod, LockEventKind, Scope, WaitPage};
 
 mod faults;
 mod retention;
 mod searches;
+mod shares;
 mod stored_files;
+mod waits;
 
 const CLUSTER: ClusterId = ClusterId([7; 16]);
 const ZONE: ZoneId = ZoneId::new(0);
@@ -75,6 +78,7 @@ fn lock_record<'a>(
             mode: Mode::Exclusive,
             delay_ms: 0,
             elapsed_ms,
+            details: EventDetails::NONE,
         }),
         lock: lock.as_bytes(),
         holder: b"worker-7@build-host",
@@ -221,7 +225,7 @@ impl Log {
                 },
                 page,
             );
-            found.extend(page.grants().keys());
+            found.extend(page.claims().keys());
             after = page.next_cursor();
         }
         let coverage = view.coverage(point(self.len()));

@@ -1,26 +1,28 @@
 //! Runs a store on a thread of its own, and searches on two others. No caller waits without a limit.
 
+use crate::search::deletion::estimate_deleted_events;
 use crate::search::extract::Extract;
 use crate::store::Store;
 use crate::view::ZoneView;
 use age_clock::AgeClock;
+use search_queue::SearchQueue;
 use std::io;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, SyncSender, channel, sync_channel};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 use tenure_core::base::ids::ZoneId;
+use tenure_core::config::{Principal, Retention};
 use tenure_core::protocol::history_record::{HistoryBatch, LogSpan};
 use tenure_rt::clock;
 use tenure_rt::sync::{oneshot, watch};
 
 mod age_clock;
+mod search_queue;
 
 /// The jobs that may wait for the store: some 16 MiB of batches.
 const JOBS_MAX: usize = 256;
 const READERS: usize = 2;
-/// The searches that may wait for a reader.
-const SEARCHES_MAX: usize = 64;
 /// How often an idle store checks the ages of its segments and the room on the disk.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the store commits without another reason. It bounds what must be copied again.
@@ -31,7 +33,29 @@ enum StoreJob {
     Stop,
 }
 
-type SearchJob = Box<dyn FnOnce() + Send>;
+struct SearchJob(Box<dyn FnOnce() + Send>);
+
+impl std::fmt::Debug for SearchJob {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("SearchJob")
+    }
+}
+
+/// What the store's thread reports after each job.
+#[derive(Clone, Copy, Debug)]
+struct StoreSize {
+    bytes: u64,
+    is_short_of_space: bool,
+}
+
+impl StoreSize {
+    fn of(store: &Store) -> Self {
+        Self {
+            bytes: store.bytes(),
+            is_short_of_space: store.is_short_of_space(),
+        }
+    }
+}
 
 /// The history can't take a request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
@@ -42,8 +66,10 @@ pub struct Unavailable;
 #[derive(Clone, Debug)]
 pub struct History {
     store: SyncSender<StoreJob>,
-    searches: SyncSender<SearchJob>,
-    bytes: watch::Receiver<u64>,
+    searches: Arc<Mutex<SearchQueue<SearchJob>>>,
+    /// Wakes a reader, once for each search.
+    readers: Sender<()>,
+    size: watch::Receiver<StoreSize>,
     /// Changes with the entries that are missing.
     missing: watch::Receiver<u64>,
 }
@@ -62,24 +88,28 @@ impl HistoryThread {
     ///
     /// The system allows no further thread.
     pub fn start(store: Store) -> io::Result<Self> {
-        let (searches, waiting) = sync_channel(SEARCHES_MAX);
-        let waiting = Arc::new(Mutex::new(waiting));
+        let searches = Arc::new(Mutex::new(SearchQueue::new()));
+        let (readers, wakeups) = channel();
+        let wakeups = Arc::new(Mutex::new(wakeups));
         for _ in 0..READERS {
-            let (waiting, named) = (Arc::clone(&waiting), thread::Builder::new());
-            named
+            let wakeups = Arc::clone(&wakeups);
+            let searches = Arc::clone(&searches);
+            let run = move || run_searches(&wakeups, &searches);
+            thread::Builder::new()
                 .name("history-read".into())
-                .spawn(move || run_searches(&waiting))?;
+                .spawn(run)?;
         }
         let (sender, jobs) = sync_channel(JOBS_MAX);
-        let bytes = watch::Sender::new(store.bytes());
+        let size = watch::Sender::new(StoreSize::of(&store));
         let missing = watch::Sender::new(store.missing_fingerprint());
         let history = History {
             store: sender,
             searches,
-            bytes: bytes.subscribe(),
+            readers,
+            size: size.subscribe(),
             missing: missing.subscribe(),
         };
-        let run = move || run_store(store, &jobs, [&bytes, &missing]);
+        let run = move || run_store(store, &jobs, &size, &missing);
         let thread = thread::Builder::new().name("history".into()).spawn(run)?;
         let thread = Some(thread);
         Ok(Self { history, thread })
@@ -103,7 +133,8 @@ impl Drop for HistoryThread {
 fn run_store(
     mut store: Store,
     jobs: &Receiver<StoreJob>,
-    [bytes, missing]: [&watch::Sender<u64>; 2],
+    size: &watch::Sender<StoreSize>,
+    missing: &watch::Sender<u64>,
 ) {
     let (mut committed_at, mut age_clock) = (Instant::now(), AgeClock::default());
     loop {
@@ -118,22 +149,24 @@ fn run_store(
             store.commit();
             committed_at = Instant::now();
         }
-        bytes.send_replace(store.bytes());
+        size.send_replace(StoreSize::of(&store));
         let fingerprint = store.missing_fingerprint();
         missing.send_if_modified(|last| std::mem::replace(last, fingerprint) != fingerprint);
     }
 }
 
-fn run_searches(waiting: &Mutex<Receiver<SearchJob>>) {
+fn run_searches(wakeups: &Mutex<Receiver<()>>, searches: &Mutex<SearchQueue<SearchJob>>) {
     let next = || {
-        waiting
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .recv()
+        lock(wakeups).recv().ok()?;
+        lock(searches).pop()
     };
-    while let Ok(search) = next() {
+    while let Some(SearchJob(search)) = next() {
         search();
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl History {
@@ -156,7 +189,12 @@ impl History {
 
     /// The size of the history on the disk.
     pub fn bytes(&self) -> u64 {
-        *self.bytes.borrow()
+        self.size.borrow().bytes
+    }
+
+    /// [`Store::is_short_of_space`].
+    pub fn is_short_of_space(&self) -> bool {
+        self.size.borrow().is_short_of_space
     }
 
     /// Waits until [`Self::missing_spans`] may have changed since the last call. Never returns once
@@ -167,7 +205,8 @@ impl History {
         }
     }
 
-    /// Runs `search` on the history of a zone, with all batches that were added before.
+    /// Runs `search` on the history of a zone, with all batches that were added before. Searches take
+    /// turns by `user`.
     ///
     /// # Errors
     ///
@@ -175,23 +214,54 @@ impl History {
     pub async fn search<T: Send + 'static>(
         &self,
         zone: ZoneId,
+        user: Principal,
         search: impl FnOnce(&mut ZoneView) -> T + Send + 'static,
     ) -> Result<T, Unavailable> {
         let mut view = self.call_store(move |store| store.view(zone)).await?;
-        let (history, (reply, result)) = (self.clone(), oneshot::channel());
+        let history = self.clone();
         let job = move || {
-            if reply.is_closed() {
-                return;
-            }
             let found = search(&mut view);
             if !view.damaged_segments().is_empty() {
                 let _ = history.try_queue(move |store| store.record_damage(&view));
             }
-            drop(reply.send(found));
+            found
         };
-        self.searches
-            .try_send(Box::new(job))
-            .map_err(|_| Unavailable)?;
+        self.call_reader(user, job).await
+    }
+
+    /// [`estimate_deleted_events`] for all zones.
+    ///
+    /// # Errors
+    ///
+    /// Too many searches wait, or the store is far behind.
+    pub async fn estimate_deleted_events(
+        &self,
+        user: Principal,
+        retention: Retention,
+    ) -> Result<u64, Unavailable> {
+        let mut views = self.call_store(|store| store.views()).await?;
+        let now = clock::time_of_day();
+        self.call_reader(user, move || {
+            estimate_deleted_events(&mut views, retention, now)
+        })
+        .await
+    }
+
+    async fn call_reader<T: Send + 'static>(
+        &self,
+        user: Principal,
+        call: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Unavailable> {
+        let (reply, result) = oneshot::channel();
+        let job = move || {
+            if !reply.is_closed() {
+                drop(reply.send(call()));
+            }
+        };
+        if !lock(&self.searches).push(user, SearchJob(Box::new(job))) {
+            return Err(Unavailable);
+        }
+        self.readers.send(()).map_err(|_| Unavailable)?;
         result.await.map_err(|_| Unavailable)
     }
 
@@ -232,7 +302,11 @@ impl History {
     ///
     /// Too many searches wait, or the store is far behind.
     pub async fn recheck_damage(&self, zone: ZoneId) -> Result<(), Unavailable> {
-        let search = self.search(zone, ZoneView::find_intact_marked_segments);
+        let search = self.search(
+            zone,
+            Principal::default(),
+            ZoneView::find_intact_marked_segments,
+        );
         let intact = search.await?;
         self.call_store(move |store| store.clear_damage(zone, &intact))
             .await

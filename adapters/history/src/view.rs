@@ -2,7 +2,7 @@
 
 use crate::files::Files;
 use crate::format::block::{BlockHead, OpenBlock};
-use crate::format::frame::{PREFIX_BYTES, decode_frame, frame_len};
+use crate::format::frame::{PREFIX_BYTES, frame_len};
 use crate::format::summary::Summary;
 use crate::zone_log::{Segment, ZoneLog};
 use std::collections::BTreeSet;
@@ -41,6 +41,11 @@ pub(crate) trait BlockVisitor {
     /// Whether records with this summary may matter.
     fn wants(&self, summary: &Summary) -> bool;
 
+    /// Whether the rest of a stored block's head still allows that.
+    fn wants_head(&self, _: &BlockHead) -> bool {
+        true
+    }
+
     /// Takes a block that it wants. `records` is `None` if the block lacks the lock of the search, or
     /// can't be read.
     fn visit(&mut self, summary: &Summary, records: Option<RecordReader<'_>>) -> ControlFlow<()>;
@@ -66,7 +71,8 @@ impl Coverage {
 impl ZoneView {
     pub(crate) fn new(
         files: Arc<dyn Files>,
-        (zone, log): (ZoneId, ZoneLog),
+        zone: ZoneId,
+        log: ZoneLog,
         open: OpenBlock,
         through: LogPoint,
     ) -> Self {
@@ -142,6 +148,11 @@ impl ZoneView {
         segments.iter().map(|segment| segment.number).collect()
     }
 
+    /// The size of its files.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.log.bytes()
+    }
+
     pub(crate) const fn zone(&self) -> ZoneId {
         self.zone
     }
@@ -149,7 +160,7 @@ impl ZoneView {
     /// Gives `visitor` the blocks that it wants. The records of a block are always oldest first.
     pub(crate) fn scan(&mut self, plan: ScanPlan<'_>, visitor: &mut impl BlockVisitor) {
         // `None` is the open block.
-        let mut parts = Vec::from_iter(self.log.segments().iter().copied().map(Some));
+        let mut parts = Vec::from_iter(self.log.all_segments().copied().map(Some));
         parts.push(None);
         if plan.is_newest_first {
             parts.reverse();
@@ -163,7 +174,7 @@ impl ZoneView {
         });
     }
 
-    fn scan_segment(
+    pub(crate) fn scan_segment(
         &mut self,
         segment: &Segment,
         plan: ScanPlan<'_>,
@@ -178,7 +189,7 @@ impl ZoneView {
             heads.reverse();
         }
         for (head, offset) in heads {
-            if !visitor.wants(&head.summary) {
+            if !visitor.wants(&head.summary) || !visitor.wants_head(&head) {
                 continue;
             }
             let records = match lock.is_none_or(|lock| head.locks.may_contain(lock)) {
@@ -189,6 +200,14 @@ impl ZoneView {
             visitor.visit(&head.summary, records.as_deref().map(RecordReader::new))?;
         }
         ControlFlow::Continue(())
+    }
+
+    /// The records of the block that has the byte `offset` of a segment. `None` if it is damaged.
+    pub(crate) fn read_block_at(&mut self, segment: &Segment, offset: u64) -> Option<Vec<u8>> {
+        let name = segment.file_name(self.zone);
+        let mut heads = self.read_heads(segment, &name).into_iter();
+        let (head, body) = heads.find(|(head, body)| offset < body + u64::from(head.body_len))?;
+        self.read_records(segment, &name, (&head, body))
     }
 
     /// The heads of a segment's blocks, each with the offset of its body. After a damaged head the
@@ -219,7 +238,7 @@ impl ZoneView {
     fn read_head(&self, name: &str, offset: u64, end: u64) -> Option<(BlockHead, u64)> {
         let len = frame_len(&self.files.read_at(name, offset, PREFIX_BYTES).ok()?)?;
         let body = Some(offset + len as u64).filter(|body| *body <= end)?;
-        let head: BlockHead = decode_frame(&self.files.read_at(name, offset, len).ok()?)?;
+        let head = BlockHead::decode(&self.files.read_at(name, offset, len).ok()?)?;
         (body + u64::from(head.body_len) <= end).then_some((head, body))
     }
 

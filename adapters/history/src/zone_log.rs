@@ -20,6 +20,18 @@ pub(crate) struct ZoneLog {
     gaps: Vec<LogSpan>,
     /// The files, in order.
     segments: Vec<Segment>,
+    #[serde(skip)]
+    pub(crate) archive: Archive,
+}
+
+/// What is left of the entries before the start, after the history had reached its size. Searches read
+/// it, but it makes no answer complete, and is not copied to other servers.
+#[derive(Clone, Debug, Default, Eq, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Archive {
+    /// Segments with only the changes of the configuration, in order.
+    pub(crate) changes: Vec<Segment>,
+    /// Later segments without the records of a user who had most of the history, in order.
+    pub(crate) spared: Vec<Segment>,
 }
 
 /// A file of blocks.
@@ -59,11 +71,17 @@ impl ZoneLog {
         &self.segments
     }
 
-    pub(crate) fn bytes(&self) -> u64 {
-        self.segments
+    /// The segments with those of the archive, in order.
+    pub(crate) fn all_segments(&self) -> impl Iterator<Item = &Segment> {
+        self.archive
+            .changes
             .iter()
-            .map(|segment| segment.bytes)
-            .fold(0, u64::saturating_add)
+            .chain(&self.archive.spared)
+            .chain(&self.segments)
+    }
+
+    pub(crate) fn bytes(&self) -> u64 {
+        total_bytes(self.all_segments())
     }
 
     /// The gaps and the damaged segments, in order.
@@ -84,6 +102,23 @@ impl ZoneLog {
             Some(before) if before.through.slot == gap.after.slot => before.through = gap.through,
             _ => self.gaps.insert(index, gap),
         }
+    }
+
+    /// Adds a gap for a block that was not written. It extends the gap before it if no segment is between
+    /// them, because too many gaps would cost the history before them.
+    pub(crate) fn add_gap_for_block(&mut self, block: &Summary) {
+        let mut gap = block.span();
+        let segment = self.segments[..self.segment_index(block)].last();
+        let before = self
+            .gaps
+            .iter()
+            .rfind(|it| it.through.slot <= gap.after.slot);
+        if let Some(before) = before
+            && segment.is_none_or(|it| it.summary.slots.max <= before.after.slot)
+        {
+            gap.after = before.through;
+        }
+        self.add_gap(gap);
     }
 
     /// Removes `filled` from the gap that contains it. Returns false if there is none.
@@ -154,8 +189,7 @@ impl ZoneLog {
         Some(self.gaps[excess].through)
     }
 
-    /// Turns everything up to the end of a segment or of a later block into one gap. Returns the
-    /// segments to delete.
+    /// Turns everything up to the end of a segment into one gap. Returns the segments to delete.
     pub(crate) fn evict_through(&mut self, end: LogPoint) -> Vec<Segment> {
         let after = self.start;
         let deleted = self.delete_through(end);
@@ -187,6 +221,13 @@ impl ZoneLog {
             .partition_point(|it| it.summary.slots.min <= end.slot);
         self.segments.drain(..count).collect()
     }
+}
+
+pub(crate) fn total_bytes<'a>(segments: impl IntoIterator<Item = &'a Segment>) -> u64 {
+    segments
+        .into_iter()
+        .map(|it| it.bytes)
+        .fold(0, u64::saturating_add)
 }
 
 fn encloses(outer: LogSpan, inner: LogSpan) -> bool {

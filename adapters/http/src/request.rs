@@ -10,4 +10,5 @@ pub(crate) mod lock_keys;
 pub(crate) mod params;
 pub(crate) mod path;
 pub(crate) mod trace_id;
+pub mod typed_time;
 pub(crate) mod willow_rule_compat;

@@ -61,8 +61,8 @@ impl Machine {
             Operation::Transfer { key, fence, to } => {
                 self.transfer_grant(zone, key, *fence, *to, events)
             }
-            Operation::Cancel { ticket } => self.cancel_ticket(zone, *ticket, from, events),
-            Operation::Withdraw { claim } => self.withdraw_claim(zone, *claim, events),
+            Operation::Cancel { ticket } => self.cancel_ticket(command, *ticket, from, events),
+            Operation::Withdraw { claim } => self.withdraw_claim(command, *claim, events),
             Operation::Confirm { ticket } => {
                 self.confirm_offer((zone, *ticket), command.command_id, events)
             }

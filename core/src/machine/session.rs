@@ -61,6 +61,7 @@ impl Machine {
             connections: grace_ms.map(connections).map(Box::new),
             multithreaded: threads,
             ending: None,
+            kill: None,
             late_joins: 0,
             kept_alive: Some(self.stamp),
         });
@@ -142,8 +143,7 @@ impl Machine {
             let session = self.sessions.at(at);
             let (grant, ticket) = (session.grants, session.tickets);
             if grant.is_none() && ticket.is_none() {
-                let session = self.sessions.remove(at);
-                self.remove_session_kill_cause(session.id);
+                self.sessions.remove(at);
                 return;
             }
             if self.budget.is_used_up() {

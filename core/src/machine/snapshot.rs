@@ -42,6 +42,7 @@ mod global_state;
 mod limit_reviews;
 mod limits_and_items;
 mod lock_records;
+mod operator_cause;
 mod primitives;
 mod rebuild;
 mod restore;

@@ -42,6 +42,7 @@ mod lock_sets;
 mod metadata;
 mod min_fence;
 mod modes;
+mod outcomes;
 mod queue_order;
 mod quota;
 mod recheck;

@@ -416,6 +416,23 @@ impl<'a> StoredLock<'a> {
             .map_or(0, |lock| self.machine.wait_queue_len(lock))
     }
 
+    /// The names, users and owners of its first holders, and the names of its first waiters.
+    pub(crate) fn client_names(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
+        let machine = self.machine;
+        self.lock.into_iter().flat_map(move |lock| {
+            let holders = machine.grants.holders(lock).take(HOLDERS_SHOWN_MAX);
+            let of_holders = holders.flat_map(move |(grant, _)| {
+                [
+                    machine.holder_name(grant),
+                    machine.user_name(grant.user),
+                    grant.owner_name(),
+                ]
+            });
+            let waiters = machine.waiters_of_lock(lock).take(WAITERS_SHOWN_MAX);
+            of_holders.chain(waiters.map(move |(ticket, _)| machine.waiter_name(ticket)))
+        })
+    }
+
     /// Its labels, in canonical form.
     pub(crate) fn labels(&self) -> &'a [u8] {
         self.metadata().map_or(&[], |metadata| &metadata.labels)

@@ -14,7 +14,9 @@ use crate::base::time::ClusterTime;
 use crate::collections::record_table::Ref;
 use crate::config::Access;
 use crate::machine::lock::grant::millis_rounded_down;
+use crate::machine::view::history::explanation::Explanation;
 use crate::protocol::answer::{Answer, Event, Refusal, Table as QuotaTable};
+use crate::protocol::claim_outcome::Outcome;
 use crate::protocol::command::{Command, Operation};
 use crate::protocol::history_record::ItemEventKind;
 use crate::protocol::key::{Key, KeyKind};
@@ -261,6 +263,8 @@ impl Machine {
     ) -> Result<Answer, Refusal> {
         let (grant, at) = self.plan_item_report(zone, key, fence)?;
         let item = self.items.at(at).id;
+        let mut explanation = Explanation::of(failure.map_or(Outcome::Done, |_| Outcome::Failed));
+        explanation.details.attempt = self.attempt_of_grant(self.grants.at(grant));
         let answer = if let Some(failure) = failure {
             self.record_item_failure(grant, failure);
             let retry_ms = self
@@ -274,8 +278,8 @@ impl Machine {
         };
         self.remove_taken_grant_record(grant);
         let failure = failure.filter(|_| self.level >= Level::SENDER_TIME);
-        let cause = failure.map(FailureReport::release_cause);
-        self.record_grant_event(grant, LockEventKind::Released, cause.as_ref());
+        explanation.cause = failure.map(FailureReport::release_cause);
+        self.record_explained_grant_event(grant, LockEventKind::Released, &explanation);
         self.end_grant(grant, events);
         self.budget.allow_at_least_one_lock();
         self.serve_marked_locks(false, events);

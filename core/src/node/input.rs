@@ -19,7 +19,7 @@ use crate::protocol::key::Key;
 use crate::protocol::schema::schema;
 use crate::protocol::tags::Tags;
 use crate::query::{
-    EventQuery, Group, HistoryQuery, ItemQuery, ItemState, LimitQuery, Listing, Paging,
+    EventQuery, Group, HistoryQuery, ItemQuery, ItemState, LimitQuery, Listing, LockSearch, Paging,
     SessionQuery, TicketQuery,
 };
 pub use crate::replica::leader_fitness::DiskSpace;
@@ -347,6 +347,8 @@ pub enum Query {
     },
     /// A list of locks.
     List(Listing),
+    /// A list of the locks that have some words.
+    Search(Box<LockSearch>),
     /// Past events of some locks, as far as the answering server remembers them.
     Events(EventQuery),
     /// What a search of this server's history on disk needs from the state.
@@ -398,6 +400,7 @@ impl Query {
             | Self::Position { .. }
             | Self::Explain(_) => false,
             Self::List(_)
+            | Self::Search(_)
             | Self::Events(_)
             | Self::History(_)
             | Self::Sessions(_)

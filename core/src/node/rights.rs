@@ -121,7 +121,9 @@ fn right_for_query(query: &Query) -> RequiredRight<'_> {
         Query::Position { ticket } => {
             right_for_targets(Verb::Read, [], [ClaimRef::Ticket(*ticket)])
         }
-        Query::List(_) | Query::Sessions(_) | Query::Waiting(_) => right_for_locks(Verb::Read, []),
+        Query::List(_) | Query::Search(_) | Query::Sessions(_) | Query::Waiting(_) => {
+            right_for_locks(Verb::Read, [])
+        }
         Query::Limits(_) | Query::Items(_) | Query::Queues(_) => right_for_locks(Verb::Read, []),
         // Proved by the secret of the session.
         Query::SessionContents { .. } => RequiredRight::Identity,

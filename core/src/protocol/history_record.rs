@@ -4,6 +4,7 @@
 //! order of the struct. None refers to another, so any selection of them is valid again. What repeats
 //! is left to the compression. Stored formats never change: the tests below have golden bytes.
 
+use super::claim_outcome::{EventDetails, Outcome};
 use super::command::Mode;
 use super::lock_event::{EventId, LockEventKind};
 use crate::base::ids::{Fence, ItemId, Slot, TicketId, ZoneId};
@@ -41,9 +42,9 @@ pub struct HistoryRecord<'a> {
     pub reason: &'a [u8],
 }
 
-// The order of the variants is their number on disk: add at the end only.
 /// What a record is about.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
+#[serde(from = "StoredEvent", into = "StoredEvent")]
 pub enum HistoryEvent {
     /// An event of a lock.
     Lock(RecordedLockEvent),
@@ -60,6 +61,18 @@ pub enum HistoryEvent {
     LimitChanged,
     /// The shared configuration was changed.
     Configured,
+}
+
+// The order of the variants is their number on disk: add at the end only.
+/// A [`HistoryEvent`] on disk. Most events have no details, and take no room for them.
+#[derive(Serialize, Deserialize)]
+enum StoredEvent {
+    Lock(RecordedLockEvent),
+    Item(ItemEventKind, ItemId, u64),
+    LimitChanged,
+    Configured,
+    /// Servers before 0.3 cannot read this, so it is written from the fourth level on.
+    LockWithDetails(RecordedLockEvent, EventDetails),
 }
 
 /// The numbers of an event of a lock.
@@ -79,6 +92,9 @@ pub struct RecordedLockEvent {
     /// it has been held. So the event that ends a grant has its start, and the holders at any time
     /// can be found without a checkpoint.
     pub elapsed_ms: u64,
+    /// What else is known.
+    #[serde(skip)]
+    pub details: EventDetails,
 }
 
 // The order of the variants is their number on disk: add at the end only.
@@ -177,6 +193,65 @@ impl HistoryRecord<'_> {
         let began = self.time.minus(Duration::from_millis(event.elapsed_ms));
         Some((event.claim.fence()?, began))
     }
+
+    /// The ticket and the start of the wait that this record ends, if it ends one.
+    pub fn ended_wait(&self) -> Option<(TicketId, TimeOfDay)> {
+        let event = self
+            .lock_event()
+            .filter(|it| it.kind == LockEventKind::Left)?;
+        let began = self.time.minus(Duration::from_millis(event.elapsed_ms));
+        Some((event.claim.ticket()?, began))
+    }
+
+    /// The item that the record is about, or that its grant has.
+    pub fn item(&self) -> Option<ItemId> {
+        match self.event {
+            HistoryEvent::Lock(event) => event.details.attempt.map(|it| it.item),
+            HistoryEvent::Item { item, .. } => Some(item),
+            HistoryEvent::LimitChanged | HistoryEvent::Configured => None,
+        }
+    }
+}
+
+impl RecordedLockEvent {
+    /// How a wait or a grant ended, if this event ends one.
+    pub fn outcome(&self) -> Option<Outcome> {
+        self.details.outcome.or(Outcome::implied_by(self.kind))
+    }
+}
+
+impl From<HistoryEvent> for StoredEvent {
+    fn from(event: HistoryEvent) -> Self {
+        match event {
+            HistoryEvent::Lock(event) if event.details == EventDetails::NONE => Self::Lock(event),
+            HistoryEvent::Lock(event) => Self::LockWithDetails(event, event.details),
+            HistoryEvent::Item {
+                kind,
+                item,
+                queue_len,
+            } => Self::Item(kind, item, queue_len),
+            HistoryEvent::LimitChanged => Self::LimitChanged,
+            HistoryEvent::Configured => Self::Configured,
+        }
+    }
+}
+
+impl From<StoredEvent> for HistoryEvent {
+    fn from(event: StoredEvent) -> Self {
+        match event {
+            StoredEvent::Lock(event) => Self::Lock(event),
+            StoredEvent::LockWithDetails(event, details) => {
+                Self::Lock(RecordedLockEvent { details, ..event })
+            }
+            StoredEvent::Item(kind, item, queue_len) => Self::Item {
+                kind,
+                item,
+                queue_len,
+            },
+            StoredEvent::LimitChanged => Self::LimitChanged,
+            StoredEvent::Configured => Self::Configured,
+        }
+    }
 }
 
 /// Lets Postcard append to a buffer that it does not own.
@@ -234,6 +309,14 @@ impl Claim {
             Self::Ticket(_) => None,
         }
     }
+
+    /// The ticket, if the claim waits.
+    pub const fn ticket(self) -> Option<TicketId> {
+        match self {
+            Self::Grant(_) => None,
+            Self::Ticket(ticket) => Some(ticket),
+        }
+    }
 }
 
 impl HistoryEvent {
@@ -269,6 +352,7 @@ impl LogSpan {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::protocol::claim_outcome::Attempt;
 
     fn record(event: HistoryEvent) -> HistoryRecord<'static> {
         HistoryRecord {
@@ -285,20 +369,37 @@ mod tests {
 
     #[test]
     fn stored_records_keep_their_bytes() {
-        let forced = HistoryEvent::Lock(RecordedLockEvent {
+        let plain = RecordedLockEvent {
             kind: LockEventKind::Forced,
             number: 2,
             claim: Claim::Grant(Fence::new(9)),
             mode: Mode::Permits { n: 1, capacity: 3 },
             delay_ms: 5,
             elapsed_ms: 70,
-        });
+            details: EventDetails::NONE,
+        };
+        let forced = HistoryEvent::Lock(plain);
+        let attempt = Attempt {
+            item: ItemId::new(7),
+            number: 2,
+            item_age_ms: 90,
+        };
+        let details = EventDetails {
+            outcome: Some(Outcome::Failed),
+            attempt: Some(attempt),
+            is_operator_unverified: true,
+        };
+        let detailed = HistoryEvent::Lock(RecordedLockEvent { details, ..plain });
         let dropped = HistoryEvent::Item {
             kind: ItemEventKind::Dropped,
             item: ItemId::new(7),
             queue_len: 3,
         };
-        let golden: [(HistoryEvent, &[u8]); 4] = [
+        let golden: [(HistoryEvent, &[u8]); 5] = [
+            (
+                detailed,
+                &[4, 8, 2, 0, 9, 6, 1, 3, 5, 70, 1, 16, 1, 7, 2, 90, 1],
+            ),
             (forced, &[0, 8, 2, 0, 9, 6, 1, 3, 5, 70]),
             (dropped, &[1, 4, 7, 3]),
             (HistoryEvent::LimitChanged, &[2]),

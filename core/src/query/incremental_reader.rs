@@ -1,6 +1,6 @@
 //! A query that visits many records, and continues in later slices.
 
-use super::history_query::LiveGrantSearch;
+use super::history_query::{LiveGrantSearch, LiveWaitSearch};
 use super::page_search::PageSearch;
 use crate::base::ids::{Fence, SessionId, ZoneId};
 use crate::base::time::ClusterTime;
@@ -37,6 +37,7 @@ pub(crate) struct QueryProgress {
     pub(super) limits: Option<(LimitUsageScan, bool)>,
     pub(super) events: Option<EventSearch>,
     pub(super) live_grants: Option<LiveGrantSearch>,
+    pub(super) live_waits: Option<LiveWaitSearch>,
     pub(super) holders: HolderSearches,
     channels: Option<ChannelScan>,
 }

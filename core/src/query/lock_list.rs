@@ -3,7 +3,7 @@
 use super::lock_view::lock_text_bytes;
 use super::page_search::{RowSource, SortKey};
 use super::{
-    Listing, LockView, Page, QueryProgress, QueryReader, matches_prefix_and_selector,
+    Listing, LockSearch, LockView, Page, QueryProgress, QueryReader, matches_prefix_and_selector,
     selector_term_count,
 };
 use crate::base::hash::hash64_seeded;
@@ -19,12 +19,14 @@ impl QueryReader<'_> {
     pub(crate) fn poll_lock_list(
         self,
         listing: &Listing,
+        search: Option<&LockSearch>,
         progress: &mut QueryProgress,
         budget: &mut ReadBudget,
     ) -> Poll<Page> {
         let mut list = LockRows {
             reader: self,
             listing,
+            search,
             holders: &mut progress.holders,
         };
         let page = progress.by_key.resume(&mut list, budget);
@@ -38,6 +40,7 @@ impl QueryReader<'_> {
 struct LockRows<'a> {
     reader: QueryReader<'a>,
     listing: &'a Listing,
+    search: Option<&'a LockSearch>,
     holders: &'a mut HolderSearches,
 }
 
@@ -134,7 +137,10 @@ impl<'a> RowSource for LockRows<'a> {
             && matches_prefix_and_selector(lock.key(), &listing.prefix, selector)
             && labels.is_none_or(|labels| labels.matches(lock.labels()))
             && tolerates.is_none_or(is_tolerated)
-            && lock.has_claims_or_metadata();
+            && lock.has_claims_or_metadata()
+            && self
+                .search
+                .is_none_or(|search| search.matches(lock, budget));
         if is_selected && lock.is_shared() {
             let (machine, lock) = (self.reader.machine, (self.reader.zone, lock.key()));
             ready!(machine.skip_expired_holders(lock, self.holders, budget));

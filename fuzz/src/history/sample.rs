@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use tenure_core::base::ids::{ClusterId, Fence, Slot, ZoneId};
 use tenure_core::base::time::TimeOfDay;
+use tenure_core::protocol::claim_outcome::EventDetails;
 use tenure_core::protocol::command::Mode;
 use tenure_core::protocol::history_record::{
     Claim, HistoryBatch, HistoryEvent, HistoryRecord, LogPoint, LogSpan, RecordedLockEvent,
@@ -42,6 +43,7 @@ pub(super) fn records(grant: u64) -> Vec<u8> {
             mode: Mode::Exclusive,
             delay_ms: 0,
             elapsed_ms: step * STEP_MS,
+            details: EventDetails::NONE,
         });
         let lock = lock(grant);
         let record = HistoryRecord {

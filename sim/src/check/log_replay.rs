@@ -18,6 +18,7 @@ mod offer_timeouts;
 mod outdated_refusals;
 mod owners;
 mod past_holders;
+mod past_waiters;
 mod reentry;
 mod refusals;
 mod replies;
@@ -27,6 +28,7 @@ mod undelivered_grants;
 
 pub use owners::Owner;
 pub use past_holders::{Holders, WALL_CLOCK_ERROR_MAX, true_time_of_day};
+pub use past_waiters::Waiters;
 
 use super::Violations;
 use super::chosen_values::VoteChecker;
@@ -109,6 +111,7 @@ pub struct LogReplay {
     pub reads: ReadChecker,
     /// The time of day of each entry, to check the history on disk.
     pub entry_times: past_holders::EntryTimes,
+    past_waits: past_waiters::PastWaits,
     metadata: metadata::MetadataLedger,
     closed: closed_zones::ClosedZones,
     rights: RightsChecker,
@@ -161,6 +164,7 @@ impl LogReplay {
             deadlines: DeadlineChecker::default(),
             reads: ReadChecker::default(),
             entry_times: past_holders::EntryTimes::default(),
+            past_waits: past_waiters::PastWaits::default(),
             metadata: metadata::MetadataLedger::default(),
             closed: closed_zones::ClosedZones::default(),
             rights: RightsChecker::default(),
@@ -216,7 +220,8 @@ impl LogReplay {
                 return;
             };
             let entry = chosen.entry.clone();
-            self.entry_times.on_chosen(slot, &entry, errors);
+            self.entry_times
+                .on_chosen(slot, &entry, self.machine.level(), errors);
             self.apply(slot, &entry, beliefs, errors, marks);
             self.refusals
                 .record_rights(slot, self.machine.shared_config());
@@ -269,6 +274,9 @@ impl LogReplay {
             .filter(|command| is_answer_remembered(command));
         let forgotten = (remembered + keyed.count()).saturating_sub(self.machine.requests_len());
         let spent = forgotten + self.on_machine_events(&events, &commands, beliefs, errors, marks);
+        if self.entry_times.is_enabled {
+            self.past_waits.on_entry_applied(slot, &events, &commands);
+        }
         self.track_static_grants(&commands, &events, marks);
         let budget = self.remaining_entry_budget(spent, commands.len(), reviews_taints);
         self.locks.on_entry_applied(self.stamp, budget, errors);

@@ -60,6 +60,7 @@ pub(crate) struct ReportedStatus {
     /// The gaps in its history that it may still copy.
     pub(crate) history_gaps: u64,
     pub(crate) history_failed: bool,
+    pub(crate) history_short_of_space: bool,
     sync_ms: f64,
     recent_sync_ms: f64,
     /// The longest recent round of its loop. Version 0.1 does not report it.

@@ -74,14 +74,14 @@ impl<const N: usize> TablePrinter<N> {
 }
 
 /// The width of the terminal, if standard output is one.
-fn terminal_width() -> Option<usize> {
+pub(crate) fn terminal_width() -> Option<usize> {
     let out = std::io::stdout();
     let size = out.is_terminal().then(|| tcgetwinsize(&out).ok()).flatten();
     let columns = size.map(|size| usize::from(size.ws_col));
     columns.filter(|columns| *columns > 0)
 }
 
-fn pad_to_width(text: &str, width: usize) -> String {
+pub(crate) fn pad_to_width(text: &str, width: usize) -> String {
     let missing = width.saturating_sub(text.width());
     format!("{text}{}", " ".repeat(missing))
 }

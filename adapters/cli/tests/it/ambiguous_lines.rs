@@ -41,8 +41,8 @@ const CASES: [(&str, [&str; 2]); 21] = [
         "tenure explain deploy/prod --or shared:b",
         ["get shared:b at", "get b at"],
     ),
-    ("tenure history 'deploy/*'", ["LOCK", "deploy/prod"]),
-    ("tenure history -- 'deploy/*'", ["LOCK", "deploy/prod"]),
+    ("tenure history 'deploy/*'", ["EVENT", "deploy/prod"]),
+    ("tenure history -- 'deploy/*'", ["EVENT", "deploy/prod"]),
     (
         "tenure explain -- shared:b",
         ["get shared:b at", "get b at"],
@@ -51,7 +51,7 @@ const CASES: [(&str, [&str; 2]); 21] = [
         r#"tenure push -- news '{"to":"ann"}'"#,
         ["Pushed", "Pushed"],
     ),
-    ("tenure history deploy/", ["LOCK", "deploy/prod"]),
+    ("tenure history deploy/", ["EVENT", "deploy/prod"]),
     ("tenure show 'deploy/*'", ["deploy/*   free", "deploy/prod"]),
     (
         "tenure write gpu/ --taints freeze=yes",
@@ -65,7 +65,7 @@ const CASES: [(&str, [&str; 2]); 21] = [
 
 /// The shell `launcher` in its own session, with `tenure` and the program `remote` in its path. It prints
 /// `$?` at its end.
-fn shell(service: &Service, launcher: &str, line: &str) -> Command {
+pub(crate) fn shell(service: &Service, launcher: &str, line: &str) -> Command {
     let folder = service.file("");
     let program = Path::new(env!("CARGO_BIN_EXE_tenure")).parent();
     let programs = program.expect("it is in a folder").display();

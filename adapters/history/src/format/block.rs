@@ -1,8 +1,8 @@
 //! Compresses records into a block, and reads them again.
 
-use super::frame::encode_frame;
+use super::frame::{decode_extended_frame, encode_frame};
 use super::lock_filter::LockFilter;
-use super::summary::Summary;
+use super::summary::{EndedWaits, Summary};
 use serde::{Deserialize, Serialize};
 use tenure_core::base::hash::hash64;
 use tenure_core::protocol::history_record::RecordReader;
@@ -19,17 +19,28 @@ pub(crate) struct BlockHead {
     pub(crate) locks: LockFilter,
     pub(crate) body_len: u32,
     body_crc: u32,
+    /// The waits that the records end, if any.
+    #[serde(skip)]
+    pub(crate) waits: Option<EndedWaits>,
 }
 
 /// Records that are not written yet.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OpenBlock {
     summary: Option<Summary>,
+    waits: Option<EndedWaits>,
     lock_hashes: Vec<u64>,
     records: Vec<u8>,
 }
 
 impl BlockHead {
+    /// `None` if the frame is damaged.
+    pub(crate) fn decode(frame: &[u8]) -> Option<Self> {
+        let (head, waits) = decode_extended_frame::<Self, _>(frame)?;
+        let waits = waits.unwrap_or(Some(EndedWaits::ANY));
+        Some(Self { waits, ..head })
+    }
+
     /// The records in the block's `body`. `None` if it is damaged.
     pub(crate) fn decompress(&self, body: &[u8]) -> Option<Vec<u8>> {
         let len = self.summary.record_bytes;
@@ -64,6 +75,9 @@ impl OpenBlock {
             let bytes = &reader.rest()[..reader.rest().len() - ahead.rest().len()];
             let own = Summary::of_record(&record, bytes.len());
             self.summary = Some(self.summary.map_or(own, |summary| summary.union(own)));
+            if let Some(own) = EndedWaits::of_record(&record) {
+                self.waits = Some(self.waits.map_or(own, |waits| waits.union(own)));
+            }
             self.lock_hashes.push(hash64(record.lock));
             self.records.extend_from_slice(bytes);
             *reader = ahead;
@@ -74,12 +88,14 @@ impl OpenBlock {
     pub(crate) fn seal(self) -> Option<(Summary, Vec<u8>)> {
         let summary = self.summary?;
         let body = lz4_flex::block::compress(&self.records);
-        let mut bytes = encode_frame(&BlockHead {
+        let head = BlockHead {
             summary,
             locks: LockFilter::new(self.lock_hashes),
             body_len: u32::try_from(body.len()).expect("the work of an entry is bounded"),
             body_crc: crc32fast::hash(&body),
-        });
+            waits: self.waits,
+        };
+        let mut bytes = encode_frame(&(&head, head.waits));
         bytes.extend(body);
         Some((summary, bytes))
     }

@@ -1,9 +1,10 @@
 //! What a search must know to skip a block or a segment.
 
 use serde::{Deserialize, Serialize};
-use tenure_core::base::ids::{Fence, Slot};
+use tenure_core::base::ids::{Fence, Slot, TicketId};
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::protocol::history_record::{HistoryRecord, LogPoint, LogSpan};
+use tenure_core::protocol::key::KeyKind;
 
 /// The ranges of some records.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
@@ -28,6 +29,41 @@ pub(crate) struct Bounds<T> {
 pub(crate) struct EndedGrants {
     pub(crate) fences: Bounds<Fence>,
     pub(crate) earliest_start: TimeOfDay,
+}
+
+/// The ranges of some waits that have ended, without those of idle workers.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
+pub(crate) struct EndedWaits {
+    pub(crate) tickets: Bounds<TicketId>,
+    pub(crate) earliest_start: TimeOfDay,
+}
+
+impl EndedWaits {
+    /// For a block whose head does not tell.
+    pub(crate) const ANY: Self = Self {
+        tickets: Bounds {
+            min: TicketId::new(0),
+            max: TicketId::new(u64::MAX),
+        },
+        earliest_start: TimeOfDay::ZERO,
+    };
+
+    /// `None` if the record ends no wait.
+    pub(crate) fn of_record(record: &HistoryRecord<'_>) -> Option<Self> {
+        let (ticket, earliest_start) = record.ended_wait()?;
+        let tickets = Bounds::of(ticket);
+        (KeyKind::of(record.lock) != KeyKind::Workers).then_some(Self {
+            tickets,
+            earliest_start,
+        })
+    }
+
+    pub(crate) fn union(self, other: Self) -> Self {
+        Self {
+            tickets: self.tickets.union(other.tickets),
+            earliest_start: self.earliest_start.min(other.earliest_start),
+        }
+    }
 }
 
 impl<T: Copy + Ord> Bounds<T> {

@@ -2,11 +2,12 @@
 
 use crate::format::summary::Summary;
 use crate::view::ScanPlan;
+use tenure_core::base::ids::Fence;
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::config::{OwnedPermittedLocks, PermittedLocks};
 use tenure_core::protocol::history_record::{HistoryEvent, HistoryRecord};
 use tenure_core::protocol::key::Key;
-use tenure_core::query::{Group, HistoryAccess, Scope};
+use tenure_core::query::{ClaimFilter, FilteredClaim, HistoryAccess, Scope};
 
 /// The times from `from` to `to`, with both.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -17,14 +18,14 @@ pub struct Period {
     pub to: TimeOfDay,
 }
 
-/// Selects records by their lock and user.
+/// Selects records by their lock and claim.
 #[derive(Clone, Debug)]
 pub struct Filter {
     scope: Scope,
-    user: Option<String>,
-    limit: Option<Group>,
+    claims: ClaimFilter,
     includes_changes: bool,
     is_of_queue: bool,
+    has_only_changed_grants: bool,
     visible: OwnedPermittedLocks,
     may_read_config: bool,
 }
@@ -35,6 +36,14 @@ impl Period {
         from: TimeOfDay::ZERO,
         to: TimeOfDay::MAX,
     };
+
+    /// One millisecond.
+    pub const fn at(time: TimeOfDay) -> Self {
+        Self {
+            from: time,
+            to: time,
+        }
+    }
 
     pub(crate) fn contains(self, time: TimeOfDay) -> bool {
         (self.from..=self.to).contains(&time)
@@ -56,32 +65,27 @@ impl Filter {
         Self::with_permissions(scope, (&PermittedLocks::ALL).into(), true)
     }
 
-    const fn with_permissions(
-        scope: Scope,
-        visible: OwnedPermittedLocks,
-        may_read_config: bool,
-    ) -> Self {
+    fn with_permissions(scope: Scope, visible: OwnedPermittedLocks, may_read_config: bool) -> Self {
         Self {
             includes_changes: false,
             is_of_queue: false,
+            has_only_changed_grants: false,
             scope,
-            user: None,
-            limit: None,
+            claims: ClaimFilter::default(),
             visible,
             may_read_config,
         }
     }
 
-    /// Selects only the records of this authenticated user, if one is given.
+    /// Selects only the records of these claims.
     #[must_use]
-    pub fn of_user(self, user: Option<String>) -> Self {
-        Self { user, ..self }
+    pub fn of_claims(self, claims: ClaimFilter) -> Self {
+        Self { claims, ..self }
     }
 
-    /// Selects only the claims that a limit with this group counts, if one is given.
-    #[must_use]
-    pub fn of_limit(self, limit: Option<Group>) -> Self {
-        Self { limit, ..self }
+    /// The fence of the only grant that is selected, if one is given.
+    pub(crate) const fn fence(&self) -> Option<Fence> {
+        self.claims.fence
     }
 
     /// States that the selected locks are the channels of one work queue, if one is given. Its length
@@ -99,6 +103,19 @@ impl Filter {
         self.is_of_queue
     }
 
+    /// Chooses whether a list of grants leaves out those that were held throughout its period.
+    #[must_use]
+    pub fn only_changed_grants(self, has_only_changed_grants: bool) -> Self {
+        Self {
+            has_only_changed_grants,
+            ..self
+        }
+    }
+
+    pub(crate) const fn has_only_changed_grants(&self) -> bool {
+        self.has_only_changed_grants
+    }
+
     /// Chooses whether changes of limits and of the configuration are selected too. They have no lock.
     #[must_use]
     pub fn with_changes(self, includes_changes: bool) -> Self {
@@ -108,30 +125,37 @@ impl Filter {
         }
     }
 
+    /// What an operator did to a holder belongs to both, unless anybody could have typed that name.
     pub(crate) fn matches(&self, record: &HistoryRecord<'_>) -> bool {
-        // What an operator did to a holder belongs to both.
-        let is_user = |user: &String| [record.user, record.by].contains(&user.as_bytes());
-        let is_selected = || match record.event {
-            HistoryEvent::Lock(_) | HistoryEvent::Item { .. } => self.matches_lock(record.lock),
-            // Every reader may list the limits.
-            HistoryEvent::LimitChanged => self.includes_changes,
-            HistoryEvent::Configured => self.includes_changes && self.may_read_config,
+        let is_verified = record
+            .lock_event()
+            .is_some_and(|it| !it.details.is_operator_unverified);
+        let as_of_operator = HistoryRecord {
+            user: record.by,
+            ..*record
         };
-        self.user.as_ref().is_none_or(is_user) && is_selected()
-    }
-
-    pub(crate) fn matches_lock(&self, lock: &[u8]) -> bool {
-        self.scope.contains(lock)
-            && self.visible.contains(lock)
-            && self
-                .limit
-                .as_ref()
-                .is_none_or(|it| it.counts_claims_for(lock))
+        self.matches_claim(record)
+            || is_verified && !record.by.is_empty() && self.matches_claim(&as_of_operator)
     }
 
     /// Like [`Self::matches`], but the user must be that of the claim.
     pub(crate) fn matches_claim(&self, record: &HistoryRecord<'_>) -> bool {
-        self.matches(&HistoryRecord { by: &[], ..*record })
+        let claim = FilteredClaim {
+            lock: record.lock,
+            holder: record.holder,
+            user: record.user,
+            fence: record.lock_event().and_then(|it| it.claim.fence()),
+            item: record.item(),
+        };
+        self.claims.matches(claim)
+            && match record.event {
+                HistoryEvent::Lock(_) | HistoryEvent::Item { .. } => {
+                    self.scope.contains(record.lock) && self.visible.contains(record.lock)
+                }
+                // Every reader may list the limits.
+                HistoryEvent::LimitChanged => self.includes_changes,
+                HistoryEvent::Configured => self.includes_changes && self.may_read_config,
+            }
     }
 
     /// A scan from the oldest block that skips those without the lock, if one lock is selected.

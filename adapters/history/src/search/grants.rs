@@ -3,6 +3,7 @@
 //! Those are the grants that began by its end, and either still live or ended after its start. The
 //! record of an end has the start, so a grant is found even if its first event was deleted long ago.
 
+use super::claim_end::claim_end;
 use super::filter::{Filter, Period};
 use crate::format::summary::Summary;
 use crate::view::{BlockVisitor, ZoneView};
@@ -11,7 +12,6 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use tenure_core::base::ids::Fence;
 use tenure_core::base::time::TimeOfDay;
-use tenure_core::protocol::command::Cause;
 use tenure_core::protocol::history_record::{HistoryRecord, RecordReader, RecordedLockEvent};
 use tenure_core::protocol::key::Key;
 use tenure_core::query::{GrantPage, GrantPeriod, LockEventKind};
@@ -56,7 +56,7 @@ impl ZoneView {
         };
         self.scan(filter.scan_plan(), &mut ends);
         let mut starts = StartCollector {
-            starts: page.grants().values().map(|grant| grant.began).collect(),
+            starts: page.claims().values().map(|grant| grant.began).collect(),
             page: &mut page,
             restores_modes: period.from < TimeOfDay::MAX, // at present, the last mode is the right one
             first_converted: None,
@@ -79,23 +79,22 @@ impl ZoneView {
 
 impl EndCollector<'_> {
     fn to_grant_if_selected(&self, record: &HistoryRecord<'_>) -> Option<(Fence, GrantPeriod)> {
-        let ((fence, began), event) = record.ended_grant().zip(record.lock_event())?;
+        let (fence, began) = record.ended_grant()?;
+        let event = record.lock_event()?;
+        let is_change = self.period.contains(began) || self.period.contains(record.time);
         let is_selected = began <= self.period.to
             && record.time > self.period.from
+            && (is_change || !self.filter.has_only_changed_grants())
             && self.page.has_room_for(fence, fence)
             && self.filter.matches_claim(record);
-        let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
         let grant = || GrantPeriod {
             locks: [(Key::copied(record.lock), event.mode)].into(),
             holder: Bytes::copy_from_slice(record.holder),
             user: Bytes::copy_from_slice(record.user),
             began,
             waited_ms: None,
-            end: Some((record.time, event.kind)),
-            cause: (!record.reason.is_empty()).then(|| Cause {
-                by: text(record.by),
-                reason: text(record.reason),
-            }),
+            attempt: event.details.attempt,
+            end: claim_end(record),
         };
         is_selected.then(|| (fence, grant()))
     }
@@ -105,7 +104,12 @@ impl BlockVisitor for EndCollector<'_> {
     fn wants(&self, summary: &Summary) -> bool {
         summary.times.max > self.period.from
             && summary.ended.is_some_and(|ended| {
+                let fences = ended.fences.min..=ended.fences.max;
                 ended.earliest_start <= self.period.to
+                    && self
+                        .filter
+                        .fence()
+                        .is_none_or(|fence| fences.contains(&fence))
                     && self.page.has_room_for(ended.fences.min, ended.fences.max)
             })
     }

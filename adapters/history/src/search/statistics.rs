@@ -1,23 +1,27 @@
-//! Counts grants, and measures wait and hold times, for a period and for each of its steps.
+//! Counts grants, failed waits and items, and measures wait and hold times, for a period and for each of its steps.
 
 use super::events::EventSearch;
 use super::filter::{Filter, Period};
 use crate::format::summary::Summary;
 use crate::view::{BlockVisitor, ScanPlan, ZoneView};
-use hdrhistogram::Histogram;
+use durations::Durations;
+pub use durations::Percentiles;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::time::Duration;
+use tenure_core::base::ids::TicketId;
 use tenure_core::base::limits::HISTORY_PAGE_MAX;
 use tenure_core::base::time::TimeOfDay;
+use tenure_core::protocol::claim_outcome::Outcome;
 use tenure_core::protocol::history_record::{
-    Claim, HistoryEvent, HistoryRecord, RecordReader, RecordedLockEvent,
+    Claim, HistoryEvent, HistoryRecord, ItemEventKind, RecordReader, RecordedLockEvent,
 };
 use tenure_core::protocol::key::{Key, KeyKind};
-use tenure_core::query::{LockEventKind, WaitingView};
-use waiting_claims::WaitingClaims;
+use tenure_core::query::{LockEventKind, WaitPage};
+use waiting_claims::{LaterWaits, WaitingClaims};
 
+mod durations;
 mod waiting_claims;
 
 /// The most bytes of records that are read. A period with more loses its beginning.
@@ -42,6 +46,16 @@ pub struct Statistics {
     pub waited: u64,
     /// Their waits, with zero for those that did not wait.
     pub wait: Option<Percentiles>,
+    /// The waits that ended in the period without a grant.
+    pub failed_waits: u64,
+    /// How many of them lasted until their timeout.
+    pub timed_out: u64,
+    /// Their durations.
+    pub failed_wait: Option<Percentiles>,
+    /// The waits that ended before the cluster recorded how. They do not count as failed.
+    pub unknown_waits: u64,
+    /// What happened to the items of work queues.
+    pub items: ItemCounts,
     /// The hold times of the grants that ended in the period.
     pub hold: Option<Percentiles>,
     /// The grants that expired.
@@ -54,15 +68,21 @@ pub struct Statistics {
     pub steps: Vec<Step>,
 }
 
-/// Durations in milliseconds. The percentiles are right to 1 %.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Percentiles {
-    /// Half of the durations are at most this.
-    pub median: u64,
-    /// 99 of 100 are at most this.
-    pub p99: u64,
-    /// The longest.
-    pub max: u64,
+/// The events of items in a period.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub struct ItemCounts {
+    /// The pushes.
+    pub pushed: u64,
+    /// The items that were finished.
+    pub done: u64,
+    /// The attempts that failed, or whose worker lost its item.
+    pub failed_attempts: u64,
+    /// The items that used up their attempts.
+    pub failed: u64,
+    /// The items that were removed unfinished.
+    pub dropped: u64,
+    /// The times from a push to the first attempt, if that began in the period.
+    pub wait: Option<Percentiles>,
 }
 
 /// The waits for one lock that ended in the period.
@@ -83,18 +103,20 @@ pub struct Step {
     pub grants: u64,
     /// Their waits.
     pub wait: Option<Percentiles>,
-    /// The most claims that waited at once. Idle workers are not counted. Neither is a claim that
-    /// waited through the whole period and has left since.
+    /// The waits that ended in it without a grant.
+    pub failed_waits: u64,
+    /// The longest wait that ended in it, with or without a grant.
+    pub longest_wait_ms: Option<u64>,
+    /// The items that were finished.
+    pub done: u64,
+    /// The attempts at items that failed.
+    pub failed_attempts: u64,
+    /// The times from a push to the first attempt.
+    pub item_wait: Option<Percentiles>,
+    /// The most claims that waited at once. Idle workers are not counted.
     pub waiting: u64,
     /// The most items in the queue, if [`Filter::of_queue`] selects one. `None` if that is unknown.
     pub items: Option<u64>,
-}
-
-/// Durations, with their exact maximum.
-#[derive(Clone, Debug)]
-struct Durations {
-    histogram: Histogram<u32>,
-    max: u64,
 }
 
 /// The highest and the last value of a number in one step.
@@ -107,6 +129,10 @@ struct Gauge {
 #[derive(Clone, Debug, Default)]
 struct StepCounts {
     waits: Durations,
+    failed_waits: Durations,
+    item_waits: Durations,
+    done: u64,
+    failed_attempts: u64,
     /// The waiting claims, less those that waited at the start of the period.
     waiting: Option<Gauge>,
     items: Option<Gauge>,
@@ -116,13 +142,15 @@ struct Counter<'a> {
     filter: &'a Filter,
     totals: Statistics,
     waits: Durations,
+    failed_waits: Durations,
+    item_waits: Durations,
     holds: Durations,
     steps: Vec<StepCounts>,
     waiting: WaitingClaims,
     by_lock: BTreeMap<Box<[u8]>, LockWaits>,
     by_lock_bytes: usize,
     /// The last event that was counted. The next record may be the same event for another lock.
-    last: Option<(LockEventKind, Claim)>,
+    last: Option<(LockEventKind, Claim, Option<Outcome>)>,
 }
 
 /// Goes back from the end of a period until its blocks have [`WORK_BYTES`].
@@ -132,14 +160,14 @@ struct PeriodShortener {
 }
 
 impl ZoneView {
-    /// The statistics of a period that is divided into at most `steps` steps. `live` are the claims
-    /// that wait at the time `now`.
+    /// The statistics of a period that is divided into at most `steps` steps. `live` has the selected
+    /// claims that still wait.
     pub fn statistics(
         &mut self,
         filter: &Filter,
         period: Period,
         steps: u32,
-        (live, now): (&[WaitingView], TimeOfDay),
+        live: &WaitPage,
     ) -> Statistics {
         let mut shortener = PeriodShortener { period, bytes: 0 };
         let heads = ScanPlan {
@@ -151,17 +179,17 @@ impl ZoneView {
         let mut counter = Counter::new(filter, shortener.period, steps);
         self.scan(filter.scan_plan(), &mut counter);
         let from = shortener.period.from;
-        let is_from_before = |claim: &&WaitingView| {
-            let is_selected =
-                |key: &Key| key.kind() != KeyKind::Workers && filter.matches_lock(key.as_bytes());
-            now.minus(Duration::from_millis(claim.waiter.waiting_ms)) < from
-                && claim.parts.iter().any(|part| is_selected(&part.key))
+        let mut later = LaterWaits {
+            filter,
+            period: shortener.period,
+            tickets: BTreeSet::new(),
         };
-        let still_waiting = live
-            .iter()
-            .filter(is_from_before)
-            .map(|it| it.waiter.ticket);
-        let waiting_at_start = counter.waiting.count_at_start(still_waiting);
+        self.scan(filter.scan_plan(), &mut later);
+        let still_waiting = live.claims().iter().filter(|(_, wait)| wait.began < from);
+        later
+            .tickets
+            .extend(still_waiting.map(|(ticket, _)| *ticket));
+        let waiting_at_start = counter.waiting.count_at_start(later.tickets.into_iter());
         counter.finish(waiting_at_start, self.queue_len_before(filter, from))
     }
 
@@ -203,31 +231,6 @@ impl BlockVisitor for PeriodShortener {
     }
 }
 
-impl Default for Durations {
-    fn default() -> Self {
-        let histogram = Histogram::new(2).expect("two digits are a valid precision");
-        Self { histogram, max: 0 }
-    }
-}
-
-impl Durations {
-    fn add(&mut self, ms: u64) {
-        // The histogram grows as needed, up to far more than any time of day.
-        if self.histogram.record(ms).is_ok() {
-            self.max = self.max.max(ms);
-        }
-    }
-
-    fn percentiles(&self) -> Option<Percentiles> {
-        let at = |quantile| self.histogram.value_at_quantile(quantile).min(self.max);
-        (!self.histogram.is_empty()).then(|| Percentiles {
-            median: at(0.5),
-            p99: at(0.99),
-            max: self.max,
-        })
-    }
-}
-
 fn set_gauge(gauge: &mut Option<Gauge>, last: i64) {
     let max = gauge.map_or(last, |it| it.max.max(last));
     *gauge = Some(Gauge { max, last });
@@ -256,6 +259,11 @@ impl<'a> Counter<'a> {
                 grants: 0,
                 waited: 0,
                 wait: None,
+                failed_waits: 0,
+                timed_out: 0,
+                failed_wait: None,
+                unknown_waits: 0,
+                items: ItemCounts::default(),
                 hold: None,
                 expired: 0,
                 forced: 0,
@@ -263,6 +271,8 @@ impl<'a> Counter<'a> {
                 steps: Vec::new(),
             },
             waits: Durations::default(),
+            failed_waits: Durations::default(),
+            item_waits: Durations::default(),
             holds: Durations::default(),
             steps: vec![StepCounts::default(); ms.div_ceil(step_ms) as usize],
             waiting: WaitingClaims::default(),
@@ -284,35 +294,81 @@ impl<'a> Counter<'a> {
             return;
         }
         if let Claim::Ticket(ticket) = event.claim {
-            if event.kind == LockEventKind::Left {
-                let since = record.time.minus(Duration::from_millis(event.elapsed_ms));
-                self.waiting
-                    .on_left(ticket, since < self.totals.period.from);
-                self.add_lock_wait(record.lock, event.elapsed_ms);
-            } else {
-                self.waiting.on_waits(ticket);
-            }
-            let increase = self.waiting.increase();
-            return set_gauge(&mut self.step_at(record.time).waiting, increase);
+            self.count_waiting_claims(record, event, ticket);
         }
-        if self.last.replace((event.kind, event.claim)) == Some((event.kind, event.claim)) {
+        let identity = (event.kind, event.claim, event.outcome());
+        if self.last.replace(identity) == Some(identity) {
             return;
         }
-        match event.kind {
-            LockEventKind::Granted => {
-                let is_worker = KeyKind::of(record.lock) == KeyKind::Channel;
-                let waited_ms = if is_worker { 0 } else { event.elapsed_ms };
-                self.totals.grants += 1;
-                self.totals.waited += u64::from(waited_ms > 0);
-                self.waits.add(waited_ms);
-                self.step_at(record.time).waits.add(waited_ms);
-            }
-            LockEventKind::Expired => self.totals.expired += 1,
-            LockEventKind::Forced | LockEventKind::Killed => self.totals.forced += 1,
-            _ => {}
+        if event.kind == LockEventKind::Granted {
+            self.count_grant(record, event);
+        } else if let Some(outcome) = event.outcome() {
+            self.count_end(record.time, event, outcome);
+        }
+    }
+
+    fn count_waiting_claims(
+        &mut self,
+        record: &HistoryRecord<'_>,
+        event: RecordedLockEvent,
+        ticket: TicketId,
+    ) {
+        if let Some((_, since)) = record.ended_wait() {
+            self.waiting
+                .on_left(ticket, since < self.totals.period.from);
+            self.add_lock_wait(record.lock, event.elapsed_ms);
+        } else {
+            self.waiting.on_waits(ticket);
+        }
+        let increase = self.waiting.increase();
+        set_gauge(&mut self.step_at(record.time).waiting, increase);
+    }
+
+    fn count_grant(&mut self, record: &HistoryRecord<'_>, event: RecordedLockEvent) {
+        let is_worker = KeyKind::of(record.lock) == KeyKind::Channel;
+        let waited_ms = if is_worker { 0 } else { event.elapsed_ms };
+        self.totals.grants += 1;
+        self.totals.waited += u64::from(waited_ms > 0);
+        self.waits.add(waited_ms);
+        self.step_at(record.time).waits.add(waited_ms);
+        if let Some(first) = event.details.attempt.filter(|it| it.number == 1) {
+            self.item_waits.add(first.item_age_ms);
+            self.step_at(record.time).item_waits.add(first.item_age_ms);
+        }
+    }
+
+    fn count_end(&mut self, time: TimeOfDay, event: RecordedLockEvent, outcome: Outcome) {
+        self.totals.timed_out += u64::from(outcome == Outcome::TimedOut);
+        self.totals.unknown_waits += u64::from(outcome == Outcome::Unknown);
+        self.totals.expired += u64::from(outcome == Outcome::Expired);
+        self.totals.forced += u64::from(outcome.is_forced_end());
+        if outcome.is_failed_wait() {
+            self.failed_waits.add(event.elapsed_ms);
+            self.step_at(time).failed_waits.add(event.elapsed_ms);
         }
         if event.kind.is_grant_end() {
             self.holds.add(event.elapsed_ms);
+        }
+        let is_failure =
+            matches!(outcome, Outcome::Failed | Outcome::Expired) || outcome.is_forced_end();
+        if is_failure && event.details.attempt.is_some() {
+            self.totals.items.failed_attempts += 1;
+            self.step_at(time).failed_attempts += 1;
+        }
+    }
+
+    fn count_item_event(&mut self, time: TimeOfDay, kind: ItemEventKind, queue_len: u64) {
+        let items = &mut self.totals.items;
+        match kind {
+            ItemEventKind::Pushed => items.pushed += 1,
+            ItemEventKind::Done => items.done += 1,
+            ItemEventKind::Failed => items.failed += 1,
+            ItemEventKind::Dropped => items.dropped += 1,
+            ItemEventKind::Retried => {}
+        }
+        self.step_at(time).done += u64::from(kind == ItemEventKind::Done);
+        if self.filter.is_of_queue() {
+            set_gauge(&mut self.step_at(time).items, queue_len.cast_signed());
         }
     }
 
@@ -346,7 +402,15 @@ impl<'a> Counter<'a> {
             let most_waiting = step_maximum(step.waiting, &mut waiting).unwrap_or(0);
             Step {
                 time: self.totals.period.from.plus(self.totals.step * index),
-                grants: step.waits.histogram.len(),
+                grants: step.waits.count(),
+                failed_waits: step.failed_waits.count(),
+                longest_wait_ms: [&step.waits, &step.failed_waits]
+                    .into_iter()
+                    .filter_map(|it| Some(it.percentiles()?.max))
+                    .max(),
+                done: step.done,
+                failed_attempts: step.failed_attempts,
+                item_wait: step.item_waits.percentiles(),
                 wait: step.waits.percentiles(),
                 waiting: (most_waiting + waiting_at_start).try_into().unwrap_or(0),
                 items: step_maximum(step.items, &mut items).map(i64::cast_unsigned),
@@ -354,6 +418,12 @@ impl<'a> Counter<'a> {
         });
         Statistics {
             wait: self.waits.percentiles(),
+            failed_waits: self.failed_waits.count(),
+            failed_wait: self.failed_waits.percentiles(),
+            items: ItemCounts {
+                wait: self.item_waits.percentiles(),
+                ..self.totals.items
+            },
             hold: self.holds.percentiles(),
             most_waited: most_waited
                 .map(|(lock, waits)| (Key::copied(&lock), waits))
@@ -376,15 +446,10 @@ impl BlockVisitor for Counter<'_> {
             }
             match record.event {
                 HistoryEvent::Lock(event) => self.count_lock_event(&record, event),
-                HistoryEvent::Item { queue_len, .. } if self.filter.is_of_queue() => {
-                    set_gauge(
-                        &mut self.step_at(record.time).items,
-                        queue_len.cast_signed(),
-                    );
-                }
-                HistoryEvent::Item { .. }
-                | HistoryEvent::LimitChanged
-                | HistoryEvent::Configured => {}
+                HistoryEvent::Item {
+                    kind, queue_len, ..
+                } => self.count_item_event(record.time, kind, queue_len),
+                HistoryEvent::LimitChanged | HistoryEvent::Configured => {}
             }
         }
         ControlFlow::Continue(())

@@ -1,8 +1,8 @@
 //! The file that lists the segments and gaps of all zones.
 
 use crate::files::Files;
-use crate::format::frame::{decode_frame, encode_frame};
-use crate::zone_log::ZoneLog;
+use crate::format::frame::{decode_extended_frame, encode_frame};
+use crate::zone_log::{Archive, ZoneLog};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -74,14 +74,28 @@ impl Manifest {
 
     fn decode(bytes: &[u8]) -> Result<Self, OpenError> {
         match bytes.strip_prefix(MAGIC).and_then(<[u8]>::split_first) {
-            Some((&VERSION, frame)) => decode_frame(frame).ok_or(OpenError::Damaged),
+            Some((&VERSION, frame)) => Self::decode_frame(frame).ok_or(OpenError::Damaged),
             Some((&version, _)) => Err(OpenError::Version(version)),
             None => Err(OpenError::Damaged),
         }
     }
 
+    fn decode_frame(frame: &[u8]) -> Option<Self> {
+        let (mut manifest, archives) = decode_extended_frame::<Self, Vec<Archive>>(frame)?;
+        for (log, archive) in manifest
+            .zones
+            .values_mut()
+            .zip(archives.unwrap_or_default())
+        {
+            log.archive = archive;
+        }
+        Some(manifest)
+    }
+
     pub(super) fn save(&self, files: &dyn Files) -> io::Result<()> {
-        files.replace(NAME, &[MAGIC, &[VERSION], &encode_frame(self)].concat())
+        let archives = Vec::from_iter(self.zones.values().map(|log| &log.archive));
+        let frame = encode_frame(&(self, archives));
+        files.replace(NAME, &[MAGIC, &[VERSION], &frame].concat())
     }
 
     pub(super) fn log(&self, zone: ZoneId) -> &ZoneLog {

@@ -1,5 +1,5 @@
 //! Deletes whole segments: those that are too old, and then the oldest of the largest zone. So a zone
-//! with many events evicts only its own.
+//! with many events evicts only its own. `archive.rs` does the same for the users of a zone.
 
 use super::Store;
 use crate::format::summary::Summary;
@@ -10,14 +10,11 @@ use tenure_core::base::time::TimeOfDay;
 use tenure_core::config::Retention;
 use tenure_core::protocol::history_record::LogPoint;
 
-const SEGMENT_BYTES_MAX: u64 = 4 << 20;
+pub(super) const SEGMENT_BYTES_MAX: u64 = 4 << 20;
 /// A segment has at most about this part of `history_size`, and covers this part of `history_age`.
-const SEGMENTS_MIN: u64 = 16;
-/// The room that the history leaves to the log and the snapshots: this, or a quarter of a small disk.
-const RESERVE_BYTES: u64 = 1 << 30;
-
-/// Gaps are filled only with this much room, or each copy would evict what was copied before.
-const FILL_ROOM_BYTES: u64 = 4 * SEGMENT_BYTES_MAX;
+pub(super) const SEGMENTS_MIN: u64 = 16;
+/// One call deletes at most about this much for its size, since it has to read it.
+const TRIM_BYTES_MAX: u64 = 4 * SEGMENT_BYTES_MAX;
 /// How far two working clocks may differ.
 pub(crate) const CLOCK_ERROR_MAX: Duration = Duration::from_secs(60);
 
@@ -38,32 +35,62 @@ impl Store {
     pub fn enforce_retention(&mut self, now: TimeOfDay) {
         let before = self.bytes();
         self.delete_expired(now);
-        let allowed = self.allowed_bytes();
-        while self.bytes() > allowed {
-            let largest = self
-                .manifest
-                .zones
-                .iter()
-                .max_by_key(|(_, log)| log.bytes());
-            let oldest = largest.and_then(|(zone, log)| Some((*zone, *log.segments().first()?)));
-            let Some((zone, segment)) = oldest else { break };
-            let end = segment.summary.span().through;
-            match self.bytes() > self.manifest.retention.bytes {
-                true => self.delete_segments(zone, |log| log.delete_through(end)),
-                false => self.evict_through(zone, end),
-            }
+        if let Ok(room) = self.files.room() {
+            self.space.update(room, self.bytes());
         }
-        if self.bytes() < before {
+        while self.space.is_needed_by_log() && self.evict_oldest_segment() {}
+        let mut trimmed = 0;
+        while self.bytes() > self.manifest.retention.bytes.min(self.space.size_max())
+            && trimmed < TRIM_BYTES_MAX
+            && let Some(zone) = self.largest_zone()
+        {
+            trimmed += self.trim_oldest_segment(zone).max(1);
+        }
+        if self.bytes() < before || trimmed > 0 {
             self.commit();
         }
     }
 
-    /// Deletes for lack of room. That leaves a gap, which is filled when there is room again.
-    pub(super) fn evict_through(&mut self, zone: ZoneId, end: LogPoint) {
-        self.delete_segments(zone, |log| log.evict_through(end));
+    fn largest_zone(&self) -> Option<ZoneId> {
+        let largest = self
+            .manifest
+            .zones
+            .iter()
+            .max_by_key(|(_, log)| log.bytes());
+        largest.map(|(zone, _)| *zone)
     }
 
-    fn delete_segments(&mut self, zone: ZoneId, remove: impl FnOnce(&mut ZoneLog) -> Vec<Segment>) {
+    /// Deletes for lack of room. That leaves a gap, which is filled when there is room again. Returns
+    /// false if the history would become smaller than the disk requires.
+    fn evict_oldest_segment(&mut self) -> bool {
+        let Some(zone) = self.largest_zone() else {
+            return false;
+        };
+        let log = self.manifest.log(zone);
+        let Some(oldest) = log
+            .archive
+            .spared
+            .first()
+            .or(log.segments().first())
+            .copied()
+        else {
+            return false;
+        };
+        if self.bytes() - oldest.bytes < self.space.shrink_to() {
+            return false;
+        }
+        self.delete_segments(zone, |log| match log.archive.spared.is_empty() {
+            true => log.evict_through(oldest.summary.span().through),
+            false => vec![log.archive.spared.remove(0)],
+        });
+        true
+    }
+
+    pub(super) fn delete_segments(
+        &mut self,
+        zone: ZoneId,
+        remove: impl FnOnce(&mut ZoneLog) -> Vec<Segment>,
+    ) {
         let deleted = remove(self.manifest.log_mut(zone));
         self.remove_segment_files(zone, &deleted);
         self.is_dirty = true;
@@ -90,25 +117,17 @@ impl Store {
                 false => Some(through).filter(|through| *through != log.start()),
             };
             deleted.extend(end.map(|end| (zone, log.delete_through(end))));
+            let is_expired =
+                |it: &mut Segment| !retention.keeps_history() || it.summary.times.max < oldest_kept;
+            for tier in [&mut log.archive.changes, &mut log.archive.spared] {
+                let expired = Vec::from_iter(tier.extract_if(.., is_expired));
+                deleted.extend((!expired.is_empty()).then_some((zone, expired)));
+            }
         }
         for (zone, segments) in deleted {
             self.remove_segment_files(zone.unwrap_or_default(), &segments);
             self.is_dirty = true;
         }
-    }
-
-    fn allowed_bytes(&mut self) -> u64 {
-        let Ok(room) = self.files.room() else {
-            return self.manifest.retention.bytes;
-        };
-        let available = room.free.saturating_add(self.bytes());
-        let available = available.saturating_sub(RESERVE_BYTES.min(room.total / 4));
-        self.has_room_to_fill = available >= self.bytes().saturating_add(FILL_ROOM_BYTES);
-        let was_low = std::mem::replace(&mut self.is_disk_low, available == 0);
-        if self.is_disk_low && !was_low && self.manifest.retention.keeps_history() {
-            tracing::warn!("the disk is nearly full, so this server keeps no history: free space");
-        }
-        available.min(self.manifest.retention.bytes)
     }
 }
 

@@ -100,33 +100,69 @@ fn a_limit_of_zero_deletes_the_history_but_not_when_the_log_is_applied_again() {
     );
 }
 
+/// Lets another program take all but `free` bytes of the disk.
+fn leave_free(files: &MemoryFiles, free: u64) {
+    files.remove("other").unwrap();
+    let len = files.room().unwrap().free - free;
+    files.write_at("other", 0, &vec![0; len as usize]).unwrap();
+}
+
 #[test]
 fn the_history_leaves_a_quarter_of_a_small_disk_free() {
-    let (log, (files, mut store)) = (Log::random(4, 6000, 40, 1000), empty_store());
+    let log = Log::random(4, 6000, 40, 1000);
+    let (files, mut store) = empty_store();
     files.set_size(2 * MIB);
     append_all(&mut store, &log, |batch| batch.retention.bytes = 4 * MIB);
     assert!(
-        (MIB..=MIB * 3 / 2).contains(&store.bytes()),
+        (MIB..=MIB * 13 / 8).contains(&store.bytes()),
         "{}",
         store.bytes()
     );
-    // Another program takes all room that becomes free.
+    assert!(store.is_short_of_space());
+    assert_eq!(
+        log.ask_holders_at(&store, 5900, 1000),
+        Some(log.holders_at(5900))
+    );
+}
+
+#[test]
+fn a_disk_that_fills_up_stops_the_growth_and_deletes_nothing() {
+    let log = Log::random(4, 3000, 40, 1000);
+    let (files, mut store) = empty_store();
+    files.set_size(8 * MIB);
+    append_all(&mut store, &log, |batch| batch.retention.bytes = 4 * MIB);
+    leave_free(&files, MIB * 3 / 2);
+    store.enforce_retention(point(log.len()).time);
+    assert!(store.is_short_of_space());
+    assert!(all_records(&store) == log.entries.concat());
+}
+
+#[test]
+fn only_the_log_makes_the_history_shrink_and_never_below_its_floor() {
+    let log = Log::random(4, 6000, 40, 1000);
+    let (files, mut store) = empty_store();
+    files.set_size(8 * MIB);
+    let batch = |after, through| HistoryBatch {
+        retention: Retention {
+            bytes: 4 * MIB,
+            ..Retention::default()
+        },
+        ..log.batch(after, through)
+    };
+    store.append(&batch(0, 4000));
     for _ in 0..4 {
-        let (len, free) = (
-            files.read("log").map_or(0, |it| it.len()),
-            files.room().unwrap().free,
-        );
-        files.set_failing(false);
-        files
-            .write_at("log", len as u64, &vec![0; free as usize])
-            .unwrap();
-        files.set_failing(true);
-        store.enforce_retention(point(log.len()).time);
+        leave_free(&files, 1000);
+        store.enforce_retention(point(4000).time);
     }
-    assert_eq!(store.bytes(), 0);
-    files.set_failing(false);
-    store.commit();
-    assert_eq!(files.list().unwrap(), ["log", "manifest"]);
+    let kept = store.bytes();
+    assert!((MIB / 2..MIB).contains(&kept), "{kept}");
+    // Each commit would be another gap, and with too many the history would begin after them.
+    for after in (4000..6000).step_by(10) {
+        store.append(&batch(after, after + 10));
+        store.commit();
+        store.enforce_retention(point(after).time);
+    }
+    assert_eq!(store.bytes(), kept);
     assert_eq!(log.ask_holders_at(&store, 5990, 1000), None);
     assert_eq!(store.missing_spans(ZONE), [], "it has no room for them");
     files.set_size(100 * MIB);

@@ -52,8 +52,8 @@ fn pages_have_each_holder_once_with_its_wait() {
         store
             .view(ZONE)
             .find_grants(&Filter::unrestricted(all_locks()), Period::ALWAYS, page);
-    assert_eq!(page.grants().len(), 1000);
-    for (fence, grant) in page.grants() {
+    assert_eq!(page.claims().len(), 1000);
+    for (fence, grant) in page.claims() {
         assert_eq!(grant.began, point(log.grants[fence].began).time);
         assert_eq!(grant.waited_ms, Some(fence.get() % 7));
     }
@@ -100,7 +100,7 @@ fn statistics_of(
     let [from, to] = [from, to].map(|slot| point(slot).time);
     store
         .view(ZONE)
-        .statistics(filter, Period { from, to }, steps, (&[], to))
+        .statistics(filter, Period { from, to }, steps, &WaitPage::default())
 }
 
 #[test]
@@ -181,7 +181,7 @@ fn a_period_with_too_many_events_loses_its_beginning() {
         &Filter::unrestricted(all_locks()),
         period,
         10,
-        (&[], period.to),
+        &WaitPage::default(),
     );
     assert!(found.period.from > period.from && found.period.to == period.to);
     let within = log
@@ -237,6 +237,6 @@ fn a_holder_has_the_mode_of_the_requested_time() {
             Period { from, to },
             page,
         );
-        assert_eq!(page.grants()[&Fence::new(1)].locks[&lock], mode, "{slot}");
+        assert_eq!(page.claims()[&Fence::new(1)].locks[&lock], mode, "{slot}");
     }
 }

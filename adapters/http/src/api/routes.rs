@@ -8,8 +8,10 @@ use crate::api::operation::{ApiOperation, operations, schema_for};
 use crate::handlers::cluster::{self, ClusterBody};
 use crate::handlers::config::change::MarkBody;
 use crate::handlers::config::{self, ConfigBody, HistoryBody, MembersBody};
+use crate::handlers::events::history::deletion::{self, DeletionBody};
 use crate::handlers::events::history::grants::{self, PastGrantsBody};
 use crate::handlers::events::history::statistics::{self, StatisticsBody};
+use crate::handlers::events::history::waits::{self, PastWaitsBody};
 use crate::handlers::events::history::{self, PastEventsBody, extract};
 use crate::handlers::events::{EventsBody, stream};
 use crate::handlers::groups::peer_requests::{self, MESSAGE_BYTES_MAX};
@@ -234,14 +236,22 @@ operations! {
     GET "/v1/history" listHistory, history::list_events => Json(schema_for::<PastEventsBody>),
         "List past events",
         "The events in this server's history on disk, with their times and users. A page may be short or empty and still have a `cursor`.",
-        in_example: &["prefix", "from", "limit"];
+        in_example: &["prefix", "from", "limit"], error_codes: &[codes::NO_SUCH_LIMIT];
     GET "/v1/history/grants" listPastGrants, grants::list_grants => Json(schema_for::<PastGrantsBody>),
         "Find who held locks",
         "The grants that held locks `at` a time, or at any time of a period, by fence. A grant of several locks has a row for each.",
-        in_example: &["lock", "at"];
+        in_example: &["lock", "at"], error_codes: &[codes::NO_SUCH_LIMIT];
+    GET "/v1/history/waits" listPastWaits, waits::list_waits => Json(schema_for::<PastWaitsBody>),
+        "Find who waited for locks",
+        "The claims that waited `at` a time, or at any time of a period, by ticket, and how each wait ended. A claim for several locks has a row for each.",
+        in_example: &["lock", "at"], error_codes: &[codes::NO_SUCH_LIMIT];
+    GET "/v1/history/deletion" estimateHistoryDeletion, deletion::estimate_deletion => Json(schema_for::<DeletionBody>),
+        "Estimate what a setting would delete",
+        "About how many events this server would delete with this `history_age` or `history_size`. It changes nothing.",
+        in_example: &["history_age"];
     GET "/v1/history/statistics" showStatistics, statistics::show_statistics => Json(schema_for::<StatisticsBody>),
         "Show statistics of a period",
-        "Grants, wait and hold times, expiries and forced ends of some locks, a limit or a work queue. The default period is the last hour.",
+        "Grants, failed waits, wait and hold times, expiries, forced ends and items of some locks, a limit or a work queue. The default period is the last hour.",
         in_example: &["prefix", "from", "steps"], error_codes: &[codes::NO_SUCH_LIMIT];
     GET "/v1/history/extract" copyHistory, extract::send_extract => File(backup::BINARY),
         "Copy a part of the history",

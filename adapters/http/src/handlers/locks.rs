@@ -23,7 +23,7 @@ use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::{Key, PREFIX_NAME, encode_path_prefix};
 use tenure_core::protocol::lock_set::LockSet;
-use tenure_core::query::{Listing, Selector};
+use tenure_core::query::{Listing, LockSearch, Selector};
 
 pub(crate) mod all_zones;
 pub(crate) mod capacity;
@@ -38,7 +38,7 @@ requests! {
     /// A renewal, a conversion or an adoption.
     RenewParams { token, signature, session, seq, done_through, ttl, follows, mode, permits, capacity, all, wait, owner, adopt }
     ReleaseParams { token, signature, session, seq, done_through, all_entries, owner, at_least }
-    LocksParams { prefix, selector, reserved, condition, tolerates, sort, limit, cursor, stale }
+    LocksParams { prefix, selector, reserved, condition, tolerates, search, sort, limit, cursor, stale }
 }
 
 pub(crate) async fn acquire(context: Context, on_one: Box<SingleLockClaim>) -> HandlerResult {
@@ -301,14 +301,17 @@ fn read_listing(context: &Context, fields: LocksParams) -> Result<Listing, Probl
     Ok(listing)
 }
 
-pub(crate) async fn list(context: Context, fields: Box<LocksParams>) -> HandlerResult {
+pub(crate) async fn list(context: Context, mut fields: Box<LocksParams>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
+    let words = fields.search.take();
     let listing = read_listing(&context, *fields)?;
-    let (order, cursors) = (listing.order.clone(), context.cursors());
-    match context
-        .query_node(Query::List(listing).into_request(is_stale))
-        .await?
-    {
+    let order = listing.order.clone();
+    let cursors = context.cursors();
+    let query = match words {
+        Some(words) => Query::Search(Box::new(LockSearch::new(listing, &words))),
+        None => Query::List(listing),
+    };
+    match context.query_node(query.into_request(is_stale)).await? {
         Reply::Locks { page, slot, .. } => {
             let body = LocksBody::of(&page, &order, cursors);
             Ok(add_header_if_stale(json_ok_at_slot(slot, &body), is_stale))

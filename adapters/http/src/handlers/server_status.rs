@@ -81,6 +81,8 @@ documents! {
         disk: DiskBody = DiskBody::of(numbers),
         /// It can't open its history, and keeps none.
         history_failed?: bool = state.history.is_none(),
+        /// The disk has little or no room for the history to grow.
+        history_short_of_space?: bool = state.history.as_ref().is_some_and(|it| it.is_short_of_space()),
         /// The gaps in its history that it may still copy from other servers.
         history_gaps?: u64 = numbers.labeled_value("tenure_history_gaps", "copying"),
         /// The ID of its token key. Servers with the same key have the same ID.

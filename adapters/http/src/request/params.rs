@@ -16,7 +16,6 @@ mod field_spec;
 pub(crate) mod field_table;
 mod lock_set;
 mod parsers;
-mod time;
 
 pub(crate) use duration::TtlParam;
 pub(crate) use field_spec::FieldSpec;
@@ -24,7 +23,6 @@ pub(crate) use field_table::find_spec;
 pub(crate) use parsers::{
     AnyOfStrategy, ROLES, SharingParams, apply_reserved_filter, resolve_lock_mode,
 };
-pub(crate) use time::TimeParam;
 
 /// Fields for which clients should use a header instead, so that no proxy logs them.
 pub(crate) const IN_HEADER: [(&str, &str); 2] =

@@ -8,7 +8,9 @@ use tenure_core::base::ids::Slot;
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::config::PermittedLocks;
 use tenure_core::node::output::Reply;
-use tenure_core::query::{GrantPage, HistoryAccess};
+use tenure_core::query::{HistoryAccess, LiveClaims};
+
+mod incidents;
 
 /// The values of one field in all pages of a list.
 async fn column(world: &World, headers: &[&str], address: &str, field: &str) -> Value {
@@ -18,7 +20,9 @@ async fn column(world: &World, headers: &[&str], address: &str, field: &str) -> 
             .request(Method::GET, &format!("{address}{suffix}"), headers, "")
             .await
             .json();
-        let rows = page["events"].as_array().or(page["grants"].as_array());
+        let rows = ["events", "grants", "waits", "locks"]
+            .iter()
+            .find_map(|it| page[it].as_array());
         values.extend(
             rows.unwrap_or_else(|| panic!("{page}"))
                 .iter()
@@ -70,7 +74,12 @@ fn a_user_finds_nothing_of_locks_that_it_may_not_read() {
             world.post("/v1/queues/secret/items?data=x").await.status,
             200
         );
-        for route in ["history", "history/grants", "history/statistics"] {
+        for route in [
+            "history",
+            "history/grants",
+            "history/waits",
+            "history/statistics",
+        ] {
             let address = format!("/v1/{route}?reserved=true");
             assert!(world.get(&address).await.text.contains("secret"), "{route}");
             let seen = world.request(Method::GET, &address, &job, "").await;
@@ -219,6 +228,8 @@ fn an_unclear_question_is_refused_with_its_field() {
             ("history?from=1798285864", "from"),
             ("history?from=2999-01-01T00:00:00Z", "from"),
             ("history?from=1h&to=2h", "to"),
+            ("history?from=13:50-14:10&time_zone=UTC", "from"),
+            ("history/waits?at=14:03&time_zone=Mars/Olympus", "time_zone"),
             ("history?cursor=1-2.3", "cursor"),
             ("history?lock=a&prefix=b", "lock"),
             ("history/grants?at=2999-01-01T00:00:00Z", "at"),
@@ -336,13 +347,15 @@ fn holders_around_a_step_back_of_the_clock_are_not_called_complete() {
             unreliable: vec![from..=to],
             visible: (&PermittedLocks::ALL).into(),
             may_read_config: true,
-            live: GrantPage::default(),
+            live: LiveClaims::default(),
         }));
         let period = json!({"from": "2023-11-14T22:13:20.000Z", "to": "2023-11-14T22:23:20.000Z"});
         for (question, is_complete) in [
             ("/grants?at=2023-11-14T22:13:20Z", false),
             ("/grants?at=2023-11-14T22:23:20Z", false),
             ("/grants?from=2020-01-01T00:00:00Z", false),
+            ("/waits?at=2023-11-14T22:13:20Z", false),
+            ("/statistics?at=2023-11-14T22:13:20Z", false),
             ("/grants?at=2023-11-14T22:13:19Z", true),
             ("/grants?at=2023-11-14T22:23:21Z", true),
             ("?from=2020-01-01T00:00:00Z", true),

@@ -160,7 +160,12 @@ fn an_api_key_is_told_once_and_kept_as_a_hash() {
         let other = "Authorization: Bearer eyJhbGciOiJIUzI1NiJ9";
         let local = world.request(Method::GET, "/v1/me", &[other], "").await;
         assert_eq!(local.json()["user"], serde_json::Value::Null);
-        for address in ["/v1/users", "/v1/config", "/v1/config/history"] {
+        for address in [
+            "/v1/users",
+            "/v1/config",
+            "/v1/config/history",
+            "/v1/history/deletion",
+        ] {
             let text = world.get(address).await.text;
             assert!(!text.contains(&key[4..36]), "{address}: {text}");
         }
@@ -223,6 +228,7 @@ fn a_user_does_not_hear_which_zones_there_are() {
             (Method::GET, "events"),
             (Method::GET, "history"),
             (Method::GET, "history/grants"),
+            (Method::GET, "history/waits"),
             (Method::GET, "history/statistics?limit_name=a"),
             (Method::GET, "tickets/7"),
             (Method::POST, "sessions"),
@@ -270,7 +276,7 @@ fn allowed(operation: &str) -> [bool; 4] {
             [false, true, false, true]
         }
         "listLimits" | "showLimit" | "showOverride" | "listQueues" | "listItems" => [true; 4],
-        "listHistory" | "listPastGrants" | "showStatistics" => [true; 4],
+        "listHistory" | "listPastGrants" | "listPastWaits" | "showStatistics" => [true; 4],
         "listLocksOfAllZones" => [true; 4],
         "listGroups" | "setGroupAddress" | "moveZones" | "forgetGroup" => {
             [false, false, false, true]
@@ -281,10 +287,16 @@ fn allowed(operation: &str) -> [bool; 4] {
         }
         "revokeLock" | "forceUnlock" | "taintPrefix" | "killSession" | "retryItem" | "dropItem"
         | "retryItems" | "dropItems" => [false, false, true, true],
-        "showConfig" | "listChanges" | "listMembers" | "listServers" | "showServer"
-        | "showMetrics" | "listUsers" | "saveSnapshot" | "copyHistory" => {
-            [false, false, false, true]
-        }
+        "showConfig"
+        | "listChanges"
+        | "listMembers"
+        | "listServers"
+        | "showServer"
+        | "showMetrics"
+        | "listUsers"
+        | "saveSnapshot"
+        | "copyHistory"
+        | "estimateHistoryDeletion" => [false, false, false, true],
         "transferLeader" | "changePolicy" | "putZone" | "moveMember" | "removeMember"
         | "changeRole" | "drainMember" | "undrainMember" | "uninviteMember" | "addUser"
         | "removeUser" | "giveKey" | "allowUser" | "disallowUser" => [false, false, false, true],

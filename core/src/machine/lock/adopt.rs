@@ -13,8 +13,11 @@ use crate::config::Access;
 use crate::machine::Machine;
 use crate::machine::delivery::request_dedup::RequestSource;
 use crate::machine::store::records::{Expiry, Grant, RequestOutcome};
+use crate::machine::view::history::explanation::Explanation;
 use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::claim_outcome::Outcome;
 use crate::protocol::key::Key;
+use crate::protocol::lock_event::LockEventKind;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -29,6 +32,11 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
         let old = self.plan_adoption(zone, key, fence)?;
+        self.record_explained_grant_event(
+            old,
+            LockEventKind::Replaced,
+            &Explanation::of(Outcome::Adopted),
+        );
         // With an owner, the giver could still renew and release the grant.
         let new = self.replace_grant(old, &[], Box::default(), from.keyed_request(), events);
         let now = self.stamp;

@@ -15,7 +15,9 @@ use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::{Lock, QueueEntry, Ticket, TicketAction};
 use crate::machine::store::wait_queue_order::QueueKey;
+use crate::machine::view::history::explanation::Explanation;
 use crate::protocol::answer::Refusal;
+use crate::protocol::claim_outcome::Outcome;
 use crate::protocol::command::Acquire;
 use crate::protocol::lock_event::LockEventKind;
 use crate::protocol::lock_set::{LockSet, Part};
@@ -120,7 +122,12 @@ impl Machine {
     /// Takes a claim for any out of the queues of some of its locks, but not of all. The caller must then
     /// call [`Self::serve_marked_locks`].
     pub(super) fn leave_queues(&mut self, at: Ref<Ticket>, is_left: impl Fn(Ref<Lock>) -> bool) {
-        self.record_ticket_event_filtered(at, LockEventKind::Left, &is_left);
+        self.record_ticket_event_filtered(
+            at,
+            LockEventKind::Left,
+            &Explanation::of(Outcome::Skipped),
+            &is_left,
+        );
         let ticket = self.tickets.at(at);
         let zone = ticket.zone;
         let entries = self.queues.entries_of(ticket).map(|(at, _)| at);
@@ -170,7 +177,9 @@ impl Machine {
         let key = |at: &Ref<QueueEntry>| &self.locks.at(self.lock_of_queue_entry(*at)).key;
         entries.sort_by(|one, other| key(one).cmp(key(other)));
         self.set_queue_entries(at, entries);
-        self.record_ticket_event_filtered(at, LockEventKind::Waits, |lock| joined.contains(&lock));
+        self.record_ticket_event_filtered(at, LockEventKind::Waits, &Explanation::NONE, |lock| {
+            joined.contains(&lock)
+        });
         true
     }
 

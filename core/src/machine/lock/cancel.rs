@@ -5,22 +5,26 @@ use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::delivery::request_dedup::RequestSource;
 use crate::machine::store::records::{Session, Ticket};
+use crate::machine::view::history::explanation::Explanation;
 use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::command::Command;
 use alloc::vec::Vec;
 
 impl Machine {
     pub(in crate::machine) fn cancel_ticket(
         &mut self,
-        zone: ZoneId,
+        command: &Command,
         id: TicketId,
         from: RequestSource,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
+        let zone = command.zone;
         if let Some(at) = self.tickets.find(zone, &id) {
             self.refresh_and_check_waiting(at, events);
         }
         let at = self.require_cancellable_ticket(zone, id, from.session())?;
-        self.refuse_ticket(at, Refusal::Cancelled, events);
+        let explanation = Explanation::cancelled_by(&command.principal);
+        self.refuse_explained_ticket(at, Refusal::Cancelled, &explanation, events);
         self.budget.allow_at_least_one_lock();
         self.serve_marked_locks(false, events);
         Ok(Answer::Cancelled { ticket: id })

@@ -22,6 +22,7 @@ use crate::machine::store::records::{
     WaitQueue,
 };
 use crate::machine::store::wait_queue_order::QueueKey;
+use crate::machine::view::history::explanation::Explanation;
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Blocker, Event, Refusal};
 use crate::protocol::command::Convert;
@@ -190,7 +191,12 @@ impl Machine {
                 self.marked_locks.push_back(lock);
             }
         }
-        self.record_grant_event_filtered(at, LockEventKind::Converted, None, is_changed);
+        self.record_grant_event_filtered(
+            at,
+            LockEventKind::Converted,
+            &Explanation::NONE,
+            is_changed,
+        );
         self.budget.allow_at_least_one_lock();
         self.serve_marked_locks(false, events);
         let fence = self.grants.at(at).fence;
@@ -207,10 +213,11 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Ref<Grant> {
         let owner = self.grants.at(old).owner_name().into();
+        self.record_grant_event(old, LockEventKind::Replaced);
         self.replace_grant(old, changes, owner, request, events)
     }
 
-    /// Like [`Self::upgrade_grant`], with this owner for the new grant. It is empty for none.
+    /// Like [`Self::upgrade_grant`], for a grant whose end is recorded. `owner` is that of the new grant, or empty.
     pub(super) fn replace_grant(
         &mut self,
         old: Ref<Grant>,
@@ -246,7 +253,6 @@ impl Machine {
             answered: Vec::new(), // it was told of the old grant
             is_reserved: true,
         };
-        self.record_grant_event(old, LockEventKind::Replaced, None);
         self.end_grant(old, events);
         self.create_grant(&claimed, terms)
     }

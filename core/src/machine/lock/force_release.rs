@@ -15,9 +15,12 @@ use crate::base::limits::{BLOCKERS_SHOWN_MAX, BLOCKERS_SOUGHT_MAX, KILLED_SESSIO
 use crate::base::time::ClusterTime;
 use crate::collections::record_table::Ref;
 use crate::machine::Machine;
-use crate::machine::store::records::{Grant, Lock, SessionEnding};
+use crate::machine::store::records::{Grant, Lock, OperatorCause, SessionEnding, SessionKill};
+use crate::machine::view::history::explanation::Explanation;
 use crate::protocol::answer::{Answer, Blocker, Event, Loss, Refusal, Table as QuotaTable};
 use crate::protocol::command::{Cause, Command, Force, Kill};
+use crate::protocol::lock_event::LockEventKind;
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -50,7 +53,13 @@ impl Machine {
             hard: true,
         };
         self.budget.allow_at_least_one_lock();
-        let loss = Loss::Forced(authenticated_cause(command, &force.cause));
+        let operator = OperatorCause::new(command, &force.cause);
+        self.record_explained_grant_event(
+            at,
+            LockEventKind::Forced,
+            &Explanation::NONE.by_operator(Some(&operator)),
+        );
+        let loss = Loss::Forced(operator.cause);
         self.take_grant_from_holder(at, loss, events);
         self.serve_marked_locks(false, events);
         Ok(answer)
@@ -108,8 +117,15 @@ impl Machine {
             killed.pop_front();
         }
         killed.push_back(kill.session);
-        let cause = authenticated_cause(command, &kill.cause);
-        self.record_session_kill_cause(kill.session, &cause);
+        let operator = OperatorCause::new(command, &kill.cause);
+        let cause = operator.cause.clone();
+        let is_agreed = self.records_outcomes();
+        self.sessions.update(at, |session| {
+            session.kill = Some(Box::new(SessionKill {
+                operator,
+                is_agreed,
+            }))
+        });
         events.push(Event::SessionKilled {
             session: kill.session,
             cause,
@@ -143,11 +159,17 @@ impl Machine {
     }
 }
 
-/// The cause with the name of the authenticated user, which takes precedence over the given name.
-pub(in crate::machine) fn authenticated_cause(command: &Command, cause: &Cause) -> Cause {
-    let mut cause = cause.clone();
-    if !command.principal.is_empty() {
-        cause.by = String::from_utf8_lossy(&command.principal).into_owned();
+impl OperatorCause {
+    /// The name of the command's user takes precedence over the given name.
+    pub(in crate::machine) fn new(command: &Command, cause: &Cause) -> Self {
+        let mut cause = cause.clone();
+        let is_authenticated = !command.principal.is_empty();
+        if is_authenticated {
+            cause.by = String::from_utf8_lossy(&command.principal).into_owned();
+        }
+        Self {
+            cause,
+            is_authenticated,
+        }
     }
-    cause
 }

@@ -176,7 +176,7 @@ impl Machine {
                 .add_to_lock_count(user, self.grant_quota_count(at));
         }
         self.begin_item_attempt(at);
-        self.record_grant_event(at, LockEventKind::Granted, None);
+        self.record_grant_event(at, LockEventKind::Granted);
         if let Some(value) = terms.options.value {
             self.write_claim_value(at, value);
         }

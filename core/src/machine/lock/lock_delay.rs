@@ -17,13 +17,13 @@
 //! The lock delay of the claim follows it, as if the lease had expired then. An operator can end the
 //! minimum time, since it protects no holder.
 
-use super::force_release::authenticated_cause;
 use super::release::ReleasePlan;
 use crate::base::ids::{Fence, ZoneId};
 use crate::base::time::ClusterTime;
 use crate::collections::record_table::Ref;
 use crate::machine::Machine;
-use crate::machine::store::records::{Expiry, Grant, GrantState, SessionEnding};
+use crate::machine::store::records::{Expiry, Grant, GrantState, OperatorCause, SessionEnding};
+use crate::machine::view::history::explanation::Explanation;
 use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::command::{Command, Force};
 use crate::protocol::key::Key;
@@ -68,7 +68,7 @@ impl Machine {
         let Some((at, until)) = delayed else {
             return Ok(self.execute_release_plan(plan, fence, events));
         };
-        self.record_grant_event(at, LockEventKind::Released, None);
+        self.record_grant_event(at, LockEventKind::Released);
         self.begin_lock_delay(at, until, events);
         self.budget.allow_at_least_one_lock();
         self.serve_marked_locks(false, events);
@@ -137,8 +137,12 @@ impl Machine {
                 .update(at, |grant| grant.state = GrantState::Lost { until });
             return answer;
         }
-        let cause = authenticated_cause(command, &force.cause);
-        self.record_grant_event(at, LockEventKind::Freed, Some(&cause));
+        let operator = OperatorCause::new(command, &force.cause);
+        self.record_explained_grant_event(
+            at,
+            LockEventKind::Freed,
+            &Explanation::NONE.by_operator(Some(&operator)),
+        );
         self.end_grant(at, events);
         self.budget.allow_at_least_one_lock();
         self.serve_marked_locks(false, events);

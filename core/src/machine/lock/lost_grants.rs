@@ -6,6 +6,7 @@ use crate::base::feature_level::Level;
 use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::{Grant, Session, SessionEnding};
+use crate::machine::view::history::explanation::Explanation;
 use crate::machine::work_queue::FailureReport;
 use crate::protocol::answer::{Event, Loss};
 use crate::protocol::lock_event::LockEventKind;
@@ -22,16 +23,23 @@ impl Machine {
     ) {
         let grant = self.grants.at(at);
         if grant.is_lost() {
-            self.record_grant_event(at, LockEventKind::Freed, None);
+            self.record_grant_event(at, LockEventKind::Freed);
             return self.end_grant(at, events);
         }
         match self.session_ending_of(grant) {
             Some(SessionEnding::Closed) => {
-                self.record_grant_event(at, LockEventKind::Released, None);
+                self.record_grant_event(at, LockEventKind::Released);
                 self.end_grant(at, events);
             }
-            Some(SessionEnding::Killed) => self.take_grant_from_holder(at, Loss::Killed, events),
+            Some(SessionEnding::Killed) => {
+                let explanation =
+                    Explanation::NONE.by_operator(self.session_killer(grant.session()));
+                self.record_explained_grant_event(at, LockEventKind::Killed, &explanation);
+                self.take_grant_from_holder(at, Loss::Killed, events)
+            }
             Some(SessionEnding::Expired) | None => {
+                let explanation = self.explain_expiry(grant);
+                self.record_explained_grant_event(at, LockEventKind::Expired, &explanation);
                 self.take_grant_from_holder(at, Loss::Expired, events)
             }
         }
@@ -58,8 +66,8 @@ impl Machine {
         self.serve_marked_locks(false, events);
     }
 
-    /// Takes a grant from its holder. Its locks are free at once, or after the lock delay. The
-    /// caller must then call [`Self::serve_marked_locks`].
+    /// Takes a grant whose end is recorded from its holder. Its locks are free at once, or after the lock
+    /// delay. The caller must then call [`Self::serve_marked_locks`].
     pub(in crate::machine) fn take_grant_from_holder(
         &mut self,
         at: Ref<Grant>,
@@ -67,14 +75,6 @@ impl Machine {
         events: &mut Vec<Event>,
     ) {
         self.record_item_failure(at, FailureReport::from_loss(&loss));
-        match &loss {
-            Loss::Expired => self.record_grant_event(at, LockEventKind::Expired, None),
-            Loss::Forced(cause) => self.record_grant_event(at, LockEventKind::Forced, Some(cause)),
-            Loss::Killed => {
-                let cause = self.session_kill_cause(self.grants.at(at));
-                self.record_grant_event(at, LockEventKind::Killed, cause.as_ref());
-            }
-        }
         self.emit_grant_lost(at, loss, events);
         self.return_item_to_channel(at, true);
         let grant = self.grants.at(at);

@@ -7,6 +7,7 @@
 use crate::base::ids::{Fence, Version, ZoneId};
 use crate::collections::record_table::Ref;
 use crate::machine::store::records::{Grant, LockMetadata};
+use crate::machine::view::history::explanation::Explanation;
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Event, Refusal, Table as QuotaTable};
 use crate::protocol::command::{Command, Write};
@@ -132,7 +133,12 @@ impl Machine {
             ..old
         }) {
             self.metadata.put(new);
-            self.record_grant_event_filtered(at, LockEventKind::Written, None, |held| held == lock);
+            self.record_grant_event_filtered(
+                at,
+                LockEventKind::Written,
+                &Explanation::NONE,
+                |held| held == lock,
+            );
         }
     }
 

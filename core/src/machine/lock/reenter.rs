@@ -14,7 +14,9 @@ use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::holders_by_mode::{PackedMode, mode_covers};
 use crate::machine::store::records::{Grant, Hold, Lock, Session, Ticket};
+use crate::machine::view::history::explanation::Explanation;
 use crate::protocol::answer::{Blocker, Event, Refusal, Table as QuotaTable};
+use crate::protocol::claim_outcome::Outcome;
 use crate::protocol::command::Acquire;
 use crate::protocol::lock_set::LockSet;
 use alloc::vec;
@@ -126,7 +128,7 @@ impl Machine {
         match self.check_reentry(again, &requested) {
             Ok(grant) => {
                 self.reenter_grant(grant, delay_ms);
-                let ticket = self.remove_ticket(at);
+                let ticket = self.remove_ticket(at, &Explanation::of(Outcome::Granted));
                 self.finish_granted_ticket((ticket.id, &ticket.requester), grant, events);
             }
             Err(refusal) => self.refuse_ticket(at, refusal, events),

@@ -79,7 +79,7 @@ impl Machine {
     pub(in crate::machine) fn release_grant(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
         self.budget.allow_at_least_one_lock();
         self.remove_taken_grant_record(at);
-        self.record_grant_event(at, LockEventKind::Released, None);
+        self.record_grant_event(at, LockEventKind::Released);
         self.end_grant(at, events);
         self.serve_marked_locks(false, events);
     }

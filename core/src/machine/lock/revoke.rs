@@ -9,12 +9,14 @@
 //! A static lock cannot be revoked: its holder sends no renewals, so it would lose the lock without
 //! warning.
 
-use super::force_release::authenticated_cause;
 use super::grant::millis_rounded_down;
 use crate::base::time::ClusterTime;
 use crate::collections::record_table::Ref;
 use crate::machine::Machine;
-use crate::machine::store::records::{Expiry, Grant, GrantState, Revocation, Session};
+use crate::machine::store::records::{
+    Expiry, Grant, GrantState, OperatorCause, Revocation, Session,
+};
+use crate::machine::view::history::explanation::Explanation;
 use crate::protocol::answer::{Answer, Event, Refusal, TakenGrant};
 use crate::protocol::command::{Command, Force};
 use crate::protocol::lock_event::LockEventKind;
@@ -48,16 +50,21 @@ impl Machine {
         until: ClusterTime,
         events: &mut Vec<Event>,
     ) -> Answer {
-        self.grants.update(at, |grant| grant.revoke(until));
-        let cause = authenticated_cause(command, &force.cause);
-        self.record_grant_event(at, LockEventKind::Revoked, Some(&cause));
+        let operator = OperatorCause::new(command, &force.cause);
+        let stored = self.records_outcomes().then(|| operator.clone());
+        self.grants.update(at, |grant| grant.revoke(until, stored));
+        self.record_explained_grant_event(
+            at,
+            LockEventKind::Revoked,
+            &Explanation::NONE.by_operator(Some(&operator)),
+        );
         let grant = self.grants.at(at);
         events.push(Event::Revoked {
             zone: grant.zone,
             keys: self.grant_lock_keys(grant),
             fence: grant.fence,
             until,
-            cause,
+            cause: operator.cause,
         });
         let answer = Answer::Forced {
             fence: grant.fence,
@@ -129,13 +136,17 @@ impl Machine {
 
 impl Grant {
     /// Sets the end of a grant that is held.
-    fn revoke(&mut self, until: ClusterTime) {
+    fn revoke(&mut self, until: ClusterTime, operator: Option<OperatorCause>) {
         let expiry = match core::mem::replace(&mut self.state, GrantState::Lost { until }) {
             GrantState::Held(expiry) => expiry,
             GrantState::Answered(delivery) => delivery.expiry,
             GrantState::Revoked(revoked) => revoked.expiry,
             GrantState::Lost { .. } => return,
         };
-        self.state = GrantState::Revoked(Box::new(Revocation { until, expiry }));
+        self.state = GrantState::Revoked(Box::new(Revocation {
+            until,
+            expiry,
+            operator,
+        }));
     }
 }

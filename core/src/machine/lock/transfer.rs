@@ -14,7 +14,9 @@ use crate::collections::record_table::Ref;
 use crate::config::Access;
 use crate::machine::Machine;
 use crate::machine::store::records::{Grant, Ticket};
+use crate::machine::view::history::explanation::Explanation;
 use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::claim_outcome::Outcome;
 use crate::protocol::key::Key;
 use crate::protocol::lock_event::LockEventKind;
 use alloc::vec::Vec;
@@ -32,7 +34,11 @@ impl Machine {
         self.refresh_and_find_lock(zone, key, events);
         let (grant, ticket) = self.plan_transfer(zone, key, fence, to)?;
         self.narrow_to_transferred_lock(ticket, grant);
-        self.record_grant_event(grant, LockEventKind::Released, None);
+        self.record_explained_grant_event(
+            grant,
+            LockEventKind::Released,
+            &Explanation::of(Outcome::Transferred),
+        );
         self.end_grant(grant, events);
         let needs_no_offer = self.can_skip_offer(ticket);
         self.offer_locks(ticket);

@@ -18,7 +18,9 @@ use crate::machine::store::records::{
     TicketAction, WaitQueue,
 };
 use crate::machine::store::wait_queue_order::QueueKey;
+use crate::machine::view::history::explanation::Explanation;
 use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::claim_outcome::Outcome;
 use crate::protocol::command::Lifetime;
 use crate::protocol::lock_event::LockEventKind;
 use crate::protocol::lock_set::LockSet;
@@ -141,7 +143,7 @@ impl Machine {
         let ticket = self.tickets.at(at);
         self.users
             .add_to_lock_count(ticket.user(), self.ticket_quota_count(ticket));
-        self.record_ticket_event(at, LockEventKind::Waits);
+        self.record_ticket_event(at, LockEventKind::Waits, &Explanation::NONE);
         (
             self.queued_answer(self.tickets.at(at)),
             Some(RequestOutcome::Waiting(at)),
@@ -323,7 +325,7 @@ impl Machine {
         let has_callers = self.prune_and_check_callers(at);
         let ticket = self.tickets.at(at);
         let mut claimed: Vec<ClaimedLock> = self.claimed_locks(ticket).collect();
-        let ticket = self.remove_ticket(at);
+        let ticket = self.remove_ticket(at, &Explanation::of(Outcome::Granted));
         let (session, request, answered) = (
             ticket.session(),
             ticket.keyed_request(),
@@ -418,7 +420,19 @@ impl Machine {
         refusal: Refusal,
         events: &mut Vec<Event>,
     ) {
-        let ticket = self.remove_ticket(at);
+        let explanation = self.explain_failed_wait(self.tickets.at(at), &refusal);
+        self.refuse_explained_ticket(at, refusal, &explanation, events);
+    }
+
+    /// Like [`Self::refuse_ticket`], if the history has more to tell than the refusal.
+    pub(super) fn refuse_explained_ticket(
+        &mut self,
+        at: Ref<Ticket>,
+        refusal: Refusal,
+        explanation: &Explanation,
+        events: &mut Vec<Event>,
+    ) {
+        let ticket = self.remove_ticket(at, explanation);
         let answer = Answer::Refused(refusal);
         self.set_final_outcome(
             &ticket.requester,
@@ -434,8 +448,12 @@ impl Machine {
     }
 
     /// Removes a ticket from all tables, and marks its locks for [`Self::serve_marked_locks`].
-    pub(in crate::machine) fn remove_ticket(&mut self, at: Ref<Ticket>) -> Ticket {
-        self.record_ticket_event(at, LockEventKind::Left);
+    pub(in crate::machine) fn remove_ticket(
+        &mut self,
+        at: Ref<Ticket>,
+        explanation: &Explanation,
+    ) -> Ticket {
+        self.record_ticket_event(at, LockEventKind::Left, explanation);
         let ticket = self.tickets.at(at);
         self.users
             .subtract_from_lock_count(ticket.user(), self.ticket_quota_count(ticket));

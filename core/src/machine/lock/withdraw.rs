@@ -9,18 +9,22 @@ use crate::machine::Machine;
 use crate::machine::delivery::request_dedup::RequestSource;
 use crate::machine::store::records::{Grant, RequestOutcome};
 use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::command::Command;
 use alloc::vec::Vec;
 
 impl Machine {
     pub(in crate::machine) fn withdraw_claim(
         &mut self,
-        zone: ZoneId,
+        command: &Command,
         claim: RequestId,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
+        let zone = command.zone;
         if let Some(RequestOutcome::Waiting(at)) = self.remembered_outcome(zone, claim) {
             let ticket = self.tickets.at(*at).id;
-            if let Ok(answer) = self.cancel_ticket(zone, ticket, RequestSource::Anonymous, events) {
+            if let Ok(answer) =
+                self.cancel_ticket(command, ticket, RequestSource::Anonymous, events)
+            {
                 return Ok(answer);
             }
         }

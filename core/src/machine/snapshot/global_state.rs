@@ -70,7 +70,7 @@ pub(super) fn write_global_state(to: &mut StateWriter<'_>, machine: &Machine) {
         to.u16(machine.level.get());
     }
     if machine.level >= Level::SENDER_TIME {
-        write_wall_clock(to, &machine.wall_clock);
+        write_wall_clock(to, &machine.wall_clock, machine.level);
     }
     to.list_len(machine.zones.len());
     for (id, zone) in &machine.zones {
@@ -154,12 +154,15 @@ pub(super) fn read_version_and_globals(
     Ok(())
 }
 
-fn write_wall_clock(to: &mut StateWriter<'_>, clock: &WallClock) {
+fn write_wall_clock(to: &mut StateWriter<'_>, clock: &WallClock, level: Level) {
     to.list_len(clock.steps().len());
     for step in clock.steps() {
         to.stamp(step.after);
         to.u64(step.origin.as_millis());
         to.u64(step.floor.as_millis());
+        if level >= Level::VERSION_0_3 {
+            to.stamp(step.floor_rises_from);
+        }
     }
 }
 
@@ -170,6 +173,11 @@ fn read_wall_clock(from: &mut StateReader<'_>) -> ReadResult<WallClock> {
             after: from.stamp()?,
             origin: TimeOfDay::from_millis(from.u64()?),
             floor: TimeOfDay::from_millis(from.u64()?),
+            floor_rises_from: if from.version >= 14 {
+                from.stamp()?
+            } else {
+                ClusterTime::MAX
+            },
         })
     };
     match WallClock::from_steps((0..count).map(read_step).collect::<ReadResult<_>>()?) {

@@ -4,6 +4,7 @@
 //! The numbers of the kinds must never change. `tests/vectors/snapshot.txt` holds golden bytes.
 
 use super::limits_and_items::{read_requested_locks, write_requested_locks};
+use super::operator_cause::{read_operator_cause, write_operator_cause};
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::taints::{read_ticket_taints, write_ticket_taints};
 use super::users::{read_owner, read_user_ref, write_owner, write_user_ref};
@@ -190,6 +191,9 @@ impl SnapshotRecord for Grant {
     }
 }
 
+/// The state of a revoked grant that begins with its operator.
+const REVOKED_BY: u8 = 20;
+
 fn write_grant_state(to: &mut StateWriter<'_>, state: &GrantState) {
     match state {
         GrantState::Held(expiry) => write_expiry(to, expiry),
@@ -203,7 +207,14 @@ fn write_grant_state(to: &mut StateWriter<'_>, state: &GrantState) {
             to.stamp(*until);
         }
         GrantState::Revoked(revoked) => {
-            to.u8(5);
+            to.u8(if revoked.operator.is_some() {
+                REVOKED_BY
+            } else {
+                5
+            });
+            if let Some(operator) = &revoked.operator {
+                write_operator_cause(to, operator);
+            }
             to.stamp(revoked.until);
             write_expiry(to, &revoked.expiry);
         }
@@ -243,7 +254,10 @@ fn read_grant_state(
         4 => GrantState::Lost {
             until: from.stamp()?,
         },
-        5 => {
+        5 | REVOKED_BY if kind == 5 || from.version >= 14 => {
+            let operator = (kind == REVOKED_BY)
+                .then(|| read_operator_cause(from))
+                .transpose()?;
             let until = from.stamp()?;
             let number = from.u8()?;
             let expiry = read_expiry(number, from, at)?;
@@ -254,7 +268,11 @@ fn read_grant_state(
                     number.into(),
                 );
             }
-            GrantState::Revoked(Box::new(Revocation { until, expiry }))
+            GrantState::Revoked(Box::new(Revocation {
+                until,
+                expiry,
+                operator,
+            }))
         }
         8 if from.version >= 11 => {
             let requests = read_command_ids(from, ANSWERED_MAX)?;

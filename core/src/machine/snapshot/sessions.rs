@@ -1,6 +1,7 @@
 //! Sessions as bytes.
 
 use super::lock_records::SnapshotRecord;
+use super::operator_cause::{read_operator_cause, write_operator_cause};
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::retry_outcomes::{read_session_answers, write_session_answers};
 use crate::base::ids::{Fence, RequestSeq, SessionId, ZoneId};
@@ -8,7 +9,7 @@ use crate::base::limits::{IDENTIFIER_BYTES_MAX, SESSION_SERVERS_MAX, TAKEN_MAX};
 use crate::collections::record_table::Ref;
 use crate::machine::delivery::session_connections::{ServerSupport, SessionConnections};
 use crate::machine::len_to_u64;
-use crate::machine::store::records::{Session, SessionEnding};
+use crate::machine::store::records::{Session, SessionEnding, SessionKill};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
@@ -18,6 +19,8 @@ const THREADS: u8 = 4;
 const CONNECTED: u8 = 8;
 /// A flag in the same byte: a user opened the session.
 const OWNED: u8 = 16;
+/// The end of a session that is followed by the operator who caused it.
+const KILLED_BY: u8 = 3 | 32;
 
 impl SnapshotRecord for Session {
     fn write_to(&self, to: &mut StateWriter<'_>) {
@@ -26,16 +29,20 @@ impl SnapshotRecord for Session {
         to.u32(self.ttl_ms);
         to.stamp(self.deadline);
         to.u64(self.done_through.get());
+        let kill = self.kill.as_ref().filter(|it| it.is_agreed);
         let ending = match self.ending {
             None => 0,
             Some(SessionEnding::Expired) => 1,
             Some(SessionEnding::Closed) => 2,
-            Some(SessionEnding::Killed) => 3,
+            Some(SessionEnding::Killed) => kill.map_or(3, |_| KILLED_BY),
         };
         let threads = if self.multithreaded { THREADS } else { 0 };
         let connected = self.connections.as_ref().map_or(0, |_| CONNECTED);
         let owned = if self.owner > 0 { OWNED } else { 0 };
         to.u8(ending | threads | connected | owned);
+        if let Some(kill) = kill {
+            write_operator_cause(to, &kill.operator);
+        }
         if self.owner > 0 {
             to.u64(self.owner);
         }
@@ -62,6 +69,7 @@ impl SnapshotRecord for Session {
             1 => Some(SessionEnding::Expired),
             2 => Some(SessionEnding::Closed),
             3 => Some(SessionEnding::Killed),
+            KILLED_BY if from.version >= 14 => Some(SessionEnding::Killed),
             _ => {
                 return from.invalid_value_error(
                     1,
@@ -77,6 +85,9 @@ impl SnapshotRecord for Session {
             deadline,
             done_through,
             ending,
+            kill: (state & KILLED_BY == KILLED_BY)
+                .then(|| read_kill(from))
+                .transpose()?,
             late_joins: 0,
             kept_alive: None,
             multithreaded: state & THREADS != 0,
@@ -89,6 +100,13 @@ impl SnapshotRecord for Session {
             tickets: None,
         })
     }
+}
+
+fn read_kill(from: &mut StateReader<'_>) -> ReadResult<Box<SessionKill>> {
+    Ok(Box::new(SessionKill {
+        operator: read_operator_cause(from)?,
+        is_agreed: true,
+    }))
 }
 
 /// Reads the hash of the user that opened a session. Without a user there is none.

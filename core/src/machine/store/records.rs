@@ -17,7 +17,7 @@ use crate::machine::delivery::waiter_presence::WaiterPresence;
 use crate::machine::lock::owner::Owner;
 use crate::machine::lock::taint_review::TicketTaints;
 use crate::protocol::answer::Answer;
-use crate::protocol::command::{CommandId, Lifetime};
+use crate::protocol::command::{Cause, CommandId, Lifetime};
 use crate::protocol::lock_set::LockSet;
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
@@ -141,6 +141,24 @@ pub(in crate::machine) struct Revocation {
     pub(in crate::machine) until: ClusterTime,
     /// The term of a lease or a session.
     pub(in crate::machine) expiry: Expiry,
+    /// Who set the end, from the fourth level on.
+    pub(in crate::machine) operator: Option<OperatorCause>,
+}
+
+/// An operator with a reason. The history names them when a grant ends, which may be entries later.
+#[derive(Clone, Debug)]
+pub(in crate::machine) struct OperatorCause {
+    pub(in crate::machine) cause: Cause,
+    /// Whether the name is that of the request's user.
+    pub(in crate::machine) is_authenticated: bool,
+}
+
+/// Who ended a session.
+#[derive(Clone, Debug)]
+pub(in crate::machine) struct SessionKill {
+    pub(in crate::machine) operator: OperatorCause,
+    /// Before the fourth level, snapshots do not have it.
+    pub(in crate::machine) is_agreed: bool,
 }
 
 /// The wait queue of a lock.
@@ -275,6 +293,7 @@ pub(in crate::machine) struct Session {
     pub(in crate::machine) multithreaded: bool,
     /// Set when the session has ended and what it had is being removed.
     pub(in crate::machine) ending: Option<SessionEnding>,
+    pub(in crate::machine) kill: Option<Box<SessionKill>>,
     /// How many grants have joined it after they were made. This is no part of the agreed state.
     pub(in crate::machine) late_joins: u64,
     /// When it was opened or last kept alive. This is no part of the agreed state, and unknown after a

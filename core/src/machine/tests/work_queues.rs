@@ -70,7 +70,7 @@ fn worker(selector: &str, order: ChannelOrder, wait_ms: u64) -> Acquire {
     }
 }
 
-fn take() -> Operation {
+pub(super) fn take() -> Operation {
     Operation::Acquire(worker("", ChannelOrder::Oldest, 0))
 }
 
@@ -78,12 +78,12 @@ fn wait(selector: &str) -> Operation {
     Operation::Acquire(worker(selector, ChannelOrder::Oldest, 3_600_000))
 }
 
-fn done(grant: &Granted) -> Operation {
+pub(super) fn done(grant: &Granted) -> Operation {
     let (key, fence) = (grant.key().clone(), grant.fence);
     Operation::Complete { key, fence }
 }
 
-fn fail(grant: &Granted) -> Operation {
+pub(super) fn fail(grant: &Granted) -> Operation {
     let (key, fence) = (grant.key().clone(), grant.fence);
     Operation::FailAttempt { key, fence }
 }

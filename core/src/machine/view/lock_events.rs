@@ -2,10 +2,10 @@
 //!
 //! Each server records them by itself from the entries that it applies, and they are not part of
 //! snapshots. Two servers may remember a different number of events, but never different ones. The
-//! only exception is the name of an operator who ended a session before the snapshot that one of
-//! them began with. A [`EventId`] means the same on all servers.
+//! only exception, below the fourth level, is the name of an operator who ended a session before the
+//! snapshot that one of them began with. A [`EventId`] means the same on all servers.
 
-use crate::base::ids::{SessionId, Slot, ZoneId};
+use crate::base::ids::{Slot, ZoneId};
 use crate::base::limits::{
     CLAIM_KEYS_MAX, HISTORY_BYTES_MAX, HISTORY_PAGE_BYTES, PACE_GRANTS, REASON_BYTES_MAX,
 };
@@ -14,7 +14,9 @@ use crate::collections::record_table::Ref;
 use crate::collections::record_visit_counter::VisitCounter;
 use crate::machine::Machine;
 use crate::machine::store::records::{Grant, Lock, Ticket};
+use crate::machine::view::history::explanation::Explanation;
 use crate::machine::view::history::recorder::HistoryRecorder;
+use crate::protocol::claim_outcome::EventDetails;
 use crate::protocol::command::{Cause, Command, Mode, Write};
 use crate::protocol::history_record::Claim;
 use crate::protocol::key::{Key, is_limit_counter};
@@ -102,9 +104,6 @@ pub(in crate::machine) struct ZoneEventLogs {
     by_zone: BTreeMap<ZoneId, ZoneEventLog>,
     /// Events up to here are unknown.
     since: EventId,
-    /// The operators who ended sessions, with their reasons, while such a session has locks left to
-    /// remove.
-    killed: BTreeMap<SessionId, Cause>,
     /// The number of recorded events in all zones.
     recorded: u64,
 }
@@ -120,7 +119,6 @@ impl ZoneEventLogs {
     pub(in crate::machine) const fn starting_at(slot: Slot) -> Self {
         Self {
             by_zone: BTreeMap::new(),
-            killed: BTreeMap::new(),
             since: EventId::end_of(slot),
             recorded: 0,
         }
@@ -291,6 +289,7 @@ pub(in crate::machine) struct ClaimEvent<'a> {
     pub(in crate::machine) holder: &'a [u8],
     pub(in crate::machine) user: &'a [u8],
     pub(in crate::machine) cause: Option<&'a Cause>,
+    pub(in crate::machine) details: EventDetails,
 }
 
 /// Adds events of one zone to those in memory, and to the records for the disk.
@@ -310,13 +309,17 @@ impl EventWriter<'_> {
 
 impl Machine {
     /// Records an event for all locks of a grant.
-    pub(in crate::machine) fn record_grant_event(
+    pub(in crate::machine) fn record_grant_event(&mut self, at: Ref<Grant>, kind: LockEventKind) {
+        self.record_explained_grant_event(at, kind, &Explanation::NONE);
+    }
+
+    pub(in crate::machine) fn record_explained_grant_event(
         &mut self,
         at: Ref<Grant>,
         kind: LockEventKind,
-        cause: Option<&Cause>,
+        explanation: &Explanation,
     ) {
-        self.record_grant_event_filtered(at, kind, cause, |_| true);
+        self.record_grant_event_filtered(at, kind, explanation, |_| true);
         self.record_hold_time(at, kind);
     }
 
@@ -325,7 +328,7 @@ impl Machine {
         &mut self,
         at: Ref<Grant>,
         kind: LockEventKind,
-        cause: Option<&Cause>,
+        explanation: &Explanation,
         which: impl Fn(Ref<Lock>) -> bool,
     ) {
         let zone = self.grants.at(at).zone;
@@ -345,7 +348,12 @@ impl Machine {
                 },
                 holder: machine.holder_name(grant),
                 user: machine.user_name(grant.user),
-                cause,
+                cause: explanation.cause.as_ref(),
+                details: EventDetails {
+                    attempt: (explanation.details.attempt)
+                        .or_else(|| machine.attempt_of_grant(grant)),
+                    ..explanation.details
+                },
             };
             let holds = machine.grants.holds_of(grant).map(|(_, hold)| hold);
             for hold in holds.filter(|hold| which(hold.lock)) {
@@ -357,27 +365,6 @@ impl Machine {
                 }
             }
         });
-    }
-
-    /// Records which operator ended a session, for the events of its locks.
-    pub(in crate::machine) fn record_session_kill_cause(
-        &mut self,
-        session: SessionId,
-        cause: &Cause,
-    ) {
-        self.event_logs.killed.insert(session, cause.clone());
-    }
-
-    /// Forgets that operator, because the session has no locks left.
-    pub(in crate::machine) fn remove_session_kill_cause(&mut self, session: SessionId) {
-        self.event_logs.killed.remove(&session);
-    }
-
-    /// The operator who ended the session of a grant, with the reason, if this server applied that
-    /// command.
-    pub(in crate::machine) fn session_kill_cause(&self, grant: &Grant) -> Option<Cause> {
-        let session = self.sessions.at(grant.session()?);
-        self.event_logs.killed.get(&session.id).cloned()
     }
 
     pub(in crate::machine) fn record_metadata_write_event(
@@ -404,14 +391,20 @@ impl Machine {
                 holder: holder.unwrap_or(&command.principal),
                 user: &command.principal,
                 cause: cause.as_ref(),
+                details: EventDetails::NONE,
             };
             history.push(&event, write.key.as_bytes(), Mode::Null, machine);
         });
     }
 
     /// Records an event for all locks of a waiting claim.
-    pub(in crate::machine) fn record_ticket_event(&mut self, at: Ref<Ticket>, kind: LockEventKind) {
-        self.record_ticket_event_filtered(at, kind, |_| true);
+    pub(in crate::machine) fn record_ticket_event(
+        &mut self,
+        at: Ref<Ticket>,
+        kind: LockEventKind,
+        explanation: &Explanation,
+    ) {
+        self.record_ticket_event_filtered(at, kind, explanation, |_| true);
     }
 
     /// Records an event for some locks of a waiting claim.
@@ -419,6 +412,7 @@ impl Machine {
         &mut self,
         at: Ref<Ticket>,
         kind: LockEventKind,
+        explanation: &Explanation,
         which: impl Fn(Ref<Lock>) -> bool,
     ) {
         let zone = self.tickets.at(at).zone;
@@ -431,24 +425,33 @@ impl Machine {
                 since: ticket.since,
                 holder: machine.waiter_name(ticket),
                 user: machine.user_of_claim(ticket).map_or(&[], |user| &user.name),
-                cause: None,
+                cause: (explanation.cause.as_ref()).filter(|_| machine.records_outcomes()),
+                details: explanation.details,
             };
-            if let Some(requested) = ticket
-                .requested_locks()
-                .filter(|requested| requested.indirect().is_some())
-            {
-                for part in requested.iter() {
-                    history.push(&event, part.key.as_bytes(), part.mode, machine);
-                }
-                return;
-            }
-            let claimed = machine.claimed_locks(ticket);
-            for claimed in claimed.filter(|claimed| which(claimed.lock)) {
-                let lock = machine.locks.at(claimed.lock);
-                let mode = machine.locks.mode_of(lock, claimed.packed_mode);
-                history.push(&event, &lock.key, mode, machine);
+            for (key, mode) in machine.recorded_locks_of_ticket(ticket, which) {
+                history.push(&event, key, mode, machine);
             }
         });
+    }
+
+    /// The locks for which a waiting claim has events. A claim for a limit or an item has them for the
+    /// keys that it named, and another one for those of its queues that `which` selects.
+    pub(in crate::machine) fn recorded_locks_of_ticket<'a>(
+        &'a self,
+        ticket: &'a Ticket,
+        which: impl Fn(Ref<Lock>) -> bool,
+    ) -> impl Iterator<Item = (&'a [u8], Mode)> {
+        let indirect = ticket
+            .requested_locks()
+            .filter(|it| it.indirect().is_some());
+        let named = indirect.into_iter().flat_map(|it| it.iter());
+        let claimed = self.claimed_locks(ticket);
+        let claimed = claimed.filter(move |it| indirect.is_none() && which(it.lock));
+        let claimed = claimed.map(|it| {
+            let lock = self.locks.at(it.lock);
+            (&*lock.key, self.locks.mode_of(lock, it.packed_mode))
+        });
+        named.map(|it| (it.key.as_bytes(), it.mode)).chain(claimed)
     }
 
     fn append_to_zone_event_log(

@@ -37,6 +37,15 @@ pub(in crate::machine) struct FailureReport<'a> {
     pub(in crate::machine) reason: &'a str,
 }
 
+impl<'a> From<&'a ItemFailure> for FailureReport<'a> {
+    fn from(failure: &'a ItemFailure) -> Self {
+        Self {
+            exit_status: failure.exit_status,
+            reason: &failure.reason,
+        }
+    }
+}
+
 impl<'a> FailureReport<'a> {
     /// What a worker's command says about its failure.
     pub(in crate::machine) fn from_operation(report: &'a Operation) -> Self {

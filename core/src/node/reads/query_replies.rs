@@ -13,7 +13,9 @@ use crate::node::rights::{redact_lock_view, redact_refusal};
 use crate::protocol::answer::Refusal;
 use crate::protocol::command::{Command, Operation};
 use crate::protocol::key::Key;
-use crate::query::{self, DryRun, QueryProgress, QueryReader, SessionContents};
+use crate::query::{
+    self, DryRun, Listing, LockSearch, QueryProgress, QueryReader, SessionContents,
+};
 use alloc::boxed::Box;
 use core::task::{Poll, ready};
 
@@ -122,17 +124,37 @@ impl Node {
                 Reply::Events { page, slot, stamp }
             }
             Query::History(query) => {
-                let live = ready!(reader.poll_live_grants(query, progress, budget));
+                let live = ready!(reader.poll_live_claims(query, progress, budget));
                 budget.charge(sight.pattern_count());
-                self.history_reply((identity, sight), live)
+                self.history_reply(identity, sight, live)
             }
             Query::List(listing) => {
-                let mut page = ready!(reader.poll_lock_list(listing, progress, budget));
-                for view in &mut page.locks {
-                    redact_lock_view(view, sight);
-                }
-                Reply::Locks { page, slot, stamp }
+                ready!(self.lock_list_reply(reader, listing, None, progress, budget))
             }
+            Query::Search(search) => {
+                let listing = search.listing();
+                ready!(self.lock_list_reply(reader, listing, Some(search), progress, budget))
+            }
+        })
+    }
+
+    fn lock_list_reply(
+        &self,
+        reader: QueryReader<'_>,
+        listing: &Listing,
+        search: Option<&LockSearch>,
+        progress: &mut QueryProgress,
+        budget: &mut ReadBudget,
+    ) -> Poll<Reply> {
+        let mut page = ready!(reader.poll_lock_list(listing, search, progress, budget));
+        for view in &mut page.locks {
+            redact_lock_view(view, reader.visible);
+        }
+        let slot = self.machine.applied();
+        Poll::Ready(Reply::Locks {
+            page,
+            slot,
+            stamp: reader.now,
         })
     }
 

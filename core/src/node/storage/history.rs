@@ -6,7 +6,7 @@
 use crate::config::{Identity, PermittedLocks};
 use crate::node::Node;
 use crate::node::output::{Output, Reply};
-use crate::query::{GrantPage, HistoryAccess};
+use crate::query::{HistoryAccess, LiveClaims};
 use alloc::boxed::Box;
 
 impl Node {
@@ -34,8 +34,9 @@ impl Node {
 
     pub(in crate::node) fn history_reply(
         &self,
-        (identity, visible): (&Identity, &PermittedLocks<'_>),
-        live: GrantPage,
+        identity: &Identity,
+        visible: &PermittedLocks<'_>,
+        live: LiveClaims,
     ) -> Reply {
         Reply::History(Box::new(HistoryAccess {
             slot: self.machine.applied(),

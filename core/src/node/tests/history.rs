@@ -7,10 +7,10 @@ use crate::base::limits::HISTORY_BATCH_BYTES;
 use crate::base::time::TimeOfDay;
 use crate::config::{Retention, Role};
 use crate::protocol::history_record::{HistoryBatch, HistoryRecord, LogSpan, RecordReader};
-use crate::query::{HistoryAccess, HistoryQuery, LiveGrantQuery, Scope};
+use crate::query::{Claim, ClaimFilter, HistoryAccess, HistoryQuery, LiveClaimQuery, Scope};
 use alloc::format;
 
-mod live_grants;
+mod live_claims;
 mod records;
 mod time_of_day;
 
@@ -106,16 +106,16 @@ pub(super) fn all_locks() -> Scope {
     Scope::Locks { prefix, selector }
 }
 
-fn all_grants(limit: usize) -> LiveGrantQuery {
-    LiveGrantQuery {
-        user: None,
-        began_by: TimeOfDay::MAX,
-        after: Fence::default(),
+fn all_grants(limit: usize) -> LiveClaimQuery {
+    LiveClaimQuery {
+        filter: ClaimFilter::default(),
+        began: TimeOfDay::ZERO..=TimeOfDay::MAX,
+        after: Claim::Grant(Fence::default()),
         limit,
     }
 }
 
-fn select_grants(of: Scope, live: LiveGrantQuery) -> Query {
+fn select_grants(of: Scope, live: LiveClaimQuery) -> Query {
     let live = Some(live);
     Query::History(Box::new(HistoryQuery { of, live }))
 }
@@ -321,7 +321,7 @@ fn the_history_begins_with_the_upgrade_and_has_the_static_locks_from_before() {
     finish_upgrade(&mut world);
     // No request has made the leader write an entry since then.
     let access = world.history_access(1, live_grants(all_locks(), 10));
-    let [grant] = Vec::from_iter(access.live.grants().values())[..] else {
+    let [grant] = Vec::from_iter(access.live.grants.claims().values())[..] else {
         panic!("{access:?}");
     };
     assert!(grant.began.distance_to(began) <= MS * 100);

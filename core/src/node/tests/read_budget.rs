@@ -8,8 +8,8 @@ use crate::node::input::{Verify, Watch, WatchTarget};
 use crate::protocol::command::{Command, Operation, Validity};
 use crate::protocol::key::encode_path_prefix;
 use crate::query::{
-    EventId, EventQuery, Group, ItemQuery, LimitQuery, Listing, Order, Paging, Scope, Selector,
-    SessionQuery, TicketQuery,
+    EventId, EventQuery, Group, ItemQuery, LimitQuery, Listing, LockSearch, Order, Paging, Scope,
+    Selector, SessionQuery, TicketQuery,
 };
 use alloc::{format, vec};
 
@@ -213,7 +213,8 @@ impl LargeServer {
             Query::OwnedGrant { .. } => (Query::Position { ticket }, false),
             Query::Position { .. } => (self.explain_claim(), false),
             Query::Explain(_) => (sorted_list(), true),
-            Query::List(_) => (Query::Events(EventQuery { of: Scope::Locks { prefix: Bytes::new(), selector }, after: None, limit }), true),
+            Query::List(_) => (Query::Search(Box::new(LockSearch::new(Listing { selector: Selector::parse("n = any").ok(), ..Listing::default() }, "n=7u32"))), true),
+            Query::Search(_) => (Query::Events(EventQuery { of: Scope::Locks { prefix: Bytes::new(), selector }, after: None, limit }), true),
             Query::Events(_) => (live_grants(Scope::Locks { prefix: Bytes::new(), selector }, limit), true),
             Query::History(_) => (Query::Sessions(SessionQuery { prefix: "host-199".into(), limit, ..SessionQuery::default() }), true),
             Query::Sessions(_) => (Query::SessionContents { session, after: Fence::new(1 << 60) }, true),

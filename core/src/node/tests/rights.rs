@@ -10,7 +10,9 @@ use crate::protocol::command::{Cause, Configure, Force, Kill, Write};
 use crate::protocol::key::parse_pattern;
 use crate::protocol::lock_set::Part;
 use crate::protocol::tags::Tags;
-use crate::query::{EventQuery, HistoryQuery, Listing, Scope, SessionQuery, TicketQuery};
+use crate::query::{
+    EventQuery, HistoryQuery, Listing, LockSearch, Scope, SessionQuery, TicketQuery,
+};
 use alloc::boxed::Box;
 
 mod audit_log;
@@ -139,7 +141,7 @@ fn event_query(lock: &str) -> EventQuery {
 }
 
 /// All queries.
-fn queries(lock: &str) -> [Query; 12] {
+fn queries(lock: &str) -> [Query; 13] {
     let key = || path(lock);
     let (fence, session, ticket) = (Fence::new(7), SessionId::new(7), TicketId::new(7));
     [
@@ -152,6 +154,7 @@ fn queries(lock: &str) -> [Query; 12] {
             owner: "ann".into(),
         },
         Query::List(Listing::default()),
+        Query::Search(Box::new(LockSearch::new(Listing::default(), "a"))),
         Query::Events(event_query(lock)),
         Query::History(Box::new(HistoryQuery {
             of: Scope::Lock(key()),
@@ -337,6 +340,7 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
                 (ANY, true)
             }
             Query::List(_)
+            | Query::Search(_)
             | Query::Limits(_)
             | Query::Items(_)
             | Query::Queues(_)
@@ -367,7 +371,7 @@ fn every_command_is_allowed_exactly_to_users_with_the_right() {
     let mut world = world();
     assert_eq!(
         count_variants(&samples("deploy/prod")),
-        62,
+        64,
         "each command is tried"
     );
     for lock in ["deploy/prod", "billing/7"] {

@@ -81,7 +81,7 @@ fn a_view_finds_the_live_holders_in_slices() {
         reader.poll_lock_view(&key, progress, budget)
     });
     let page = in_slices(&mut machine, |reader, progress, budget| {
-        reader.poll_lock_list(&Listing::default(), progress, budget)
+        reader.poll_lock_list(&Listing::default(), None, progress, budget)
     });
     for view in [&view, &page.locks[0]] {
         let fences: Vec<u64> = view.holders.iter().map(|it| it.fence.get()).collect();

@@ -64,7 +64,7 @@ impl ChangingMachine {
             ..Listing::default()
         };
         let page = self.search(
-            |it, at, budget| it.poll_lock_list(&listing, at, budget),
+            |it, at, budget| it.poll_lock_list(&listing, None, at, budget),
             change,
         );
         (names(&page), page.more)

@@ -105,12 +105,13 @@ messages! {
     Query: put_query(out), query(registers, execute);
     put {
         Query::Events(query) => put_event_query(out, query),
-        // Only HTTP asks the first five, and `EXPLAIN` is encoded as a request.
+        // Only HTTP asks the first six, and `EXPLAIN` is encoded as a request.
         Query::Config
         | Query::Snapshot
         | Query::Sessions(_)
         | Query::Waiting(_)
         | Query::History(_)
+        | Query::Search(_)
         | Query::Explain(_) => n::CONFIGURE,
     }
     get {

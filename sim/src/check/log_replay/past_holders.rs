@@ -9,6 +9,7 @@ use crate::check::Violations;
 use crate::workload::ZONE;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, Slot};
 use tenure_core::base::time::{ClusterTime, TimeOfDay};
 use tenure_core::entry::{Entry, EntryKind};
@@ -38,6 +39,8 @@ pub struct EntryTimes {
     proposed: BTreeMap<(Slot, u64), Nanos>,
     /// The time of day of agreed time zero, according to the last notice.
     origin: Option<TimeOfDay>,
+    /// The time before the last notice, and the agreed time from which it has gone on at half speed.
+    slowed: Option<(TimeOfDay, ClusterTime)>,
     /// They never go back, since no clock is wrong by as much as a minute.
     times: Vec<TimeOfDay>,
 }
@@ -51,16 +54,34 @@ impl EntryTimes {
     }
 
     /// Dates the next entry, and checks the result against the true time of its proposal.
-    pub(super) fn on_chosen(&mut self, slot: Slot, entry: &Entry, errors: &mut Violations) {
+    pub(super) fn on_chosen(
+        &mut self,
+        slot: Slot,
+        entry: &Entry,
+        level: Level,
+        errors: &mut Violations,
+    ) {
         if !self.is_enabled {
             return;
         }
         let agreed = entry.stamp().since(ClusterTime::ZERO);
         if let Some(time) = entry.commands().find_map(log_codec::decode_time_notice) {
             self.origin = Some(time.minus(agreed));
+            let before = self
+                .times
+                .last()
+                .copied()
+                .filter(|_| level >= Level::VERSION_0_3);
+            self.slowed = before.map(|before| (before, entry.stamp()));
         }
         let time = self.origin.map(|origin| origin.plus(agreed));
-        let time = time.max(self.times.last().copied()).unwrap_or_default();
+        let slowed = self
+            .slowed
+            .map(|(before, from)| before.plus(entry.stamp().since(from) / 2));
+        let time = time
+            .max(slowed)
+            .max(self.times.last().copied())
+            .unwrap_or_default();
         self.times.push(time);
         if let Some(proposed) = self.proposed.remove(&(slot, entry.hash())) {
             let error = time.distance_to(true_time_of_day(proposed));
@@ -79,7 +100,7 @@ impl EntryTimes {
         time.copied().unwrap_or_default()
     }
 
-    fn last_slot_by(&self, time: TimeOfDay) -> Slot {
+    pub(super) fn last_slot_by(&self, time: TimeOfDay) -> Slot {
         Slot::new(self.times.partition_point(|it| *it <= time) as u64)
     }
 }

@@ -1,7 +1,7 @@
-//! Asks the servers who held locks at random moments, in the steps of the HTTP route: the node gives
-//! the live grants, and a little later the store adds the ended ones and says what it covers.
+//! Asks the servers who held locks at random moments and who waited, in the steps of the HTTP routes: the
+//! node gives the live claims, and a little later the store adds the ended ones and says what it covers.
 
-use crate::check::log_replay::{Holders, true_time_of_day};
+use crate::check::log_replay::{Holders, Waiters, true_time_of_day};
 use crate::run::coverage::Mark;
 use crate::scenario::MS;
 use crate::workload::ZONE;
@@ -10,12 +10,12 @@ use crate::world::event_queue::Event;
 use crate::world::{World, lock_key};
 use bytes::Bytes;
 use std::time::Duration;
-use tenure_core::base::ids::{Fence, Slot, Tag};
+use tenure_core::base::ids::{Fence, Slot, Tag, TicketId};
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::history_record::LogPoint;
-use tenure_core::query::{HistoryAccess, HistoryQuery, LiveGrantQuery, Scope};
+use tenure_core::query::{Claim, ClaimFilter, HistoryAccess, HistoryQuery, LiveClaimQuery, Scope};
 use tenure_history::{Filter, Period};
 
 /// A question to one server, with what its pages have said so far.
@@ -25,6 +25,8 @@ pub(super) struct Question {
     time: TimeOfDay,
     page_len: usize,
     holders: Holders,
+    /// They are asked for after the last page of holders.
+    waiters: Option<Waiters>,
     is_complete: bool,
 }
 
@@ -59,14 +61,15 @@ impl World {
             time,
             page_len: rand.log_uniform(1, 30) as usize,
             holders: Holders::new(),
+            waiters: None,
             is_complete: true,
         };
         for index in 0..self.servers.len() {
-            self.ask_for_page(index, question.clone(), Fence::default());
+            self.ask_for_page(index, question.clone(), Claim::Grant(Fence::default()));
         }
     }
 
-    fn ask_for_page(&mut self, index: usize, question: Question, after: Fence) {
+    fn ask_for_page(&mut self, index: usize, question: Question, after: Claim) {
         let Some(process) = self.servers[index].process_ref() else {
             return;
         };
@@ -75,9 +78,9 @@ impl World {
         let is_stale = has_passed && self.histories.rand.chance(500_000);
         let query = Query::History(Box::new(HistoryQuery {
             of: question.scope.clone(),
-            live: Some(LiveGrantQuery {
-                user: None,
-                began_by: question.time,
+            live: Some(LiveClaimQuery {
+                filter: ClaimFilter::default(),
+                began: TimeOfDay::ZERO..=question.time,
                 after,
                 limit: question.page_len,
             }),
@@ -114,23 +117,35 @@ impl World {
         let Some((mut question, store)) = question.zip(store) else {
             return;
         };
-        let (from, to) = (question.time, question.time);
-        let (filter, mut view) = (
-            Filter::new(question.scope.clone(), &access),
-            store.view(ZONE),
-        );
+        let period = Period::at(question.time);
+        let filter = Filter::new(question.scope.clone(), &access);
+        let mut view = store.view(ZONE);
         let end = LogPoint {
             slot: access.slot,
             time: true_time_of_day(self.now).max(access.time.unwrap_or_default()),
         };
-        let page = view.find_grants(&filter, Period { from, to }, access.live);
-        question.is_complete &= view.coverage(end).is_complete(from, TimeOfDay::MAX);
+        let next = if let Some(waiters) = &mut question.waiters {
+            let page = view.find_waits(&filter, period, access.live.waits);
+            for (ticket, wait) in page.claims() {
+                let ends = wait.locks.values().filter_map(|it| it.end.as_ref());
+                waiters.insert(*ticket, ends.map(|it| it.outcome).collect());
+            }
+            page.next_cursor().map(Claim::Ticket)
+        } else {
+            let page = view.find_grants(&filter, period, access.live.grants);
+            for (fence, grant) in page.claims() {
+                let holders = grant.locks.keys().map(|key| (key.clone(), *fence));
+                question.holders.extend(holders);
+            }
+            question.waiters = page.next_cursor().is_none().then(Waiters::new);
+            Some(
+                page.next_cursor()
+                    .map_or(Claim::Ticket(TicketId::default()), Claim::Grant),
+            )
+        };
+        question.is_complete &= view.coverage(end).is_complete(period.from, TimeOfDay::MAX);
         store.record_damage(&view);
-        for (fence, grant) in page.grants() {
-            let holders = grant.locks.keys().map(|key| (key.clone(), *fence));
-            question.holders.extend(holders);
-        }
-        match page.next_cursor() {
+        match next {
             Some(after) => self.ask_for_page(index, question, after),
             None => self.check_history_answer(index, &question),
         }
@@ -142,6 +157,8 @@ impl World {
         let (asked, answer) = ((&question.scope, time), (&question.holders, is_complete));
         let replay = &self.checkers.replay;
         replay.check_past_holders(index, asked, answer, errors);
+        let waiters = question.waiters.clone().unwrap_or_default();
+        replay.check_past_waiters(&question.scope, time, &waiters, is_complete, errors);
         errors.check(
             is_complete || history.may_have_gaps,
             "a crash costs no history",

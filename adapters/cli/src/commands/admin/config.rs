@@ -1,7 +1,8 @@
 //! `config`: shows and changes the configuration that all servers share.
 
 use crate::args::{ConfigCommand, ServiceOutputArgs};
-use crate::commands::admin::config_change::change_config_and_print;
+use crate::commands::admin::config_change::{change_config_and_print, split_settings};
+use crate::commands::admin::history_deletion::confirm_deletion;
 use crate::commands::admin::member_table::{MEMBER_COLUMNS, member_row};
 use crate::commands::admin::zone::print_zones;
 use crate::connect::http;
@@ -18,7 +19,10 @@ pub(crate) async fn run(command: &ConfigCommand) -> Result<(), Exit> {
         ConfigCommand::History(view) => {
             fetch_and_print_config(view, "/v1/config/history", print_config_history).await
         }
-        ConfigCommand::Set(edit) => change_config_and_print("PATCH", "/v1/config", edit).await,
+        ConfigCommand::Set(edit) => {
+            confirm_deletion(&split_settings(&edit.settings)?, &edit.service).await?;
+            change_config_and_print("PATCH", "/v1/config", edit).await
+        }
     }
 }
 

@@ -33,7 +33,7 @@ impl Ambiguity {
 }
 
 /// Whether a person has typed this line at an interactive shell, and can read a refusal.
-pub(super) fn is_typed_at_shell() -> bool {
+pub(crate) fn is_typed_at_shell() -> bool {
     io::stdin().is_terminal()
         && io::stderr().is_terminal()
         && env::var_os("CI").is_none()

@@ -1,55 +1,76 @@
-//! `history`: past events, past holders and statistics, from the history on a server's disk.
+//! `history`: past events, past holders and waits, and statistics, from the history on a server's disk.
 
-use crate::args::time::{TimeArg, parse_time};
-use crate::args::{FreshnessArgs, ServiceArgs};
+use crate::args::time::{parse_period_end, parse_period_start, parse_time};
+use crate::args::{FreshnessArgs, ServiceArgs, parse_number};
 use crate::commands::inspect::lock_events::EventScopeArgs;
 use crate::output::exit::Exit;
 use clap::{ArgGroup, Args, ValueEnum};
 use tenure_client::EventId;
 use tenure_core::base::limits::HISTORY_PAGE_MAX;
 use tenure_core::base::value_parsers::{parse_integer, trim_pasted_value};
+use tenure_server::typed_time::TypedTime;
 
+mod claims;
 mod events;
-mod grants;
+mod local_time;
+mod neighbours;
 mod pages;
 mod recent_events;
 mod rows;
 mod statistics;
+mod table;
 
 /// The arguments of `history`.
 #[derive(Debug, Args)]
-#[command(group(ArgGroup::new("subject").args(["of_limit", "of_queue"]).requires("stats").conflicts_with_all(["name", "prefix", "selector"])))]
+#[command(group(ArgGroup::new("subject").args(["of_limit", "of_queue"]).conflicts_with_all(["name", "prefix", "selector"])))]
 pub(crate) struct HistoryArgs {
     #[command(flatten)]
     of: EventScopeArgs,
-    /// Show who held the locks at this time, such as 14:03, 'yesterday 14:03', '2026-12-25 14:03' or 2h (ago).
-    #[arg(long, value_name = "TIME", value_parser = parse_time, allow_hyphen_values = true, conflicts_with_all = ["from", "to", "since", "stats"])]
-    at: Option<TimeArg>,
+    /// Show who held the locks and who waited in this minute, second or day, such as 14:03, 'yesterday 14:03', 13:50-14:10 or 2h (ago).
+    #[arg(long, value_name = "TIME", value_parser = parse_time, allow_hyphen_values = true, conflicts_with_all = ["from", "to", "since"])]
+    at: Option<TypedTime>,
     /// Begin at this time, written as for --at.
-    #[arg(long, value_name = "TIME", value_parser = parse_time, allow_hyphen_values = true)]
-    from: Option<TimeArg>,
-    /// End at this time.
-    #[arg(long, visible_alias = "until", value_name = "TIME", value_parser = parse_time, allow_hyphen_values = true)]
-    to: Option<TimeArg>,
+    #[arg(long, value_name = "TIME", value_parser = parse_period_start, allow_hyphen_values = true)]
+    from: Option<TypedTime>,
+    /// End at this time. Without a date it is the first such time after the start.
+    #[arg(
+        long,
+        visible_alias = "until",
+        value_name = "TIME",
+        allow_hyphen_values = true
+    )]
+    to: Option<String>,
     /// Like --from; or only recent events after a position, which is the `at` of an event in `--output json`.
     #[arg(long, value_name = "TIME|POSITION", value_parser = parse_since, allow_hyphen_values = true, conflicts_with = "from")]
     since: Option<Since>,
     /// Only the claims and changes of this authenticated user.
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
+    /// Only the claims with this text in the holder's name.
+    #[arg(long, value_name = "TEXT")]
+    holder: Option<String>,
+    /// Only the grant with this fencing token.
+    #[arg(long, value_name = "N", value_parser = parse_number, conflicts_with_all = ["waits", "stats"])]
+    fence: Option<u64>,
+    /// Only this item of a work queue, with its attempts.
+    #[arg(long, value_name = "N", value_parser = parse_number, conflicts_with_all = ["waits", "stats"])]
+    item: Option<u64>,
+    /// Print one row for each wait, with its outcome, instead of events.
+    #[arg(long, conflicts_with_all = ["holders", "stats"])]
+    waits: bool,
     /// Print one row for each grant, instead of events.
     #[arg(long, conflicts_with = "stats")]
     holders: bool,
-    /// Print the number of grants, wait and hold times, and the locks with the most waiting. Default period: 1h.
+    /// Print the number of grants and failed waits, wait and hold times, and the locks with the most waiting. Default period: 1h.
     #[arg(long, conflicts_with = "limit")]
     stats: bool,
-    /// With --stats: the claims that this limit counts.
+    /// Only the claims that this limit counts.
     #[arg(long, value_name = "NAME")]
     of_limit: Option<String>,
-    /// With --stats: the items of this work queue.
+    /// Only the items of this work queue.
     #[arg(long, value_name = "NAME")]
     of_queue: Option<String>,
-    /// Maximum number of rows. Default: the last 20 events; all rows with --from, --at, --holders or CSV.
+    /// Maximum number of rows. Default: the last 20 events; all rows with --from, --at, --holders, --waits or CSV.
     #[arg(long, short = 'n', value_name = "N", value_parser = parse_row_count)]
     limit: Option<usize>,
     #[command(flatten)]
@@ -72,7 +93,7 @@ enum HistoryFormat {
 #[derive(Clone, Copy, Debug)]
 enum Since {
     Position(EventId),
-    Time(TimeArg),
+    Time(TypedTime),
 }
 
 /// The events that are printed without a period.
@@ -82,36 +103,74 @@ pub(crate) async fn print_history(args: &HistoryArgs) -> Result<(), Exit> {
     if let Some(Since::Position(position)) = args.since {
         return recent_events::print_events_after(args, position).await;
     }
-    if args.start().is_some() && args.start() == args.to {
+    if args.start().is_some() && args.start() == args.end()? {
         return Err(Exit::usage(
-            "the period is empty: a date alone is its midnight, so end with the next day; for one moment use --at",
+            "the period is empty: a date alone is its midnight, so end with the next day; for that day or minute use --at",
         ));
     }
     if args.stats {
         statistics::print_statistics(args).await
-    } else if args.holders || args.at.is_some() {
-        grants::print_grants(args).await
-    } else if args.start().is_some() || args.limit.is_none() && args.output == HistoryFormat::Csv {
+    } else if args.waits {
+        claims::print_waits(args).await
+    } else if args.holders {
+        claims::print_grants(args).await
+    } else if args.at.is_some() {
+        claims::print_moment(args).await
+    } else if args.start().is_some()
+        || args.fence.or(args.item).is_some()
+        || args.limit.is_none() && args.output == HistoryFormat::Csv
+    {
         events::print_first_events(args).await
     } else if args.needs_disk() {
-        events::read_last_events(args).await?.print(args)
+        events::read_last_events(args).await?.print(args).await
     } else {
         recent_events::print_last_events(args).await
     }
 }
 
 impl HistoryArgs {
-    fn start(&self) -> Option<TimeArg> {
+    fn start(&self) -> Option<TypedTime> {
         match self.since {
             Some(Since::Time(time)) => Some(time),
             Some(Since::Position(_)) | None => self.from,
         }
     }
 
+    fn end(&self) -> Result<Option<TypedTime>, Exit> {
+        let end = self
+            .to
+            .as_ref()
+            .map(|text| parse_period_end(text, self.start()));
+        end.transpose()
+            .map_err(|error| Exit::usage(format!("--to: {error}")))
+    }
+
+    /// Whether it selects claims in a way that released scripts do not use.
+    fn has_claim_filter(&self) -> bool {
+        let has_name = [&self.holder, &self.of_limit, &self.of_queue]
+            .iter()
+            .any(|it| it.is_some());
+        has_name || self.fence.or(self.item).is_some()
+    }
+
+    /// Released scripts do not expect the claims of limits and work queues in JSON.
+    fn includes_reserved(&self) -> bool {
+        self.output != HistoryFormat::Json
+            || self.of.kinds.reserved
+            || self.stats
+            || self.waits
+            || self.has_claim_filter()
+    }
+
     /// Whether it asks for more than the events in a server's memory can tell.
     fn needs_disk(&self) -> bool {
         let is_csv = self.output == HistoryFormat::Csv;
-        self.to.is_some() || self.user.is_some() || self.holders || self.stats || is_csv
+        let is_other_view = self.holders || self.waits || self.stats;
+        self.to.is_some()
+            || self.user.is_some()
+            || self.has_claim_filter()
+            || is_other_view
+            || is_csv
     }
 }
 
@@ -123,7 +182,7 @@ fn parse_since(text: &str) -> Result<Since, String> {
             text.replace('.', ":")
         )),
         Some(position) => Ok(Since::Position(position)),
-        None => parse_time(text)
+        None => parse_period_start(text)
             .map(Since::Time)
             .map_err(|expected| format!("{expected}; or a position, such as 4711.2")),
     }

@@ -115,7 +115,7 @@ fn only_one_copy_of_a_task_adopts_the_lock() {
     site.start("second", &task).expect_exit(74);
     site.run("tenure release import --token \"$(cat task)\"");
     assert!(fence() > Some(given));
-    site.expect_outputs(&look, &["user importer", "replaced"]);
+    site.expect_outputs(&look, &["user importer", "adopted"]);
     site.end("first", 0);
     first.expect_exit(0);
     assert!(!site.is_held("import"));

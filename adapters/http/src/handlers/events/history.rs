@@ -1,7 +1,6 @@
 //! Past events, from the history on this server's disk.
 
 use crate::context::Context;
-use crate::handlers::events::parse_lock_scope;
 use crate::request::cursor::PAGE_DEFAULT;
 use crate::request::params::requests;
 use crate::response::json_document::{
@@ -10,23 +9,30 @@ use crate::response::json_document::{
 use crate::response::problem::HandlerResult;
 use cursor::HistoryCursor;
 use reader::{CoverageBody, HistoryReader, format_time, non_empty_text};
+use selection::selection_fields;
 use std::borrow::Cow;
 use tenure_core::base::ids::Slot;
 use tenure_core::base::time::TimeOfDay;
-use tenure_core::protocol::history_record::{HistoryEvent, HistoryRecord, RecordedLockEvent};
+use tenure_core::protocol::history_record::{HistoryRecord, RecordedLockEvent};
 use tenure_core::protocol::key::Key;
 use tenure_core::query::LockEventKind;
 use tenure_history::{EventCursor, EventSearch, FoundEvents};
 use tenure_rt::clock::millis;
 
 mod cursor;
+pub(crate) mod deletion;
 pub(crate) mod extract;
 pub(crate) mod grants;
 mod reader;
+mod selection;
 pub(crate) mod statistics;
+pub(crate) mod waits;
 
 requests! {
-    PastEventParams { lock, prefix, selector, reserved, history_user, from, period_end, newest, limit, cursor, stale }
+    PastEventParams {
+        lock, prefix, selector, reserved, limit_name, queue, history_user, history_holder, history_fence, item,
+        at, from, period_end, time_zone, newest, limit, cursor, stale
+    }
 }
 
 documents! {
@@ -55,10 +61,11 @@ documents! {
         user?: Option<Cow<'a, str>> = non_empty_text(record.user),
         fence?: Option<u64> = of_lock.and_then(|it| fence_if_granted(it.claim)),
         ticket?: Option<String> = of_lock.and_then(|it| ticket_if_waiting(it.claim)),
-        item?: Option<String> = match record.event {
-            HistoryEvent::Item { item, .. } => Some(item.to_string()),
-            _ => None,
-        },
+        item?: Option<String> = record.item().map(|it| it.to_string()),
+        /// For an event of a worker's grant: the number of the attempt.
+        attempt?: Option<u32> = of_lock.and_then(|it| Some(it.details.attempt?.number)),
+        /// For the end of a wait or a grant: how it ended.
+        outcome?: Option<&'static str> = of_lock.and_then(|it| Some(it.outcome()?.name())),
         /// For `granted` and `left`: how long the claim waited.
         waited_ms?: Option<u64> = of_lock
             .filter(|it| matches!(it.kind, LockEventKind::Granted | LockEventKind::Left))
@@ -76,24 +83,21 @@ documents! {
 }
 
 pub(crate) async fn list_events(context: Context, fields: Box<PastEventParams>) -> HandlerResult {
-    let is_unfiltered =
-        fields.lock.is_none() && fields.prefix.is_none() && fields.selector.is_none();
-    let includes_changes = is_unfiltered && fields.reserved == Some(true);
-    let (prefix, selector) = (fields.prefix.as_deref(), fields.selector.as_ref());
-    let scope = parse_lock_scope(fields.lock, prefix, selector, fields.reserved)?;
     let cursor = HistoryCursor::decode(&context, fields.cursor.as_deref(), parse_position)?;
-    let period = cursor.resolve_period(fields.from, fields.period_end)?;
+    let mut asked = selection_fields!(fields);
+    asked.claims.fence = fields.history_fence;
+    asked.claims.item = fields.item;
+    let includes_changes =
+        !asked.names_locks() && asked.queue.is_none() && asked.reserved == Some(true);
+    let selection = asked.resolve(&context, cursor.now()).await?;
     let search = EventSearch {
-        period,
+        period: selection.period,
         is_newest_first: fields.newest.unwrap_or_default(),
         after: cursor.after(),
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     };
-    let reader = HistoryReader::begin(&context, scope, None, fields.stale).await?;
-    let filter = reader
-        .filter()
-        .of_user(fields.history_user)
-        .with_changes(includes_changes);
+    let reader = HistoryReader::begin(&context, selection, None).await?;
+    let filter = reader.filter().with_changes(includes_changes);
     let (found, coverage) = reader
         .search(move |view| view.find_events(&filter, search))
         .await?;
@@ -101,7 +105,7 @@ pub(crate) async fn list_events(context: Context, fields: Box<PastEventParams>) 
         .next_cursor()
         .map(|it| format!("{}.{}", it.slot, it.index));
     let next = cursor.encode_next(&context, position.as_ref());
-    let coverage = reader.describe_coverage(&coverage, period, period.to);
+    let coverage = reader.describe_events(&coverage);
     Ok(reader.respond(&PastEventsBody::of(&found, next, coverage, reader.now())))
 }
 

@@ -95,7 +95,7 @@ async fn read_history(
     let Some(history) = &context.state().history else {
         return Ok(Vec::new());
     };
-    let search = history.search(zone, move |view| {
+    let search = history.search(zone, context.principal(), move |view| {
         view.extract(entries).map(|it| it.encode())
     });
     let extract = search

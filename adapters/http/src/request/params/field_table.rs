@@ -16,10 +16,11 @@ use super::field_spec::ValueSyntax::{
 use super::field_spec::{FieldSpec, Parameter};
 use super::lock_set;
 use super::parsers::{self, AnyOfStrategy, ROLES};
-use super::time::{self, TimeParam};
 use crate::request::field_reader::BODY_BYTES_MAX;
+use crate::request::typed_time;
+use jiff::tz::TimeZone;
 use std::num::NonZeroU32;
-use tenure_core::base::ids::{Fence, NodeId, RequestSeq, TicketId, Version};
+use tenure_core::base::ids::{Fence, ItemId, NodeId, RequestSeq, TicketId, Version};
 use tenure_core::base::limits::{
     ADDRESS_BYTES_MAX, FIXED_MS_MAX, HOLDER_BYTES_MAX, ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX,
     LIMIT_NAME_BYTES_MAX, LOCATION_BYTES_MAX, LOCK_DELAY_MS_MAX, MEMBERS_MAX, MOVE_PAUSE_MS_MAX,
@@ -47,11 +48,14 @@ const BOUND: FieldParser<Option<u64>> = Parsed(
 );
 const SELECTOR: FieldParser<Selector> = Custom(parsers::parse_selector);
 const ORDER: FieldParser<Order> = Checked(|text| Order::parse(text).map_err(|it| it.to_string()));
-const TIME: FieldParser<TimeParam> = Checked(time::parse_time);
 const SEQ: FieldParser<RequestSeq> = Parsed(
     parsers::parse_request_seq,
     "expected the number of a request: 1, 2, 3 …",
 );
+
+/// The longest time that programs print, with room to spare.
+const TIME_BYTES_MAX: usize = 128;
+const SEARCH_BYTES_MAX: usize = 256;
 
 /// The name of a limit, an override or a work queue.
 const NAME: &str = "^[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}$";
@@ -283,9 +287,13 @@ fields! {
     zones: String = WORD, Text(BODY_BYTES_MAX), "builds,ci", "The names of zones of one group, separated by commas.";
     max_pause: ParsedDuration = Checked(duration::parse_bounded_duration::<MOVE_PAUSE_MS_MAX>), Duration, "10s",
         "The move is aborted if the zones would be unavailable for longer. Default: 10s.";
-    from: TimeParam = TIME, Text(64), "24h",
-        "The start of the period: a time with its offset (RFC 3339), an age such as `24h`, or `now`.";
-    at: TimeParam = TIME, Text(64), "5m", "Instead of a period: one time, written like `from`.";
+    from: String = PLAIN, Text(TIME_BYTES_MAX), "24h",
+        "The start of the period: a time with its offset (RFC 3339) or in `time_zone`, an age such as `24h`, or `now`.";
+    at: String = PLAIN, Text(TIME_BYTES_MAX), "5m", "Instead of a period: one time, written like `from`. It covers its whole day, minute or second.";
+    time_zone: TimeZone = Checked(typed_time::parse_time_zone), Text(64), "Europe/Berlin", "The time zone of times without an offset.";
+    changed: bool = FLAG, Flag, "true", "Only the grants that began or ended in the period.";
+    search: String = Custom(parsers::parse_bounded_text), Text(SEARCH_BYTES_MAX), "runner-14",
+        "Only the locks that have each of these words in their name, or in that of a holder, its user or owner, or a waiter.";
     newest: bool = FLAG, Flag, "true", "List the newest events first.";
     steps: u32 = Custom(parsers::parse_count), Number(1, 1000), "4", "Into how many steps the period is divided. Default: 60.";
     limit_name: String = WORD, Text(2 * LIMIT_NAME_BYTES_MAX + 1), "per-repo",
@@ -297,6 +305,8 @@ fields! {
     history_size: u64 = Parsed(parse_byte_size, "expected a size, such as 500MiB or 1GiB"), Text(32), "1GiB",
         "The most history that each server keeps: 1MiB to 100GiB. `0` deletes the history and turns it off.";
     queue: String = WORD, Pattern(NAME), "deploys", "Instead of locks: the items of this work queue.";
+    item: ItemId = Parsed(|text| parse_integer(text).map(ItemId::new), "expected the number of an item"), Digits, "77",
+        "Only those of this item of a work queue.";
     heartbeat: bool = FLAG, Flag, "true", "Send an event every 15 s, also while nothing happens.";
     limits: Key = Custom(parsers::parse_limit_pairs), TextOr(PAIRS), r#"repo="web", user="ann""#,
         "Also take permits of all limits that apply to these pairs, given like `key_values` or as text: `repo=\"web\", user=\"ann\"`.";
@@ -337,8 +347,11 @@ namesakes! {
     row_selector as selector: Selector = SELECTOR, Text(SELECTOR_BYTES_MAX), r#"kind="web""#,
         "Only matching pairs, such as `kind=\"web\"`. A limit has the pairs of its group and `_limit`, a channel its own and `_queue`, and a queue only `_queue`.";
     zone_group as group: String = WORD, Text(ZONE_NAME_BYTES_MAX), "perth", "The group of servers in which the zone is created. Not with other fields.";
-    period_end as to: TimeParam = TIME, Text(64), "now", "The end of the period, written like `from`. Default: `now`.";
+    period_end as to: String = PLAIN, Text(TIME_BYTES_MAX), "now", "The end of the period, written like `from`. Default: `now`.";
     history_user as user: String = WORD, Text(PRINCIPAL_BYTES_MAX), "ci", "Only those of this authenticated user.";
+    history_holder as holder: String = Custom(parsers::parse_bounded_text), Text(HOLDER_BYTES_MAX), "runner-14", "Only those with this text in the holder's name.";
+    history_fence as fence: Fence = Parsed(|text| parse_integer(text).map(Fence::new), "expected the `fence` of a grant"),
+        Number(0, u64::MAX), "17", "Only those of the grant with this `fence`.";
     claim_value as value: String = Custom(parsers::parse_bounded_text), Text(VALUE_BYTES_MAX), "10.0.0.7:9000",
         "A text that the grant writes on the lock in the same step, such as a leader's address. Not with several locks, `limits` or `reentrant`.";
     failure_reason as reason: String = Custom(parsers::parse_failure_reason), Text(BODY_BYTES_MAX), "no such image",

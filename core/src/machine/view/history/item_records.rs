@@ -2,7 +2,7 @@
 
 use crate::collections::record_table::Ref;
 use crate::machine::store::records::Grant;
-use crate::machine::work_queue::{Item, ItemState};
+use crate::machine::work_queue::{FailureReport, Item, ItemState};
 use crate::machine::{Machine, len_to_u64};
 use crate::protocol::history_record::{HistoryEvent, HistoryRecord, ItemEventKind};
 
@@ -34,11 +34,16 @@ impl Machine {
         worker: Ref<Grant>,
     ) {
         self.with_history_recorder(|machine, recorder| {
-            let (item, worker) = (machine.items.at(item), machine.grants.at(worker));
+            let item = machine.items.at(item);
+            let worker = machine.grants.at(worker);
+            let has_reason = kind == ItemEventKind::Failed && machine.records_outcomes();
+            let failure = item.failure.as_deref().filter(|_| has_reason);
+            let cause = failure.map(|it| FailureReport::from(it).release_cause());
             let record = || {
                 Some(HistoryRecord {
                     holder: machine.holder_name(worker),
                     user: machine.user_name(worker.user),
+                    reason: cause.as_ref().map_or(&[], |it| it.reason.as_bytes()),
                     ..machine.item_record(item, kind)?
                 })
             };

@@ -7,6 +7,7 @@ use crate::base::time::{ClusterTime, TimeOfDay};
 use crate::config::Retention;
 use crate::machine::view::lock_events::ClaimEvent;
 use crate::machine::{Machine, StateScope};
+use crate::protocol::claim_outcome::EventDetails;
 use crate::protocol::command::Mode;
 use crate::protocol::history_record::{
     HistoryBatch, HistoryEvent, HistoryRecord, LogPoint, LogSpan, RecordedLockEvent,
@@ -164,6 +165,11 @@ impl Machine {
             mode,
             delay_ms: event.delay_ms,
             elapsed_ms: elapsed.as_millis().try_into().unwrap_or(u64::MAX),
+            details: if self.records_outcomes() {
+                event.details
+            } else {
+                EventDetails::NONE
+            },
         };
         Some(HistoryRecord {
             lock,

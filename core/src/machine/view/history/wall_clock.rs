@@ -13,10 +13,13 @@ use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 use core::time::Duration;
 
-/// If a leader's clock is behind by at most this much, the time of day stands still until that clock
-/// has caught up. Otherwise two holders of an exclusive lock would seem to overlap. A larger step is
-/// the correction of a wrong clock, which must not stop the time for years.
-const STANDSTILL_MAX: Duration = Duration::from_secs(60);
+/// If a leader's clock is behind by at most this much, the time of day runs at half its speed until that
+/// clock has caught up. If it went back, two holders of an exclusive lock would seem to overlap, and if it
+/// stood still, grants would last no time. A larger step is the correction of a wrong clock, which must
+/// not slow the time down for years.
+const CATCH_UP_MAX: Duration = Duration::from_secs(60);
+/// A step back of this size is the drift of working clocks, which a leader logs from 100 ms on.
+const RELIABLE_STEP_MAX: Duration = Duration::from_millis(200);
 
 /// The differences between agreed time and the time of day, the oldest first.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -33,12 +36,18 @@ pub(in crate::machine) struct ClockStep {
     pub(in crate::machine) origin: TimeOfDay,
     /// The earliest time of day that this step gives.
     pub(in crate::machine) floor: TimeOfDay,
+    /// From this agreed time on, the floor rises at half speed. Below the fourth level it never does.
+    pub(in crate::machine) floor_rises_from: ClusterTime,
 }
 
 impl ClockStep {
     fn time_at(&self, stamp: ClusterTime) -> TimeOfDay {
-        let time = self.origin.plus(stamp.since(ClusterTime::ZERO));
-        time.max(self.floor)
+        let floor = self.floor.plus(stamp.since(self.floor_rises_from) / 2);
+        self.leader_time_at(stamp).max(floor)
+    }
+
+    fn leader_time_at(&self, stamp: ClusterTime) -> TimeOfDay {
+        self.origin.plus(stamp.since(ClusterTime::ZERO))
     }
 }
 
@@ -64,29 +73,37 @@ impl WallClock {
         Some(step.time_at(stamp))
     }
 
-    /// The times around each large step back, with the agreed time of the step. The clock was set
+    /// The times around each step back, with the agreed time of the step. The clock was set
     /// at an unknown moment between two entries, at most the step's size after the first one. A
-    /// grant that spans the step is dated by the new clock, at most that size before the step.
+    /// grant that spans the step is dated by the new clock, at most that size before the step. A time that
+    /// has slowed down is right again at most that size after it.
     fn periods_around_steps_back(
         &self,
     ) -> impl Iterator<Item = (ClusterTime, RangeInclusive<TimeOfDay>)> {
         let pairs = self.steps.iter().zip(self.steps.iter().skip(1));
         pairs.filter_map(|(before, step)| {
-            let (reached, resumed) = (before.time_at(step.after), step.time_at(step.after));
+            let reached = before.time_at(step.after);
+            let resumed = step.leader_time_at(step.after);
             let size = reached.since(resumed);
-            (size > STANDSTILL_MAX).then(|| (step.after, resumed.minus(size)..=reached.plus(size)))
+            (size > RELIABLE_STEP_MAX)
+                .then(|| (step.after, resumed.minus(size)..=reached.plus(size)))
         })
     }
 
     /// Records that agreed time `stamp` is `time`. That changes no time up to `after`.
-    fn add_step(&mut self, after: ClusterTime, stamp: ClusterTime, time: TimeOfDay) {
+    fn add_step(&mut self, after: ClusterTime, stamp: ClusterTime, time: TimeOfDay, level: Level) {
         let reached = self.time_at(after).unwrap_or_default();
-        let is_near = reached.since(time) <= STANDSTILL_MAX;
+        let is_near = reached.since(time) <= CATCH_UP_MAX;
         self.steps.pop_if(|last| last.after == after);
         self.steps.push(ClockStep {
             after,
             origin: time.minus(stamp.since(ClusterTime::ZERO)),
             floor: if is_near { reached } else { TimeOfDay::ZERO },
+            floor_rises_from: if level >= Level::VERSION_0_3 {
+                stamp
+            } else {
+                ClusterTime::MAX
+            },
         });
         if self.steps.len() > CLOCK_STEPS_MAX {
             self.remove_smallest_step();
@@ -120,7 +137,7 @@ impl Machine {
         })
     }
 
-    /// The times whose holders may be wrong because a leader's clock was set back far. A step counts
+    /// The times whose holders may be wrong because a leader's clock was set back. A step counts
     /// for twice the history's age, by when the events around it are deleted.
     pub(crate) fn unreliable_periods(&self) -> Vec<RangeInclusive<TimeOfDay>> {
         let age_max = Duration::from_millis(self.shared.retention().age_ms.saturating_mul(2));
@@ -132,7 +149,8 @@ impl Machine {
     /// Records that agreed time goes on at this time of day, in a cluster that is restored.
     pub(in crate::machine) fn resume_wall_clock_at(&mut self, time: TimeOfDay) {
         if self.level >= Level::SENDER_TIME {
-            self.wall_clock.add_step(self.stamp, self.stamp, time);
+            self.wall_clock
+                .add_step(self.stamp, self.stamp, time, self.level);
         }
     }
 
@@ -145,8 +163,11 @@ impl Machine {
     ) -> bool {
         let time = log_codec::decode_time_notice(command);
         let time = time.filter(|_| self.level >= Level::SENDER_TIME);
-        time.inspect(|time| self.wall_clock.add_step(self.stamp, stamp, *time))
-            .is_some()
+        time.inspect(|time| {
+            self.wall_clock
+                .add_step(self.stamp, stamp, *time, self.level)
+        })
+        .is_some()
     }
 }
 
@@ -162,7 +183,12 @@ mod tests {
 
     /// Adds a step for the entry at agreed millisecond `ms`, which follows one a millisecond earlier.
     fn step(clock: &mut WallClock, ms: u64, time: u64) {
-        clock.add_step(stamp(ms - 1), stamp(ms), TimeOfDay::from_millis(time));
+        clock.add_step(
+            stamp(ms - 1),
+            stamp(ms),
+            TimeOfDay::from_millis(time),
+            Level::LATEST,
+        );
     }
 
     fn time(clock: &WallClock, ms: u64) -> u64 {
@@ -181,13 +207,33 @@ mod tests {
     }
 
     #[test]
-    fn the_time_waits_for_a_clock_that_is_slightly_behind() {
+    fn the_time_slows_down_for_a_clock_that_is_slightly_behind() {
         let mut clock = WallClock::default();
         step(&mut clock, 100, NOON);
         step(&mut clock, 200, NOON - 400);
-        assert_eq!(time(&clock, 300), NOON + 99);
+        assert_eq!(time(&clock, 300), NOON + 149);
         assert_eq!(time(&clock, 1200), NOON + 600);
+        let periods = Vec::from_iter(clock.periods_around_steps_back());
+        let [first, last] = [NOON - 400, NOON + 599].map(TimeOfDay::from_millis);
+        assert!(matches!(&periods[..], [(_, it)] if it.contains(&first) && it.contains(&last)));
+    }
+
+    #[test]
+    fn drift_makes_no_period_unreliable() {
+        let mut clock = WallClock::default();
+        step(&mut clock, 100, NOON);
+        step(&mut clock, 1100, NOON + 890);
         assert_eq!(clock.periods_around_steps_back().count(), 0);
+    }
+
+    #[test]
+    fn below_the_fourth_level_the_time_stands_still_as_on_older_servers() {
+        let mut clock = WallClock::default();
+        step(&mut clock, 100, NOON);
+        let behind = TimeOfDay::from_millis(NOON - 400);
+        clock.add_step(stamp(199), stamp(200), behind, Level::SENDER_TIME);
+        assert_eq!(time(&clock, 300), NOON + 99);
+        assert_eq!(clock.periods_around_steps_back().count(), 1);
     }
 
     #[test]

@@ -171,7 +171,7 @@ fn records_are_kept_apart_by_zone() {
     }
     world.step(1, input);
     let access = world.history_access(1, live_grants(all_locks(), 10));
-    assert!(access.live.grants().is_empty());
+    assert!(access.live.grants.claims().is_empty());
     let zones = world.batches(1).iter().flat_map(|batch| &batch.records);
     let zones = zones.map(|(zone, records)| (zone.get(), describe(records).concat()));
     let expected = [(0, "configured".into()), (1, "granted a".into())];

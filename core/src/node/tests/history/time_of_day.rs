@@ -81,7 +81,10 @@ fn the_starts_of_grants_survive_a_snapshot() {
     world.start(restarted);
     world.run(A_WHILE);
     let access = world.history_access(restarted, live_grants(all_locks(), 1));
-    assert_close(access.live.grants().values().next().unwrap().began, began);
+    assert_close(
+        access.live.grants.claims().values().next().unwrap().began,
+        began,
+    );
     let now = world.time_of_day();
     world.decide(restarted, acquire("b", 0));
     assert_close(last_event_time(&mut world, restarted), now);
@@ -125,7 +128,7 @@ fn a_leader_whose_clock_is_behind_does_not_turn_the_time_back() {
     assert_eq!(world.leader(), next);
     world.decide(next, acquire("b", 0));
     assert!(last_event_time(&mut world, next) >= before);
-    world.run(MS * 5000);
+    world.run(MS * 10_000);
     let now = world.time_of_day().minus(MS * 5000);
     world.decide(next, acquire("c", 0));
     assert_close(last_event_time(&mut world, next), now);
@@ -189,7 +192,7 @@ fn a_large_step_back_is_reported_until_its_events_are_deleted() {
         panic!("{after_step:?}");
     };
     assert!(period.contains(&set_at) && period.contains(&began.minus(size)));
-    let held = after_step.live.grants().values().next().unwrap();
+    let held = after_step.live.grants.claims().values().next().unwrap();
     assert_close(held.began, began.minus(size));
     world.run(MS * 21_000);
     assert_eq!(access(&mut world, "c").unreliable, []);

@@ -20,7 +20,7 @@ fn a_user_gets_only_the_grants_and_the_view_that_its_rights_allow() {
     for (user, visible, may_read_config) in cases {
         world.principal = key_of(user);
         let access = world.history_access(1, live_grants(all_locks(), 10));
-        let grants = access.live.grants().values();
+        let grants = access.live.grants.claims().values();
         let is_listed = |lock| grants.clone().any(|it| it.locks.contains_key(&path(lock)));
         assert_eq!(locks.map(is_listed), visible, "{user}");
         let is_visible = |lock| access.visible.contains(path(lock).as_bytes());
@@ -36,10 +36,10 @@ fn live_grants_are_selected_by_their_authenticated_user() {
     let fence = granted(&mut world, "lock", acquire("deploy/prod", 0)).fence;
     let mut query = live_grants(all_locks(), 10);
     if let Query::History(query) = &mut query {
-        query.live.as_mut().unwrap().user = Some("lock".into());
+        query.live.as_mut().unwrap().filter.user = Some("lock".into());
     }
     let access = world.history_access(1, query);
-    let grants = access.live.grants().iter();
+    let grants = access.live.grants.claims().iter();
     let found = grants.map(|(fence, it)| (*fence, &*it.user, &*it.holder));
     assert_eq!(
         Vec::from_iter(found),

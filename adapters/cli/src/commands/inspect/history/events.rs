@@ -1,16 +1,15 @@
 //! Prints past events.
 
 use super::pages::Pages;
-use super::rows::{RowPrinter, format_local_time, format_row_cause, format_row_mode};
+use super::rows::{RowPrinter, format_row_cause, format_row_mode, lock_column};
+use super::table::{Column, ColumnKind};
 use super::{EVENTS_DEFAULT, HistoryArgs, HistoryFormat};
 use crate::output::exit::Exit;
-use crate::output::lock_fields::format_json_lock_name;
-use crate::output::response_reader::{array_or_empty, safe_json_text, str_or_empty};
+use crate::output::response_reader::{safe_json_text, str_or_empty};
+use crate::output::text::join_with;
 use serde_json::Value;
 
-const HEAD: [&str; 8] = [
-    "TIME", "EVENT", "LOCK", "MODE", "CLAIM", "HOLDER", "USER", "WHY",
-];
+/// Scripts may read the columns of CSV by position, so new ones go at the end.
 const FIELDS: &[&str] = &[
     "time",
     "event",
@@ -29,6 +28,8 @@ const FIELDS: &[&str] = &[
     "reason",
     "detail",
     "at",
+    "outcome",
+    "attempt",
 ];
 /// The fields that every event has in JSON, as with `watch`.
 const NULL_IF_ABSENT: [&str; 4] = ["fence", "ticket", "by", "reason"];
@@ -41,35 +42,36 @@ pub(super) struct LastEvents<'a> {
 
 /// Prints the events of the period from its start.
 pub(super) async fn print_first_events(args: &HistoryArgs) -> Result<(), Exit> {
-    let mut pages = Pages::open(args, "history", &[]).await?;
-    let (mut printer, mut left) = (event_printer(args), args.limit);
+    let mut pages = Pages::open(args, "events", &[]).await?;
+    let mut printer = event_printer(args);
+    let mut left = args.limit;
     while left != Some(0)
-        && let Some(page) = pages.next_page(left).await?
+        && let Some(events) = pages.next_rows(left).await?
     {
-        let events = array_or_empty(&page["events"]);
-        printer.print(&prepare_events(events, args.output))?;
+        printer.print(&prepare_events(&events, args.output))?;
         left = left.map(|left| left.saturating_sub(events.len()));
     }
     if pages.has_more() {
         eprintln!("tenure: more events may follow; without --limit all are printed");
     }
-    pages.print_warnings(true);
+    pages.print_period();
+    pages.print_warnings(true).await;
     Ok(())
 }
 
 pub(super) async fn read_last_events(args: &HistoryArgs) -> Result<LastEvents<'_>, Exit> {
-    let mut pages = Pages::open(args, "history", &[("newest", Some("true".to_owned()))]).await?;
+    let mut pages = Pages::open(args, "events", &[("newest", Some("true".to_owned()))]).await?;
     // Released scripts read this form, and expect only the events of locks.
     let has_only_locks = args.output == HistoryFormat::Json && !args.needs_disk();
-    let (limit, mut events) = (args.limit.unwrap_or(EVENTS_DEFAULT), Vec::new());
+    let limit = args.limit.unwrap_or(EVENTS_DEFAULT);
+    let mut events = Vec::new();
     while events.len() < limit
-        && let Some(page) = pages.next_page(Some(limit - events.len())).await?
+        && let Some(found) = pages.next_rows(Some(limit - events.len())).await?
     {
-        let found = array_or_empty(&page["events"]).iter();
         events.extend(
             found
-                .filter(|it| !has_only_locks || it["at"].is_string())
-                .cloned(),
+                .into_iter()
+                .filter(|it| !has_only_locks || it["at"].is_string()),
         );
     }
     events.reverse();
@@ -82,19 +84,20 @@ impl LastEvents<'_> {
         !self.pages.is_complete() && self.events.len() < count
     }
 
-    pub(super) fn print(&self, args: &HistoryArgs) -> Result<(), Exit> {
+    pub(super) async fn print(&self, args: &HistoryArgs) -> Result<(), Exit> {
         event_printer(args).print(&prepare_events(&self.events, args.output))?;
         if self.pages.has_more() {
             let count = self.events.len();
             eprintln!("tenure: these are the last {count} events; --limit or --from shows more");
         }
-        self.pages.print_warnings(!self.pages.has_more());
+        self.pages.print_period();
+        self.pages.print_warnings(!self.pages.has_more()).await;
         Ok(())
     }
 }
 
-fn event_printer(args: &HistoryArgs) -> RowPrinter<8> {
-    RowPrinter::new(args.output, HEAD, event_cells, FIELDS)
+fn event_printer(args: &HistoryArgs) -> RowPrinter {
+    RowPrinter::new(args.output, event_columns(args), FIELDS)
 }
 
 fn prepare_events(events: &[Value], format: HistoryFormat) -> Vec<Value> {
@@ -120,8 +123,11 @@ fn with_all_fields(mut event: Value) -> Value {
     event
 }
 
-/// Whether a claim left the queue because it was granted. In a table, `left` would read as "gave up".
+/// Whether a claim left the queue because it was granted. The next row says that.
 fn is_dequeued_by_grant(event: &Value, from_there: &[Value]) -> bool {
+    if event["outcome"].is_string() && event["outcome"] != "unknown" {
+        return event["outcome"] == "granted";
+    }
     let slot = |event| str_or_empty(event).split('.').next();
     let mut same_entry = from_there
         .iter()
@@ -132,22 +138,49 @@ fn is_dequeued_by_grant(event: &Value, from_there: &[Value]) -> bool {
             .is_some_and(|next| next["event"] == "granted" && next["holder"] == event["holder"])
 }
 
-fn event_cells(event: &Value) -> [String; 8] {
-    let claim = ["fence", "ticket", "item"]
+fn event_columns(args: &HistoryArgs) -> Vec<Column> {
+    let to_column = |(head, kind)| Column { head, kind };
+    let first = [
+        ("TIME", ColumnKind::Time("time")),
+        ("EVENT", ColumnKind::Fixed(format_event)),
+    ];
+    let others = [
+        (
+            "HOLDER",
+            ColumnKind::Name(|row| safe_json_text(&row["holder"])),
+        ),
+        (
+            "USER",
+            ColumnKind::Optional(|row| safe_json_text(&row["user"])),
+        ),
+        ("MODE", ColumnKind::Optional(format_row_mode)),
+        ("CLAIM", ColumnKind::Optional(format_claim)),
+        ("WHY", ColumnKind::Reason(format_row_cause)),
+    ];
+    let first = first.map(to_column).into_iter();
+    first
+        .chain(lock_column(args))
+        .chain(others.map(to_column))
+        .collect()
+}
+
+/// The outcome, unless it would read like another event.
+fn format_event(event: &Value) -> String {
+    match str_or_empty(&event["outcome"]) {
+        "" | "unknown" | "done" => safe_json_text(&event["event"]),
+        "failed" => "attempt failed".to_owned(),
+        "revoked" => "cut off".to_owned(),
+        _ => safe_json_text(&event["outcome"]),
+    }
+}
+
+fn format_claim(event: &Value) -> String {
+    let parts = ["item", "attempt", "fence", "ticket"]
         .into_iter()
-        .find_map(|name| match &event[name] {
+        .filter_map(|name| match &event[name] {
             Value::Number(number) => Some(format!("{name} {number}")),
             Value::String(_) => Some(format!("{name} {}", safe_json_text(&event[name]))),
             _ => None,
         });
-    [
-        format_local_time(&event["time"]),
-        safe_json_text(&event["event"]),
-        format_json_lock_name(&event["lock"]),
-        format_row_mode(event),
-        claim.unwrap_or_default(),
-        safe_json_text(&event["holder"]),
-        safe_json_text(&event["user"]),
-        format_row_cause(event),
-    ]
+    join_with(parts, ", ")
 }

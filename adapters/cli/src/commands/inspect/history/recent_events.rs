@@ -21,7 +21,7 @@ pub(super) async fn print_last_events(args: &HistoryArgs) -> Result<(), Exit> {
     let seen = read_events(args, None).await?;
     let count = seen.value.transitions.len();
     let reason = match read_last_events_if_reachable(args).await {
-        Ok(lasting) if !lasting.may_lack_events(count) => return lasting.print(args),
+        Ok(lasting) if !lasting.may_lack_events(count) => return lasting.print(args).await,
         Ok(_) => "the history on disk lacks some of them".to_owned(),
         Err(exit) => exit.message,
     };
@@ -46,7 +46,7 @@ async fn read_last_events_if_reachable(args: &HistoryArgs) -> Result<LastEvents<
 pub(super) async fn print_events_after(args: &HistoryArgs, position: EventId) -> Result<(), Exit> {
     if args.needs_disk() {
         return Err(Exit::usage(
-            "--since with a position can't be combined with --to, --user, --holders, --stats or CSV: give a time",
+            "--since with a position can't be combined with options that read the history on disk, such as --user or --holders: give a time",
         ));
     }
     let seen = read_events(args, Some(position)).await?;

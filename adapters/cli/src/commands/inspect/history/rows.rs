@@ -1,40 +1,39 @@
 //! Prints the rows of the history as a table, as JSON or as CSV.
 
-use super::HistoryFormat;
+use super::table::{Column, ColumnKind, RowTable};
+use super::{HistoryArgs, HistoryFormat};
 use crate::output::csv::{csv_text, print_csv_header, print_csv_row};
+use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
+use crate::output::lock_fields::format_lock_name;
 use crate::output::print::print_lines;
 use crate::output::response_reader::{safe_json_text, str_or_empty};
-use crate::output::table::TablePrinter;
+use crate::output::table::terminal_width;
 use crate::output::text::join_with;
-use crate::output::time_zone::local_time_zone;
-use jiff::Timestamp;
 use serde_json::Value;
+use tenure_core::protocol::key::{Key, KeyKind, Value as PairValue};
 
 /// The fields that are times. They have the server's form, and need no protection in CSV.
 const TIMES: [&str; 3] = ["time", "began", "ended"];
 
 /// Prints rows, page by page.
-pub(super) struct RowPrinter<const N: usize> {
+pub(super) struct RowPrinter {
     format: HistoryFormat,
-    table: TablePrinter<N>,
-    cells: fn(&Value) -> [String; N],
+    table: RowTable,
     /// The fields that CSV has.
     fields: &'static [&'static str],
     has_header: bool,
 }
 
-impl<const N: usize> RowPrinter<N> {
+impl RowPrinter {
     pub(super) fn new(
         format: HistoryFormat,
-        head: [&'static str; N],
-        cells: fn(&Value) -> [String; N],
+        columns: Vec<Column>,
         fields: &'static [&'static str],
     ) -> Self {
         Self {
             format,
-            table: TablePrinter::new(head),
-            cells,
+            table: RowTable::new(columns, terminal_width()),
             fields,
             has_header: false,
         }
@@ -42,7 +41,7 @@ impl<const N: usize> RowPrinter<N> {
 
     pub(super) fn print(&mut self, rows: &[Value]) -> Result<(), Exit> {
         match self.format {
-            HistoryFormat::Table => self.table.print_page(rows.iter().map(self.cells)),
+            HistoryFormat::Table => print_lines(self.table.format_page(rows)),
             HistoryFormat::Json => print_lines(rows),
             HistoryFormat::Csv => {
                 if !std::mem::replace(&mut self.has_header, true) {
@@ -68,13 +67,36 @@ fn csv_cell(field: &str, value: &Value) -> String {
     }
 }
 
-/// A time of an answer in the time zone of this machine, in a form that `--at` reads. `-` if there is none.
-pub(super) fn format_local_time(time: &Value) -> String {
-    let Ok(time) = str_or_empty(time).parse::<Timestamp>() else {
-        return "-".to_owned();
+/// The column of the lock. A terminal does without it if the command names one.
+pub(super) fn lock_column(args: &HistoryArgs) -> Option<Column> {
+    let kind = ColumnKind::Name(|row| format_row_lock(&row["lock"]));
+    let is_needed = args.of.name.is_none() || terminal_width().is_none();
+    is_needed.then_some(Column { head: "LOCK", kind })
+}
+
+/// The name of a lock, without the encoding of claims for limits and of channels.
+pub(super) fn format_row_lock(name: &Value) -> String {
+    let Ok(key) = Key::from_text(str_or_empty(name)) else {
+        return safe_json_text(name);
     };
-    let local = time.to_zoned_datetime(local_time_zone());
-    local.strftime("%Y-%m-%d %H:%M:%S%.3f").to_string()
+    let subject = match key.kind() {
+        KeyKind::Limited => "limits".to_owned(),
+        KeyKind::Channel => format!("queue {}", key.queue()),
+        KeyKind::Workers => return format!("workers of {}", key.queue()),
+        _ => return format_lock_name(&key),
+    };
+    let pairs = key
+        .pairs()
+        .into_iter()
+        .filter(|(name, _)| !name.starts_with('_'));
+    let pairs = pairs.map(|(name, value)| match value {
+        PairValue::String(text) => format!("{name}={text}"),
+        value => {
+            let pair = Key::from_pairs(&[(&name, value)]).map(|it| it.to_string());
+            pair.unwrap_or_default().trim_matches(['{', '}']).to_owned()
+        }
+    });
+    terminal_safe_text(join_with(std::iter::once(subject).chain(pairs), " "))
 }
 
 pub(super) fn format_row_mode(row: &Value) -> String {

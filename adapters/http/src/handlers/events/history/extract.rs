@@ -1,10 +1,10 @@
 //! Sends a part of the history to a server that lacks it.
 
 use super::reader::HistoryReader;
+use super::selection::Selection;
 use crate::client::percent_encode;
 use crate::context::Context;
 use crate::handlers::backup::binary_response;
-use crate::handlers::events::parse_lock_scope;
 use crate::request::params::requests;
 use crate::response::problem::{HandlerResult, Problem};
 use tenure_core::base::ids::Slot;
@@ -39,8 +39,7 @@ fn parse_span(text: &str) -> Option<LogSpan> {
 }
 
 pub(crate) async fn send_extract(context: Context, fields: Box<ExtractParams>) -> HandlerResult {
-    let all_locks = parse_lock_scope(None, None, None, None)?;
-    let reader = HistoryReader::begin(&context, all_locks, None, Some(true)).await?;
+    let reader = HistoryReader::begin(&context, Selection::everything()?, None).await?;
     // An extract has all records, whatever their locks are. A drained server would refuse this check.
     if !reader.may_read_all_zones() {
         context.require_global_read_right().await?;

@@ -2,30 +2,32 @@
 
 use super::cursor::HistoryCursor;
 use super::reader::{CoverageBody, HistoryReader, format_time, non_empty_text};
+use super::selection::selection_fields;
 use crate::context::Context;
-use crate::handlers::events::parse_lock_scope;
 use crate::request::cursor::PAGE_DEFAULT;
-use crate::request::params::{TimeParam, requests};
+use crate::request::params::requests;
 use crate::response::json_document::{ModeBody, documents, utf8_lossy};
-use crate::response::problem::{HandlerResult, Problem, reject_field_if};
+use crate::response::problem::HandlerResult;
 use std::borrow::Cow;
 use tenure_core::base::ids::Fence;
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::protocol::command::Mode;
 use tenure_core::protocol::key::Key;
-use tenure_core::query::{GrantPage, GrantPeriod, LiveGrantQuery};
-use tenure_history::Period;
+use tenure_core::query::{Claim, ClaimEnd, GrantPage, GrantPeriod, LiveClaimQuery};
 use tenure_rt::clock::millis;
 
 requests! {
-    PastGrantParams { lock, prefix, selector, reserved, history_user, at, from, period_end, limit, cursor, stale }
+    PastGrantParams {
+        lock, prefix, selector, reserved, limit_name, queue, history_user, history_holder, history_fence, item,
+        at, from, period_end, time_zone, changed, limit, cursor, stale
+    }
 }
 
 documents! {
     /// Grants of the past and the present, by fence.
     struct PastGrantsBody<'a> of(page: &'a GrantPage, cursor: Option<String>, coverage: CoverageBody) {
-        grants: Vec<PastGrantBody<'a>> = page.grants().iter()
-            .flat_map(|(fence, grant)| grant.locks.iter().map(|lock| PastGrantBody::of(*fence, grant, lock)))
+        grants: Vec<PastGrantBody<'a>> = page.claims().iter()
+            .flat_map(|(fence, grant)| grant.locks.iter().map(|(lock, mode)| PastGrantBody::of(*fence, grant, lock, *mode, grant.end.as_ref())))
             .collect(),
         /// Continues the list, if more grants follow.
         cursor?: Option<String>,
@@ -34,11 +36,11 @@ documents! {
     }
 
     /// One lock of a grant.
-    struct PastGrantBody<'a> of(fence: Fence, grant: &'a GrantPeriod, held: (&Key, &Mode)) {
-        lock: String = held.0.to_string(),
+    struct PastGrantBody<'a> of(fence: Fence, grant: &'a GrantPeriod, key: &Key, held_mode: Mode, end: Option<&'a ClaimEnd>) {
+        lock: String = key.to_string(),
         /// The mode at the start of the period, or of the grant.
         #[serde(flatten)]
-        mode: ModeBody = ModeBody::from_mode(*held.1),
+        mode: ModeBody = ModeBody::from_mode(held_mode),
         /// The name that the client gave itself.
         holder: Cow<'a, str> = utf8_lossy(&grant.holder),
         /// The authenticated user.
@@ -48,57 +50,48 @@ documents! {
         /// How long the claim waited. Absent if the history does not reach back to the grant's start.
         waited_ms?: Option<u64> = grant.waited_ms,
         /// Absent while the grant holds the lock.
-        ended?: Option<String> = grant.end.map(|(time, _)| format_time(time)),
-        held_ms?: Option<u64> = grant.end.map(|(time, _)| millis(time.since(grant.began))),
+        ended?: Option<String> = end.map(|it| format_time(it.time)),
+        held_ms?: Option<u64> = end.map(|it| millis(it.time.since(grant.began))),
         /// The event that ended it: `released`, `replaced`, `expired`, `forced` or `killed`.
-        end?: Option<&'static str> = grant.end.map(|(_, kind)| kind.name()),
-        by?: Option<&'a str> = grant.cause.as_ref().map(|it| &*it.by).filter(|by| !by.is_empty()),
-        reason?: Option<&'a str> = grant.cause.as_ref().map(|it| &*it.reason),
+        end?: Option<&'static str> = end.map(|it| it.event.name()),
+        /// How it ended: like `end`, or `transferred`, `adopted`, `revoked`, `done` or `failed`.
+        outcome?: Option<&'static str> = end.map(|it| it.outcome.name()),
+        by?: Option<&'a str> = end.and_then(ClaimEnd::by),
+        reason?: Option<&'a str> = end.and_then(ClaimEnd::reason),
+        /// The item of a worker's grant.
+        item?: Option<String> = grant.attempt.map(|it| it.item.to_string()),
+        /// The number of that attempt.
+        attempt?: Option<u32> = grant.attempt.map(|it| it.number),
     }
 }
 
 pub(crate) async fn list_grants(context: Context, fields: Box<PastGrantParams>) -> HandlerResult {
     let parse_fence = |text: &str| text.parse().ok().map(Fence::new);
     let cursor = HistoryCursor::decode(&context, fields.cursor.as_deref(), parse_fence)?;
-    let period = requested_period(&fields, &cursor)?;
-    let (prefix, selector) = (fields.prefix.as_deref(), fields.selector.as_ref());
-    let scope = parse_lock_scope(fields.lock, prefix, selector, fields.reserved)?;
-    let live = LiveGrantQuery {
-        user: fields.history_user.clone(),
-        began_by: period.to,
-        after: cursor.after().unwrap_or_default(),
+    let mut asked = selection_fields!(fields);
+    asked.claims.fence = fields.history_fence;
+    asked.claims.item = fields.item;
+    let selection = asked.resolve(&context, cursor.now()).await?;
+    let period = selection.period;
+    let has_only_changed = fields.changed.unwrap_or_default();
+    let earliest_start = if has_only_changed {
+        period.from
+    } else {
+        TimeOfDay::ZERO
+    };
+    let live = LiveClaimQuery {
+        filter: selection.claims.clone(),
+        began: earliest_start..=period.to,
+        after: Claim::Grant(cursor.after().unwrap_or_default()),
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     };
-    let mut reader = HistoryReader::begin(&context, scope, Some(live), fields.stale).await?;
-    let (filter, live) = (
-        reader.filter().of_user(fields.history_user),
-        reader.take_live_grants(),
-    );
+    let mut reader = HistoryReader::begin(&context, selection, Some(live)).await?;
+    let filter = reader.filter().only_changed_grants(has_only_changed);
+    let live = reader.take_live_claims().grants;
     let (page, coverage) = reader
         .search(move |view| view.find_grants(&filter, period, live))
         .await?;
     let next = cursor.encode_next(&context, page.next_cursor().as_ref());
-    // A grant of the period may have ended in any later gap.
-    let coverage = reader.describe_coverage(&coverage, period, TimeOfDay::MAX);
-    let coverage = coverage.complete_only_if(reader.is_reliable(period));
+    let coverage = reader.describe_intervals(&coverage);
     Ok(reader.respond(&PastGrantsBody::of(&page, next, coverage)))
-}
-
-fn requested_period(
-    fields: &PastGrantParams,
-    cursor: &HistoryCursor<Fence>,
-) -> Result<Period, Problem> {
-    let Some(at) = fields.at else {
-        return cursor.resolve_period(fields.from, fields.period_end);
-    };
-    let has_period = fields.from.is_some() || fields.period_end.is_some();
-    reject_field_if(has_period, "at", "give a time or a period, not both")?;
-    let time = match at {
-        TimeParam::Now => TimeOfDay::MAX, // the live grants, whatever the clocks say
-        at => cursor.resolve_past("at", at)?,
-    };
-    Ok(Period {
-        from: time,
-        to: time,
-    })
 }

@@ -1,23 +1,24 @@
 //! What all requests to the history have in common: the node's permission, the search on another
 //! thread, and the statement of what the answer covers.
 
+use super::selection::{Selection, to_timestamp};
 use crate::context::{Context, reply_to_problem};
 use crate::response::json_document::{add_header_if_stale, documents, json_ok_at_slot, utf8_lossy};
-use crate::response::problem::{Problem, reject_field_if};
+use crate::response::problem::Problem;
 use crate::transport::body::Response;
-use jiff::Timestamp;
+use jiff::tz::TimeZone;
 use serde::Serialize;
 use std::borrow::Cow;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::base::time::TimeOfDay;
+use tenure_core::config::Principal;
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::history_record::LogPoint;
-use tenure_core::protocol::key::KeyKind;
-use tenure_core::query::{GrantPage, HistoryAccess, HistoryQuery, LiveGrantQuery, Scope};
+use tenure_core::query::{HistoryAccess, HistoryQuery, LiveClaimQuery, LiveClaims};
 use tenure_core::wire::codes;
-use tenure_history::{Coverage, Filter, History, Period, ZoneView};
+use tenure_history::{Coverage, Filter, History, Period, Unavailable, ZoneView};
 use tenure_rt::clock;
 
 documents! {
@@ -29,6 +30,19 @@ documents! {
         /// Whether nothing that belongs to the answer can be missing.
         complete: bool,
         coverage: KeptPeriodBody,
+        period: AskedPeriodBody,
+    }
+
+    /// The times that the request has asked for, with both ends.
+    struct AskedPeriodBody of(selection: &Selection, now: TimeOfDay) {
+        /// Absent if the period has no start.
+        from?: Option<String> = Some(selection.period.from)
+            .filter(|from| *from > TimeOfDay::ZERO)
+            .map(|from| format_time(if from == TimeOfDay::MAX { now } else { from })),
+        /// Absent if the period lasts until the present.
+        to?: Option<String> = Some(selection.period.to).filter(|to| *to < TimeOfDay::MAX).map(format_time),
+        /// The zone in which times without an offset were read.
+        time_zone?: Option<String> = selection.time_zone.as_ref().map(format_time_zone),
     }
 
     /// The times for which the answering server has the history.
@@ -54,18 +68,38 @@ documents! {
 pub(super) struct HistoryReader {
     history: History,
     zone: ZoneId,
-    scope: Scope,
+    user: Principal,
+    selection: Selection,
     access: Box<HistoryAccess>,
     now: TimeOfDay,
-    is_stale: bool,
     is_off: bool,
 }
 
 /// Formats a time as RFC 3339 in UTC, with milliseconds.
 pub(super) fn format_time(time: TimeOfDay) -> String {
-    let millis = i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
-    let time = Timestamp::from_millisecond(millis).unwrap_or(Timestamp::MAX);
-    format!("{time:.3}")
+    format!("{:.3}", to_timestamp(time))
+}
+
+fn format_time_zone(zone: &TimeZone) -> String {
+    let offset = || zone.to_offset(to_timestamp(TimeOfDay::ZERO)).to_string();
+    zone.iana_name().map_or_else(offset, str::to_owned)
+}
+
+/// The history of this server, if it could be opened.
+pub(super) fn require_history(context: &Context) -> Result<History, Problem> {
+    let detail = "this server can't open its history, and its log says why: use another server";
+    context
+        .state()
+        .history
+        .clone()
+        .ok_or_else(|| Problem::new(codes::NOT_READY, detail))
+}
+
+pub(super) fn busy_problem(busy: Unavailable) -> Problem {
+    Problem::new(
+        codes::BUSY,
+        format!("{busy}: try again, or use another server"),
+    )
 }
 
 pub(super) fn non_empty_text(bytes: &[u8]) -> Option<Cow<'_, str>> {
@@ -75,31 +109,28 @@ pub(super) fn non_empty_text(bytes: &[u8]) -> Option<Cow<'_, str>> {
 impl HistoryReader {
     pub(super) async fn begin(
         context: &Context,
-        scope: Scope,
-        live: Option<LiveGrantQuery>,
-        stale: Option<bool>,
+        selection: Selection,
+        live: Option<LiveClaimQuery>,
     ) -> Result<Self, Problem> {
-        let is_counter = matches!(&scope, Scope::Lock(key) if key.kind() == KeyKind::Counter);
-        let detail = "the counter of a limit has no history: select the claims by their pairs, such as repo=\"web\"";
-        reject_field_if(is_counter, "lock", detail)?;
-        let (of, is_stale) = (scope.clone(), stale.unwrap_or_default());
+        let of = selection.scope.clone();
         let query = Query::History(Box::new(HistoryQuery { of, live }));
-        let access = match context.query_node(query.into_request(is_stale)).await? {
+        let access = match context
+            .query_node(query.into_request(selection.is_stale))
+            .await?
+        {
             Reply::History(access) => access,
             reply => return Err(reply_to_problem(reply)),
         };
-        let detail = "this server can't open its history, and its log says why: use another server";
-        let history = context.state().history.clone();
         let awaits_upgrade =
             access.time.is_none() && context.state().config.stored_level() < Level::SENDER_TIME;
         let is_off = awaits_upgrade || !context.config().shared().retention().keeps_history();
         Ok(Self {
-            history: history.ok_or_else(|| Problem::new(codes::NOT_READY, detail))?,
+            history: require_history(context)?,
             zone: context.zone(),
-            scope,
+            user: context.principal(),
+            selection,
             now: clock::time_of_day().max(access.time.unwrap_or_default()),
             access,
-            is_stale,
             is_off,
         })
     }
@@ -109,16 +140,26 @@ impl HistoryReader {
         self.now
     }
 
-    /// Selects the requested locks that the client may see.
+    /// Selects the requested records that the client may see.
     pub(super) fn filter(&self) -> Filter {
-        Filter::new(self.scope.clone(), &self.access)
+        Filter::new(self.selection.scope.clone(), &self.access)
+            .of_claims(self.selection.claims.clone())
+            .of_queue(self.selection.queue.as_ref())
+    }
+
+    pub(super) const fn period(&self) -> Period {
+        self.selection.period
+    }
+
+    pub(super) const fn set_period(&mut self, period: Period) {
+        self.selection.period = period;
     }
 
     pub(super) const fn may_read_all_zones(&self) -> bool {
         self.access.may_read_config
     }
 
-    pub(super) fn take_live_grants(&mut self) -> GrantPage {
+    pub(super) fn take_live_claims(&mut self) -> LiveClaims {
         std::mem::take(&mut self.access.live)
     }
 
@@ -131,39 +172,43 @@ impl HistoryReader {
             time: self.now,
         };
         let with_coverage = move |view: &mut ZoneView| (search(view), view.coverage(end));
-        let found = self.history.search(self.zone, with_coverage).await;
-        found.map_err(|busy| {
-            Problem::new(
-                codes::BUSY,
-                format!("{busy}: try again, or use another server"),
-            )
-        })
+        let found = self.history.search(self.zone, self.user, with_coverage);
+        found.await.map_err(busy_problem)
     }
 
-    /// Describes `coverage` for an answer about `period` that depends on all events until `needed_to`.
-    pub(super) fn describe_coverage(
-        &self,
-        coverage: &Coverage,
-        period: Period,
-        needed_to: TimeOfDay,
-    ) -> CoverageBody {
+    /// Describes `coverage` for an answer with the events of the period.
+    pub(super) fn describe_events(&self, coverage: &Coverage) -> CoverageBody {
+        self.describe_coverage(coverage, self.selection.period.to)
+    }
+
+    /// Describes `coverage` for an answer about the grants or waits of the period. One of them may have
+    /// ended in any later gap, and a step back of the clock may have moved it.
+    pub(super) fn describe_intervals(&self, coverage: &Coverage) -> CoverageBody {
+        let period = self.selection.period;
+        let mut unreliable = self.access.unreliable.iter();
+        let is_reliable = unreliable.all(|it| period.to < *it.start() || *it.end() < period.from);
+        self.describe_coverage(coverage, TimeOfDay::MAX)
+            .complete_only_if(is_reliable)
+    }
+
+    fn describe_coverage(&self, coverage: &Coverage, needed_to: TimeOfDay) -> CoverageBody {
+        let period = self.selection.period;
         // A server that answers alone does not know what has happened since its last entry.
-        let is_known = !self.is_stale || self.access.time.is_some_and(|last| period.to < last);
+        let is_known =
+            !self.selection.is_stale || self.access.time.is_some_and(|last| period.to < last);
         CoverageBody {
             now: format_time(self.now),
             complete: is_known && coverage.is_complete(period.from.min(self.now), needed_to),
             coverage: KeptPeriodBody::of(coverage, &self.access, self.is_off),
+            period: AskedPeriodBody::of(&self.selection, self.now),
         }
     }
 
-    /// Whether no time of `period` is near a large step back of the clock.
-    pub(super) fn is_reliable(&self, period: Period) -> bool {
-        let mut unreliable = self.access.unreliable.iter();
-        unreliable.all(|it| period.to < *it.start() || *it.end() < period.from)
-    }
-
     pub(super) fn respond(&self, body: &impl Serialize) -> Response {
-        add_header_if_stale(json_ok_at_slot(self.access.slot, body), self.is_stale)
+        add_header_if_stale(
+            json_ok_at_slot(self.access.slot, body),
+            self.selection.is_stale,
+        )
     }
 }
 

@@ -1,36 +1,33 @@
 //! Statistics of a period, for some locks, a limit or a work queue.
 
-use super::cursor::HistoryCursor;
 use super::reader::{CoverageBody, HistoryReader, format_time};
-use crate::context::{Context, reply_to_problem};
-use crate::handlers::events::parse_lock_scope;
-use crate::handlers::limits::query_limits;
+use super::selection::selection_fields;
+use crate::context::Context;
 use crate::request::params::requests;
 use crate::response::json_document::documents;
-use crate::response::problem::{HandlerResult, Problem, reject_field_if};
+use crate::response::problem::HandlerResult;
 use std::time::Duration;
-use tenure_core::base::limits::PAGE_MAX;
-use tenure_core::node::input::Query;
-use tenure_core::node::output::Reply;
-use tenure_core::protocol::answer::Refusal;
-use tenure_core::protocol::key::{Key, check_limit_or_queue_name};
-use tenure_core::query::{
-    Group, LimitQuery, Paging, Scope, Selector, TicketQuery, WaitingView,
-    selector_including_reserved,
-};
-use tenure_history::{LockWaits, Percentiles, Statistics, Step};
-use tenure_rt::clock::millis;
+use tenure_core::base::ids::TicketId;
+use tenure_core::base::limits::HISTORY_PAGE_MAX;
+use tenure_core::base::time::TimeOfDay;
+use tenure_core::protocol::key::Key;
+use tenure_core::query::{Claim, LiveClaimQuery};
+use tenure_history::{ItemCounts, LockWaits, Percentiles, Period, Statistics, Step};
+use tenure_rt::clock::{self, millis};
 
 const PERIOD_DEFAULT: Duration = Duration::from_secs(3600);
 const STEPS_DEFAULT: u32 = 60;
 
 requests! {
-    StatisticsParams { lock, prefix, selector, reserved, limit_name, queue, history_user, from, period_end, steps, stale }
+    StatisticsParams {
+        lock, prefix, selector, reserved, limit_name, queue, history_user, history_holder,
+        at, from, period_end, time_zone, steps, stale
+    }
 }
 
 documents! {
     /// The statistics of a period.
-    struct StatisticsBody of(found: &Statistics, shortened: bool, coverage: CoverageBody) {
+    struct StatisticsBody of(found: &Statistics, is_of_queue: bool, shortened: bool, coverage: CoverageBody) {
         from: String = format_time(found.period.from),
         to: String = format_time(found.period.to),
         /// The requested period has too many events, so this one begins later.
@@ -42,15 +39,25 @@ documents! {
         waited: u64 = found.waited,
         /// Their wait times, including those of zero.
         wait_ms?: Option<PercentilesBody> = found.wait.map(PercentilesBody::of),
+        /// The waits that ended in the period without a grant.
+        failed_waits: u64 = found.failed_waits,
+        /// How many of them lasted until their timeout.
+        timed_out: u64 = found.timed_out,
+        /// Their durations.
+        failed_wait_ms?: Option<PercentilesBody> = found.failed_wait.map(PercentilesBody::of),
+        /// The waits that a version before 0.3 recorded, without their outcome.
+        unknown_waits?: u64 = found.unknown_waits,
         /// The hold times of the grants that ended in the period.
         hold_ms?: Option<PercentilesBody> = found.hold.map(PercentilesBody::of),
         expired: u64 = found.expired,
-        /// The grants that an operator ended, also by ending their sessions.
+        /// The grants that an operator ended, also by revoking them or ending their sessions.
         forced: u64 = found.forced,
+        /// With `queue`: what happened to its items.
+        items?: Option<ItemCountsBody> = is_of_queue.then(|| ItemCountsBody::of(found.items)),
         /// The ten locks with the most waiting, with or without success.
         most_waited: Vec<LockWaitsBody> =
             found.most_waited.iter().map(|(lock, waits)| LockWaitsBody::of(lock, *waits)).collect(),
-        series: Vec<StepBody> = found.steps.iter().map(StepBody::of).collect(),
+        series: Vec<StepBody> = found.steps.iter().map(|step| StepBody::of(step, is_of_queue)).collect(),
         #[serde(flatten)]
         coverage: CoverageBody,
     }
@@ -62,6 +69,19 @@ documents! {
         max: u64 = durations.max,
     }
 
+    /// The events of a queue's items in the period.
+    struct ItemCountsBody of(items: ItemCounts) {
+        pushed: u64 = items.pushed,
+        done: u64 = items.done,
+        /// The attempts that failed, or whose worker lost its item.
+        failed_attempts: u64 = items.failed_attempts,
+        /// The items that used up their attempts.
+        failed: u64 = items.failed,
+        dropped: u64 = items.dropped,
+        /// The times from a push to the first attempt.
+        wait_ms?: Option<PercentilesBody> = items.wait.map(PercentilesBody::of),
+    }
+
     /// The waits for one lock that ended in the period.
     struct LockWaitsBody of(lock: &Key, waits: LockWaits) {
         lock: String = lock.to_string(),
@@ -71,13 +91,24 @@ documents! {
     }
 
     /// One step of the period.
-    struct StepBody of(step: &Step) {
+    struct StepBody of(step: &Step, is_of_queue: bool) {
         /// Its start.
         time: String = format_time(step.time),
         grants: u64 = step.grants,
         wait_median_ms?: Option<u64> = step.wait.map(|it| it.median),
         wait_p99_ms?: Option<u64> = step.wait.map(|it| it.p99),
-        /// The most claims that waited at once, without those that waited through the whole period and have left since.
+        /// The waits that ended without a grant.
+        failed_waits: u64 = step.failed_waits,
+        /// The longest wait that ended, with or without a grant.
+        longest_wait_ms?: Option<u64> = step.longest_wait_ms,
+        /// With `queue`: the items that were finished.
+        done?: Option<u64> = is_of_queue.then_some(step.done),
+        /// With `queue`: the attempts that failed.
+        failed_attempts?: Option<u64> = is_of_queue.then_some(step.failed_attempts),
+        /// The times from the push of an item to its first attempt.
+        item_wait_median_ms?: Option<u64> = step.item_wait.map(|it| it.median),
+        item_wait_max_ms?: Option<u64> = step.item_wait.map(|it| it.max),
+        /// The most claims that waited at once.
         waiting: u64 = step.waiting,
         /// With `queue`: its most items, without failed ones. Absent if that is unknown.
         items?: Option<u64> = step.items,
@@ -88,87 +119,48 @@ pub(crate) async fn show_statistics(
     context: Context,
     fields: Box<StatisticsParams>,
 ) -> HandlerResult {
-    let scope = requested_scope(&fields)?;
-    let mut period = HistoryCursor::<()>::first().resolve_period(fields.from, fields.period_end)?;
-    let limit = match fields.limit_name {
-        Some(name) => Some(limit_group(&context, name, fields.stale.unwrap_or_default()).await?),
-        None => None,
+    let asked = selection_fields!(fields);
+    let is_of_queue = asked.queue.is_some();
+    let has_start = asked.from.is_some() || asked.at.is_some();
+    let selection = asked.resolve(&context, clock::time_of_day()).await?;
+    // A claim that has waited since before the period has no event in it.
+    let live = LiveClaimQuery {
+        filter: selection.claims.clone(),
+        began: TimeOfDay::ZERO..=selection.period.to,
+        after: Claim::Ticket(TicketId::default()),
+        limit: HISTORY_PAGE_MAX,
     };
-    // The list of waiting claims does not name their users.
-    let waiting = match fields.history_user {
-        None => oldest_waiting_claims(&context, &scope, fields.stale.unwrap_or_default()).await?,
-        Some(_) => Vec::new(),
-    };
-    let reader = HistoryReader::begin(&context, scope, None, fields.stale).await?;
-    period.to = period.to.min(reader.now()).max(period.from);
-    if fields.from.is_none() {
-        period.from = period.to.minus(PERIOD_DEFAULT);
-    }
-    let filter = reader.filter().of_user(fields.history_user).of_limit(limit);
-    let queue = fields.queue.and_then(|name| Key::channel(&name, None).ok());
-    let (filter, now) = (filter.of_queue(queue.as_ref()), reader.now());
+    let mut reader = HistoryReader::begin(&context, selection, Some(live)).await?;
+    let period = period_until_now(reader.period(), has_start, reader.now());
+    reader.set_period(period);
+    let filter = reader.filter();
+    let live = reader.take_live_claims().waits;
+    let is_old = |ticket| live.claims()[&ticket].began < period.from;
+    let has_all_waits = !live.next_cursor().is_some_and(is_old);
     let steps = fields.steps.unwrap_or(STEPS_DEFAULT);
     let (found, coverage) = reader
-        .search(move |view| view.statistics(&filter, period, steps, (&waiting, now)))
+        .search(move |view| view.statistics(&filter, period, steps, &live))
         .await?;
-    let coverage = reader.describe_coverage(&coverage, period, period.to);
     let is_shortened = found.period != period;
-    let coverage = coverage.complete_only_if(!is_shortened);
-    Ok(reader.respond(&StatisticsBody::of(&found, is_shortened, coverage)))
+    let coverage = reader.describe_intervals(&coverage);
+    let coverage = coverage.complete_only_if(!is_shortened && has_all_waits);
+    Ok(reader.respond(&StatisticsBody::of(
+        &found,
+        is_of_queue,
+        is_shortened,
+        coverage,
+    )))
 }
 
-fn requested_scope(fields: &StatisticsParams) -> Result<Scope, Problem> {
-    let (prefix, selector) = (fields.prefix.as_deref(), fields.selector.as_ref());
-    let names_locks = fields.lock.is_some() || prefix.is_some() || selector.is_some();
-    let detail = "name locks, a limit or a queue, but only one of them";
-    if let Some(queue) = &fields.queue {
-        reject_field_if(names_locks || fields.limit_name.is_some(), "queue", detail)?;
-        check_limit_or_queue_name(queue).map_err(|reason| Problem::bad_value("queue", reason))?;
-        let of_queue = Selector::parse(&format!("_queue=\"{queue}\"")).expect("the name is plain");
-        return parse_lock_scope(None, None, Some(&of_queue), None);
+fn period_until_now(asked: Period, has_start: bool, now: TimeOfDay) -> Period {
+    if asked.from == TimeOfDay::MAX {
+        return Period::at(now);
     }
-    let is_of_limit = fields.limit_name.is_some();
-    reject_field_if(names_locks && is_of_limit, "limit_name", detail)?;
-    let reserved = is_of_limit.then_some(true).or(fields.reserved);
-    parse_lock_scope(fields.lock.clone(), prefix, selector, reserved)
-}
-
-async fn limit_group(context: &Context, name: String, is_stale: bool) -> Result<Group, Problem> {
-    let mut parts = name.splitn(2, '/');
-    let checked = parts.try_for_each(check_limit_or_queue_name);
-    checked.map_err(|reason| Problem::bad_value("limit_name", reason))?;
-    let query = LimitQuery {
-        name: Some(name),
-        pairs: None,
-        paging: Paging {
-            limit: 1,
-            ..Paging::default()
-        },
+    let to = asked.to.min(now).max(asked.from);
+    let from = if has_start {
+        asked.from
+    } else {
+        to.minus(PERIOD_DEFAULT)
     };
-    let (page, slot) = query_limits(context, query, is_stale).await?;
-    let group = page.rows.into_iter().next().map(|limit| limit.group);
-    group.ok_or_else(|| Problem::from_refusal(Refusal::NoSuchLimit, None, slot))
-}
-
-/// One page of the claims that may be in `scope`. A claim that has waited since before a period has no
-/// event in it.
-async fn oldest_waiting_claims(
-    context: &Context,
-    scope: &Scope,
-    is_stale: bool,
-) -> Result<Vec<WaitingView>, Problem> {
-    let (prefix, selector) = match scope {
-        Scope::Lock(key) => (key.bytes().clone(), selector_including_reserved(None)),
-        Scope::Locks { prefix, selector } => (prefix.clone(), selector.clone()),
-    };
-    let query = Query::Waiting(TicketQuery {
-        prefix,
-        selector,
-        limit: PAGE_MAX,
-        ..TicketQuery::default()
-    });
-    match context.query_node(query.into_request(is_stale)).await? {
-        Reply::Waiting { page, .. } => Ok(page.claims.into_iter().map(|it| it.claim).collect()),
-        reply => Err(reply_to_problem(reply)),
-    }
+    Period { from, to }
 }

@@ -1,6 +1,7 @@
-//! A query of the history finds the grants that have not ended.
+//! A query of the history finds the grants and waits that have not ended.
 
 use super::*;
+use crate::base::ids::TicketId;
 use crate::protocol::key::encode_path_prefix;
 use crate::protocol::lock_set::Part;
 use crate::query::GrantPage;
@@ -11,7 +12,7 @@ fn lock(path: &str) -> Scope {
 
 /// The locks of each grant.
 fn locks_of(page: &GrantPage) -> Vec<String> {
-    let grants = page.grants().values();
+    let grants = page.claims().values();
     let names = grants.map(|it| Vec::from_iter(it.locks.keys().map(|key| format!("{key}"))));
     names.map(|names| names.join(" ")).collect()
 }
@@ -44,12 +45,12 @@ fn grants_are_selected_by_lock_prefix_and_start() {
         (lock("a/0"), TimeOfDay::MAX, &[]),
     ];
     for (of, began_by, expected) in cases {
-        let live = LiveGrantQuery {
-            began_by,
+        let live = LiveClaimQuery {
+            began: TimeOfDay::ZERO..=began_by,
             ..all_grants(10)
         };
         let access = world.history_access(1, select_grants(of, live));
-        assert_eq!(locks_of(&access.live), expected);
+        assert_eq!(locks_of(&access.live.grants), expected);
     }
 }
 
@@ -65,7 +66,7 @@ fn a_lost_grant_is_not_live_during_its_lock_delay() {
     world.run(MS * 5000);
     assert_eq!(describe(&world.records(1)), ["granted a", "expired a"]);
     let access = world.history_access(1, live_grants(lock("a"), 10));
-    assert!(access.live.grants().is_empty());
+    assert!(access.live.grants.claims().is_empty());
 }
 
 #[test]
@@ -89,8 +90,8 @@ fn pages_that_are_read_in_slices_have_each_grant_once() {
     while let Some(after) = cursor {
         let query = select_grants(
             all_locks(),
-            LiveGrantQuery {
-                after,
+            LiveClaimQuery {
+                after: Claim::Grant(after),
                 ..all_grants(50)
             },
         );
@@ -100,10 +101,41 @@ fn pages_that_are_read_in_slices_have_each_grant_once() {
         let Some(Reply::History(access)) = world.reply(tag) else {
             panic!("no answer");
         };
-        found.extend(access.live.grants().keys());
-        (cursor, pages) = (access.live.next_cursor(), pages + 1);
+        found.extend(access.live.grants.claims().keys());
+        (cursor, pages) = (access.live.grants.next_cursor(), pages + 1);
     }
     assert_eq!((found, pages), (granted, 3));
+}
+
+#[test]
+fn pages_that_are_read_in_slices_have_each_wait_of_the_selected_locks_once() {
+    let mut world = World::new(1).with_history();
+    for path in ["a", "b"].repeat(61) {
+        world.submit(1, RetryIdentity::None, acquire(path, 60_000));
+    }
+    world.nodes.get_mut(&1).unwrap().limits.queues.read_work = 32;
+    let mut found = Vec::<TicketId>::new();
+    let mut cursor = Some(TicketId::default());
+    while let Some(after) = cursor {
+        let live = LiveClaimQuery {
+            after: Claim::Ticket(after),
+            ..all_grants(25)
+        };
+        let tag = world.submit(
+            1,
+            RetryIdentity::None,
+            ClientRequest::Stale(select_grants(lock("a"), live)),
+        );
+        assert_eq!(world.reply(tag), None, "it takes several rounds");
+        world.run(MS * 500);
+        let Some(Reply::History(access)) = world.reply(tag) else {
+            panic!("no answer");
+        };
+        found.extend(access.live.waits.claims().keys());
+        cursor = access.live.waits.next_cursor();
+    }
+    assert!(found.is_sorted_by(|one, next| one < next));
+    assert_eq!(found.len(), 60);
 }
 
 #[test]

@@ -1,9 +1,11 @@
-//! The grants that have no end in the history, because they still hold their locks.
+//! The grants and waits that have no end in the history, because they go on.
 
-use crate::base::ids::{Fence, ZoneId};
+use crate::base::ids::{Fence, TicketId, ZoneId};
 use crate::base::time::TimeOfDay;
 use crate::machine::Machine;
+use crate::protocol::claim_outcome::Attempt;
 use crate::protocol::command::Mode;
+use alloc::vec::Vec;
 
 /// One lock of a grant whose end was not recorded. Its time may be over already.
 #[derive(Clone, Copy, Debug)]
@@ -14,6 +16,16 @@ pub(crate) struct LiveHold<'a> {
     pub(crate) user: &'a [u8],
     /// `None` if the grant has ended, and only its lock delay lasts; or if the time of day is unknown.
     pub(crate) began: Option<TimeOfDay>,
+    pub(crate) attempt: Option<Attempt>,
+}
+
+/// A waiting claim whose end was not recorded. Its time may be over already.
+#[derive(Clone, Debug)]
+pub(crate) struct LiveWait<'a> {
+    pub(crate) locks: Vec<(&'a [u8], Mode)>,
+    pub(crate) holder: &'a [u8],
+    pub(crate) user: &'a [u8],
+    pub(crate) began: TimeOfDay,
 }
 
 impl Machine {
@@ -35,7 +47,19 @@ impl Machine {
                 began: self
                     .start_time_of_day(grant.since)
                     .filter(|_| !grant.is_lost()),
+                attempt: self.attempt_of_grant(grant),
             })
+        })
+    }
+
+    /// `None` if the claim does not wait, or if the time of day is unknown.
+    pub(crate) fn live_wait(&self, zone: ZoneId, id: TicketId) -> Option<LiveWait<'_>> {
+        let ticket = self.tickets.get(zone, &id)?;
+        Some(LiveWait {
+            locks: self.recorded_locks_of_ticket(ticket, |_| true).collect(),
+            holder: self.waiter_name(ticket),
+            user: self.user_of_claim(ticket).map_or(&[], |user| &user.name),
+            began: self.start_time_of_day(ticket.since)?,
         })
     }
 

@@ -1,0 +1,51 @@
+//! Before a setting deletes events of the history, says how many, and asks a person at a terminal.
+
+use crate::args::ServiceArgs;
+use crate::commands::command_line_parser::ambiguity::is_typed_at_shell;
+use crate::connect::http::{self, percent_encode};
+use crate::output::exit::Exit;
+use crate::output::text::join_with;
+use std::io;
+use tenure_client::codes;
+
+pub(super) async fn confirm_deletion(
+    settings: &[(&str, &str)],
+    service: &ServiceArgs,
+) -> Result<(), Exit> {
+    let limits = settings
+        .iter()
+        .filter(|(name, _)| name.trim().starts_with("history_"));
+    let query = join_with(
+        limits.map(|(name, value)| format!("{}={}", percent_encode(name), percent_encode(value))),
+        "&",
+    );
+    if query.is_empty() {
+        return Ok(());
+    }
+    let events = match http::get(service, &format!("/v1/history/deletion?{query}")).await {
+        Ok(answer) if answer["events"] == 0 => return Ok(()),
+        Ok(answer) => format!("deletes about {} events", answer["events"]),
+        // The change itself reports a wrong value or a missing permission.
+        Err(exit) if !is_unknown_to_server(&exit) => return Ok(()),
+        Err(_) => "may delete events".to_owned(),
+    };
+    eprintln!("tenure: this {events} of the history on every server, and backups do not have them");
+    if !is_typed_at_shell() {
+        return Ok(());
+    }
+    eprint!("Delete them? [y/N] ");
+    let mut answer = String::new();
+    let is_confirmed = io::stdin().read_line(&mut answer).is_ok()
+        && ["y", "yes"].contains(&answer.trim().to_lowercase().as_str());
+    is_confirmed
+        .then_some(())
+        .ok_or_else(|| Exit::usage("nothing was changed"))
+}
+
+/// Whether the server is too old or too busy for the estimate, or has no history of its own.
+fn is_unknown_to_server(exit: &Exit) -> bool {
+    let codes = [codes::NOT_FOUND, codes::NOT_READY, codes::BUSY];
+    codes
+        .iter()
+        .any(|code| exit.message.ends_with(&format!("({})", code.name)))
+}

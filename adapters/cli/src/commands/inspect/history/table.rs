@@ -1,0 +1,266 @@
+//! Lays out the rows of the history. In a narrow terminal, the time, the holder and the reason stay.
+//!
+//! Output for programs has every column. A terminal gets them as far as they fit: first the columns go
+//! that say nothing, then the reason gets a line of its own, then the optional columns go, and last names
+//! lose their beginnings.
+
+use super::local_time::{format_local_time, format_zone, to_local_time};
+use crate::output::escape::escape_invisible;
+use crate::output::table::{pad_to_width, truncate_to_width};
+use crate::output::text::join_with;
+use serde_json::Value;
+use std::collections::BTreeSet;
+use tenure_core::base::limits::HOLDER_BYTES_MAX;
+use unicode_width::UnicodeWidthStr as _;
+
+const GAP: &str = "  ";
+/// No name is cut to less than this.
+const NAME_WIDTH_MIN: usize = 14;
+
+/// A column, with the way to its cells.
+#[derive(Clone, Copy)]
+pub(super) struct Column {
+    pub(super) head: &'static str,
+    pub(super) kind: ColumnKind,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum ColumnKind {
+    /// The time in this field.
+    Time(&'static str),
+    /// It is never cut.
+    Fixed(fn(&Value) -> String),
+    /// It may lose its beginning, since names differ at their ends.
+    Name(fn(&Value) -> String),
+    /// It goes if the terminal is too narrow, the last one first.
+    Optional(fn(&Value) -> String),
+    /// Text for people. It may move below its row.
+    Reason(fn(&Value) -> String),
+}
+
+/// A column of one page.
+struct FilledColumn {
+    kind: ColumnKind,
+    head: String,
+    cells: Vec<String>,
+    width: usize,
+}
+
+/// Formats rows page by page.
+pub(super) struct RowTable {
+    columns: Vec<Column>,
+    /// The width of the terminal, if there is one.
+    width_max: Option<usize>,
+    /// The lines above the last page. They are repeated only if they change.
+    heading: Vec<String>,
+}
+
+impl RowTable {
+    pub(super) const fn new(columns: Vec<Column>, width_max: Option<usize>) -> Self {
+        Self {
+            columns,
+            width_max,
+            heading: Vec::new(),
+        }
+    }
+
+    pub(super) fn format_page(&mut self, rows: &[Value]) -> Vec<String> {
+        if rows.is_empty() && !self.heading.is_empty() {
+            return Vec::new();
+        }
+        let day = self.width_max.and_then(|_| self.common_day(rows));
+        let mut columns = Vec::from_iter(
+            self.columns
+                .iter()
+                .map(|it| FilledColumn::new(*it, rows, day.is_some())),
+        );
+        let reasons = self
+            .width_max
+            .and_then(|width| fit_columns(&mut columns, width));
+        let format_line = |cell: &dyn Fn(&FilledColumn) -> &str| {
+            let cells = columns.iter().map(|it| match self.width_max {
+                Some(_) => pad_to_width(&cut_name(cell(it), it.width), it.width),
+                None => pad_to_width(cell(it), it.width),
+            });
+            join_with(cells, GAP).trim_end().to_owned()
+        };
+        let heading = Vec::from_iter(day.into_iter().chain([format_line(&|it| &it.head)]));
+        let is_new = self.heading.is_empty() || self.width_max.is_some() && heading != self.heading;
+        let mut lines = if is_new { heading.clone() } else { Vec::new() };
+        for index in 0..rows.len() {
+            lines.push(format_line(&|it| &it.cells[index]));
+            let reason = reasons
+                .as_ref()
+                .map(|it| &it.cells[index])
+                .filter(|it| !it.is_empty());
+            lines.extend(reason.map(|reason| format!("{GAP}↳ {reason}")));
+        }
+        self.heading = heading;
+        lines
+    }
+
+    /// The date and the zone, if all times have the same.
+    fn common_day(&self, rows: &[Value]) -> Option<String> {
+        let fields = self.columns.iter().filter_map(|it| match it.kind {
+            ColumnKind::Time(field) => Some(field),
+            _ => None,
+        });
+        let times = fields.flat_map(|field| {
+            rows.iter()
+                .filter_map(move |row| to_local_time(&row[field]))
+        });
+        let mut days =
+            BTreeSet::from_iter(times.map(|it| format!("{} {}", it.date(), format_zone(&it))));
+        days.pop_first().filter(|_| days.is_empty())
+    }
+}
+
+impl FilledColumn {
+    fn new(column: Column, rows: &[Value], omits_day: bool) -> Self {
+        let mut head = column.head.to_owned();
+        let cells: Vec<String> = match column.kind {
+            ColumnKind::Time(field) if omits_day => {
+                let clock = |row: &Value| {
+                    to_local_time(&row[field]).map(|it| it.strftime("%H:%M:%S").to_string())
+                };
+                rows.iter()
+                    .map(|row| clock(row).unwrap_or_default())
+                    .collect()
+            }
+            ColumnKind::Time(field) => {
+                let zone = |row: &Value| to_local_time(&row[field]).map(|it| format_zone(&it));
+                let zones = BTreeSet::from_iter(rows.iter().filter_map(zone));
+                if let (Some(zone), 1) = (zones.first(), zones.len()) {
+                    head = format!("{head} ({zone})");
+                }
+                let cell = |row: &Value| match zone(row).filter(|_| zones.len() > 1) {
+                    Some(zone) => format!("{} {zone}", format_local_time(&row[field])),
+                    None => format_local_time(&row[field]),
+                };
+                rows.iter().map(cell).collect()
+            }
+            ColumnKind::Fixed(cell)
+            | ColumnKind::Name(cell)
+            | ColumnKind::Optional(cell)
+            | ColumnKind::Reason(cell) => rows
+                .iter()
+                .map(|row| escape_invisible(&cell(row)))
+                .collect(),
+        };
+        let widest = cells.iter().map(|it| it.width()).max().unwrap_or(0);
+        let width = match column.kind {
+            ColumnKind::Reason(_) => widest,
+            _ => widest.min(HOLDER_BYTES_MAX),
+        };
+        Self {
+            kind: column.kind,
+            width: width.max(head.width()),
+            head,
+            cells,
+        }
+    }
+
+    fn says_nothing(&self) -> bool {
+        let is_plain = |cell: &String| ["", "-", "exclusive", "0 ms"].contains(&cell.as_str());
+        let may_go = matches!(self.kind, ColumnKind::Optional(_) | ColumnKind::Reason(_));
+        may_go && self.cells.iter().all(is_plain)
+    }
+}
+
+/// Drops and narrows columns until they fit. Returns that of the reasons if it has to go below the rows.
+fn fit_columns(columns: &mut Vec<FilledColumn>, width_max: usize) -> Option<FilledColumn> {
+    let excess = |columns: &[FilledColumn]| {
+        let width: usize = columns.iter().map(|it| it.width + GAP.len()).sum();
+        width.saturating_sub(width_max + GAP.len())
+    };
+    columns.retain(|it| !it.says_nothing());
+    let reason = columns
+        .iter()
+        .position(|it| matches!(it.kind, ColumnKind::Reason(_)));
+    let reasons = reason
+        .filter(|_| excess(columns) > 0)
+        .map(|index| columns.remove(index));
+    while excess(columns) > 0
+        && let Some(index) = columns
+            .iter()
+            .rposition(|it| matches!(it.kind, ColumnKind::Optional(_)))
+    {
+        columns.remove(index);
+    }
+    for _ in 0..excess(columns) {
+        let names = columns
+            .iter_mut()
+            .filter(|it| matches!(it.kind, ColumnKind::Name(_)));
+        match names.max_by_key(|it| it.width) {
+            Some(widest) if widest.width > NAME_WIDTH_MIN => widest.width -= 1,
+            _ => break,
+        }
+    }
+    reasons
+}
+
+/// The longest end of a name that fits and begins at a separator, such as `…/jobs/881416`.
+fn cut_name(name: &str, width: usize) -> String {
+    if name.width() <= width {
+        return name.to_owned();
+    }
+    let mut ends = name
+        .match_indices(['/', '@', ':', '-', '.', ','])
+        .map(|(index, _)| &name[index..]);
+    match ends
+        .find(|end| end.width() < width)
+        .filter(|end| 2 * end.width() >= width)
+    {
+        Some(end) => format!("…{end}"),
+        None => truncate_to_width(name, width),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::output::response_reader::safe_json_text;
+    use serde_json::json;
+
+    fn lines(width: Option<usize>) -> Vec<String> {
+        let column = |head, kind| Column { head, kind };
+        let columns = vec![
+            column(
+                "HOLDER",
+                ColumnKind::Name(|row| safe_json_text(&row["holder"])),
+            ),
+            column("END", ColumnKind::Fixed(|_| "forced".to_owned())),
+            column("MODE", ColumnKind::Optional(|_| "exclusive".to_owned())),
+            column(
+                "FENCE",
+                ColumnKind::Optional(|_| "1877043905724417".to_owned()),
+            ),
+            column("WHY", ColumnKind::Reason(|_| "olga: it hangs".to_owned())),
+        ];
+        RowTable::new(columns, width)
+            .format_page(&[json!({"holder": "gitlab/shop/payments/jobs/881977"})])
+    }
+
+    #[test]
+    fn a_terminal_gets_the_holder_and_the_reason_at_any_width() {
+        assert_eq!(
+            lines(None)[1],
+            "gitlab/shop/payments/jobs/881977  forced  exclusive  1877043905724417  olga: it hangs"
+        );
+        assert_eq!(
+            lines(Some(80))[1],
+            "gitlab/shop/payments/jobs/881977  forced  1877043905724417  olga: it hangs"
+        );
+        assert_eq!(
+            lines(Some(40))[1..],
+            [
+                "gitlab/shop/payments/jobs/881977  forced",
+                "  ↳ olga: it hangs"
+            ]
+        );
+        assert_eq!(
+            lines(Some(24))[1..],
+            ["…/jobs/881977     forced", "  ↳ olga: it hangs"]
+        );
+    }
+}

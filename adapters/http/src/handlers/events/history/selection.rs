@@ -1,0 +1,243 @@
+//! Which locks, claims and times a request to the history is about.
+
+use super::reader::format_time;
+use crate::context::Context;
+use crate::handlers::events::parse_lock_scope;
+use crate::handlers::limits::query_limits;
+use crate::request::typed_time::{TimeReader, TypedTime};
+use crate::response::problem::{Problem, reject_field_if};
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use std::time::Duration;
+use tenure_core::base::time::TimeOfDay;
+use tenure_core::protocol::answer::Refusal;
+use tenure_core::protocol::key::{Key, KeyKind, check_limit_or_queue_name};
+use tenure_core::query::{ClaimFilter, Group, LimitQuery, Paging, Scope, Selector};
+use tenure_history::Period;
+
+/// How far a client's clock may be ahead, before its times count as being in the future.
+const CLOCK_SKEW_MAX: Duration = Duration::from_secs(5);
+
+/// The fields that all requests to the history have.
+pub(super) struct SelectionFields {
+    pub(super) lock: Option<Key>,
+    pub(super) prefix: Option<String>,
+    pub(super) selector: Option<Selector>,
+    pub(super) reserved: Option<bool>,
+    pub(super) limit_name: Option<String>,
+    pub(super) queue: Option<String>,
+    pub(super) claims: ClaimFilter,
+    pub(super) at: Option<String>,
+    pub(super) from: Option<String>,
+    pub(super) to: Option<String>,
+    pub(super) time_zone: Option<TimeZone>,
+    pub(super) is_stale: bool,
+}
+
+/// Takes the [`SelectionFields`] out of the fields of a request.
+macro_rules! selection_fields {
+    ($fields:ident) => {
+        $crate::handlers::events::history::selection::SelectionFields {
+            lock: $fields.lock,
+            prefix: $fields.prefix,
+            selector: $fields.selector,
+            reserved: $fields.reserved,
+            limit_name: $fields.limit_name,
+            queue: $fields.queue,
+            claims: tenure_core::query::ClaimFilter {
+                user: $fields.history_user,
+                holder: $fields.history_holder,
+                ..Default::default()
+            },
+            at: $fields.at,
+            from: $fields.from,
+            to: $fields.period_end,
+            time_zone: $fields.time_zone,
+            is_stale: $fields.stale.unwrap_or_default(),
+        }
+    };
+}
+
+pub(super) use selection_fields;
+
+/// What the fields of a request mean.
+#[derive(Clone)]
+pub(super) struct Selection {
+    pub(super) scope: Scope,
+    pub(super) claims: ClaimFilter,
+    /// The queue whose channels `scope` selects, if it does.
+    pub(super) queue: Option<Key>,
+    /// Without an end it has the newest events, even if the leader's clock is ahead. At `now` it begins
+    /// there too, so that it has the live claims, whatever the clocks say.
+    pub(super) period: Period,
+    pub(super) time_zone: Option<TimeZone>,
+    pub(super) is_stale: bool,
+}
+
+impl Selection {
+    /// All locks and times, as this server knows them.
+    pub(super) fn everything() -> Result<Self, Problem> {
+        Ok(Self {
+            scope: parse_lock_scope(None, None, None, None)?,
+            claims: ClaimFilter::default(),
+            queue: None,
+            period: Period::ALWAYS,
+            time_zone: None,
+            is_stale: true,
+        })
+    }
+}
+
+impl SelectionFields {
+    pub(super) const fn names_locks(&self) -> bool {
+        self.lock.is_some() || self.prefix.is_some() || self.selector.is_some()
+    }
+
+    /// Ages count from `now`.
+    pub(super) async fn resolve(
+        mut self,
+        context: &Context,
+        now: TimeOfDay,
+    ) -> Result<Selection, Problem> {
+        let scope = self.scope()?;
+        let period = self.period(now)?;
+        if let Some(name) = self.limit_name {
+            self.claims.limit = Some(limit_group(context, name, self.is_stale).await?);
+        }
+        Ok(Selection {
+            scope,
+            claims: self.claims,
+            queue: self.queue.and_then(|name| Key::channel(&name, None).ok()),
+            period,
+            time_zone: self.time_zone,
+            is_stale: self.is_stale,
+        })
+    }
+
+    fn scope(&self) -> Result<Scope, Problem> {
+        let detail = "name locks, a limit or a queue, but only one of them";
+        let is_of_limit = self.limit_name.is_some();
+        if let Some(queue) = &self.queue {
+            reject_field_if(self.names_locks() || is_of_limit, "queue", detail)?;
+            check_limit_or_queue_name(queue)
+                .map_err(|reason| Problem::bad_value("queue", reason))?;
+            let of_queue =
+                Selector::parse(&format!("_queue=\"{queue}\"")).expect("the name is plain");
+            return parse_lock_scope(None, None, Some(&of_queue), None);
+        }
+        reject_field_if(self.names_locks() && is_of_limit, "limit_name", detail)?;
+        let is_counter = self
+            .lock
+            .as_ref()
+            .is_some_and(|key| key.kind() == KeyKind::Counter);
+        let detail = "the counter of a limit has no history: select the claims by their pairs, such as repo=\"web\"";
+        reject_field_if(is_counter, "lock", detail)?;
+        // Released programs expect no claims of limits and work queues, but they use none of these filters.
+        let ClaimFilter {
+            holder,
+            fence,
+            item,
+            ..
+        } = &self.claims;
+        let finds_all = holder.is_some() || fence.is_some() || item.is_some();
+        let reserved = is_of_limit
+            .then_some(true)
+            .or(self.reserved)
+            .or(Some(finds_all));
+        parse_lock_scope(
+            self.lock.clone(),
+            self.prefix.as_deref(),
+            self.selector.as_ref(),
+            reserved,
+        )
+    }
+
+    fn period(&self, now: TimeOfDay) -> Result<Period, Problem> {
+        let reader = TimeReader::new(to_timestamp(now), self.time_zone.clone());
+        if let Some(at) = &self.at {
+            let has_period = self.from.is_some() || self.to.is_some();
+            reject_field_if(has_period, "at", "give a time or a period, not both")?;
+            return match read_time("at", at, |text| reader.read(text))? {
+                TypedTime::Ago(Duration::ZERO) => Ok(Period::at(TimeOfDay::MAX)),
+                at => require_past("at", covered_period(at, now), now),
+            };
+        }
+        let read_bound = |field, text: &Option<String>, start| {
+            let read = |text| read_time(field, text, |text| reader.read_bound(text, start));
+            text.as_deref().map(read).transpose()
+        };
+        let from = read_bound("from", &self.from, None)?;
+        let to =
+            read_bound("to", &self.to, from)?.filter(|to| *to != TypedTime::Ago(Duration::ZERO));
+        let period = Period {
+            from: from.map_or(TimeOfDay::ZERO, |from| covered_period(from, now).from),
+            to: to.map_or(TimeOfDay::MAX, |to| covered_period(to, now).from),
+        };
+        let period = require_past("from", period, now)?;
+        reject_field_if(
+            period.to < period.from,
+            "to",
+            "the period ends before it begins",
+        )?;
+        Ok(period)
+    }
+}
+
+fn read_time(
+    field: &'static str,
+    text: &str,
+    read: impl Fn(&str) -> Result<TypedTime, String>,
+) -> Result<TypedTime, Problem> {
+    // In an address, a `+` that was not escaped arrives as a space.
+    let with_plus = text
+        .rsplit_once(' ')
+        .map(|(time, offset)| format!("{time}+{offset}"));
+    let time = read(text).or_else(|error| with_plus.and_then(|text| read(&text).ok()).ok_or(error));
+    time.map_err(|error| Problem::bad_value(field, error))
+}
+
+fn covered_period(time: TypedTime, now: TimeOfDay) -> Period {
+    let to_time_of_day =
+        |time: Timestamp| TimeOfDay::from_millis(time.as_millisecond().try_into().unwrap_or(0));
+    match time {
+        TypedTime::Ago(age) => Period::at(now.minus(age)),
+        TypedTime::Unit(span) | TypedTime::Range(span) => Period {
+            from: to_time_of_day(span.first),
+            to: to_time_of_day(span.last),
+        },
+    }
+}
+
+pub(super) fn to_timestamp(time: TimeOfDay) -> Timestamp {
+    let millis = i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
+    Timestamp::from_millisecond(millis).unwrap_or(Timestamp::MAX)
+}
+
+fn require_past(field: &'static str, period: Period, now: TimeOfDay) -> Result<Period, Problem> {
+    if period.from <= now.plus(CLOCK_SKEW_MAX) {
+        return Ok(period);
+    }
+    let detail = format!(
+        "{} is in the future: the server's time is {}",
+        format_time(period.from),
+        format_time(now)
+    );
+    Err(Problem::bad_value(field, detail))
+}
+
+async fn limit_group(context: &Context, name: String, is_stale: bool) -> Result<Group, Problem> {
+    let mut parts = name.splitn(2, '/');
+    let checked = parts.try_for_each(check_limit_or_queue_name);
+    checked.map_err(|reason| Problem::bad_value("limit_name", reason))?;
+    let query = LimitQuery {
+        name: Some(name),
+        pairs: None,
+        paging: Paging {
+            limit: 1,
+            ..Paging::default()
+        },
+    };
+    let (page, slot) = query_limits(context, query, is_stale).await?;
+    let group = page.rows.into_iter().next().map(|limit| limit.group);
+    group.ok_or_else(|| Problem::from_refusal(Refusal::NoSuchLimit, None, slot))
+}
