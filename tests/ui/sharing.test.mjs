@@ -80,7 +80,7 @@ test("a pool shows its free, taken and broken devices, and follows their changes
   await row("Devices", 'dev/1 broken moving="lab" on dev/*').waitFor();
   await freeze("dev/", "");
 
-  await page.getByRole("link", { name: 'kind="ios" 1 device' }).click();
+  await page.getByRole("link", { name: 'kind=ios 1 device' }).click();
   await expectCounts(1, 0, 0);
   await page.getByLabel("Labels").fill("kind=android or kind=ios");
   await expectCounts(3, 1, 1);
@@ -155,7 +155,7 @@ test("a rate shows its period, and counts the calls that have ended", async () =
   await show("limit/pings");
   await row("Use for each value", "120 of 500 per 1h").waitFor();
   await show("");
-  await row("Full limits", 'mails sender="ann" 2 of 2 per 90m').waitFor();
+  await row("Full limits", 'mails · ann 2 of 2 per 90m').waitFor();
 });
 
 test("reasons, owners, labels, taints and prefixes are text, and fit a phone", async () => {

@@ -216,7 +216,7 @@ test("a time has its date unless it is of today", async () => {
 test("the overview names long waits with their blockers, full limits and failed items", async () => {
   await show("");
   await row("Long waits", /^db\/orders\/migrate schema-bot@ops-2 .* order-api-1 2$/).waitFor();
-  await expectRows("Full limits", ['builds-per-repo repo="storefront"', 'builds-per-repo repo="payments"']);
+  await expectRows("Full limits", ["builds-per-repo · storefront", "builds-per-repo · payments"]);
   await page.getByText("No problems. Server 1 leads.").waitFor();
   assert.deepEqual(await page.locator("main > section h2").allTextContents(), ["Long waits", "Full limits", "Failed items", "Servers"]);
   await row("Failed items", "mails 550 mailbox full mailer-1, exit status 3 2").getByRole("link").click();

@@ -2,8 +2,9 @@
 
 import { zone } from "./ask.js";
 import { Cluster } from "./cluster.js";
-import { isHidden } from "./common/api.js";
+import { isHidden, PAGE_MAX } from "./common/api.js";
 import { escapeInvisible, html } from "./common/html.js";
+import { lockTitle, setKnownLimits, viewRoute } from "./common/names.js";
 import { Events } from "./events.js";
 import { time } from "./format.js";
 import { History } from "./history/views.js";
@@ -71,11 +72,14 @@ function Frame() {
   const groups = severalGroups(groupList);
   const me = useMe();
   const View = name ? DETAILS[view] : VIEWS[view];
-  const hasAny = { pools: useHasAny("locks", { labels: HAS_LABELS }), limits: useHasAny("limits"), queues: useHasAny("queues"), cluster: !isHidden(servers) };
+  const limits = useAsk(`/v1/limits?limit=${PAGE_MAX}&stale=true`, 15, false).body?.limits ?? [];
+  setKnownLimits(limits);
+  const title = name ? lockTitle(name) : TITLES[view];
+  const hasAny = { pools: useHasAny("locks", { labels: HAS_LABELS }), limits: limits.length > 0, queues: useHasAny("queues"), cluster: !isHidden(servers) };
   const offered = Object.entries(TITLES).filter(([other]) => other === view || (hasAny[other] ?? true));
   useEffect(() => {
-    document.title = `${escapeInvisible(name) || TITLES[view]} · Tenure`;
-  }, [view, name]);
+    document.title = `${escapeInvisible(title)} · Tenure`;
+  }, [title]);
   useEffect(() => openOwnZone(me), [me]);
   return html`
     <a class="skip" href="#main" onClick=${skip}>Skip to the content</a>
@@ -83,7 +87,7 @@ function Frame() {
       <${Mark} />
       <nav aria-label="Views">
         ${offered.map(([name, title]) => html`
-          <a href="#/${name}" aria-current=${name === view ? "page" : undefined}>${title}</a>`)}
+          <a href=${viewRoute(name)} aria-current=${name === view ? "page" : undefined}>${title}</a>`)}
       </nav>
       <${Zones} me=${me} groupList=${groupList} />
       <${User} name=${me?.user} />

@@ -2,6 +2,7 @@
 
 import { withParams } from "./ask.js";
 import { html } from "./common/html.js";
+import { lockTitle, viewRoute } from "./common/names.js";
 import { about, count } from "./format.js";
 import { now, useAsk, useLive } from "./live.js";
 import { Empty, Field, LockLink, Pages, Table, Trouble } from "./parts.js";
@@ -32,7 +33,7 @@ export function Sessions({ params }) {
     <h1>Sessions</h1>
     <search class="filters">
       <${Field} label="Client begins with" wide hint="web-" value=${prefix}
-        onText=${(text) => (location.hash = withParams("#/sessions", { prefix: text }))} />
+        onText=${(text) => (location.hash = viewRoute("sessions", { prefix: text }))} />
     </search>
     <${Trouble} told=${told} />
     ${sessions.length > 0 && html`<${Table} label="Sessions" columns=${columns} rows=${sessions} keyOf=${({ session }) => session} />`}
@@ -42,10 +43,11 @@ export function Sessions({ params }) {
     <//>`}`;
 }
 
-function names(locks) {
+function names(all) {
+  const locks = [...new Map(all.map((lock) => [lockTitle(lock), lock])).values()];
   if (!locks.length) return html`<span class="soft">nothing</span>`;
   return html`<span class="names">${locks.slice(0, 3).map((lock) => html`<${LockLink} lock=${lock} />`)}
-    ${locks.length > 3 && html`<span class="soft">and ${locks.length - 3}${locks.length >= 10 ? " or more" : " more"}</span>`}</span>`;
+    ${locks.length > 3 && html`<span class="soft">and ${locks.length - 3}${all.length >= 10 ? " or more" : " more"}</span>`}</span>`;
 }
 
 /// The remaining time until the client must send a keep-alive.

@@ -2,12 +2,12 @@
 
 import { useWidth } from "./common/hooks.js";
 import { escapeInvisible, html } from "./common/html.js";
-import { isIdleWorker, limitRoute, listPairs, reservedText } from "./common/names.js";
+import { describeValues, isIdleWorker, limitRoute, lockTitle, reservedText, shortenName, viewRoute } from "./common/names.js";
 import { LimitLink, WaitTarget } from "./common/widgets.js";
 import { about, count } from "./format.js";
 import { blockedCount, connectedGroups, layOut, partiesOf } from "./graph.js";
 import { now, useAsk, useLive } from "./live.js";
-import { Empty, LockLink, lockRoute, Table, Trouble } from "./parts.js";
+import { ClientName, Empty, LockLink, lockRoute, Table, Trouble } from "./parts.js";
 
 const BOX = { minWidth: 204, height: 42 };
 const ROW_HEIGHT = 50;
@@ -41,7 +41,7 @@ export function Waits() {
         <${Most} parties=${parties} />
         <${Longest} tickets=${tickets} grown=${grown} />
       </div>`}
-    ${workers > 0 && html`<p class="soft">${count(workers, "idle worker waits", "idle workers wait")} for the items of <a href="#/queues">queues</a>.</p>`}`;
+    ${workers > 0 && html`<p class="soft">${count(workers, "idle worker waits", "idle workers wait")} for the items of <a href=${viewRoute("queues")}>queues</a>.</p>`}`;
 }
 
 function Graph({ parties, grown }) {
@@ -115,7 +115,7 @@ function textsOf(parties, grown) {
   const kept = blockedCount(party);
   const how = [wait && !limit && about(party.ms + grown), kept > 0 && `${kept} behind`].filter(Boolean).join(", ");
   const name = others.length ? count(parties.length, "more", "more") : party.name;
-  if (limit) return { name, how, what: `${limit.used} of ${limit.max} in use: ${listPairs(limit.pairs)}`, href: limitRoute(limit.name) };
+  if (limit) return { name, how, what: `${limit.used} of ${limit.max} in use: ${describeValues(limit.pairs)}`, href: limitRoute(limit.name) };
   const awaited = wait?.of.limit;
   if (awaited) return { name, how, what: `wants a permit of ${awaited.name}`, href: limitRoute(awaited.name) };
   const what = wait ? `wants ${describe(wait.lock)}` : `has ${[...party.has].map(describe).join(", ")}`;
@@ -124,7 +124,7 @@ function textsOf(parties, grown) {
 
 function describe(lock) {
   const limit = reservedText(lock, "_limit");
-  return limit ? `a permit of ${limit}` : lock;
+  return limit ? `a permit of ${limit}` : lockTitle(lock);
 }
 
 function Box({ party, name, what, how, href, x, y, width }) {
@@ -133,7 +133,7 @@ function Box({ party, name, what, how, href, x, y, width }) {
       transform="translate(${x + 1} ${y + 1})">
     <title>${name} ${what}, ${how}</title>
     <rect width=${width - 2} height=${BOX.height - 2} rx="6" />
-    <text x=${EDGE} y="17" class="who">${cut(name, room - widthOf(how, FONTS.how) - GAP, FONTS.who)}</text>
+    <text x=${EDGE} y="17" class="who">${cutName(name, room - widthOf(how, FONTS.how) - GAP)}</text>
     <text x=${EDGE + room} y="17" class="how">${how}</text>
     <text x=${EDGE} y="32" class="what">${cut(what, room, FONTS.what)}</text>
   </a>`;
@@ -145,6 +145,8 @@ function widthOf(text, font) {
   pen.font = font;
   return pen.measureText(escapeInvisible(text)).width;
 }
+
+const cutName = (name, width) => shortenName(name, (text) => widthOf(text, FONTS.who) <= width) || cut(name, width, FONTS.who);
 
 /// As much of a text as fits. The end of a name says more than its middle.
 function cut(text, width, font) {
@@ -165,14 +167,14 @@ function cut(text, width, font) {
 
 function linkTo(lock) {
   const limit = reservedText(lock, "_limit");
-  return limit ? html`<span><${LimitLink} name=${limit} pairs=${lock} /></span>` : html`<${LockLink} lock=${lock} />`;
+  return limit ? html`<${LimitLink} name=${limit} pairs=${lock} />` : html`<${LockLink} lock=${lock} />`;
 }
 
 function Most({ parties }) {
   const rows = parties.filter(({ limit }) => !limit).map((party) => ({ ...party, kept: blockedCount(party) })).filter(({ kept }) => kept);
   rows.sort((a, b) => b.kept - a.kept);
   const columns = [
-    ["Client", ({ name }) => name, "main"],
+    ["Client", ({ name }) => html`<${ClientName} name=${name} />`, "main"],
     ["Holds", ({ has }) => html`<span class="names">${[...has].slice(0, 2).map(linkTo)}</span>`],
     ["Blocks", ({ kept }) => html`<strong>${kept}</strong>`, "num"],
   ];
@@ -183,7 +185,7 @@ function Most({ parties }) {
 function Longest({ tickets, grown }) {
   const rows = tickets.toSorted((a, b) => b.waiting_ms - a.waiting_ms).slice(0, LISTED);
   const columns = [
-    ["Client", ({ holder }) => holder, "main"],
+    ["Client", ({ holder }) => html`<${ClientName} name=${holder} />`, "main"],
     ["Lock or limit", (ticket) => html`<${WaitTarget} ticket=${ticket} />`],
     ["Waiting for", ({ waiting_ms: ms }) => about(ms + grown), "num"],
   ];

@@ -3,7 +3,7 @@
 import { number } from "../format.js";
 import { LockLink } from "../parts.js";
 import { html } from "./html.js";
-import { folderRoute, limitRoute, listPairs, prefixPattern } from "./names.js";
+import { describeValues, folderRoute, limitRoute, prefixPattern } from "./names.js";
 
 /** How many names a cell lists. */
 const NAMES_SHOWN = 3;
@@ -34,8 +34,8 @@ export function firstNames(names) {
  * @param {{ name: string, pairs?: string }} props
  */
 export function LimitLink({ name, pairs }) {
-  const values = listPairs(pairs);
-  return html`<a class="name" href=${limitRoute(name)}>${name}</a>${values && html` <code class="soft">${values}</code>`}`;
+  const values = describeValues(pairs);
+  return html`<a class="name" href=${limitRoute(name)} title=${pairs}>${name}${values && ` · ${values}`}</a>`;
 }
 
 /**

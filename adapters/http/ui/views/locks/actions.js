@@ -3,6 +3,7 @@
 import { addressOf } from "../../ask.js";
 import { ActionDialog, sendChange } from "../../common/dialog.js";
 import { html } from "../../common/html.js";
+import { lockTitle } from "../../common/names.js";
 import { about, span } from "../../format.js";
 import { recall, remember } from "../../memory.js";
 
@@ -46,7 +47,7 @@ function ForceDialog({ lock, holder, onClose }) {
   };
   const effect = html`The holder loses the lock at once, with all other locks of the same claim (fence <code>${holder.fence}</code>).
     ${" "}It may still rely on the lock ${howLong(holder.remaining_ms)}: only a storage that checks fences refuses its writes.`;
-  return html`<${ActionDialog} title=${html`Take <span class="name">${lock}</span> from ${holder.holder}?`} effect=${effect}
+  return html`<${ActionDialog} title=${html`Take <span class="name">${lockTitle(lock)}</span> from ${holder.holder}?`} effect=${effect}
       confirmLabel="Take the lock" isGrave dryRun=${{ path, form: { ...grant, reason: DRY_RUN_REASON } }} perform=${perform}
       describeRefusal=${describeGrantRefusal("taken")} whereToCheck="The history of the lock shows whether it was taken." onClose=${onClose}>
     <${CauseInputs} />
@@ -64,7 +65,7 @@ function RevokeDialog({ lock, holder, onClose }) {
   };
   const effect = html`The holder is asked to finish and release the lock (fence <code>${holder.fence}</code>).
     ${" "}The lock ends after the time to finish, or with its current lease if that is later.`;
-  return html`<${ActionDialog} title=${html`Revoke <span class="name">${lock}</span> from ${holder.holder}?`} effect=${effect}
+  return html`<${ActionDialog} title=${html`Revoke <span class="name">${lockTitle(lock)}</span> from ${holder.holder}?`} effect=${effect}
       confirmLabel="Revoke the lock" dryRun=${{ path, form: { ...grant, reason: DRY_RUN_REASON } }} perform=${perform}
       describeRefusal=${describeGrantRefusal("revoked")} whereToCheck="The history of the lock shows whether it was revoked." onClose=${onClose}>
     <${CauseInputs} />

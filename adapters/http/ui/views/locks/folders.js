@@ -4,7 +4,7 @@
 import { withParams } from "../../ask.js";
 import { PAGE_MAX, useAnswer } from "../../common/api.js";
 import { html } from "../../common/html.js";
-import { folderRoute, pathOf, quote } from "../../common/names.js";
+import { folderRoute, pathOf, quote, viewRoute } from "../../common/names.js";
 import { count, number } from "../../format.js";
 import { useState } from "../../vendor/preact.js";
 
@@ -81,7 +81,7 @@ export function Folders({ prefix }) {
  */
 export function FolderTrail({ path }) {
   const folders = [...path.matchAll(/[^/]*\//g)];
-  return html`<nav class="trail" aria-label="Parent folders"><a href="#/locks">Locks</a>
+  return html`<nav class="trail" aria-label="Parent folders"><a href=${viewRoute("locks")}>Locks</a>
     ${folders.map(({ 0: name, index }) => html`<a href=${folderRoute(path.slice(0, index + name.length))}>${name}</a>`)}
   </nav>`;
 }

@@ -4,6 +4,7 @@ import { Silence, withParams } from "../../ask.js";
 import { PAGE_MAX, useAnswer } from "../../common/api.js";
 import { useCursors } from "../../common/hooks.js";
 import { html } from "../../common/html.js";
+import { isPermitClaim } from "../../common/names.js";
 import { about, count, number } from "../../format.js";
 import { Empty, Field, LockLink, Pages, State, Table, Trouble } from "../../parts.js";
 import { useState } from "../../vendor/preact.js";
@@ -80,14 +81,26 @@ function PagedLocks({ params: { prefix, selector, labels, sort } }) {
   };
   const answer = useAnswer(withParams("/v1/locks", { ...filter, sort: order, cursor: cursors.at(-1) }), { read });
   const { body } = answer;
+  const locks = withoutPermitClaims(body?.locks ?? [], selector);
   return html`
     <${Trouble} told=${answer} />
     ${!order && html`<p class="notice">The locks are listed by name, because sorting them took too long. Open a folder, or see the contended ones in <a href="#/waits">Waits</a>.</p>`}
     ${body && html`
-      <${LockTable} locks=${body.locks} elapsedMs=${answer.elapsedMs}>
+      <${LockTable} locks=${locks} elapsedMs=${answer.elapsedMs}>
         ${prefix || selector || labels ? "No lock matches." : "There are no locks with holders or waiting clients."}
       <//>
-      <${Pages} cursors=${cursors} next=${answer.isOld ? undefined : body.cursor} go=${setCursors}>${count(body.locks.length, "lock")}<//>`}`;
+      <${Pages} cursors=${cursors} next=${answer.isOld ? undefined : body.cursor} go=${setCursors}>${count(locks.length, "lock")}<//>`}`;
+}
+
+/**
+ * A job under a limit holds the lock that counts the permits, and one for its own claim. The latter is
+ * listed only if a selector asks for it, or if nothing else is.
+ * @param {Lock[]} locks
+ * @param {string} [selector]
+ */
+function withoutPermitClaims(locks, selector) {
+  const others = locks.filter(({ lock }) => !isPermitClaim(lock));
+  return others.length && !selector?.includes("_limits") ? others : locks;
 }
 
 /** @param {{ params: Params }} props */

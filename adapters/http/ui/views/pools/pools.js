@@ -3,7 +3,7 @@
 import { withParams } from "../../ask.js";
 import { PAGE_MAX, useAnswer } from "../../common/api.js";
 import { html } from "../../common/html.js";
-import { pairsOf } from "../../common/names.js";
+import { describePairs, pairsOf, viewRoute } from "../../common/names.js";
 import { count, number } from "../../format.js";
 import { Empty, Field, Trouble } from "../../parts.js";
 import { Devices } from "./devices.js";
@@ -16,7 +16,7 @@ const LABELS_SHOWN = 12;
 const REFRESH_SECONDS = 5;
 
 /** @param {string} labels */
-const poolRoute = (labels) => withParams("#/pools", { labels });
+const poolRoute = (labels) => viewRoute("pools", { labels });
 
 /** @param {{ params: Params }} props Without `labels` it shows the largest pool. */
 export function Pools({ params }) {
@@ -31,7 +31,7 @@ export function Pools({ params }) {
     </search>
     ${pools.length > 0 && html`<nav class="chips folders" aria-label="Pools">
       ${pools.map(({ label, locks }) => html`<a key=${label} href=${poolRoute(label)} aria-current=${label === labels ? "true" : undefined}>
-        <span class="name">${label}</span> <span class="soft">${answer.body?.cursor ? `${number(locks)}+ devices` : count(locks, "device")}</span>
+        <span class="name">${describePairs(`{${label}}`)}</span> <span class="soft">${answer.body?.cursor ? `${number(locks)}+ devices` : count(locks, "device")}</span>
       </a>`)}
     </nav>`}
     ${labels ? html`<${Devices} key=${labels} labels=${labels} />` : html`
