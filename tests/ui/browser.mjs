@@ -9,12 +9,13 @@ const FLAGS = [`--host-resolver-rules=MAP ${WEBSITE} 127.0.0.1`, "--disable-gpu"
 export const launch = () => chromium.launch({ executablePath: process.env.CHROMIUM, args: FLAGS });
 
 /// A page of the dashboard that hears of events. Whatever its console complains of, or breaks its own policy, is an error. With
-/// `hasClock` the test may let time pass. `initScript` runs before the page's own scripts.
+/// `hasClock` the test may let time pass. `initScript` runs before the page's own scripts. A server with a clock of its own
+/// gives the page its time.
 export async function openPage(browser, server, view, { hasClock, initScript, ...options } = {}) {
   const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, ...options });
   const page = await context.newPage();
   page.errors = [];
-  if (hasClock) await page.clock.install();
+  if (hasClock || server.clock) await page.clock.install({ time: server.clock?.now() });
   if (initScript) await page.addInitScript(initScript);
   page.on("pageerror", (error) => page.errors.push(error.message));
   page.on("console", (message) => {

@@ -12,9 +12,9 @@ const PATIENCE_MS = 30_000;
 
 /// A development server, or several, of which the first gets the requests.
 export class Server {
-  constructor({ port, servers = 1, tls = false, data = mkdtempSync(join(tmpdir(), "tenure-ui-")) }) {
+  constructor({ port, servers = 1, tls = false, env = {}, data = mkdtempSync(join(tmpdir(), "tenure-ui-")) }) {
     const scheme = tls ? "https" : "http";
-    Object.assign(this, { data, port, servers, tls, base: `${scheme}://127.0.0.1:${port}`, pids: {} });
+    Object.assign(this, { data, port, servers, tls, env, base: `${scheme}://127.0.0.1:${port}`, pids: {} });
   }
 
   /// Starts it, or starts it again; ends when it serves. Of several that run, `member` is the one to bring back.
@@ -27,7 +27,7 @@ export class Server {
 
   /// Starts the program with these arguments, and does not wait for it.
   run(args) {
-    const started = spawn(process.env.TENURE, args, { stdio: ["ignore", "pipe", "inherit"] });
+    const started = spawn(process.env.TENURE, args, { stdio: ["ignore", "pipe", "inherit"], env: { ...process.env, ...this.env } });
     createInterface(started.stdout).on("line", (line) => {
       const [, id, pid] = line.match(/^ +server (\d+) +pid (\d+)/) ?? [];
       if (id) this.pids[id] = Number(pid);
