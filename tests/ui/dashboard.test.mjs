@@ -147,7 +147,9 @@ onPage("force-unlock takes the lock that was seen, by keyboard alone", "locks?pr
   await goTo("button", "Take the lock");
   await page.keyboard.press("Enter");
   await page.getByText("Taken. host-7 may still rely on it for ever.").waitFor();
+  assert.equal(await page.evaluate(() => document.activeElement.textContent), "Close");
   await page.keyboard.press("Enter");
+  await page.locator("dialog").waitFor({ state: "detached" });
   await page.getByText("host-7 burnt down").waitFor();
   assert.equal((await server.ask("GET", "/v1/locks/stuck")).state, "free");
 });

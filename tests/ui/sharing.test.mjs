@@ -70,14 +70,14 @@ test("a pool shows its free, taken and broken devices, and follows their changes
   await expectCounts(1, 2, 1);
   await row("Devices", /^dev\/1 free$/).waitFor();
   await row("Devices", /^dev\/2 taken debugging \(owner ann\) .*\d\d:\d\d:\d\d in [12] h$/).waitFor();
-  await row("Devices", 'dev/3 broken broken="screen"').waitFor();
+  await row("Devices", "dev/3 broken broken=screen").waitFor();
 
   await write("dev/4", { taints: "broken=battery" });
-  await row("Devices", 'dev/4 broken job-7 it is released broken="battery"').waitFor();
+  await row("Devices", "dev/4 broken job-7 it is released broken=battery").waitFor();
   await write("dev/3", { taints: "" });
   await expectCounts(2, 1, 1);
   await freeze("dev/", "moving=lab");
-  await row("Devices", 'dev/1 broken moving="lab" on dev/*').waitFor();
+  await row("Devices", "dev/1 broken moving=lab on dev/*").waitFor();
   await freeze("dev/", "");
 
   await page.getByRole("link", { name: 'kind=ios 1 device' }).click();
@@ -96,7 +96,7 @@ test("the overview shows a freeze until it is lifted", async () => {
   await freeze("deploy/", 'freeze="release week"');
   await row("Freezes", 'deploy/* freeze="release week"').waitFor();
   await freeze("*", "incident=42");
-  await row("Freezes", /^\* incident="42"$/).waitFor();
+  await row("Freezes", /^\* incident=42$/).waitFor();
   for (const prefix of ["*", "deploy/"]) await freeze(prefix, "");
   await page.getByRole("heading", { name: "Freezes" }).waitFor({ state: "detached" });
 });
@@ -109,7 +109,7 @@ test("a user with narrow rights sees the freezes of its own locks, without an er
     const own = await openPage(browser, server, "", { extraHTTPHeaders: await addUser(name, ...rights) });
     await own.locator(".summary").waitFor();
     await table("Freezes", own).waitFor();
-    assert.deepEqual(await table("Freezes", own).getByRole("cell").allTextContents(), ["ship/*", 'freeze="audit"'], name);
+    assert.deepEqual(await table("Freezes", own).getByRole("cell").allTextContents(), ["ship/*", "freeze=audit"], name);
     assert.equal(await own.getByRole("alert").count(), 0, name);
     assert.deepEqual(own.errors, []);
     await own.context().close();
@@ -132,7 +132,7 @@ test("a lock shows the taints of its prefix, and the waiting clients that they h
   await row("Queue", "nightly held back by a taint").waitFor();
   await row("Queue", /hotfix exclusive/).waitFor();
   await page.getByText('This lock has the taints of release/*: freeze="audit".').getByRole("link").click();
-  await row("Locks", 'release/prod held running tainted: freeze="audit" on release/*').waitFor();
+  await row("Locks", "release/prod held running tainted: freeze=audit on release/*").waitFor();
   await freeze("release/", "");
   await row("Locks", /^release\/prod held running \d/).waitFor();
 });

@@ -1,4 +1,4 @@
-// The locks of a shop on a busy afternoon: what the pictures in docs/ui show.
+// The locks of a shop on a busy afternoon, without a past.
 
 export async function open(server) {
   const long = { ttl: "24h" };
@@ -73,16 +73,4 @@ async function crowd(server) {
   for (let run = 15; run < 27; run++) await server.wait("deploy/storefront", { holder: `ci-runner-${run}` });
   await server.wait("stock/perth", { holder: "warehouse-ui" });
   await server.wait("gpu/3", { holder: "notebook-ines" });
-}
-
-/// Some minutes of ordinary business, faster than it was: takes locks and gives them back until it is stopped.
-export async function trade(server, isOver) {
-  for (let at = 0; !isOver(); at++) {
-    const lock = `cart/${1000 + at}`;
-    const holder = `web-${(at % 5) + 1}`;
-    const taken = await server.take(lock, { holder, ttl: "30s" });
-    if (at % 3 === 0) await server.wait(lock, { holder: `web-${((at + 2) % 5) + 1}`, wait: "2s" });
-    await new Promise((go) => setTimeout(go, 60 + 50 * Math.abs(Math.sin(at / 15)) * (at % 7)));
-    await server.ask("DELETE", `/v1/locks/${encodeURIComponent(lock)}`, {}, { "lock-token": taken.token });
-  }
 }

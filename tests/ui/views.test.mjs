@@ -218,7 +218,8 @@ test("the overview names long waits with their blockers, full limits and failed 
   await row("Long waits", /^db\/orders\/migrate schema-bot@ops-2 .* order-api-1 2$/).waitFor();
   await expectRows("Full limits", ["builds-per-repo · storefront", "builds-per-repo · payments"]);
   await page.getByText("No problems. Server 1 leads.").waitFor();
-  assert.deepEqual(await page.locator("main > section h2").allTextContents(), ["Long waits", "Full limits", "Failed items", "Servers"]);
+  await table("Items without a worker").waitFor();
+  assert.deepEqual(await page.locator("main > section h2").allTextContents(), ["Long waits", "Full limits", "Failed items", "Items without a worker", "Elections", "Servers"]);
   await row("Failed items", "mails 550 mailbox full mailer-1, exit status 3 2").getByRole("link").click();
   await expectRows("Items", ['to="ann"', 'to="omar"']);
 });
@@ -290,7 +291,7 @@ test("axe finds nothing serious, and nothing is wider than a phone", async () =>
   }
 });
 
-test("a user lands in its own zone, where a large folder hides no other and the search states its bound", async () => {
+test("a user lands in its own zone, where a large folder hides no other and the search covers all locks", async () => {
   await server.ask("PUT", "/v1/zones/large");
   const take = async (locks) => {
     const body = JSON.stringify({ all: locks.map((lock) => ({ lock })), ttl: "1h" });
@@ -304,8 +305,6 @@ test("a user lands in its own zone, where a large folder hides no other and the 
   await folders(own).getByRole("link", { name: /^cart\/ [\d,]+\+ locks$/ }).waitFor();
   await folders(own).getByRole("link", { name: "stock/ 2" }).waitFor();
   await own.getByLabel("Name or holder").fill("perth");
-  await own.getByText(/^Only the first [\d,]+ locks were searched/).waitFor();
-  await own.getByLabel("Begins with").fill("stock/");
   await expectRows("Locks", ["stock/perth"], own);
   assert.equal(await own.getByRole("alert").count(), 0);
   assert.deepEqual(own.errors, []);

@@ -5,6 +5,7 @@ import { Cluster } from "./cluster.js";
 import { isHidden, PAGE_MAX } from "./common/api.js";
 import { escapeInvisible, html } from "./common/html.js";
 import { lockTitle, setKnownLimits, viewRoute } from "./common/names.js";
+import { Tabs } from "./common/tabs.js";
 import { Events } from "./events.js";
 import { time } from "./format.js";
 import { History } from "./history/views.js";
@@ -24,7 +25,7 @@ import { Waits } from "./waits.js";
 import { Limits, Queues, useHasAny } from "./work.js";
 
 const VIEWS = { overview: Overview, locks: Locks, pools: Pools, history: History, waits: Waits, limits: Limits, queues: Queues, sessions: Sessions, events: Events, cluster: Cluster };
-const TITLES = { overview: "Overview", locks: "Locks", pools: "Pools", history: "History", waits: "Waits", limits: "Limits", queues: "Queues", sessions: "Sessions", events: "Events", cluster: "Cluster" };
+const TITLES = { overview: "Overview", locks: "Locks", history: "History", waits: "Waits", pools: "Pools", limits: "Limits", queues: "Queues", sessions: "Sessions", events: "Events", cluster: "Cluster" };
 /// The pages of one lock, limit or queue, by the view that lists them.
 const DETAILS = { locks: Lock, limits: Limit, queues: Queue };
 
@@ -62,7 +63,7 @@ function App() {
   return html`<header><${Mark} /><${Colours} /></header><${Login} why=${stranger.why} />`;
 }
 
-const Mark = () => html`<a class="mark" href="#/overview"><img src="/ui/mark.svg" alt="" width="26" height="26" />Tenure</a>`;
+const Mark = () => html`<a class="mark" href=${viewRoute("overview")}><img src="/ui/mark.svg" alt="" width="26" height="26" />Tenure</a>`;
 
 function Frame() {
   const { view, name, params } = usePlace();
@@ -85,10 +86,7 @@ function Frame() {
     <a class="skip" href="#main" onClick=${skip}>Skip to the content</a>
     <header>
       <${Mark} />
-      <nav aria-label="Views">
-        ${offered.map(([name, title]) => html`
-          <a href=${viewRoute(name)} aria-current=${name === view ? "page" : undefined}>${title}</a>`)}
-      </nav>
+      <${Tabs} views=${offered} current=${view} />
       <${Zones} me=${me} groupList=${groupList} />
       <${User} name=${me?.user} />
       <${Pulse} />

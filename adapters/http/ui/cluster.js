@@ -1,6 +1,7 @@
 // The status of the servers. Problems come first, in words.
 
 import { html } from "./common/html.js";
+import { viewRoute } from "./common/names.js";
 import { Figures } from "./common/widgets.js";
 import { about, bytes, count, number } from "./format.js";
 import { useLive } from "./live.js";
@@ -23,15 +24,15 @@ export function Cluster({ servers: told, groups }) {
   const { servers, leader, best, wrong } = assess(told.body);
   const columns = [
     ["Server", (server) => html`<a class="name" href="//${server.http}/ui${location.search}">${server.id}</a> <span class="soft">${server.location || server.http}</span>`, "main"],
-    ["State", stateOf, "bare"],
+    ["State", stateOf, "bare corner"],
     ["Behind", ({ status }) => amount(status.applied, () => behind(status, best)), "num"],
-    ["Configuration", ({ status }) => amount(status.change, number), "num"],
-    ["Elections won", ({ status }) => amount(status.elections_won, number), "num"],
-    ["Syncs", ({ status }) => amount(status.syncs, number), "num"],
+    ["Configuration", ({ status }) => amount(status.change, number), "num minor"],
+    ["Elections won", ({ status }) => amount(status.elections_won, number), "num minor"],
+    ["Syncs", ({ status }) => amount(status.syncs, number), "num minor"],
     ["Mean sync", ({ status }) => amount(status.sync_ms, (ms) => `${ms.toFixed(1)} ms`), "num"],
-    ["Log", ({ status }) => amount(status.disk?.log_bytes, bytes), "num"],
+    ["Log", ({ status }) => amount(status.disk?.log_bytes, bytes), "num minor"],
     ["Free disk", ({ status }) => amount(status.disk?.free_bytes, bytes), "num"],
-    ["Clock", ({ status }) => amount(status.clock_ms, () => offset(status, best)), "num"],
+    ["Clock", ({ status }) => amount(status.clock_ms, () => offset(status, best)), "num minor"],
     ["Uptime", ({ status }) => amount(status.uptime_ms, about), "num"],
   ];
   return html`
@@ -53,7 +54,7 @@ export function ServerHealth({ told }) {
   return html`
     <${Verdict} wrong=${wrong} leader=${leader} servers=${servers} />
     <nav class="chips servers" aria-label="Servers">
-      ${servers.map((server) => html`<a href="#/cluster">Server ${server.id} ${stateOf(server)}</a>`)}
+      ${servers.map((server) => html`<a href=${viewRoute("cluster")}>Server ${server.id} ${stateOf(server)}</a>`)}
     </nav>`;
 }
 

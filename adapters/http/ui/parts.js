@@ -1,23 +1,22 @@
 // Components that several views use. All text goes through `html`, which never reads it as markup.
 
 import { html } from "./common/html.js";
-import { lockTitle, shortenName, splitWords, viewRoute } from "./common/names.js";
+import { lockTitle, SHORT_NAME, shortenPath, splitWords, viewRoute } from "./common/names.js";
 import { useEffect, useRef, useState } from "./vendor/preact.js";
 
 /// How long after the last key a search starts.
 const TYPING_MS = 250;
-/// A name up to this length fits into any column.
-const SHORT_NAME = 32;
 
 export const lockRoute = (lock) => viewRoute(`lock/${encodeURIComponent(lock)}`);
 
 /// A name that wraps at its separators if it is long.
 export const Name = ({ name }) => (name.length > SHORT_NAME ? splitWords(name).map((word) => html`${word}<wbr />`) : html`${name}`);
 
-/// The name of a client in a list. A long URL or path loses its first folders.
+/// The name of a client in a list, with its whole name as the title. A note in parentheses after it stays.
 export function ClientName({ name }) {
-  const short = /^\S+\/\S+$/.test(name) && shortenName(name, (text) => text.length <= SHORT_NAME);
-  return short && short !== name ? html`<span class="whole" title=${name}>${short}</span>` : html`<${Name} name=${name} />`;
+  const [, path = "", note] = name.match(/^(\S+)( \(.*\))?$/) ?? [];
+  const short = shortenPath(path);
+  return short === path ? html`<${Name} name=${name} />` : html`<span class="whole" title=${path}>${short}</span>${note}`;
 }
 
 export const LockLink = ({ lock }) => html`<a class="name" href=${lockRoute(lock)} title=${lock}><${Name} name=${lockTitle(lock)} /></a>`;

@@ -3,9 +3,10 @@
 import { withParams } from "./ask.js";
 import { html } from "./common/html.js";
 import { lockTitle, viewRoute } from "./common/names.js";
+import { Meter } from "./common/widgets.js";
 import { about, count } from "./format.js";
 import { now, useAsk, useLive } from "./live.js";
-import { Empty, Field, LockLink, Pages, Table, Trouble } from "./parts.js";
+import { Empty, Field, LockLink, Name, Pages, Table, Trouble } from "./parts.js";
 import { useState } from "./vendor/preact.js";
 
 const PAGE = 100;
@@ -23,11 +24,11 @@ export function Sessions({ params }) {
   const grown = now() - told.at;
   const left = ({ remaining_ms: ms }) => Math.max(0, ms - grown);
   const columns = [
-    ["Client", ({ identifier, session }) => html`<span title=${session}>${identifier || html`<code>…${session.slice(-8)}</code>`}</span>`, "main"],
+    ["Client", ({ identifier, session }) => html`<span title=${session}>${identifier ? html`<${Name} name=${identifier} />` : html`<code>…${session.slice(-8)}</code>`}</span>`, "main"],
     ["Holds", ({ locks }) => names(locks)],
-    ["Waits for", ({ tickets: own }) => names(own.flatMap((ticket) => locksOf.get(ticket) ?? [`ticket ${ticket}`]))],
-    ["Last heard", ({ last_heard_ms: ms }) => (ms === undefined ? "unknown" : `${about(ms + grown)} ago`), "num"],
-    ["Ends in", (session) => html`<${Left} ms=${left(session)} of=${session.ttl_ms} />`, "num"],
+    ["Waits for", ({ tickets: own }) => own.length > 0 && names(own.flatMap((ticket) => locksOf.get(ticket) ?? [`ticket ${ticket}`]))],
+    ["Last heard", ({ last_heard_ms: ms }) => (ms === undefined ? "unknown" : `${about(ms + grown)} ago`), "num minor"],
+    ["Ends in", (session) => html`<${Left} ms=${left(session)} of=${session.ttl_ms} />`, "num bare corner time-left"],
   ];
   return html`
     <h1>Sessions</h1>
@@ -52,5 +53,5 @@ function names(all) {
 
 /// The remaining time until the client must send a keep-alive.
 function Left({ ms, of }) {
-  return html`${about(ms)} <meter min="0" max=${of} low=${of / 4} value=${ms} aria-label="time left"></meter>`;
+  return html`${about(ms)}<${Meter} value=${ms} max=${of} isWarning=${ms < of / 4} />`;
 }

@@ -1,13 +1,14 @@
 // Which clients wait for others.
 
+import { useClaims } from "./common/claims.js";
 import { useWidth } from "./common/hooks.js";
 import { escapeInvisible, html } from "./common/html.js";
-import { describeValues, isIdleWorker, limitRoute, lockTitle, reservedText, shortenName, viewRoute } from "./common/names.js";
+import { describeValues, limitRoute, lockTitle, reservedText, shortenName, shortenPath, viewRoute } from "./common/names.js";
 import { LimitLink, WaitTarget } from "./common/widgets.js";
 import { about, count } from "./format.js";
 import { blockedCount, connectedGroups, layOut, partiesOf } from "./graph.js";
-import { now, useAsk, useLive } from "./live.js";
 import { ClientName, Empty, LockLink, lockRoute, Table, Trouble } from "./parts.js";
+import { Elections, findElections } from "./views/elections.js";
 
 const BOX = { minWidth: 204, height: 42 };
 const ROW_HEIGHT = 50;
@@ -22,25 +23,23 @@ const FONTS = { who: "550 12.5px system-ui", how: "12.5px system-ui", what: `11p
 const LISTED = 8;
 
 export function Waits() {
-  useLive();
-  const told = useAsk("/v1/tickets?limit=1000");
-  const all = told.body?.tickets ?? [];
-  const tickets = all.filter((ticket) => !isIdleWorker(ticket));
-  const workers = all.length - tickets.length;
+  const told = useClaims();
+  const { blocked: tickets = [], standbys = [], idleWorkers: workers = 0, hasMore } = told.body ?? {};
   // A client to which its locks are offered waits for no other.
   const parties = partiesOf(tickets).filter(({ waits, keeps }) => waits.length || keeps.size);
-  const grown = now() - told.at;
+  const grown = told.elapsedMs;
   return html`
     <h1>Waits</h1>
     <${Trouble} told=${told} />
-    ${told.body && !tickets.length && html`<${Empty}>No client waits.<//>`}
+    ${told.body && !tickets.length && html`<${Empty}>${standbys.length ? "Only standbys wait." : "No client waits."}<//>`}
     ${tickets.length > 0 && html`
-      <p class="verdict">${count(tickets.length, "claim waits", "claims wait")}${told.body.cursor ? " or more: these are the oldest" : ""}.</p>
+      <p class="verdict">${count(tickets.length, "claim waits", "claims wait")}${hasMore ? " or more: these are the oldest" : ""}.</p>
       ${parties.length > 0 && html`<${Graph} parties=${parties} grown=${grown} />`}
       <div class="beside">
         <${Most} parties=${parties} />
         <${Longest} tickets=${tickets} grown=${grown} />
       </div>`}
+    ${standbys.length > 0 && html`<section><h2>Elections</h2><${Elections} elections=${findElections(standbys)} /></section>`}
     ${workers > 0 && html`<p class="soft">${count(workers, "idle worker waits", "idle workers wait")} for the items of <a href=${viewRoute("queues")}>queues</a>.</p>`}`;
 }
 
@@ -79,7 +78,7 @@ function arrangeInColumns(boxes, texts, width) {
   const wanted = Array(Math.max(...boxes.map(({ column }) => column)) + 1).fill(0);
   for (const box of boxes) {
     const { name, what, how } = texts.get(box);
-    const text = Math.max(widthOf(name, FONTS.who) + GAP + widthOf(how, FONTS.how), widthOf(what, FONTS.what));
+    const text = Math.max(widthOf(shortenPath(name), FONTS.who) + GAP + widthOf(how, FONTS.how), widthOf(what, FONTS.what));
     // In steps, so that the boxes stay in place while their times grow.
     wanted[box.column] = Math.max(wanted[box.column], Math.ceil((text + 2 * EDGE + 2 - BOX.minWidth) / 40) * 40);
   }
@@ -133,7 +132,7 @@ function Box({ party, name, what, how, href, x, y, width }) {
       transform="translate(${x + 1} ${y + 1})">
     <title>${name} ${what}, ${how}</title>
     <rect width=${width - 2} height=${BOX.height - 2} rx="6" />
-    <text x=${EDGE} y="17" class="who">${cutName(name, room - widthOf(how, FONTS.how) - GAP)}</text>
+    <text x=${EDGE} y="17" class="who">${cutName(shortenPath(name), room - widthOf(how, FONTS.how) - GAP)}</text>
     <text x=${EDGE + room} y="17" class="how">${how}</text>
     <text x=${EDGE} y="32" class="what">${cut(what, room, FONTS.what)}</text>
   </a>`;
@@ -176,7 +175,7 @@ function Most({ parties }) {
   const columns = [
     ["Client", ({ name }) => html`<${ClientName} name=${name} />`, "main"],
     ["Holds", ({ has }) => html`<span class="names">${[...has].slice(0, 2).map(linkTo)}</span>`],
-    ["Blocks", ({ kept }) => html`<strong>${kept}</strong>`, "num"],
+    ["Blocks", ({ kept }) => html`<strong>${kept}</strong>`, "num corner"],
   ];
   return html`<section><h2>Most blocking clients</h2>
     <${Table} label="Most blocking clients" columns=${columns} rows=${rows.slice(0, LISTED)} keyOf=${({ id }) => id} /></section>`;
@@ -186,8 +185,8 @@ function Longest({ tickets, grown }) {
   const rows = tickets.toSorted((a, b) => b.waiting_ms - a.waiting_ms).slice(0, LISTED);
   const columns = [
     ["Client", ({ holder }) => html`<${ClientName} name=${holder} />`, "main"],
-    ["Lock or limit", (ticket) => html`<${WaitTarget} ticket=${ticket} />`],
-    ["Waiting for", ({ waiting_ms: ms }) => about(ms + grown), "num"],
+    ["Lock or limit", (ticket) => html`<${WaitTarget} ticket=${ticket} />`, "bare"],
+    ["Waiting for", ({ waiting_ms: ms }) => about(ms + grown), "num bare corner"],
   ];
   return html`<section><h2>Longest waits</h2>
     <${Table} label="Longest waits" columns=${columns} rows=${rows} keyOf=${({ ticket }) => ticket} /></section>`;

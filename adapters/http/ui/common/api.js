@@ -12,7 +12,7 @@ import { now, useAsk, useLive } from "../live.js";
  * @typedef {{
  *   lock: string, state: string, holders: Holder[], waiters: Waiter[], waiting: number,
  *   lost?: (Mode & { holder: string, lock_delay_remaining_ms: number })[],
- *   written?: { labels?: string, taints?: string }, tainted_prefix?: TaintedPrefix,
+ *   written?: { value?: string, fence?: number, labels?: string, taints?: string }, tainted_prefix?: TaintedPrefix,
  * }} Lock
  * @typedef {{ locks: Lock[], cursor?: string }} LockPage
  *
@@ -28,7 +28,7 @@ import { now, useAsk, useLive } from "../live.js";
  * }} Limit
  * @typedef {{ limits: Limit[], cursor?: string }} LimitPage
  *
- * @typedef {{ queue: string, depth: number, taken: number, failed: number, workers: number, oldest_ms: number | null }} Queue
+ * @typedef {{ queue: string, depth: number, ready: number, taken: number, failed: number, workers: number, oldest_ms: number | null }} Queue
  * @typedef {{ queues: Queue[], cursor?: string }} QueuePage
  * @typedef {{
  *   item: string, queue: string, channel?: string, state: string, data?: string, data_hex?: string,
@@ -50,7 +50,9 @@ import { now, useAsk, useLive } from "../live.js";
  */
 
 /**
- * A column of a `Table`: its title, its content for a row, and its classes.
+ * A column of a `Table`: its title, its content for a row, and its classes. On a phone, `main` and `corner`
+ * stand on the first line of a row, `fill` takes the rest of the second, `bare` has no title, and
+ * `minor` is left out.
  * @template Row
  * @typedef {[string, (row: Row) => unknown, string?] | false} Column
  */

@@ -2,7 +2,7 @@
 // sends it once, and shows the result.
 
 import { ask, Silence } from "../ask.js";
-import { useEffect, useRef, useState } from "../vendor/preact.js";
+import { useEffect, useLayoutEffect, useRef, useState } from "../vendor/preact.js";
 import { html } from "./html.js";
 
 /**
@@ -70,6 +70,10 @@ export function ActionDialog({ title, effect, children, confirmLabel, dismissLab
     dialog.current?.showModal();
     findObstacle(dryRun).then((obstacle) => (obstacle ? showProblem(obstacle) : setStage("ready")));
   }, []);
+  useLayoutEffect(() => {
+    // The control that had the focus is gone, or was disabled while the change was sent.
+    if (result || (inputError && stage === "ready")) /** @type {HTMLElement | null | undefined} */ (dialog.current?.querySelector("input, button"))?.focus();
+  }, [result, inputError, stage]);
   /** @param {SubmitEvent & { target: HTMLFormElement }} event */
   const submit = async (event) => {
     event.preventDefault();
@@ -97,7 +101,7 @@ export function ActionDialog({ title, effect, children, confirmLabel, dismissLab
   };
   return html`<dialog ref=${dialog} aria-labelledby="dialog-title" onClose=${onClosed}>
     <h2 id="dialog-title">${title}</h2>
-    ${result ? html`<p role="status">${result}</p><p class="acts"><button ref=${focus} onClick=${close}>Close</button></p>` : html`
+    ${result ? html`<p role="status">${result}</p><p class="acts"><button onClick=${close}>Close</button></p>` : html`
       <form onSubmit=${submit}>
         <p>${stage === "checking" ? "Checking the effect …" : effect}</p>
         ${children}
@@ -109,10 +113,3 @@ export function ActionDialog({ title, effect, children, confirmLabel, dismissLab
       </form>`}
   </dialog>`;
 }
-
-/**
- * The button that had the focus is gone. Without this the keyboard would start at the top of the
- * page.
- * @param {HTMLElement | null} button
- */
-const focus = (button) => button?.focus();

@@ -9,6 +9,8 @@ const PAIR = new RegExp(String.raw`(${QUOTED}|[^\s{,="]+)=(${QUOTED}|[^,}]+)`, "
 const GROUP_TERM = new RegExp(String.raw`(${QUOTED}|[^\s,="]+)(?:=(${QUOTED}|[^,]+))?`, "gs");
 /** The pairs by which the server encodes limits, queues and freezes. */
 const RESERVED_NAMES = ["_limit", "_limits", "_queue", "_take", "_selector", "_prefix"];
+/** A name up to this length fits into any column. */
+export const SHORT_NAME = 32;
 const RANGE_PARAMS = ["from", "to", "at"];
 
 /**
@@ -174,6 +176,15 @@ export function shortenName(name, fits, prefix = "") {
   const withoutMiddle = heads.slice(1).map((head) => `${head}…${heads[0].at(-1)}${lastWord}`);
   const withoutEnd = heads.map((head) => `${head.slice(0, -1)}…`);
   return [rest, ...tails, last, ...withoutMiddle, ...withoutEnd].find(fits) ?? "";
+}
+
+/**
+ * A long URL or path without its first folders. Other names stay as they are.
+ * @param {string} name
+ */
+export function shortenPath(name) {
+  const isLongPath = name.length > SHORT_NAME && /^\S+\/\S+$/.test(name);
+  return (isLongPath && shortenName(name, (text) => text.length <= SHORT_NAME - 2)) || name;
 }
 
 /**

@@ -1,32 +1,55 @@
 // Small components of the views of locks, limits and queues.
 
 import { number } from "../format.js";
-import { LockLink } from "../parts.js";
+import { ClientName, LockLink } from "../parts.js";
 import { html } from "./html.js";
-import { describeValues, folderRoute, limitRoute, prefixPattern } from "./names.js";
+import { describeValues, folderRoute, limitRoute, prefixPattern, sharedPrefix } from "./names.js";
 
 /** How many names a cell lists. */
 const NAMES_SHOWN = 3;
 
-/** @param {{ figures: [title: string, value: unknown][] }} props */
+/**
+ * @typedef {"warning" | "danger"} Tone
+ * @typedef {[title: string, value: unknown, detail?: unknown, options?: { tone?: Tone | false, href?: string }]} Figure
+ */
+
+/** @param {{ figures: (Figure | false | undefined)[] }} props */
 export const Figures = ({ figures }) => html`<dl class="figures">
-  ${figures.map(([title, value]) => html`<div><dt>${title}</dt><dd>${value}</dd></div>`)}
+  ${figures.filter((figure) => !!figure).map(([title, value, detail, { tone, href } = {}]) => html`<div>
+    <dt>${href ? html`<a href=${href}>${title}</a>` : title}</dt>
+    <dd class="value ${tone || ""}">${value}</dd>
+    ${detail && html`<dd>${detail}</dd>`}
+  </div>`)}
 </dl>`;
+
+/**
+ * A bar that illustrates the numbers beside it.
+ * @param {{ value: number, max: number, isWarning: boolean }} props
+ */
+export const Meter = ({ value, max, isWarning }) => html`<span class=${isWarning ? "meter warning" : "meter"}>
+  <i style=${{ width: `${Math.min(100, (100 * value) / Math.max(1, max))}%` }}></i>
+</span>`;
 
 /**
  * A number that stands out unless it is zero.
  * @param {number} value
+ * @param {Tone} [tone]
  */
-export const emphasized = (value) => (value ? html`<strong>${number(value)}</strong>` : 0);
+export const emphasized = (value, tone) => (value ? html`<strong class=${tone}>${number(value)}</strong>` : 0);
 
 /**
- * The first names of a list, each once.
+ * The first clients of a list, each once.
  * @param {string[]} names
  */
 export function firstNames(names) {
   const distinct = [...new Set(names)];
-  const others = distinct.length - NAMES_SHOWN;
-  return `${distinct.slice(0, NAMES_SHOWN).join(", ")}${others > 0 ? ` and ${others} more` : ""}`;
+  const shown = distinct.slice(0, NAMES_SHOWN);
+  const prefix = sharedPrefix(shown);
+  const others = distinct.length - shown.length;
+  const list = shown.map((name, index) => (index && prefix
+    ? html`, <span title=${name}>…/${name.slice(prefix.length)}</span>`
+    : html`${index > 0 && ", "}<${ClientName} name=${name} />`));
+  return html`${list}${others > 0 && ` and ${others} more`}`;
 }
 
 /**

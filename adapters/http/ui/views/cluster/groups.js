@@ -2,6 +2,7 @@
 
 import { zone } from "../../ask.js";
 import { html } from "../../common/html.js";
+import { viewRoute } from "../../common/names.js";
 import { State, Table } from "../../parts.js";
 
 /**
@@ -46,7 +47,7 @@ export const otherOwner = (groups) => (groups?.owner?.own ? undefined : groups?.
 export function OwnerNote({ groups }) {
   const owner = otherOwner(groups);
   if (!owner) return null;
-  return html`<p class="footnote">The zone ${zone} belongs to group ${owner.name}. <a href="#/cluster">Cluster</a> lists its servers.</p>`;
+  return html`<p class="footnote">The zone ${zone} belongs to group ${owner.name}. <a href=${viewRoute("cluster")}>Cluster</a> lists its servers.</p>`;
 }
 
 /** @param {{ groups: Groups }} props */

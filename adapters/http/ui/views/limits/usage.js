@@ -5,7 +5,7 @@ import { withParams } from "../../ask.js";
 import { PAGE_MAX, POLL_SECONDS, useAnswer } from "../../common/api.js";
 import { html } from "../../common/html.js";
 import { listPairs, reservedText } from "../../common/names.js";
-import { emphasized, firstNames, LimitLink } from "../../common/widgets.js";
+import { emphasized, firstNames, LimitLink, Meter } from "../../common/widgets.js";
 import { number } from "../../format.js";
 import { lockRoute, Table } from "../../parts.js";
 import { holderName } from "../locks/describe.js";
@@ -91,9 +91,9 @@ export function UsageTable({ label, values, limit }) {
   /** @type {Column<Usage>[]} */
   const columns = [
     [limit ? "Value" : "Limit", title, "main"],
-    ["In use", (usage) => html`<${UsageBar} usage=${usage} />`, "usage"],
-    ["Waiting", ({ waiting }) => emphasized(waiting), "num"],
-    ["Holders", ({ holders }) => firstNames(holders)],
+    ["In use", (usage) => html`<${UsageBar} usage=${usage} />`, "usage bare"],
+    ["Waiting", ({ waiting }) => emphasized(waiting, "warning"), "num corner"],
+    ["Holders", ({ holders }) => firstNames(holders), limit ? "bare" : "minor"],
   ];
   return html`<${Table} label=${label} columns=${columns} rows=${values} keyOf=${(/** @type {Usage} */ { lock }) => lock} />`;
 }
@@ -102,5 +102,5 @@ export function UsageTable({ label, values, limit }) {
 function UsageBar({ usage }) {
   const { used, max } = usage;
   if (max === null) return number(used);
-  return html`<meter class=${isFull(usage) ? "full" : ""} max=${max} value=${used} aria-hidden="true"></meter>${number(used)} of ${describeMaximum(usage)}`;
+  return html`<${Meter} value=${used} max=${max} isWarning=${usage.waiting > 0} />${number(used)} of ${describeMaximum(usage)}`;
 }

@@ -1,8 +1,10 @@
 // The holders, the taints and the queue of a lock, as the cells of a table show them.
 
+import { isElection } from "../../common/claims.js";
 import { html } from "../../common/html.js";
-import { isWorkersLock, listPairs, prefixPattern } from "../../common/names.js";
+import { describePairs, isWorkersLock, prefixPattern } from "../../common/names.js";
 import { about, count, number, sharing } from "../../format.js";
+import { ClientName } from "../../parts.js";
 
 /** @import { Holder, Lock } from "../../common/api.js" */
 
@@ -11,9 +13,12 @@ import { about, count, number, sharing } from "../../format.js";
  * name of the holder is left out.
  * @param {Holder} holder
  */
-export function holderName({ holder, user, owner }) {
+export const holderName = (holder) => `${holder.holder}${describeAccounts(holder)}`;
+
+/** @param {Holder} holder */
+function describeAccounts({ holder, user, owner }) {
   const names = [user && user !== holder && `user ${user}`, owner && `owner ${owner}`].filter(Boolean);
-  return names.length ? `${holder} (${names.join(", ")})` : holder;
+  return names.length ? ` (${names.join(", ")})` : "";
 }
 
 /**
@@ -33,7 +38,9 @@ export function describeHolders({ state, holders, waiters, lost = [] }, elapsedM
     state === "delayed" && `${lost[0].holder} held it; free in ${about(Math.max(0, lost[0].lock_delay_remaining_ms - elapsedMs))}`,
     note,
   ].filter(Boolean);
-  const name = first ? holderName(first) : state !== "free" && html`<span class="soft">none:</span>`;
+  const name = first
+    ? html`<${ClientName} name=${first.holder} /><span class="soft">${describeAccounts(first)}</span>`
+    : state !== "free" && html`<span class="soft">none:</span>`;
   return html`${name}${notes.length > 0 && html` <span class="soft">${notes.join(", ")}</span>`}`;
 }
 
@@ -42,7 +49,7 @@ export function describeHolders({ state, holders, waiters, lost = [] }, elapsedM
  * @param {Lock} lock
  */
 export function describeTaints({ written, tainted_prefix: inherited }) {
-  return [listPairs(written?.taints), inherited && `${listPairs(inherited.taints)} on ${prefixPattern(inherited.prefix)}`].filter(Boolean).join(", ");
+  return [describePairs(written?.taints), inherited && `${describePairs(inherited.taints)} on ${prefixPattern(inherited.prefix)}`].filter(Boolean).join(", ");
 }
 
 /**
@@ -56,9 +63,11 @@ export const timeLeft = ({ remaining_ms: left }, elapsedMs) => (left === null ? 
  * @param {Lock} lock
  * @param {number} elapsedMs
  */
-export function describeQueue({ lock, waiting, waiters: [first] }, elapsedMs) {
+export function describeQueue(lock, elapsedMs) {
+  const { waiting, waiters: [first] } = lock;
   if (!waiting) return null;
-  if (isWorkersLock(lock)) return html`<span class="soft">${count(waiting, "idle worker")}</span>`;
-  return html`<strong class="warning">${number(waiting)} waiting</strong>
-    ${first && html` <span class="soft">${first.holder} for ${about(first.waiting_ms + elapsedMs)}</span>`}`;
+  if (isWorkersLock(lock.lock)) return html`<span class="soft">${count(waiting, "idle worker")}</span>`;
+  if (isElection(lock)) return html`<span class="soft">${count(waiting, "standby")}</span>`;
+  return html`<strong class="warning whole">${number(waiting)} waiting</strong>
+    ${first && html` <span class="soft minor whole" title=${first.holder}>for ${about(first.waiting_ms + elapsedMs)}</span>`}`;
 }

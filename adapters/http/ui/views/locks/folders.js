@@ -3,6 +3,7 @@
 
 import { withParams } from "../../ask.js";
 import { PAGE_MAX, useAnswer } from "../../common/api.js";
+import { blockedClients } from "../../common/claims.js";
 import { html } from "../../common/html.js";
 import { folderRoute, pathOf, quote, viewRoute } from "../../common/names.js";
 import { count, number } from "../../format.js";
@@ -33,14 +34,15 @@ async function readFolders(prefix, listPath, request) {
   for (let requests = 0; requests < REQUESTS_MAX; requests++) {
     /** @type {LockPage} */
     const page = await request(`${listPath}&${new URLSearchParams({ selector })}`);
-    for (const { lock, waiting } of page.locks) {
+    for (const row of page.locks) {
+      const { lock } = row;
       const name = pathOf(lock) ?? "";
       const path = name.slice(0, name.indexOf("/", prefix.length) + 1);
       selector = `_path > ${quote(name)}`;
       if (!path) continue;
       const folder = folders.get(path) ?? { path, locks: 0, waiting: 0, hasMore: false };
       folder.locks += 1;
-      folder.waiting += waiting;
+      folder.waiting += blockedClients(row);
       folder.hasMore = Boolean(page.cursor) && lock === page.locks.at(-1)?.lock;
       folders.set(path, folder);
       // "0" is the character after "/".

@@ -1,16 +1,16 @@
 // Locks with a holder, a waiter or data, the contended ones first.
 
 import { Silence, withParams } from "../../ask.js";
-import { PAGE_MAX, useAnswer } from "../../common/api.js";
+import { useAnswer } from "../../common/api.js";
+import { blockedClients } from "../../common/claims.js";
 import { useCursors } from "../../common/hooks.js";
 import { html } from "../../common/html.js";
-import { isPermitClaim } from "../../common/names.js";
-import { about, count, number } from "../../format.js";
+import { isPermitClaim, viewRoute } from "../../common/names.js";
+import { about, count } from "../../format.js";
 import { Empty, Field, LockLink, Pages, State, Table, Trouble } from "../../parts.js";
 import { useState } from "../../vendor/preact.js";
 import { describeHolders, describeQueue, describeTaints, timeLeft } from "./describe.js";
 import { Folders, FolderTrail } from "./folders.js";
-import { searchLocks } from "./search.js";
 
 /** @import { Column, Lock, LockPage, Params, Request } from "../../common/api.js" */
 
@@ -34,7 +34,7 @@ export function Locks({ params }) {
     <h1>Locks${prefix.endsWith("/") && html` in <span class="name">${prefix}</span>`}</h1>
     <${Filters} params=${params} />
     ${!isFiltered && html`<${Folders} key=${`folders ${prefix}`} prefix=${prefix} />`}
-    ${search ? html`<${SearchResults} key=${`search ${search}`} params=${params} />` : html`<${PagedLocks} key=${`list ${prefix}`} params=${params} />`}`;
+    <${PagedLocks} key=${`list ${prefix}`} params=${params} />`;
 }
 
 /** @param {{ params: Params }} props */
@@ -58,9 +58,9 @@ function Filters({ params }) {
  * The list as the server filters, sorts and pages it.
  * @param {{ params: Params }} props
  */
-function PagedLocks({ params: { prefix, selector, labels, sort } }) {
+function PagedLocks({ params: { search = "", prefix, selector, labels, sort } }) {
   const [isSortTooSlow, setSortTooSlow] = useState(false);
-  const filter = { prefix, selector, labels, reserved: true, limit: PAGE };
+  const filter = { search: searchWords(search), prefix, selector, labels, reserved: true, limit: PAGE };
   const order = sort || (isSortTooSlow ? undefined : "waiting()");
   const [cursors, setCursors] = useCursors(JSON.stringify([filter, order]));
   /**
@@ -81,13 +81,15 @@ function PagedLocks({ params: { prefix, selector, labels, sort } }) {
   };
   const answer = useAnswer(withParams("/v1/locks", { ...filter, sort: order, cursor: cursors.at(-1) }), { read });
   const { body } = answer;
-  const locks = withoutPermitClaims(body?.locks ?? [], selector);
+  const listed = withoutPermitClaims(body?.locks ?? [], selector);
+  // The server's order also counts standbys and idle workers.
+  const locks = order && !sort ? listed.toSorted((a, b) => blockedClients(b) - blockedClients(a)) : listed;
   return html`
     <${Trouble} told=${answer} />
-    ${!order && html`<p class="notice">The locks are listed by name, because sorting them took too long. Open a folder, or see the contended ones in <a href="#/waits">Waits</a>.</p>`}
+    ${!order && html`<p class="notice">The locks are listed by name, because sorting them took too long. Open a folder, or see the contended ones in <a href=${viewRoute("waits")}>Waits</a>.</p>`}
     ${body && html`
       <${LockTable} locks=${locks} elapsedMs=${answer.elapsedMs}>
-        ${prefix || selector || labels ? "No lock matches." : "There are no locks with holders or waiting clients."}
+        ${search || prefix || selector || labels ? "No lock matches." : "There are no locks with holders or waiting clients."}
       <//>
       <${Pages} cursors=${cursors} next=${answer.isOld ? undefined : body.cursor} go=${setCursors}>${count(locks.length, "lock")}<//>`}`;
 }
@@ -103,21 +105,11 @@ function withoutPermitClaims(locks, selector) {
   return others.length && !selector?.includes("_limits") ? others : locks;
 }
 
-/** @param {{ params: Params }} props */
-function SearchResults({ params: { search = "", prefix, selector, labels, sort } }) {
-  // The page sorts by contention itself: the server would visit all locks for each page.
-  const answer = useAnswer(withParams("/v1/locks", { prefix, selector, labels, sort, reserved: true, limit: PAGE_MAX }), {
-    read: (path, request) => searchLocks(search, path, request),
-  });
-  const { locks = [], stoppedAfter } = answer.body ?? {};
-  const sorted = sort ? locks : locks.toSorted((a, b) => b.waiting - a.waiting);
-  return html`
-    <${Trouble} told=${answer} />
-    ${stoppedAfter && html`<p class="notice">Only the first ${number(stoppedAfter)} locks were searched. Use “Begins with” to search the others.</p>`}
-    ${answer.body && html`
-      <${LockTable} locks=${sorted.slice(0, PAGE)} elapsedMs=${answer.elapsedMs}>No lock matches.<//>
-      <p class="pages">${locks.length > PAGE && `The first ${PAGE} of `}${count(locks.length, "lock")}</p>`}`;
-}
+/**
+ * The words of a search, without the signs by which a name and its title differ.
+ * @param {string} text
+ */
+const searchWords = (text) => text.normalize().replace(/["“”‘’·…=,]|(?<!\S)'|'(?!\S)/g, " ").trim();
 
 /** @param {{ locks: Lock[], elapsedMs: number, children: unknown }} props `children` stand for an empty list. */
 function LockTable({ locks, elapsedMs, children }) {
@@ -127,11 +119,11 @@ function LockTable({ locks, elapsedMs, children }) {
   /** @type {Column<Lock>[]} */
   const columns = [
     ["Lock", ({ lock }) => html`<${LockLink} lock=${lock} />`, "main"],
-    ["State", ({ state }) => html`<${State} kind=${state} />`, "fit"],
-    ["Holder", (lock) => describeHolders(lock, elapsedMs, taintNote(describeTaints(lock)))],
-    ["Held for", ({ holders: [first] }) => first && about(first.held_ms + elapsedMs), "num"],
-    ["Ends in", ({ holders: [first] }) => first && timeLeft(first, elapsedMs), "num"],
-    ["Queue", (lock) => describeQueue(lock, elapsedMs)],
+    ["State", ({ state }) => html`<${State} kind=${state} />`, "fit bare symbol"],
+    ["Holder", (lock) => describeHolders(lock, elapsedMs, taintNote(describeTaints(lock))), "bare fill"],
+    ["Held for", ({ holders: [first] }) => first && about(first.held_ms + elapsedMs), "num bare"],
+    ["Ends in", ({ holders: [first] }) => first && timeLeft(first, elapsedMs), "num minor"],
+    ["Queue", (lock) => describeQueue(lock, elapsedMs), "bare corner"],
   ];
   return html`<${Table} label="Locks" columns=${columns} rows=${locks} keyOf=${(/** @type {Lock} */ { lock }) => lock} />`;
 }

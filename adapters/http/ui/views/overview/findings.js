@@ -1,4 +1,4 @@
-// Finds what needs attention: long waits, and failed items.
+// Finds what needs attention: long waits, failed items, and items without a worker.
 
 import { withParams } from "../../ask.js";
 import { queuePath } from "../queues/actions.js";
@@ -29,11 +29,22 @@ export function findLongWaits(tickets, elapsedMs) {
 }
 
 /**
- * The queues with failed items, the most first. Those that are shown have their oldest failed item.
+ * The queues whose items have been ready for long while no worker takes or awaits one, the longest first.
+ * @param {Queue[]} queues
+ * @param {number} elapsedMs
+ */
+export function findBacklogs(queues, elapsedMs) {
+  return queues
+    .filter(({ ready, taken, workers, oldest_ms: age }) => ready > 0 && !taken && !workers && (age ?? 0) + elapsedMs >= LONG_WAIT_MS)
+    .sort((a, b) => b.ready - a.ready);
+}
+
+/**
+ * All queues, and those with failed items, the most first. Those that are shown have their oldest failed item.
  * @param {string} path
  * @param {Request} request
  */
-export async function readFailingQueues(path, request) {
+export async function readQueues(path, request) {
   /** @type {QueuePage} */
   const { queues, cursor } = await request(path);
   /** @type {FailingQueue[]} */
@@ -43,5 +54,5 @@ export async function readFailingQueues(path, request) {
     const { items } = await request(withParams(`${queuePath(queue.queue)}/items`, { state: "failed", limit: 1 }));
     queue.oldestFailed = items[0];
   }
-  return { queues: failing, hasMore: Boolean(cursor) };
+  return { queues, failing, hasMore: Boolean(cursor) };
 }

@@ -4,7 +4,7 @@
 import { addressOf, withParams, zone } from "../../ask.js";
 import { isHidden, PAGE_MAX, useAnswer } from "../../common/api.js";
 import { html } from "../../common/html.js";
-import { listPairs, reservedText } from "../../common/names.js";
+import { describePairs, reservedText } from "../../common/names.js";
 import { PrefixLink } from "../../common/widgets.js";
 import { Table, Trouble } from "../../parts.js";
 
@@ -29,7 +29,7 @@ export function Freezes({ me }) {
   /** @type {Column<TaintedPrefix>[]} */
   const columns = [
     ["Locks", ({ prefix }) => html`<${PrefixLink} prefix=${prefix} />`, "main"],
-    ["Taints", ({ taints }) => html`<code>${listPairs(taints)}</code>`, "bare"],
+    ["Taints", ({ taints }) => html`<code>${describePairs(taints)}</code>`, "bare"],
   ];
   return html`<section class="freezes notice">
     <div class="heading"><h2>Freezes</h2><p class="soft">Only claims that tolerate the taints get these locks.</p></div>

@@ -39,8 +39,8 @@ export function Devices({ labels }) {
   /** @type {Column<Lock>[]} */
   const columns = [
     ["Device", ({ lock }) => html`<${LockLink} lock=${lock} />`, "main"],
-    ["State", (device) => html`<${State} kind=${SYMBOLS[statusOf(device)]}>${statusOf(device)}<//>`, "fit"],
-    ["Holder", (device) => statusOf(device) !== "free" && describeHolders(device, elapsedMs)],
+    ["State", (device) => html`<${State} kind=${SYMBOLS[statusOf(device)]}>${statusOf(device)}<//>`, "fit bare corner"],
+    ["Holder", (device) => statusOf(device) !== "free" && describeHolders(device, elapsedMs), "bare"],
     ["Until", ({ holders: [first] }) => first && describeEnd(first, elapsedMs)],
     ["Taints", (device) => statusOf(device) === "broken" && html`<code>${describeTaints(device)}</code>`],
   ];
@@ -49,7 +49,7 @@ export function Devices({ labels }) {
     ${body && !devices.length && html`<${Empty}>No lock that you may see has these labels.<//>`}
     ${body?.cursor && html`<p class="notice">Only the first ${count(devices.length, "device")} are listed and counted. Add a label to see the others.</p>`}
     ${devices.length > 0 && html`
-      <${Figures} figures=${[["Free", total("free")], ["Taken", total("taken")], ["Broken", total("broken")]]} />
+      <${Figures} figures=${[["Free", total("free")], ["Taken", total("taken")], ["Broken", total("broken"), "", { tone: total("broken") !== "0" && "danger" }]]} />
       <${Table} label="Devices" columns=${columns} rows=${devices} keyOf=${(/** @type {Lock} */ { lock }) => lock} />`}`;
 }
 

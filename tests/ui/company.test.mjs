@@ -1,0 +1,162 @@
+// The overview, the lists and the frame, with the names and volumes of a company's day. The tests share
+// one server and one page.
+
+import assert from "node:assert/strict";
+import { after, afterEach, before, test } from "node:test";
+import { launch, openPage } from "./browser.mjs";
+import { BLOCKED, ELECTIONS, INCIDENT, MAIL_FAILURES, startCompany, timeOfDay } from "./company.mjs";
+
+const PORT = Number(process.env.TENURE_UI_PORT ?? 20_000 + (process.pid % 1200) * 10);
+const DESKTOP = { width: 1280, height: 800 };
+const PHONE = { width: 390, height: 844 };
+const LEADER_LOCKS = ELECTIONS.map((service) => `leader/${service}`);
+
+let browser, company, page;
+before(async () => {
+  browser = await launch();
+  company = await startCompany({ port: PORT });
+  page = await openPage(browser, company, "cluster", { timezoneId: "UTC" });
+});
+afterEach(async () => {
+  await page.setViewportSize(DESKTOP);
+  assert.deepEqual(page.errors.splice(0), []);
+});
+after(async () => {
+  await browser?.close();
+  await company?.remove();
+});
+
+const show = (route) => page.evaluate((hash) => (location.hash = hash), `#/${route}`);
+const table = (name) => page.getByRole("table", { name, exact: true });
+const row = (tableName, name) => table(tableName).getByRole("row", { name });
+const titles = (name) => table(name).locator("td.main").allTextContents();
+const tabs = () => page.getByRole("navigation", { name: "Views" });
+
+/** Runs in the page. The words in the tables that stand on more than one line. */
+function findBrokenWords() {
+  const broken = [];
+  for (const cell of document.querySelectorAll("td")) {
+    const texts = document.createTreeWalker(cell, NodeFilter.SHOW_TEXT);
+    while (texts.nextNode()) {
+      for (const { 0: word, index } of texts.currentNode.data.matchAll(/\w+/g)) {
+        const range = new Range();
+        range.setStart(texts.currentNode, index);
+        range.setEnd(texts.currentNode, index + word.length);
+        if (new Set([...range.getClientRects()].map(({ top }) => top)).size > 1) broken.push(word);
+      }
+    }
+  }
+  return broken;
+}
+
+test("the day has its incident", async () => {
+  const { grants } = await company.ask("GET", `/v1/history/grants?lock=${INCIDENT.lock}&at=${timeOfDay("14:10")}`);
+  assert.deepEqual(grants.map(({ holder, by, reason }) => [holder, by, reason]), [[INCIDENT.holder, INCIDENT.operator, INCIDENT.reason]]);
+  const { waits } = await company.ask("GET", `/v1/history/waits?lock=${INCIDENT.lock}&from=${timeOfDay("14:03")}&to=${timeOfDay("14:23")}`);
+  assert.deepEqual(waits.map(({ holder, outcome }) => [holder, outcome]), INCIDENT.victims.map((victim) => [victim, "timed_out"]));
+});
+
+test("a title has no encoding", async () => {
+  const expected = {
+    '{_limit="builds-per-repo", repo="web"}': "builds-per-repo · web",
+    '{_limits=1u32, repo="web", user="ann"}': "builds-per-repo · web, user=ann",
+    '{_limits=1u32, customer="c7", kind="export"}': "exports-per-customer · c7, export",
+    '{_limits=1u32, customer="c7", kind="import"}': "permits · customer=c7, kind=import",
+    '{_queue="mails", to="a, b"}': 'mails · to="a, b"',
+    '{_queue="mails", _take="oldest"}': "mails · idle workers",
+    '{_prefix="deploy/"}': "freeze · deploy/*",
+    '{env="prod", shard=5u8}': "env=prod, shard=5",
+    "deploy/a=1u8": "deploy/a=1u8",
+  };
+  await tabs().getByRole("link", { name: "Limits" }).waitFor();
+  const found = await page.evaluate(async (locks) => locks.map((await import("/ui/common/names.js")).lockTitle), Object.keys(expected));
+  assert.deepEqual(found, Object.values(expected));
+});
+
+test("a name is cut at its separators, and loses the prefix that it shares", async () => {
+  const found = await page.evaluate(async (url) => {
+    const { sharedPrefix, shortenName } = await import("/ui/common/names.js");
+    const cut = (name, length, prefix) => shortenName(name, (text) => text.length <= length, prefix);
+    const prefix = sharedPrefix([url, url.replace("payments", "paypal")]);
+    return [prefix, sharedPrefix([url, url]), cut(url, 99, prefix), ...[14, 6, 5].map((length) => cut(url, length)), cut("search-indexer-7d9f8b6c5d-tn9c6", 24)];
+  }, INCIDENT.holder);
+  assert.deepEqual(found, ["https://gitlab.example.com/shop/", "", "payments/-/jobs/881977", "…/jobs/881977", "881977", "", "search-indexer-…-tn9c6"]);
+});
+
+test("Locks lists a job once, and blocked clients before standbys", async () => {
+  await show("locks");
+  await row("Locks", /^builds-per-repo · storefront .* 3 of 3 permits .* 2 waiting/).waitFor();
+  await row("Locks", /^leader\/outbox-relay .* 2 standbys$/).waitFor();
+  const locks = await titles("Locks");
+  assert.equal(locks.filter((title) => title.endsWith("· storefront")).length, 1);
+  assert.ok(locks.indexOf("db/orders/schema") < locks.indexOf(LEADER_LOCKS[0]), `${locks}`);
+  assert.deepEqual(locks.filter((title) => /[{"]/.test(title)), []);
+});
+
+test("the search finds a title, and a name that was cut", async () => {
+  await show("locks");
+  for (const [text, title] of [["builds-per-repo · search", "builds-per-repo · search"], ["…/storefront/-/jobs/882514", BLOCKED.lock]]) {
+    await page.getByLabel("Name or holder").fill(text);
+    await page.waitForFunction((only) => [...document.querySelectorAll("td.main")].map((cell) => cell.textContent).join() === only, title);
+  }
+});
+
+test("the range stays in the address from page to page", async () => {
+  const range = { from: timeOfDay("14:00"), to: timeOfDay("14:30"), at: timeOfDay("14:10") };
+  await show(`sessions?${new URLSearchParams(range)}`);
+  await table("Sessions").waitFor();
+  await tabs().getByRole("link", { name: "Locks" }).click();
+  await page.getByRole("navigation", { name: "Folders", exact: true }).getByRole("link", { name: "deploy/" }).click();
+  await table("Locks").getByRole("link", { name: BLOCKED.lock }).click();
+  await page.getByRole("heading", { name: BLOCKED.lock }).waitFor();
+  await tabs().getByRole("link", { name: "History" }).click();
+  assert.equal(new URL(page.url()).hash, `#/history?${new URLSearchParams(range)}`);
+});
+
+test("a phone has four tabs and a menu, and two lines for a lock", async () => {
+  await page.setViewportSize(PHONE);
+  await show("locks");
+  await row("Locks", /^orders\/ledger/).waitFor();
+  const lines = await row("Locks", /^orders\/ledger/).getByRole("cell").evaluateAll((cells) => {
+    const tops = cells.map((cell) => cell.getBoundingClientRect().top);
+    return tops.filter((top, index) => !tops.slice(0, index).some((other) => Math.abs(top - other) < 10)).length;
+  });
+  assert.equal(lines, 2);
+  assert.deepEqual(await tabs().getByRole("link").allTextContents(), ["Overview", "Locks", "History", "Waits"]);
+  await tabs().getByRole("button", { name: "More" }).click();
+  await tabs().getByRole("link", { name: "Pools" }).click();
+  await table("Devices").waitFor();
+  assert.equal(await tabs().getByRole("link").count(), 4, "the menu is closed");
+});
+
+test("no name breaks inside a word, and no page is wider than its screen", async () => {
+  const views = { locks: "Locks", waits: "Longest waits", [`lock/${encodeURIComponent(INCIDENT.lock)}`]: "Past events", "queue/mails": "Items" };
+  for (const [route, name] of Object.entries(views)) {
+    await show(route);
+    await table(name).waitFor();
+    for (const viewport of [DESKTOP, { width: 920, height: 800 }, PHONE]) {
+      await page.setViewportSize(viewport);
+      // Charts follow the new width a moment later.
+      await page.waitForFunction((width) => document.documentElement.scrollWidth === width, viewport.width);
+      assert.deepEqual(await page.evaluate(findBrokenWords), [], `${route} at ${viewport.width}`);
+    }
+  }
+});
+
+test("Waits shows standbys apart", async () => {
+  await show("waits");
+  await table("Elections").waitFor();
+  assert.deepEqual(await titles("Elections"), LEADER_LOCKS);
+  assert.doesNotMatch(await page.locator(".graph").textContent(), /leader\//);
+});
+
+test("the overview shows a blocked deployment beside five elections, failed items, and items without a worker", async () => {
+  await show("overview");
+  await row("Long waits", /^deploy\/storefront\/production …\/storefront\/-\/jobs\/882514 .* 3$/).waitFor();
+  assert.deepEqual((await titles("Long waits")).filter((title) => LEADER_LOCKS.includes(title)), []);
+  assert.deepEqual(await titles("Elections"), LEADER_LOCKS);
+  await row("Failed items", `mails ${MAIL_FAILURES[0]}`).waitFor();
+  await row("Items without a worker", /^thumbnails .* 12$/).waitFor();
+  assert.deepEqual(await titles("Items without a worker"), ["thumbnails"]);
+  await page.locator(".summary div:has(> .danger)", { hasText: "Failed items" }).waitFor();
+});
