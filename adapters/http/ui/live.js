@@ -44,6 +44,8 @@ export const live = {
   visit: 0,
   /// Whether events arrive. They do not without a leader.
   hears: false,
+  /// Whether the last attempt to listen failed. Before the first one, neither this nor `hears` is set.
+  hasLostStream: false,
   /// The latest events, the newest first.
   events: [],
   /// Whether `events` may lack some, because the server no longer had them.
@@ -119,9 +121,9 @@ function keepAsking(path, seconds, byEvents, read, tell) {
   };
 }
 
-export async function answerOf(path, isOfLocks, read) {
+export async function answerOf(path, isOfLocks, read, expectsMajority = live.hears) {
   try {
-    const body = await read(path, (next) => (isOfLocks ? askOfLocks(next, live.hears) : ask(next)));
+    const body = await read(path, (next) => (isOfLocks ? askOfLocks(next, expectsMajority) : ask(next)));
     return { body, at: Date.now(), of: path, problem: undefined };
   } catch (problem) {
     if (!(problem instanceof Silence)) return { problem };
@@ -231,6 +233,7 @@ function goOn({ id }) {
 }
 
 function miss(pause) {
+  live.hasLostStream = true;
   hush();
   ask("/healthz").catch(lose);
   setTimeout(listen, pause);
@@ -245,6 +248,7 @@ function hush() {
 
 function hear(hears) {
   live.hears = hears;
+  if (hears) live.hasLostStream = false;
   soon();
 }
 

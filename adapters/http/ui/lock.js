@@ -3,12 +3,12 @@
 import { addressOf } from "./ask.js";
 import { useDialog } from "./common/hooks.js";
 import { html } from "./common/html.js";
-import { limitRoute, listPairs, pathOf, queueRoute, reservedText } from "./common/names.js";
+import { limitRoute, listPairs, lockTitle, pathOf, queueRoute, reservedText } from "./common/names.js";
 import { PrefixLink } from "./common/widgets.js";
-import { about, count, sharing } from "./format.js";
+import { about, count, sharing, time } from "./format.js";
 import { HistorySection } from "./history/views.js";
 import { now, useAsk, useLive } from "./live.js";
-import { Empty, State, Table, Trouble } from "./parts.js";
+import { Empty, Name, State, Table, Trouble } from "./parts.js";
 import { CancelButton, HolderActions } from "./views/locks/actions.js";
 import { timeLeft } from "./views/locks/describe.js";
 import { FolderTrail } from "./views/locks/folders.js";
@@ -22,12 +22,12 @@ export function Lock({ name: lock, params }) {
   const limit = reservedText(body?.lock ?? lock, "_limit");
   return html`
     <${Trail} lock=${lock} />
-    <h1 class="name">${lock}</h1>
+    <h1 class="name" title=${lock}><${Name} name=${lockTitle(lock)} /></h1>
     <${Trouble} told=${told} />
     ${body && html`
       <p class="verdict"><${State} kind=${body.state} /> ${body.waiting > 0 && html`<span class="soft">· ${body.waiting} waiting</span>`}</p>
       ${body.tainted_prefix && html`<${InheritedTaints} ...${body.tainted_prefix} />`}
-      <${Holders} lock=${lock} holders=${body.holders} lost=${body.lost ?? []} grown=${grown} openDialog=${openDialog} />
+      <${Holders} lock=${lock} holders=${body.holders} lost=${body.lost ?? []} answeredAt=${told.at} grown=${grown} openDialog=${openDialog} />
       <${Line} body=${body} grown=${grown} openDialog=${openDialog} />
       <${Written} body=${body} />`}
     ${limit ? html`<${CounterHistory} limit=${limit} />` : html`<${HistorySection} scope=${{ lock }} params=${params} hasTimeline />`}
@@ -57,13 +57,14 @@ function Trail({ lock }) {
   </nav>`;
 }
 
-function Holders({ lock, holders, lost, grown, openDialog }) {
+function Holders({ lock, holders, lost, answeredAt, grown, openDialog }) {
   const columns = [
-    ["Holder", ({ holder, revoked_ms: revoked }) => html`${holder}${revoked !== undefined && html` <span class="warning">revoked</span>`}`, "main"],
+    ["Holder", ({ holder, revoked_ms: revoked }) => html`<${Name} name=${holder} />${revoked !== undefined && html` <span class="warning">revoked</span>`}`, "main"],
     holders.some(({ user }) => user) && ["User", ({ user }) => user],
     holders.some(({ owner }) => owner) && ["Owner", ({ owner }) => owner],
     ["Mode", sharing],
     ["Fence", ({ fence }) => html`<code>${fence}</code>`, "num"],
+    ["Since", ({ held_ms: held }) => time(answeredAt - held), "num"],
     ["Held for", ({ held_ms: held }) => about(held + grown), "num"],
     ["Ends in", (holder) => timeLeft(holder, grown), "num"],
     holders.some(({ session }) => session) && ["Session", ({ session }) => session && html`<code title=${session}>…${session.slice(-8)}</code>`],
@@ -82,7 +83,7 @@ function Holders({ lock, holders, lost, grown, openDialog }) {
 function Line({ body, grown, openDialog }) {
   const columns = [
     ["Position", ({ place }) => place, "fit"],
-    ["Client", ({ holder, tainted }) => html`${holder}${tainted && html` <span class="warning">held back by a taint</span>`}`, "main"],
+    ["Client", ({ holder, tainted }) => html`<${Name} name=${holder} />${tainted && html` <span class="warning">held back by a taint</span>`}`, "main"],
     ["Mode", sharing],
     ["Waiting for", ({ waiting_ms: ms }) => about(ms + grown), "num"],
     body.waiters.some(({ priority }) => priority) && ["Priority", ({ priority }) => priority, "num"],

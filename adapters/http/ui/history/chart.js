@@ -14,8 +14,8 @@ import { formatDateTime } from "./times.js";
 /**
  * @typedef {object} Series
  * @property {string} label
- * @property {"hold" | "wait"} colour a colour of the page
- * @property {"bars" | "pale" | "steps"} shape `pale` bars may stand over others
+ * @property {"hold" | "wait" | "lost"} colour a colour of the page
+ * @property {"bars" | "pale" | "narrow" | "steps"} shape `pale` and `narrow` bars may share their place with others
  * @property {(number | null)[]} values one for each step; null if there is none
  */
 /**
@@ -138,7 +138,7 @@ function optionsOf(props, element, onHover) {
  */
 function seriesOptions({ shape, colour: name }, colour) {
   if (shape === "steps") return { stroke: colour(name), fill: colour(name, 16), width: 1.5, points: { show: false }, paths: stepPaths };
-  return { fill: colour(name, shape === "pale" ? 35 : 100), width: 0, points: { show: false }, paths: uPlot.paths.bars?.({ size: [0.75, 24] }) };
+  return { fill: colour(name, shape === "pale" ? 35 : 100), width: 0, points: { show: false }, paths: uPlot.paths.bars?.({ size: shape === "narrow" ? [0.4, 12] : [0.75, 24] }) };
 }
 
 /**

@@ -2,7 +2,9 @@
 
 import { html } from "../common/html.js";
 import { sharing, span } from "../format.js";
-import { LockLink, State, Table } from "../parts.js";
+import { ClientName, LockLink, State, Table } from "../parts.js";
+import { ItemLink } from "../views/queues/item-link.js";
+import { markOf, outcomeText } from "./claims.js";
 import { formatDateTime, formatExactly } from "./times.js";
 
 /** @import { Column } from "../common/api.js" */
@@ -22,7 +24,9 @@ import { formatDateTime, formatExactly } from "./times.js";
  * @property {string} [reason]
  * @property {number} [waited_ms]
  * @property {number} [held_ms]
+ * @property {string} [outcome]
  * @property {number | string} [item]
+ * @property {number} [attempt]
  * @property {string} [detail]
  */
 
@@ -32,7 +36,7 @@ import { formatDateTime, formatExactly } from "./times.js";
  */
 const WORDS = {
   waits: ["waits", "kept"],
-  left: ["left the queue", "free"],
+  left: ["stopped waiting", "free"],
   granted: ["got the lock", "held"],
   released: ["released it", "free"],
   converted: ["changed its mode", "held"],
@@ -52,32 +56,50 @@ const WORDS = {
   configured: ["configuration changed", "free"],
 };
 
+/**
+ * The text and the sign of an event. Its outcome says more than its kind.
+ * @param {LockEvent} event
+ * @returns {[string, string?]}
+ */
+function wordsOf({ event, outcome }) {
+  if (!outcome || outcome === event || outcome === "unknown") return WORDS[event] ?? [event];
+  const subject = event === "left" ? "wait " : outcome === "done" || outcome === "failed" ? "attempt " : "";
+  return [subject + outcomeText(outcome), markOf({ outcome }) ? "lost" : "free"];
+}
+
+/**
+ * Whether an event only says that a wait has ended with a grant, which has an event of its own.
+ * @param {LockEvent} event
+ */
+const isImplied = ({ event, outcome }) => event === "left" && outcome === "granted";
+
 /** @param {{ label: string, events: LockEvent[], hasLock?: boolean }} props */
 export function EventTable({ label, events, hasLock = true }) {
   /** @type {Column<LockEvent>[]} */
   const columns = [
     ["Time", ({ time }) => html`<${Time} date=${new Date(time)} />`, "fit soft bare"],
     hasLock && ["Lock", ({ lock }) => lock && html`<${LockLink} lock=${lock} />`, "main"],
-    ["Client", ({ holder }) => holder, hasLock ? "bare" : "main"],
+    ["Client", ({ holder }) => holder && html`<${ClientName} name=${holder} />`, hasLock ? "bare" : "main"],
     events.some(({ user }) => user) && ["User", ({ user }) => user],
-    ["Event", ({ event }) => html`<${State} kind=${WORDS[event]?.[1]}>${WORDS[event]?.[0] ?? event}<//>`, "bare"],
+    ["Event", (event) => html`<${State} kind=${wordsOf(event)[1]}>${wordsOf(event)[0]}<//>`, "bare"],
     ["Details", (event) => html`<span class="soft">${detailsOf(event)}</span>`, "bare"],
   ];
-  return html`<${Table} label=${label} columns=${columns} rows=${events} keyOf=${(/** @type {LockEvent} */ { at }) => at} />`;
+  return html`<${Table} label=${label} columns=${columns} rows=${events.filter((event) => !isImplied(event))} keyOf=${(/** @type {LockEvent} */ { at }) => at} />`;
 }
 
 /** @param {{ date: Date }} props */
 const Time = ({ date }) => html`<time datetime=${date.toISOString()} title=${formatExactly(date.getTime())}>${formatDateTime(date.getTime())}</time>`;
 
 /** @param {LockEvent} event */
-function detailsOf({ mode, permits, capacity, fence, by, reason, item, detail, waited_ms: waited, held_ms: held }) {
+function detailsOf({ lock = "", mode, permits, capacity, fence, by, reason, item, attempt, detail, waited_ms: waited, held_ms: held }) {
   return [
-    item !== undefined && `item ${item}`,
+    item !== undefined && html`item <${ItemLink} lock=${lock} item=${item} />`,
+    attempt && `attempt ${attempt}`,
     detail,
-    reason && (by ? `${by}: ${reason}` : reason),
+    reason ? (by ? `${by}: ${reason}` : reason) : by && `by ${by}`,
     mode !== "exclusive" && sharing({ mode, permits, capacity }),
     waited && `waited ${span(waited)}`,
     held !== undefined && `held ${span(held)}`,
     fence && `fence ${fence}`,
-  ].filter(Boolean).join(", ");
+  ].filter(Boolean).flatMap((part, index) => (index ? [", ", part] : [part]));
 }

@@ -9,6 +9,7 @@ const CLICK_PX = 5;
 /** The turn of the wheel that doubles the period. */
 const DOUBLING_PX = 200;
 const LINE_PX = 20;
+const TIME_AREA = ".timeline-track, .timeline-axis";
 
 /** The moves of the buttons and the keys. */
 export const MOVES = { earlier: { shift: -0.25 }, later: { shift: 0.25 }, zoomIn: { scale: 0.5 }, zoomOut: { scale: 2 } };
@@ -27,25 +28,28 @@ export function useGestures(axis, onMove, onPick) {
   const box = () => /** @type {Element} */ (axis.current).getBoundingClientRect();
   const fractionAt = (/** @type {number} */ x) => (x - box().left) / box().width;
   return {
-    onPointerDown(/** @type {PointerEvent & { currentTarget: HTMLElement, target: Element }} */ event) {
-      if (event.button !== 0 || !event.target.closest(".timeline-track, .timeline-axis")) return;
+    onPointerDown(/** @type {PointerEvent & { target: Element }} */ event) {
+      if (event.button !== 0 || !event.target.closest(TIME_AREA)) return;
       pointers.set(event.pointerId, event.clientX);
       gesture.isDrag = pointers.size > 1;
-      event.currentTarget.setPointerCapture(event.pointerId);
     },
-    onPointerMove(/** @type {PointerEvent} */ { pointerId, clientX }) {
+    onPointerMove(/** @type {PointerEvent & { currentTarget: Element }} */ { pointerId, clientX, buttons, currentTarget }) {
+      if (!buttons) pointers.delete(pointerId);
       const before = pointers.get(pointerId);
       if (before === undefined || (!gesture.isDrag && Math.abs(clientX - before) < CLICK_PX)) return;
       gesture.isDrag = true;
+      // Only a drag is captured, because a click must reach its bar.
+      currentTarget.setPointerCapture(pointerId);
       pointers.set(pointerId, clientX);
       const other = [...pointers].find(([id]) => id !== pointerId)?.[1];
       if (other === undefined) return onMove({ shift: (before - clientX) / box().width });
       const distance = (/** @type {number} */ x) => Math.max(CLICK_PX, Math.abs(x - other));
       onMove({ scale: distance(before) / distance(clientX), anchor: fractionAt(other) });
     },
-    onPointerUp(/** @type {PointerEvent} */ event) {
-      if (pointers.delete(event.pointerId) && !gesture.isDrag) onPick(fractionAt(event.clientX));
+    onClick(/** @type {MouseEvent & { target: Element }} */ { target, clientX }) {
+      if (!gesture.isDrag && target.closest(TIME_AREA) && !target.closest(".timeline-bar")) onPick(fractionAt(clientX));
     },
+    onPointerUp: (/** @type {PointerEvent} */ event) => pointers.delete(event.pointerId),
     onPointerCancel: (/** @type {PointerEvent} */ event) => pointers.delete(event.pointerId),
     // The wheel alone scrolls the page. Browsers report a pinch on a touchpad as the wheel with Ctrl.
     onWheel(/** @type {WheelEvent} */ event) {

@@ -1,7 +1,7 @@
 // The range of time that a page shows. The address holds it: `from=1h`, or `from` and `to` in RFC 3339.
 
 import { withParams } from "../ask.js";
-import { DAY, describeInvalidMoment, formatAge, formatRfc3339, HOUR, parseAge, parseMoment, SECOND } from "./times.js";
+import { DAY, formatAge, formatRfc3339, HOUR, parseAge, parseMoment, SECOND } from "./times.js";
 
 /** @import { Params } from "../common/api.js" */
 /** @typedef {{ from: number, to: number }} Period */
@@ -28,8 +28,8 @@ export function readRange(params, now) {
   const toText = params.to || "now";
   const fromText = params.from || defaultStart(toText, now);
   const [from, end] = [parseMoment(fromText, now), parseMoment(toText, now)];
-  if (from === undefined) return { ...rangeOfAge(DEFAULT_AGE, now), problem: describeInvalidMoment(fromText, now) };
-  if (end === undefined) return { ...rangeOfAge(DEFAULT_AGE, now), problem: describeInvalidMoment(toText, now) };
+  if (from === undefined) return { ...rangeOfAge(DEFAULT_AGE, now), problem: describeInvalid(fromText) };
+  if (end === undefined) return { ...rangeOfAge(DEFAULT_AGE, now), problem: describeInvalid(toText) };
   const to = Math.min(end, now);
   const age = parseAge(fromText);
   if (from >= to) {
@@ -42,6 +42,9 @@ export function readRange(params, now) {
   const isLive = to === now || age !== undefined || parseAge(toText) !== undefined;
   return { from, to, isLive, query: { from: toQuery(fromText, from), to: to < now ? toQuery(toText, to) : undefined } };
 }
+
+/** @param {string} text */
+const describeInvalid = (text) => `“${text}” in the address is neither an age such as 2h nor a time such as 2026-03-01T14:03Z. Choose a range.`;
 
 /**
  * The start of a range of the default length. It follows the clock if the end does.

@@ -7,7 +7,9 @@ import { answerOf, FORBIDDEN_MS, live, now, useLive } from "../live.js";
 import { useEffect, useState } from "../vendor/preact.js";
 
 /** @import { Problem, Request } from "../common/api.js" */
-/** @typedef {{ lock?: string, prefix?: string, limit_name?: string, queue?: string }} Scope */
+/** @typedef {{ lock?: string, prefix?: string, limit_name?: string, queue?: string, item?: string, holder?: string, user?: string }} Scope */
+/** @typedef {Record<string, string | number | boolean | undefined>} Query */
+/** @typedef {{ name: string, max: number }} List a list to collect from several pages, and its greatest length */
 /** @typedef {{ from: string, to: string }} TimeSpan */
 /**
  * What every answer contains.
@@ -15,6 +17,7 @@ import { useEffect, useState } from "../vendor/preact.js";
  * @property {string} now
  * @property {boolean} complete
  * @property {{ from?: string, off?: boolean, gaps: TimeSpan[], unreliable?: TimeSpan[] }} coverage
+ * @property {Partial<TimeSpan>} period as the server understood it; both ends belong to it
  * @property {string} [cursor]
  * @property {boolean} [hasMore] whether a list goes on; the page adds this
  */
@@ -26,7 +29,7 @@ import { useEffect, useState } from "../vendor/preact.js";
  * @typedef {object} Options
  * @property {boolean} isLive whether the answer can still change
  * @property {number} [pauseMs] the shortest pause between two requests
- * @property {{ name: string, max: number }} [list] the list to collect from several pages, and its greatest length
+ * @property {List} [list]
  */
 
 const DEFAULT_PAUSE_MS = 2000;
@@ -49,21 +52,47 @@ export const serverNow = () => now() + clockOffset;
  * @template T
  * @param {string} route
  * @param {Scope} scope
- * @param {Record<string, string | number | boolean | undefined> | undefined} query without one, nothing is requested
+ * @param {Query | undefined} query without one, nothing is requested
  * @param {Options} options
  * @returns {Result<T>}
  */
 export function useHistory(route, scope, query, options) {
+  const { list } = options;
+  return useHistoryReader(route, scope, query, options, (request, params) => (list ? readList(request, route, params, list) : request(withParams(route, params))));
+}
+
+/**
+ * As `useHistory`, for an answer that `read` builds from several requests.
+ * @template T
+ * @param {string} route
+ * @param {Scope} scope
+ * @param {Query | undefined} query
+ * @param {Options} options
+ * @param {(request: Request, params: Scope & Query) => Promise<T & Answer>} read
+ * @returns {Result<T>}
+ */
+export function useHistoryReader(route, scope, query, options, read) {
   useLive();
-  const params = { ...scope, reserved: scope.limit_name || scope.queue ? undefined : true, ...query };
+  const params = paramsOf(scope, query);
   const path = query && withParams(route, params);
   const [result, setResult] = useState(/** @type {Omit<Result<T>, "isOld"> & { path?: string }} */ ({}));
-  useEffect(() => query && repeat(() => requestPages(route, params, options.list), scope, options, ({ body, problem }) => {
+  useEffect(() => query && repeat(() => answerBy((request) => read(request, params)), scope, options, ({ body, problem }) => {
     // After a failure, only an earlier answer to the same request stays.
     setResult((old) => ({ path, problem, body: body ?? (old.path === path ? old.body : undefined) }));
   }), [path, options.isLive]);
   return { body: result.body, problem: result.problem, isOld: result.path !== path };
 }
+
+/**
+ * @param {string} route
+ * @param {Scope} scope
+ * @param {Query} query
+ * @returns {Promise<{ body?: Answer, problem?: Problem }>}
+ */
+export const requestOnce = (route, scope, query) => answerBy((request) => request(withParams(route, paramsOf(scope, query))));
+
+/** @type {(scope: Scope, query?: Query) => Scope & Query} */
+const paramsOf = (scope, query) => ({ ...scope, reserved: scope.limit_name || scope.queue ? undefined : true, ...query });
 
 /**
  * Sends a request now, and again after a failure, or when its answer may have changed.
@@ -76,12 +105,15 @@ export function useHistory(route, scope, query, options) {
 function repeat(request, scope, { isLive, pauseMs = DEFAULT_PAUSE_MS }, onResult) {
   let [earliest, latest, isStopped] = [0, 0, false];
   let knownEvent = newestEvent(scope);
+  let isUnconfirmed = false;
   async function check() {
+    if (isUnconfirmed && live.hears) [earliest, latest, isUnconfirmed] = [0, 0, false];
     if (document.hidden || live.goneSince || live.outage || live.stranger || performance.now() < earliest) return;
     if (performance.now() < latest && newestEvent(scope) === knownEvent) return;
     knownEvent = newestEvent(scope);
     earliest = Infinity;
     const began = performance.now();
+    const hadStream = live.hears;
     const result = await request();
     if (isStopped) return;
     onResult(result);
@@ -90,6 +122,8 @@ function repeat(request, scope, { isLive, pauseMs = DEFAULT_PAUSE_MS }, onResult
     const pause = result.problem?.code === "forbidden" ? FORBIDDEN_MS : Math.min(PAUSE_MAX_MS, PAUSE_FACTOR * work);
     earliest = result.body && !isLive ? Infinity : ended + Math.max(pauseMs, pause);
     latest = result.body ? ended + IDLE_MS : earliest;
+    // Without a majority the answer is incomplete. The stream of events opens when there is one again.
+    isUnconfirmed = result.body?.complete === false && !(hadStream && live.hears);
   }
   const timer = setInterval(check, CHECK_MS);
   check();
@@ -106,29 +140,36 @@ function newestEvent({ lock, prefix = "" }) {
 }
 
 /**
- * Requests a document, or joins the pages of a list into one.
- * @param {string} route
- * @param {Record<string, unknown>} params
- * @param {Options["list"]} list
+ * @param {(request: Request) => Promise<unknown>} read
  * @returns {Promise<{ body?: any, problem?: Problem }>}
  */
-async function requestPages(route, params, list) {
-  /** @type {(path: string, request: Request) => Promise<Answer>} */
-  const read = async (path, request) => {
-    if (!list) return requestPage(path, request);
-    const rows = [];
-    for (let page = 1, cursor = params.cursor, complete = true; ; page++) {
-      const body = await requestPage(withParams(route, { ...params, cursor, limit: Math.min(PAGE_MAX, list.max - rows.length) }), request);
-      rows.push(...body[list.name]);
-      complete &&= body.complete;
-      cursor = body.cursor;
-      if (cursor && rows.length < list.max && page < PAGES_MAX) continue;
-      // The limit counts a grant of several locks once, although it has a row for each.
-      return { ...body, complete, hasMore: Boolean(cursor) || rows.length > list.max, [list.name]: rows.slice(0, list.max) };
-    }
-  };
-  const result = /** @type {{ body?: Answer, problem?: Problem } | undefined} */ (await answerOf(withParams(route, params), true, read));
+async function answerBy(read) {
+  const readPages = (/** @type {string} */ _path, /** @type {Request} */ request) => read(/** @type {Request} */ ((path) => requestPage(path, request)));
+  // An answer that no majority confirms counts as incomplete, so it is only the second choice.
+  const result = /** @type {{ body?: Answer, problem?: Problem } | undefined} */ (await answerOf("", true, readPages, !live.hasLostStream));
   return result ?? { problem: { message: "The server did not answer in time. If this persists, choose a shorter range." } };
+}
+
+/**
+ * Joins the pages of a list into one.
+ * @param {Request} request
+ * @param {string} route
+ * @param {Query} params
+ * @param {List} list
+ * @returns {Promise<Answer & Record<string, any>>}
+ */
+export async function readList(request, route, params, { name, max }) {
+  const rows = [];
+  for (let page = 1, cursor = params.cursor, complete = true; ; page++) {
+    /** @type {Answer & Record<string, any>} */
+    const body = await request(withParams(route, { ...params, cursor, limit: Math.min(PAGE_MAX, max - rows.length) }));
+    rows.push(...body[name]);
+    complete &&= body.complete;
+    cursor = body.cursor;
+    if (cursor && rows.length < max && page < PAGES_MAX) continue;
+    // The limit counts a grant of several locks once, although it has a row for each.
+    return { ...body, complete, hasMore: Boolean(cursor) || rows.length > max, [name]: rows.slice(0, max) };
+  }
 }
 
 /**

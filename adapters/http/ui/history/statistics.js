@@ -10,11 +10,19 @@ import { useHistory } from "./requests.js";
 import { roundStep } from "./ticks.js";
 import { formatDateTime } from "./times.js";
 
+/** @import { Series } from "./chart.js" */
 /** @import { Range } from "./range.js" */
 /** @import { Answer, Result, Scope } from "./requests.js" */
 /** @typedef {{ median: number, p99: number, max: number }} Distribution */
 /** @typedef {{ lock: string, waits: number, waited_ms: number }} WaitedLock */
-/** @typedef {{ time: string, grants: number, wait_median_ms?: number, wait_p99_ms?: number, waiting: number, items?: number }} Step */
+/**
+ * @typedef {{
+ *   time: string, grants: number, failed_waits: number, wait_median_ms?: number, longest_wait_ms?: number, waiting: number,
+ *   items?: number, done?: number, failed_attempts?: number, item_wait_median_ms?: number, item_wait_max_ms?: number,
+ * }} Step
+ * @typedef {{ pushed: number, done: number, failed_attempts: number, failed: number, dropped: number, wait_ms?: Distribution }} ItemCounts
+ * @typedef {[title: string, value: string, detail?: string | false, isBad?: boolean]} Figure
+ */
 /**
  * @typedef {object} Statistics
  * @property {string} from
@@ -24,6 +32,11 @@ import { formatDateTime } from "./times.js";
  * @property {number} grants
  * @property {number} waited
  * @property {Distribution} [wait_ms]
+ * @property {number} failed_waits
+ * @property {number} timed_out
+ * @property {Distribution} [failed_wait_ms]
+ * @property {number} [unknown_waits] those whose outcome is not recorded
+ * @property {ItemCounts} [items] for a work queue
  * @property {Distribution} [hold_ms]
  * @property {number} expired
  * @property {number} forced
@@ -63,55 +76,99 @@ export function StatisticsNote({ result, range, hasTimeline }) {
 }
 
 /** @param {{ statistics: Statistics }} props */
-export function Figures({ statistics: { grants, waited, wait_ms: wait, hold_ms: hold, expired, forced } }) {
-  const times = (/** @type {Distribution | undefined} */ all) => (all ? [span(all.median), `p99 ${span(all.p99)}`] : ["–"]);
-  const figures = [
-    ["Grants", number(grants), `${number(waited)} had to wait`],
-    ["Median wait", ...times(wait)],
-    ["Median hold", ...times(hold)],
-    ["Expired", number(expired)],
-    ["Forced", number(forced)],
-  ];
+export function Figures({ statistics }) {
+  const figures = statistics.items ? figuresOfItems(statistics.items, statistics.hold_ms) : figuresOfLocks(statistics);
   return html`<section aria-label="Statistics"><dl class="history-figures history-card">
-    ${figures.map(([title, value, detail]) => html`<div><dt>${title}</dt> <dd>${value}</dd> ${detail && html`<dd class="soft">${detail}</dd>`}</div> `)}
+    ${figures.map(([title, value, detail, isBad]) => html`<div>
+      <dt>${title}</dt> <dd class=${isBad ? "bad-end" : ""}>${value}</dd> ${detail && html`<dd class="soft">${detail}</dd>`}
+    </div> `)}
   </dl></section>`;
 }
 
-/** @param {{ statistics: Statistics & Answer, hasItems: boolean }} props */
-export function Charts({ statistics, hasItems }) {
-  const { common, grants, median, p99, waiting, items } = useMemo(() => {
+/** @type {(title: string, times?: Distribution) => Figure} */
+const longest = (title, times) => (times ? [title, span(times.max), `median ${span(times.median)}`] : [title, "–"]);
+
+/** @type {(title: string, value: number, detail?: string | false) => Figure} */
+const failures = (title, value, detail) => [title, number(value), detail, value > 0];
+
+/**
+ * @param {Statistics} statistics
+ * @returns {Figure[]}
+ */
+function figuresOfLocks({ grants, waited, wait_ms: wait, failed_wait_ms: failedWait, failed_waits: failed, timed_out: timedOut, unknown_waits: unknown, hold_ms: hold, expired, forced }) {
+  const longestWait = Math.max(wait?.max ?? 0, failedWait?.max ?? 0);
+  const causes = [timedOut && `${number(timedOut)} timed out`, unknown && `${number(unknown)} not recorded`];
+  return [
+    ["Grants", number(grants), `${number(waited)} after a wait`],
+    failures("Failed waits", failed, causes.filter(Boolean).join(", ")),
+    ["Longest wait", longestWait ? span(longestWait) : "–", longestWait > 0 && (longestWait === wait?.max ? "until its grant" : "without a grant")],
+    longest("Longest hold", hold),
+    failures("Expired", expired),
+    failures("Forced", forced),
+  ];
+}
+
+/** @type {(items: ItemCounts, attempts?: Distribution) => Figure[]} */
+const figuresOfItems = (items, attempts) => [
+  ["Pushed", number(items.pushed), items.dropped > 0 && `${number(items.dropped)} dropped`],
+  ["Done", number(items.done)],
+  failures("Failed attempts", items.failed_attempts),
+  failures("Failed items", items.failed, items.failed > 0 && "out of attempts"),
+  longest("Longest wait", items.wait_ms),
+  longest("Longest attempt", attempts),
+];
+
+/** @typedef {Omit<Series, "values"> & { field: Exclude<keyof Step, "time"> }} SeriesOfSteps */
+/** @typedef {{ title: string, unit?: string, isDuration?: boolean, series: SeriesOfSteps[] }} ChartOfSteps without a `unit` it counts for each step */
+
+/** @type {ChartOfSteps[]} */
+const LOCK_CHARTS = [
+  { title: "Grants", series: [
+    { field: "grants", label: "grants", colour: "hold", shape: "bars" },
+    { field: "failed_waits", label: "failed waits", colour: "lost", shape: "narrow" },
+  ] },
+  { title: "Wait time", unit: "when a wait ends", isDuration: true, series: [{ field: "longest_wait_ms", label: "longest", colour: "wait", shape: "bars" }] },
+  { title: "Queue depth", unit: "waiting claims", series: [{ field: "waiting", label: "waiting claims", colour: "wait", shape: "steps" }] },
+];
+/** @type {ChartOfSteps[]} */
+const ITEM_CHARTS = [
+  { title: "Attempts", series: [
+    { field: "done", label: "done", colour: "hold", shape: "bars" },
+    { field: "failed_attempts", label: "failed", colour: "lost", shape: "narrow" },
+  ] },
+  { title: "Wait time", unit: "until the first attempt", isDuration: true, series: [
+    { field: "item_wait_max_ms", label: "longest", colour: "wait", shape: "pale" },
+    { field: "item_wait_median_ms", label: "median", colour: "wait", shape: "bars" },
+  ] },
+  { title: "Queue depth", unit: "items", series: [{ field: "items", label: "items", colour: "wait", shape: "steps" }] },
+];
+
+/** @param {{ statistics: Statistics & Answer }} props */
+export function Charts({ statistics }) {
+  const charts = useMemo(() => {
     const period = { from: Date.parse(statistics.from), to: Date.parse(statistics.to) };
     const gaps = missingPeriods(statistics, period);
     const step = statistics.step_ms;
     const times = statistics.series.map(({ time }) => Date.parse(time));
     // A step without history has no value, which is not the same as zero.
     const isKnown = times.map((time) => !gaps.some(({ from, to }) => from <= time && Math.min(time + step, period.to) <= to));
-    const values = (/** @type {Exclude<keyof Step, "time">} */ field) => statistics.series.map((one, index) => (isKnown[index] ? (one[field] ?? null) : null));
-    const series = { grants: values("grants"), median: values("wait_median_ms"), p99: values("wait_p99_ms"), waiting: values("waiting"), items: values("items") };
-    return { common: { period, gaps, step, times }, ...series };
+    const withValues = (/** @type {SeriesOfSteps} */ series) => ({ ...series, values: statistics.series.map((one, index) => (isKnown[index] ? (one[series.field] ?? null) : null)) });
+    const unit = `per ${span(step).replace(/^1 (\w+)$/, "$1")}`;
+    return (statistics.items ? ITEM_CHARTS : LOCK_CHARTS).map((chart) => ({ period, gaps, step, times, unit, ...chart, series: chart.series.map(withValues) }));
   }, [statistics]);
-  const depth = hasItems ? { label: "items", values: items } : { label: "waiting claims", values: waiting };
-  const perStep = `per ${span(common.step).replace(/^1 (\w+)$/, "$1")}`;
-  return html`<div class="history-charts">
-    <${Chart} ...${common} title="Grants" unit=${perStep} series=${[{ label: "grants", colour: "hold", shape: "bars", values: grants }]} />
-    <${Chart} ...${common} title="Wait time" unit="until the grant" isDuration series=${[
-      { label: "median", colour: "wait", shape: "bars", values: median },
-      { label: "p99", colour: "wait", shape: "pale", values: p99 },
-    ]} />
-    <${Chart} ...${common} title="Queue depth" unit=${depth.label} series=${[{ ...depth, colour: "wait", shape: "steps" }]} />
-  </div>`;
+  return html`<div class="history-charts">${charts.map((chart) => html`<${Chart} ...${chart} />`)}</div>`;
 }
 
 /** @param {{ statistics: Statistics }} props */
 export function MostWaited({ statistics: { most_waited: locks } }) {
   if (!locks.length) return null;
-  const longest = Math.max(1, ...locks.map(({ waited_ms: waited }) => waited));
+  const most = Math.max(1, ...locks.map(({ waited_ms: waited }) => waited));
   /** @type {[string, (row: WaitedLock) => unknown, string][]} */
   const columns = [
     ["Lock", ({ lock }) => html`<${LockLink} lock=${lock} />`, "main"],
     ["Waits", ({ waits }) => number(waits), "num"],
     ["Total wait", ({ waited_ms: waited }) => span(waited), "num"],
-    ["Compared with the first", ({ waited_ms: waited }) => html`<i role="img" aria-label="${Math.round((100 * waited) / longest)}%" style=${{ width: `${(100 * waited) / longest}%` }}></i>`, "bare wait-share"],
+    ["Compared with the first", ({ waited_ms: waited }) => html`<i role="img" aria-label="${Math.round((100 * waited) / most)}%" style=${{ width: `${(100 * waited) / most}%` }}></i>`, "bare wait-share"],
   ];
   return html`<section>
     <h2>Locks that cost the most waiting</h2>

@@ -1,113 +1,66 @@
 // The timeline of a lock or a prefix: who held it when, and who waited.
 
-import { addressOf, withParams } from "../ask.js";
-import { useAnswer } from "../common/api.js";
 import { html } from "../common/html.js";
-import { isIdleWorker, pathOf } from "../common/names.js";
-import { count } from "../format.js";
 import { useEffect, useMemo, useRef, useState } from "../vendor/preact.js";
+import { useClaims } from "./claim-reader.js";
 import { IncompleteNote, missingPeriods } from "./coverage.js";
 import { MOVES } from "./gestures.js";
-import { arrange, barOfGrant, barOfWaiter } from "./grants.js";
-import { HoldersAtMoment, readMoment } from "./holders.js";
 import { movePeriod, paramsOfPeriod, setParams } from "./range.js";
-import { serverNow, useHistory } from "./requests.js";
-import { roundStep } from "./ticks.js";
-import { EndMark, TimelinePlot } from "./timeline-plot.js";
-import { formatDateTime, formatRfc3339, SECOND } from "./times.js";
+import { serverNow } from "./requests.js";
+import { EndMark } from "./timeline-bars.js";
+import { TimelinePlot } from "./timeline-plot.js";
+import { arrange, overlaps } from "./timeline-rows.js";
+import { formatDateTime, formatIsoPeriod, MINUTE, SECOND } from "./times.js";
 
-/** @import { Answer, Lock, Params, Ticket, TicketPage } from "../common/api.js" */
 /** @import { Move } from "./gestures.js" */
-/** @import { Bar, Grant } from "./grants.js" */
 /** @import { Period, Range } from "./range.js" */
-/** @import { Result, Scope } from "./requests.js" */
+/** @import { Scope } from "./requests.js" */
 
-const GRANTS_MAX = 2000;
-const LATER_GRANTS_MAX = 200;
-const TICKETS_MAX = 100;
 /** A gesture changes the address, and so causes requests, only after this time without movement. */
 const SETTLE_MS = 200;
+/** A click chooses a minute or a second if the period has at least this many, so that it is as wide as a few pixels. */
+const PICKED_UNITS_MIN = 200;
 
-/** @param {{ scope: Scope, range: Range, params: Params }} props */
-export function Timeline({ scope, range, params }) {
-  /** @type {Result<{ grants: Grant[] }>} */
-  const { body, problem, isOld } = useHistory("/v1/history/grants", scope, range.query, { isLive: range.isLive, list: { name: "grants", max: GRANTS_MAX } });
-  const waiting = useWaitingBars(scope);
+/** @param {{ scope: Scope, range: Range, moment?: Period }} props `moment` is the chosen time */
+export function Timeline({ scope, range, moment }) {
+  const { body, problem, isOld } = useClaims(scope, range.query, range.isLive);
   const [period, move] = useMovablePeriod(range);
-  const now = serverNow();
-  const field = scope.lock === undefined ? "lock" : "holder";
-  const granted = useMemo(() => body?.grants.map(barOfGrant) ?? [], [body]);
-  const later = useLaterBars(scope, range, granted);
-  const bars = body ? [...granted, ...later, ...waiting.bars].filter((bar) => bar.asked <= range.to && bar.ended >= range.from) : [];
-  const { rows, others } = arrange(bars, field, range);
-  const drawnUntil = body?.hasMore ? Math.max(range.from, granted.at(-1)?.began ?? 0) : undefined;
+  const { rows, others } = useMemo(
+    () => arrange([...(body?.grants ?? []), ...(body?.waits ?? [])].filter((claim) => overlaps(claim, range)), range),
+    [body, range.query.from, range.query.to],
+  );
+  const drawnUntil = Math.max(range.from, Math.min(body?.grantsUntil ?? Infinity, body?.waitsUntil ?? Infinity));
   const bands = (body ? missingPeriods(body, period) : []).map((gap) => ({ ...gap, label: "No history" }));
-  if (drawnUntil !== undefined && drawnUntil < period.to) bands.push({ from: drawnUntil, to: period.to, label: "Not drawn" });
-  // An age is resolved when it is chosen, and again when the server's clock is known.
-  const choice = useMemo(() => readMoment(params.at ?? "", now), [params.at, Boolean(body)]);
-  const { moment } = choice;
+  if (drawnUntil < period.to) bands.push({ from: drawnUntil, to: period.to, label: "Not drawn" });
   const pick = (/** @type {number} */ time) => {
-    // A pixel is not more exact than this.
-    const unit = Math.min(SECOND, roundStep((period.to - period.from) / 2000));
-    setParams({ at: formatRfc3339(Math.floor(Math.min(time, period.to) / unit) * unit) }, { replace: true });
+    const unit = [MINUTE, SECOND].find((length) => length * PICKED_UNITS_MIN <= period.to - period.from) ?? 1;
+    const from = Math.floor(Math.min(time, period.to) / unit) * unit;
+    setParams({ at: formatIsoPeriod({ from, to: from + unit - 1 }) }, { replace: true });
   };
   // Zooming keeps the chosen moment in its place, or else the present.
-  const isMomentShown = moment !== undefined && moment >= period.from && moment <= period.to;
-  const anchor = isMomentShown ? (moment - period.from) / (period.to - period.from) : range.query.to ? 0.5 : 1;
+  const isMomentShown = moment && moment.from >= period.from && moment.from <= period.to;
+  const anchor = isMomentShown ? (moment.from - period.from) / (period.to - period.from) : range.query.to ? 0.5 : 1;
   const onMove = (/** @type {Move} */ change) => move({ anchor, ...change });
+  const advice = scope.prefix === undefined ? "filter by holder or user" : "choose a longer prefix, a holder or a user";
   return html`<section class="timeline" aria-label="Timeline" aria-busy=${isOld}>
     <div class="history-card">
       <div class="timeline-head"><h2>Timeline</h2><${Legend} hasBands=${bands.length > 0} /><${MoveButtons} onMove=${onMove} endsNow=${!range.query.to} /></div>
-      <${TimelinePlot} rows=${rows} others=${others} field=${field} period=${period} now=${now} bands=${bands} moment=${moment} onMove=${onMove} onPick=${pick}>
-        ${body && !isOld ? (body.complete && !body.hasMore ? "No grants in this range." : "No grants are known in this range.") : !problem && "Loading …"}
+      <${TimelinePlot} rows=${rows} others=${others} hasNames=${scope.lock === undefined} period=${period} now=${serverNow()} bands=${bands} moment=${moment}
+        onMove=${onMove} onPick=${pick}>
+        ${body && !isOld ? (body.complete && drawnUntil === Infinity ? "No grants in this range." : "No grants are known in this range.") : !problem && "Loading …"}
       <//>
       ${problem && html`<p class="trouble" role="alert">${problem.message}</p>`}
       ${body && html`<${IncompleteNote} answer=${body} from=${range.from}>Bars may be missing.<//>`}
-      ${drawnUntil !== undefined && html`<p class="notice">
-        <strong>This range has more than the timeline can draw.</strong> It shows the first ${count(granted.length, "grant")}, up to ${formatDateTime(drawnUntil)}. Zoom in to see later ones.
+      ${drawnUntil < Infinity && html`<p class="notice">
+        <strong>This range has more than the timeline can draw.</strong> Bars after ${formatDateTime(drawnUntil)} are missing. Zoom in, or ${advice}.
       </p>`}
-      ${others.length > 0 && html`<p class="notice">
-        <strong>${count(others.length, "more bar has", "more bars have")} no room.</strong> The last row shows when any of them was held.
-        ${" "}To see each, zoom in${field === "lock" && " or choose a longer prefix"}.
+      ${(others.length > 0 || body?.lacksUnchanged) && html`<p class="timeline-note">
+        ${others.length > 0 && "The locks with failures, waits and changes have rows. "}
+        ${body?.lacksUnchanged && "Some grants that span the whole range are left out. "}
+        To see others, ${advice}.
       </p>`}
-      ${waiting.hasMore && !range.query.to && html`<p class="notice">More clients wait at present than are drawn.</p>`}
-      <${HoldersAtMoment} scope=${scope} choice=${choice} range=${range} />
     </div>
   </section>`;
-}
-
-/**
- * The first grants after a range that ends in the past, since their waits may reach into it.
- * @param {Scope} scope
- * @param {Range} range
- * @param {Bar[]} known these are left out
- */
-function useLaterBars(scope, { query, to, isLive }, known) {
-  /** @type {Result<{ grants: Grant[] }>} */
-  const { body } = useHistory("/v1/history/grants", scope, query.to ? { from: query.to } : undefined, { isLive, list: { name: "grants", max: LATER_GRANTS_MAX } });
-  if (!query.to || !body) return [];
-  const keys = new Set(known.map(({ key }) => key));
-  return body.grants.map(barOfGrant).filter(({ key, began }) => began >= to && !keys.has(key));
-}
-
-/**
- * The claims that wait at present. The history has a wait only once it has ended.
- * @param {Scope} scope
- */
-function useWaitingBars({ lock, prefix }) {
-  /** @type {Answer<Partial<Lock & TicketPage>>} */
-  const answer = useAnswer(lock === undefined ? withParams("/v1/tickets", { prefix, limit: TICKETS_MAX }) : addressOf(lock));
-  const body = answer.isOld ? undefined : answer.body;
-  return useMemo(() => {
-    const now = serverNow();
-    if (lock !== undefined) {
-      const waiters = body?.waiters ?? [];
-      return { bars: waiters.map((waiter) => barOfWaiter(waiter, lock, now)), hasMore: (body?.waiting ?? 0) > waiters.length };
-    }
-    // A claim for several locks may also wait for some with another prefix.
-    const barsOf = (/** @type {Ticket} */ ticket) => ticket.locks.filter((name) => (pathOf(name) ?? "").startsWith(prefix ?? "")).map((name) => barOfWaiter(ticket, name, now));
-    return { bars: (body?.tickets ?? []).filter((ticket) => !isIdleWorker(ticket)).flatMap(barsOf), hasMore: Boolean(body?.cursor) };
-  }, [body]);
 }
 
 /**
@@ -150,11 +103,11 @@ function useMovablePeriod(range) {
 /** @param {{ hasBands: boolean }} props */
 function Legend({ hasBands }) {
   return html`<ul class="timeline-legend" aria-label="Legend">
-    <li><i class="timeline-wait"></i>waiting</li>
     <li><i class="timeline-hold"></i>held</li>
-    <li><i class="timeline-hold living"></i>still held</li>
-    <li><${EndMark} kind="expired" />expired</li>
-    <li><${EndMark} kind="forced" />forced</li>
+    <li><i class="timeline-wait"></i>waited</li>
+    <li><i class="timeline-wait living"></i>still waits</li>
+    <li><${EndMark} kind="clock" />expired, timed out</li>
+    <li><${EndMark} kind="cross" />forced, cancelled, failed</li>
     ${hasBands && html`<li><i class="timeline-band"></i>unknown</li>`}
   </ul>`;
 }

@@ -1,111 +1,46 @@
-// Reads and prints moments and ages, in the time zone of the browser.
+// Reads the times in the address, and prints times in the time zone of the browser.
+
+/** @import { Period } from "./range.js" */
 
 export const SECOND = 1000;
 export const MINUTE = 60 * SECOND;
 export const HOUR = 60 * MINUTE;
 export const DAY = 24 * HOUR;
 
-/** @type {[RegExp, number][]} */
-const UNITS = [
-  [/^(ms|milliseconds?)$/, 1],
-  [/^(s|secs?|seconds?)$/, SECOND],
-  [/^(m|mins?|minutes?)$/, MINUTE],
-  [/^(h|hrs?|hours?)$/, HOUR],
-  [/^(d|days?)$/, DAY],
-  [/^(w|weeks?)$/, 7 * DAY],
-  [/^(y|years?)$/, 365 * DAY],
-];
-const AGE_PART = /(\d+(?:\.\d+)?) ?([a-z]+) ?/g;
-const DATE = /(?<year>\d{4})-(?<month>\d\d?)-(?<day>\d\d?)|(?<word>today|yesterday)/;
-const CLOCK = /(?<hour>\d\d?):(?<minute>\d\d)(?::(?<second>\d\d)(?:[.,](?<fraction>\d+))?)?/;
-const OFFSET = /z|utc|gmt|(?<sign>[+-])(?<offsetHours>[01]\d|2[0-3])(?::?(?<offsetMinutes>[0-5]\d))?/;
-const MOMENT = new RegExp(`^(?:${DATE.source})?(?:(?:t| at | )?${CLOCK.source} ?(?<offset>${OFFSET.source})?)?$`);
-/** An address turns the `+` of an offset into a space. */
-const LOST_PLUS = /(?<=\dt[\d:.,]+) (?=\d\d:?\d\d$)/;
-const UNIX_TIME = /^@(\d{1,11}(?:\.\d+)?)$/;
+export const TIME_ZONE = Intl.DateTimeFormat().resolvedOptions().timeZone;
 
-/** @param {string} text */
-const normalize = (text) => text.trim().replace(/^["']|["']$/g, "").trim().replace(/\s+/g, " ").toLowerCase();
+/** @type {Record<string, number>} */
+const UNITS = { ms: 1, s: SECOND, m: MINUTE, h: HOUR, d: DAY };
+const AGE_PART = /(\d+)(ms|[smhd])/g;
+const ISO_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
 
 /**
- * Reads an age such as `90s`, `1h30m`, `2 days ago`, `-5m` or `now`.
+ * Reads an age in the address, such as `90s`, `1h30m` or `now`.
  * @param {string} text
  * @returns {number | undefined} milliseconds
  */
 export function parseAge(text) {
-  // As at the server, `M` is refused, because it could mean months.
-  if (/\d ?M\b/.test(text)) return undefined;
-  const clean = normalize(text).replace(/^-| ago$/g, "");
-  if (clean === "now") return 0;
-  if (!clean || clean.replace(AGE_PART, "")) return undefined;
-  let age = 0;
-  for (const [, amount, unit] of clean.matchAll(AGE_PART)) {
-    age += Number(amount) * (UNITS.find(([names]) => names.test(unit))?.[1] ?? NaN);
-  }
-  return Number.isFinite(age) ? Math.round(age) : undefined;
+  if (text === "now") return 0;
+  if (!text || text.replace(AGE_PART, "")) return undefined;
+  return [...text.matchAll(AGE_PART)].reduce((age, [, amount, unit]) => age + Number(amount) * UNITS[unit], 0);
 }
 
 /**
- * Reads an age, `14:03`, `yesterday 14:03`, `2026-03-01 14:03:20`, RFC 3339, or `@SECONDS`.
+ * An address turns the `+` of an offset into a space.
+ * @param {string} text
+ */
+export const restorePlus = (text) => text.replace(/(?<=\dT[\d:.]+) (?=\d\d:\d\d$)/, "+");
+
+/**
+ * Reads a time in the address: an age, or ISO 8601 with an offset.
  * @param {string} text
  * @param {number} now
  * @returns {number | undefined} milliseconds since 1970
  */
 export function parseMoment(text, now) {
-  const moments = possibleMoments(text, now);
-  return moments?.length === 1 && moments[0] >= 0 ? moments[0] : undefined;
-}
-
-/**
- * The moments that a text can mean, if it is a time. These are two or none where the clocks change.
- * @param {string} text
- * @param {number} now
- * @returns {number[] | undefined}
- */
-function possibleMoments(text, now) {
   const age = parseAge(text);
-  if (age !== undefined) return [now - age];
-  const clean = normalize(text).replace(LOST_PLUS, "+");
-  const seconds = UNIX_TIME.exec(clean)?.[1];
-  return seconds ? [Math.round(Number(seconds) * SECOND)] : parseCalendarTime(clean, now);
-}
-
-/**
- * @param {string} text
- * @param {number} now
- */
-function parseCalendarTime(text, now) {
-  const parts = text ? MOMENT.exec(text)?.groups : undefined;
-  if (!parts) return undefined;
-  const today = parts.offset ? now + offsetOf(parts) : toWallClock(now);
-  const base = new Date(today - (parts.word === "yesterday" ? DAY : 0)).toISOString().slice(0, 10);
-  const date = parts.year ? `${parts.year}-${pad(parts.month)}-${pad(parts.day)}` : base;
-  const clock = [parts.hour, parts.minute, parts.second].map((part) => pad(part ?? 0)).join(":");
-  const written = `${date}T${clock}.${(parts.fraction ?? "").padEnd(3, "0").slice(0, 3)}Z`;
-  const wallClock = new Date(written);
-  // Browsers read 31 February as a day in March.
-  if (wallClock.toJSON() !== written) return undefined;
-  if (parts.offset) return [wallClock.getTime() - offsetOf(parts)];
-  // A date alone is the start of its day, even if the clocks change at midnight.
-  return parts.hour ? momentsOfWallClock(wallClock.getTime()) : [fromWallClock(wallClock.getTime())];
-}
-
-/** @param {Record<string, string | undefined>} parts */
-function offsetOf({ sign, offsetHours, offsetMinutes }) {
-  return (sign === "-" ? -1 : 1) * (Number(offsetHours ?? 0) * HOUR + Number(offsetMinutes ?? 0) * MINUTE);
-}
-
-/**
- * The message for a text that `parseMoment` does not read.
- * @param {string} text
- * @param {number} now
- */
-export function describeInvalidMoment(text, now) {
-  const moments = possibleMoments(text, now);
-  const quoted = `“${text.trim()}”`;
-  if (moments?.length === 0) return `${quoted} does not occur, because the clocks skip it. Choose an earlier or later time.`;
-  if (moments?.length === 2) return `${quoted} occurs twice, because the clocks go back. Write ${moments.map(formatMoment).join(" or ")}.`;
-  return `${quoted} is not a time. Write it as 14:03, yesterday 14:03, 2026-03-01 14:03:20 or 2h ago.`;
+  const moment = age !== undefined ? now - age : ISO_TIME.test(restorePlus(text)) ? Date.parse(restorePlus(text)) : NaN;
+  return moment >= 0 ? moment : undefined;
 }
 
 /** @param {string | number} value */
@@ -152,7 +87,7 @@ export const formatExactly = (moment) => new Date(toWallClock(moment)).toISOStri
 export const formatDateTime = (moment) => formatExactly(moment).slice(0, -4) + offsetIfAmbiguous(moment);
 
 /**
- * As `formatDateTime`, but with milliseconds if there are any. `parseMoment` reads it.
+ * As `formatDateTime`, but with milliseconds if there are any.
  * @param {number} moment
  */
 export const formatMoment = (moment) => formatExactly(moment).replace(/\.000$/, "") + offsetIfAmbiguous(moment);
@@ -173,3 +108,38 @@ export function formatAge(age) {
  * @param {number} moment
  */
 export const formatRfc3339 = (moment) => new Date(moment).toISOString().replace(".000Z", "Z");
+
+/**
+ * The length of the minute, second or millisecond that a period is, if it is one.
+ * @param {Period} period both ends belong to it
+ */
+const unitOf = ({ from, to }) => [MINUTE, SECOND, 1].find((unit) => from % unit === 0 && to - from + 1 === unit);
+
+/**
+ * A period as the address takes it: a time as exact as the period is, or both ends.
+ * @param {Period} period
+ */
+export function formatIsoPeriod(period) {
+  const unit = unitOf(period);
+  if (!unit) return `${formatRfc3339(period.from)}/${formatRfc3339(period.to)}`;
+  return `${new Date(period.from).toISOString().slice(0, unit === MINUTE ? 16 : unit === SECOND ? 19 : 23)}Z`;
+}
+
+/**
+ * `2026-03-01 14:03` for a minute, and `2026-03-01 14:03:00 to 14:03:59` with `hasEnd` or for other periods.
+ * @param {Period} period
+ */
+export function formatPeriod(period, { hasEnd = false } = {}) {
+  const { from, to } = period;
+  const unit = unitOf(period);
+  if (unit === 1) return formatExactly(from) + offsetIfAmbiguous(from);
+  if (unit === MINUTE && !hasEnd) return formatExactly(from).slice(0, 16) + offsetIfAmbiguous(from);
+  const [start, end] = [from, to].map(formatDateTime);
+  return start === end ? start : `${start} to ${end.slice(0, 10) === start.slice(0, 10) ? end.slice(11) : end}`;
+}
+
+/**
+ * The short name of the browser's time zone at a moment, such as `GMT+1`.
+ * @param {number} moment
+ */
+export const zoneName = (moment) => new Intl.DateTimeFormat("en", { timeZoneName: "short" }).formatToParts(moment).find(({ type }) => type === "timeZoneName")?.value;

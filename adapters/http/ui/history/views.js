@@ -3,6 +3,7 @@
 import { html } from "../common/html.js";
 import { useLive } from "../live.js";
 import { Field } from "../parts.js";
+import { AtThisTime, useMoment } from "./moment.js";
 import { PastEvents, RememberedEvents } from "./past-events.js";
 import { RangePicker, RangeTitle } from "./range-picker.js";
 import { readRange, setParams } from "./range.js";
@@ -11,16 +12,14 @@ import { Charts, Figures, MostWaited, StatisticsNote, useStatistics } from "./st
 import { Timeline } from "./timeline.js";
 
 /** @import { Params } from "../common/api.js" */
+/** @import { Range } from "./range.js" */
 /** @import { Scope } from "./requests.js" */
 
 /** @param {{ params: Params }} props */
 export function History({ params }) {
-  const prefix = params.prefix ?? "";
   return html`
     <h1>History</h1>
-    <${HistorySection} scope=${{ prefix }} params=${params} hasTimeline>
-      <${Field} label="Locks that begin with" hint="deploy/" value=${prefix} onText=${(/** @type {string} */ text) => setParams({ prefix: text })} />
-    <//>`;
+    <${HistorySection} title="" scope=${{ prefix: params.prefix ?? "" }} params=${params} hasTimeline />`;
 }
 
 /**
@@ -29,32 +28,63 @@ export function History({ params }) {
  * @param {Scope} props.scope
  * @param {string} [props.title]
  * @param {Params} props.params those of the address
- * @param {boolean} [props.hasTimeline] adds the timeline and the events, for a lock or a prefix
- * @param {unknown} [props.children] stand beside the choice of the range, instead of the title
+ * @param {boolean} [props.hasTimeline] adds the filters, the holders at a time, the timeline and the events
  */
-export function HistorySection({ scope, title = "History", params, hasTimeline = false, children }) {
+export function HistorySection({ scope: locks, title = "History", params, hasTimeline = false }) {
   useLive();
+  const scope = hasTimeline ? { ...locks, holder: params.holder, user: params.user } : locks;
   const range = readRange(params, serverNow());
   const result = useStatistics(scope, range);
   const statistics = result.body;
   return html`<div class="history">
     <div class="history-head">
-      ${children ?? html`<h2>${title}</h2>`}
+      ${title && html`<h2>${title}</h2>`}
+      ${hasTimeline && html`<${Filters} scope=${scope} />`}
       <${RangeTitle} range=${range} />
-      <${RangePicker} range=${range} />
+      <${RangePicker} scope=${scope} range=${range} />
     </div>
-    ${hasTimeline && html`<${Timeline} scope=${scope} range=${range} params=${params} />`}
+    ${hasTimeline && html`<${Claims} scope=${scope} range=${range} at=${params.at} />`}
     <${StatisticsNote} result=${result} range=${range} hasTimeline=${hasTimeline} />
     ${statistics && html`<div class="history" aria-busy=${result.isOld}>
       <${Figures} statistics=${statistics} />
-      <${Charts} statistics=${statistics} hasItems=${scope.queue !== undefined} />
+      <${Charts} statistics=${statistics} />
       ${scope.prefix !== undefined && html`<${MostWaited} statistics=${statistics} />`}
     </div>`}
-    ${hasTimeline && html`<section>
-      <h2>${params.from ? "Events in this range" : "Latest events"}</h2>
-      <${PastEvents} scope=${scope} query=${params.from ? range.query : { to: range.query.to }} isLive=${range.isLive}>
-        ${!params.from && html`<${RememberedEvents} scope=${scope} />`}
-      <//>
-    </section>`}
+    ${hasTimeline && html`<${EventsOfRange} scope=${scope} params=${params} />`}
   </div>`;
+}
+
+/** @param {{ scope: Scope }} props */
+function Filters({ scope }) {
+  /** @type {(name: "prefix" | "holder" | "user", label: string, hint: string) => unknown} */
+  const field = (name, label, hint) => html`<${Field} label=${label} hint=${hint} value=${scope[name] ?? ""} onText=${(/** @type {string} */ text) => setParams({ [name]: text })} />`;
+  return html`<search class="history-filters">
+    ${scope.prefix !== undefined && field("prefix", "Locks that begin with", "deploy/")}
+    ${field("holder", "Holder contains", "runner-14")}
+    ${field("user", "User", "ci")}
+  </search>`;
+}
+
+/** @param {{ scope: Scope, range: Range, at?: string }} props */
+function Claims({ scope, range, at }) {
+  const moment = useMoment(scope, at);
+  return html`
+    <${AtThisTime} scope=${scope} at=${at} moment=${moment} range=${range} />
+    <${Timeline} scope=${scope} range=${range} moment=${moment.period} />`;
+}
+
+/**
+ * The events of the range in the address, or the latest ones.
+ * @param {{ scope: Scope, params: Params }} props
+ */
+export function EventsOfRange({ scope, params }) {
+  const range = readRange(params, serverNow());
+  const { lock, prefix, holder, user } = scope;
+  const isRemembered = !params.from && !holder && !user && (lock ?? prefix) !== undefined;
+  return html`<section>
+    <h2>${params.from ? "Events in this range" : "Latest events"}</h2>
+    <${PastEvents} scope=${scope} query=${params.from ? range.query : { to: range.query.to }} isLive=${range.isLive}>
+      ${isRemembered && html`<${RememberedEvents} scope=${{ lock, prefix }} />`}
+    <//>
+  </section>`;
 }

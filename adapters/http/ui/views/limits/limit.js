@@ -2,11 +2,11 @@
 
 import { useDialog } from "../../common/hooks.js";
 import { html } from "../../common/html.js";
-import { limitRoute, listPairs, quote } from "../../common/names.js";
+import { describeValues, limitRoute, quote } from "../../common/names.js";
 import { Figures, LimitLink } from "../../common/widgets.js";
 import { about, count, number } from "../../format.js";
 import { HistorySection } from "../../history/views.js";
-import { Empty, Table, Trouble } from "../../parts.js";
+import { ClientName, Empty, Table, Trouble } from "../../parts.js";
 import { CancelButton } from "../locks/actions.js";
 import { describeMaximum } from "./maximum.js";
 import { UsageTable, useUsage } from "./usage.js";
@@ -50,7 +50,7 @@ export function Limit({ name, params }) {
       </section>
       <${WaitingJobs} values=${values} elapsedMs=${answer.elapsedMs} />
       ${overrides.length > 0 && html`<${Overrides} overrides=${overrides} />`}
-      <${HistorySection} scope=${{ limit_name: name }} params=${params} />`}`;
+      <${HistorySection} scope=${{ limit_name: name }} params=${params} hasTimeline />`}`;
 }
 
 /** @param {{ values: Usage[], elapsedMs: number }} props */
@@ -61,8 +61,8 @@ function WaitingJobs({ values, elapsedMs }) {
   const shown = jobs.sort((a, b) => b.waiting_ms - a.waiting_ms).slice(0, ROWS_SHOWN);
   /** @type {Column<Job>[]} */
   const columns = [
-    ["Job", ({ holder }) => holder, "main"],
-    ["Value", ({ lock }) => html`<code>${listPairs(lock)}</code>`],
+    ["Job", ({ holder }) => html`<${ClientName} name=${holder} />`, "main"],
+    ["Value", ({ lock }) => html`<code>${describeValues(lock)}</code>`],
     ["Position", ({ position }) => position, "num"],
     ["Waiting for", ({ waiting_ms: ms }) => about(ms + elapsedMs), "num"],
     ["", (job) => html`<${CancelButton} waiter=${job} openDialog=${openDialog} />`, "act"],

@@ -24,7 +24,7 @@ export const queuePath = (queue) => `/v1/queues/${encodeURIComponent(queue)}`;
 export function ItemActions({ item, openDialog }) {
   if (item.state === "taken") return null;
   const actions = ["failed", "retrying"].includes(item.state) ? [RETRY, DROP] : [DROP];
-  return actions.map((action) => html`<button class=${action.isGrave ? "grave" : ""}
+  return actions.map((action) => html`<button
     onClick=${() => openDialog((onClose) => html`<${ItemDialog} action=${action} item=${item} onClose=${onClose} />`)}>${action.label} …</button>`);
 }
 

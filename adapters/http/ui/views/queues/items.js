@@ -4,14 +4,15 @@ import { withParams } from "../../ask.js";
 import { POLL_SECONDS, useAnswer } from "../../common/api.js";
 import { useCursors, useDialog } from "../../common/hooks.js";
 import { html } from "../../common/html.js";
-import { listPairs, queueRoute } from "../../common/names.js";
+import { describePairs, pairsOf, queueRoute } from "../../common/names.js";
 import { about, count } from "../../format.js";
-import { Empty, Pages, State, Table, Trouble } from "../../parts.js";
+import { Empty, Name, Pages, State, Table, Trouble } from "../../parts.js";
 import { FailedItemsActions, ItemActions, queuePath } from "./actions.js";
+import { ItemLink } from "./item-link.js";
 
 /** @import { Answer, Column, Item, ItemPage, Params } from "../../common/api.js" */
 
-const PAGE = 50;
+const PAGE = 25;
 /** Longer data is folded. */
 const DATA_SHOWN = 60;
 /**
@@ -32,10 +33,10 @@ export function Items({ queue, params }) {
   const items = page?.items ?? [];
   /** @type {Column<Item>[]} */
   const columns = [
-    ["Item", ({ item }) => html`<code>${item}</code>`, "fit"],
-    ["Channel", ({ channel }) => html`<code>${channelName(channel)}</code>`, "main"],
+    ["Item", ({ item }) => html`<${ItemLink} queue=${queue} item=${item} />`, "fit"],
+    ["Channel", ({ channel }) => html`<code><${Name} name=${channelName(channel)} /></code>`, "main"],
     ["State", (item) => describeState(item, answer.elapsedMs), "item-state"],
-    ["Attempts", ({ attempts, attempts_max: max }) => (max === null ? attempts : `${attempts} of ${max}`), "num"],
+    ["Attempts", describeAttempts, "num"],
     ["Age", ({ age_ms: ms }) => about(ms + answer.elapsedMs), "num"],
     ["Data", describeData],
     items.some(({ last_failure: failure }) => failure) && ["Last failure", describeFailure],
@@ -60,7 +61,22 @@ export function Items({ queue, params }) {
 }
 
 /** @param {string} [channel] */
-export const channelName = (channel) => listPairs(channel) || "(no pairs)";
+export const channelName = (channel) => describePairs(channel) || "default channel";
+
+/**
+ * The selector for exactly one channel, without those that have further pairs.
+ * @param {string} [channel] its pairs, or its lock
+ */
+export function channelSelector(channel = "") {
+  const pairs = [...pairsOf(channel)].filter(([name]) => name !== "_queue");
+  return [...pairs.map((pair) => pair.join("=")), `_pairs = ${pairs.length}`].join(", ");
+}
+
+/** @param {Item} item */
+export const describeAttempts = ({ attempts, attempts_max: max }) => (max === null ? `${attempts}` : `${attempts} of ${max}`);
+
+/** @param {Item} item */
+export const dataOf = ({ data, data_hex: hex }) => data ?? `0x${hex}`;
 
 /**
  * @param {Item} item
@@ -80,8 +96,8 @@ export function describeFailure({ last_failure: failure }) {
 }
 
 /** @param {Item} item */
-function describeData({ data, data_hex: hex }) {
-  const text = data ?? `0x${hex}`;
+function describeData(item) {
+  const text = dataOf(item);
   const letters = [...text];
   if (letters.length <= DATA_SHOWN) return text ? html`<code>${text}</code>` : null;
   return html`<details class="data"><summary><code>${letters.slice(0, DATA_SHOWN).join("")}…</code></summary><code>${text}</code></details>`;

@@ -1,25 +1,31 @@
-// One work queue: its numbers, its channels and its items.
+// One work queue: its numbers, its history, its channels and its items.
 
 import { withParams } from "../../ask.js";
 import { PAGE_MAX, POLL_SECONDS, useAnswer } from "../../common/api.js";
 import { html } from "../../common/html.js";
-import { listPairs, pairsOf, queueRoute, quote } from "../../common/names.js";
+import { queueRoute, quote } from "../../common/names.js";
 import { emphasized, Figures } from "../../common/widgets.js";
 import { about, count, number } from "../../format.js";
-import { HistorySection } from "../../history/views.js";
+import { EventsOfRange, HistorySection } from "../../history/views.js";
 import { Field, Table } from "../../parts.js";
 import { queuePath } from "./actions.js";
-import { channelName, describeState, Items } from "./items.js";
+import { Item as ItemView } from "./item.js";
+import { channelName, channelSelector, describeState, Items } from "./items.js";
 
 /**
  * @import { Answer, Column, Item, ItemPage, Params, QueuePage } from "../../common/api.js"
  * @typedef {{ pairs: string, items: Item[], failed: number }} Channel
  */
 
-const CHANNELS_SHOWN = 8;
+const CHANNELS_SHOWN = 5;
 
 /** @param {{ name: string, params: Params }} props */
 export function Queue({ name, params }) {
+  return params.item ? html`<${ItemView} key=${params.item} queue=${name} item=${params.item} />` : html`<${WholeQueue} name=${name} params=${params} />`;
+}
+
+/** @param {{ name: string, params: Params }} props */
+function WholeQueue({ name, params }) {
   const { state, selector } = params;
   /** @type {Answer<QueuePage>} */
   const { body, elapsedMs } = useAnswer(withParams("/v1/queues", { selector: `_queue = ${quote(name)}` }), { seconds: POLL_SECONDS });
@@ -31,23 +37,18 @@ export function Queue({ name, params }) {
       ["Depth", number(queue.depth)],
       ["Oldest item", queue.oldest_ms === null ? "–" : about(queue.oldest_ms + elapsedMs)],
       ["Taken", number(queue.taken)],
-      ["Failed", number(queue.failed)],
+      ["Failed", queue.failed ? html`<a class="bad-end" href=${queueRoute(name, { state: "failed" })}>${number(queue.failed)}</a>` : 0],
       ["Idle workers", number(queue.workers)],
     ]} />`}
+    <${HistorySection} scope=${{ queue: name }} params=${params} />
     <search class="filters">
       <${Field} label="Channels with these pairs" hint="image=cat.png" wide value=${selector ?? ""}
         onText=${(/** @type {string} */ text) => (location.hash = queueRoute(name, { ...params, selector: text }))} />
     </search>
     ${!state && html`<${Channels} queue=${name} params=${params} />`}
     <${Items} queue=${name} params=${params} />
-    <${HistorySection} scope=${{ queue: name }} params=${params} />`;
+    <${EventsOfRange} scope=${{ queue: name }} params=${params} />`;
 }
-
-/**
- * The selector for exactly one channel, without those that have further pairs.
- * @param {string} pairs
- */
-const channelSelector = (pairs) => [listPairs(pairs), `_pairs = ${pairsOf(pairs).size}`].filter(Boolean).join(", ");
 
 /**
  * The channels with the most failures and items. The server lists only items, so these are the
