@@ -12,6 +12,7 @@ const AXE = readFileSync(new URL("node_modules/axe-core/axe.min.js", import.meta
 const MARKUP = '<img src=x onerror="document.title=1">';
 const DESKTOP = { width: 1280, height: 1000 };
 const ZONE_OFFSET_MS = 5.5 * 3_600_000;
+const BAR_PX_MIN = 3;
 const TILL = "lock/shop%2Ftill";
 
 let browser, server, page, annHeaders;
@@ -31,7 +32,10 @@ after(async () => {
   await server?.remove();
 });
 
-/** The first holder releases the lock, the second waits and expires, the third is forced, the fourth holds it, and the fifth waits. */
+/**
+ * The first holder releases the lock, the second waits and expires, the third is forced, the fourth holds it, and the fifth waits.
+ * Another client gives up while the fourth holds it.
+ */
 async function useTill() {
   const path = "/v1/locks/shop/till";
   const first = await server.ask("POST", path, { holder: "first", ttl: "1h" }, annHeaders);
@@ -42,6 +46,7 @@ async function useTill() {
   const third = await server.take("shop/till", { holder: "third", ttl: "1h", wait: "1m" });
   await server.ask("POST", `${path}:force-unlock`, { fence: third.fence, hard: true, by: "olga", reason: "it hangs" });
   await server.take("shop/till", { holder: "fourth", ttl: "1h", wait: "1m" });
+  await assert.rejects(server.take("shop/till", { holder: "impatient", wait: "50ms" }));
   await server.wait("shop/till", { holder: "fifth" });
 }
 
@@ -52,8 +57,9 @@ async function show(route, on = page) {
   await on.evaluate((hash) => (location.hash = hash), `#/${route}`);
 }
 
-const bar = (name, on = page) => on.getByRole("region", { name: "Timeline" }).getByRole("img", { name });
+const bar = (name, on = page) => on.getByRole("region", { name: "Timeline" }).getByRole("button", { name });
 const row = (table, name, on = page) => on.getByRole("table", { name: table }).getByRole("row", { name });
+const details = (text) => page.getByRole("region", { name: /^Details of/ }).filter({ hasText: text });
 const figures = (text, on = page) => on.getByRole("region", { name: "Statistics" }).filter({ hasText: text });
 const chart = (name, text) => page.getByRole("figure", { name }).filter({ hasText: text });
 const params = () => Object.fromEntries(new URLSearchParams(page.url().split("?")[1]));
@@ -78,15 +84,19 @@ async function typeMoment(text) {
 test("the timeline of a lock has each holder, its wait and its end, and follows the lock", async () => {
   await show(TILL);
   await bar(/^first held shop\/till for [^,]*, released$/).waitFor();
-  await bar(/^second held .* after a wait of .*, expired$/).locator(".end-mark.expired").waitFor();
-  await bar(/^third held .*, force-unlocked by .*: it hangs$/).locator(".end-mark.forced").waitFor();
-  await bar(/^fourth held .*, still held$/).locator(".living").waitFor();
-  await bar(/^fifth has been waiting/).waitFor();
+  await bar(/^second waited .*, granted$/).waitFor();
+  await bar(/^second held .*, expired$/).locator(".end-mark.clock").waitFor();
+  await bar(/^third held .*, force-unlocked by .*: it hangs$/).locator(".end-mark.cross").waitFor();
+  await bar(/^fourth held .*, still held$/).and(page.locator(".living")).waitFor();
+  await bar(/^impatient waited .*, timed out$/).locator(".end-mark.clock").waitFor();
+  await bar(/^fifth waited .*, still waiting$/).waitFor();
   await row("Past events", new RegExp(`^${localTime(Date.parse(grants.first.began)).slice(0, 19)} first ann got the lock`)).waitFor();
+  await row("Past events", "impatient wait timed out").waitFor();
+  assert.equal(await row("Past events", /second.* wait(ing| granted)/).count(), 0, "a grant is the end of its wait");
 
   const granted = Date.parse(grants.second.began);
   await show(`${TILL}?from=${iso(granted - 1000)}&to=${iso(granted - 1)}`);
-  await bar(/^second held/).locator(".timeline-wait").waitFor({ state: "attached" });
+  await bar(/^second waited/).waitFor();
 
   await show("lock/later");
   await page.getByText("No grants in this range.").waitFor();
@@ -94,20 +104,76 @@ test("the timeline of a lock has each holder, its wait and its end, and follows 
   await bar(/^carol held later/).waitFor();
 });
 
+test("an exclusive lock has one lane with all its holds, however many clients wait", async () => {
+  for (let quiet = 0; quiet < 7; quiet++) await server.take(`rollout/quiet-${quiet}`, { ttl: "1h" });
+  const release = ({ token }) => server.ask("DELETE", "/v1/locks/rollout/prod", {}, { "lock-token": token });
+  const first = await server.take("rollout/prod", { holder: "job-0", ttl: "1h" });
+  const jobs = Array.from({ length: 8 }, (_, job) => server.take("rollout/prod", { holder: `job-${job + 1}`, ttl: "1h", wait: "1h" }).then(release));
+  await until(async () => (await server.ask("GET", "/v1/locks/rollout/prod")).waiting === 8);
+  await Promise.all([release(first), ...jobs]);
+  await show("history?prefix=rollout/");
+  const contended = page.locator(".timeline-row", { hasText: "rollout/prod" });
+  await contended.getByText("5 more waits").waitFor();
+  assert.equal(await contended.locator(".timeline-lane").first().locator(".timeline-hold").count(), 9);
+});
+
 test("a bar lies where its times are, and tells its details", async () => {
   const length = Date.parse(grants.second.ended) - Date.parse(grants.second.began);
   await show(`${TILL}?${aroundSecond(length)}`);
-  const hold = bar(/^second held/).locator(".timeline-hold");
+  const hold = bar(/^second held/);
   // The tables above the timeline move it when they appear.
   await row("Queue", "fifth").waitFor();
   await hold.hover();
   await page.getByRole("tooltip").filter({ hasText: new RegExp(`second.*expired.*${grants.second.fence}`) }).waitFor();
-  const [axis, held, waited] = await Promise.all([page.locator(".timeline-axis"), hold, bar(/^second held/).locator(".timeline-wait")].map((part) => part.boundingBox()));
-  const expected = { start: axis.x + axis.width / 2, width: axis.width / 2, wait: (Math.min(grants.second.waited_ms, length) / length / 2) * axis.width };
-  const errors = [held.x - expected.start, held.width - expected.width, waited.x + waited.width - expected.start, waited.width - expected.wait];
-  assert.ok(errors.every((error) => Math.abs(error) < 1), `pixels off: ${errors}`);
-  await paramsAfter(() => hold.click());
+  const [axis, held, waited] = await Promise.all([page.locator(".timeline-axis"), hold, bar(/^second waited/)].map((part) => part.boundingBox()));
+  const wait = Math.max(BAR_PX_MIN, (Math.min(grants.second.waited_ms, length) / length / 2) * axis.width);
+  const errors = [held.x - axis.x - axis.width / 2, held.width - axis.width / 2, waited.width - wait];
+  assert.ok(errors.every((error) => Math.abs(error) < 1) && waited.y >= held.y + held.height, `pixels off: ${errors}`);
+  await paramsAfter(() => page.locator(".timeline-axis").click({ position: { x: axis.width * 0.75, y: 10 } }));
   await row("Holders at this time", /^second .* expired$/).waitFor();
+});
+
+test("a bar opens to its details by mouse, touch and keyboard", async () => {
+  await show(`${TILL}?${aroundSecond(500)}`);
+  await row("Queue", "fifth").waitFor();
+  const expired = new RegExp(`^second.*Granted ${localTime(Date.parse(grants.second.began)).slice(0, 19)}.*Waited.*Outcome expired Fence ${grants.second.fence}`);
+  for (const press of ["click", "tap"]) {
+    await bar(/^second held/)[press]();
+    await details(expired).getByRole("button", { name: "Close" })[press]();
+    await details().waitFor({ state: "detached" });
+  }
+  assert.equal(params().at, undefined, "a bar chooses no moment");
+
+  await show(TILL);
+  await bar(/^fourth held/).waitFor();
+  const press = async (...keys) => {
+    for (const key of keys) await page.keyboard.press(key);
+  };
+  await page.getByRole("group", { name: /^Timeline/ }).focus();
+  await press("Tab", "Enter");
+  await details(/^first.*User ann.*Outcome released/).waitFor();
+  await press("ArrowRight", "ArrowRight", "Space");
+  await details(/^third.*Outcome force-unlocked .*Reason it hangs/).waitFor();
+  await press("ArrowDown", "Enter");
+  await page.getByRole("region", { name: "Details of the wait" }).waitFor();
+  await press("Escape");
+  await details().waitFor({ state: "detached" });
+  await bar(/^third held/).press("Enter");
+  const { from } = await paramsAfter(() => details(/^third/).getByRole("button", { name: "Zoom to it" }).click());
+  assert.ok(from, "the range is that of the grant");
+});
+
+test("the server filters the timeline, the figures and the events by holder and user", async () => {
+  await show("history?prefix=shop/");
+  for (const [field, text, holder] of [["Holder contains", "THIR", "third"], ["User", "ann", "first"]]) {
+    await paramsAfter(() => page.getByLabel(field, { exact: true }).fill(text));
+    await bar(/^fourth held/).waitFor({ state: "detached" });
+    await bar(new RegExp(`^${holder} held`)).waitFor();
+    await figures(/Grants 1 /).waitFor();
+    await row("Past events", "fourth").first().waitFor({ state: "detached" });
+    await paramsAfter(() => page.getByLabel(field, { exact: true }).fill(""));
+    await bar(/^fourth held/).waitFor();
+  }
 });
 
 test("buttons, keys, the mouse and fingers move the range in the address", async () => {
@@ -119,7 +185,7 @@ test("buttons, keys, the mouse and fingers move the range in the address", async
   await page.getByLabel("From", { exact: true }).fill("2020-03-01 21:30");
   await page.getByLabel("To", { exact: true }).fill("2020-03-01 13:30");
   await page.keyboard.press("Enter");
-  await page.getByText("The range ends before it begins.").waitFor();
+  await page.getByRole("alert").filter({ hasText: "ends before it begins" }).waitFor();
   await page.getByLabel("From", { exact: true }).fill("2020-03-01 5:30");
   const hours = async (act) => {
     const { from, to } = await paramsAfter(act);
@@ -154,59 +220,80 @@ test("buttons, keys, the mouse and fingers move the range in the address", async
 test("a typed moment lists its holders, however it is written", async () => {
   const moment = Date.parse(grants.second.began) + 100;
   await show("history?prefix=shop/");
-  for (const text of [localTime(moment), ` "${iso(moment).toLowerCase()}" `, `${iso(moment - 3_600_000).slice(0, -1)}-01:00`, `@${moment / 1000}`]) {
-    assert.equal(Date.parse((await paramsAfter(() => typeMoment(text))).at), moment, text);
-    await row("Holders at this time", /^shop\/till second/).waitFor();
+  for (const text of [localTime(moment), ` "${iso(moment).toLowerCase()}" `, `${iso(moment - 3_600_000).slice(0, -1)}-01:00`, `${moment}`]) {
+    assert.equal((await paramsAfter(() => typeMoment(text))).at, iso(moment), text);
+    await row("Holders at this time", /^second shop\/till/).waitFor();
     assert.equal(await row("Holders at this time", "shop/").count(), 1);
     await page.getByRole("button", { name: "Clear" }).click();
     await page.getByRole("table", { name: "Holders at this time" }).waitFor({ state: "detached" });
   }
-  for (const [text, message] of [["2020-02-31 10:00", "is not a time"], ["teatime", "“teatime” is not a time"], ["2999-01-01", "is in the future"]]) {
+  for (const [text, message] of [["teatime", "teatime"], ["2999-01-01", "in the future"]]) {
     await typeMoment(text);
     await page.getByRole("alert").filter({ hasText: message }).waitFor();
   }
   const { at, from, to } = await paramsAfter(() => typeMoment("Yesterday  14:03"));
-  assert.match(at, /T08:33:00Z$/);
+  assert.match(at, /T08:33Z$/);
   assert.ok(from < at && at < to, "the range moves to the moment");
-  await page.getByText(/^No client held any of these locks at .* 14:03:00\.$/).waitFor();
+  await page.getByText(/ 14:03:00 to 14:03:59 Asia\/\w+ \(GMT\+5:30\)$/).waitFor();
+  await page.getByText("No client held any of these locks at this time.").waitFor();
+  await row("Holder after", /^first shop\/till/).waitFor();
+
+  assert.equal((await paramsAfter(() => typeMoment("2020-03-01"))).at, "2020-02-29T18:30:00Z/2020-03-01T18:29:59.999Z");
+  await page.getByText(/^2020-03-01 00:00:00 to 23:59:59 Asia/).waitFor();
 });
 
-test("times are read as people write them, also where the clocks change", async () => {
+test("the address takes ages and ISO times, and a time that occurs twice is shown with its offset", async () => {
   const context = await browser.newContext({ timezoneId: "Europe/Berlin" });
   const berlin = await context.newPage();
   // Any file of the dashboard may import its modules.
   await berlin.goto(`${server.base}/ui/vendor/LICENSES.txt`);
-  const now = Date.parse("2026-12-01T12:00:00Z");
-  const moments = {
-    "-5m": "2026-12-01 12:55:00",
-    "yesterday at 14:03 GMT": "2026-11-30 15:03:00",
-    "2026-11-01T03:16:00 01:00": "2026-11-01 03:16:00",
-    "2026-10-25T01:30Z": "2026-10-25 02:30:00 +01:00",
-    "2026-10-25 02:30:00 +02:00": "2026-10-25 02:30:00 +02:00",
-    "2026-10-25 02:30": "“2026-10-25 02:30” occurs twice, because the clocks go back. Write 2026-10-25 02:30:00 +02:00 or 2026-10-25 02:30:00 +01:00.",
-    "2026-03-29 02:30": "“2026-03-29 02:30” does not occur, because the clocks skip it. Choose an earlier or later time.",
-  };
-  const [read, queries] = await berlin.evaluate(async ([texts, time]) => {
-    const [{ readMoment }, { readRange }] = await Promise.all([import("/ui/history/holders.js"), import("/ui/history/range.js")]);
-    return [texts.map((text) => readMoment(text, time)), ["2h", "2026-11-01T10:00Z"].map((to) => readRange({ to }, time).query)];
-  }, [Object.keys(moments), now]);
-  assert.deepEqual(read.map(({ text, problem }) => problem ?? text), Object.values(moments));
-  assert.deepEqual(queries, [{ from: "3h", to: "2h" }, { from: "2026-11-01T09:00:00Z", to: "2026-11-01T10:00:00Z" }]);
+  const [ranges, minutes] = await berlin.evaluate(async (now) => {
+    const [{ formatPeriod }, { readRange }] = await Promise.all([import("/ui/history/times.js"), import("/ui/history/range.js")]);
+    return [
+      ["2h", "2026-11-01T11:00:00 01:00", "teatime"].map((to) => readRange({ to }, now)),
+      ["2026-10-25T00:30Z", "2026-10-25T01:30Z", "2026-10-25T02:30Z"].map(Date.parse).map((from) => formatPeriod({ from, to: from + 59_999 })),
+    ];
+  }, Date.parse("2026-12-01T12:00:00Z"));
+  assert.deepEqual(ranges.slice(0, 2).map(({ query }) => query), [{ from: "3h", to: "2h" }, { from: "2026-11-01T09:00:00Z", to: "2026-11-01T10:00:00Z" }]);
+  assert.match(ranges[2].problem, /^“teatime” in the address is neither/);
+  assert.deepEqual(minutes, ["2026-10-25 02:30 +02:00", "2026-10-25 02:30 +01:00", "2026-10-25 03:30"]);
+  await context.close();
+});
+
+test("a healthy cluster is not called incomplete before its events arrive, nor after they are back", async () => {
+  const context = await browser.newContext();
+  const fresh = await context.newPage();
+  const isStream = (url) => url.pathname === "/v1/events" && url.searchParams.has("heartbeat");
+  let holdStream;
+  const stream = new Promise((resolve) => (holdStream = resolve));
+  await fresh.route(isStream, holdStream, { times: 1 });
+  await fresh.goto(`${server.base}/ui#/history?prefix=shop/&${aroundSecond(500)}`);
+  await bar(/^second held/, fresh).waitFor();
+  const note = fresh.getByText("cannot confirm them with a majority");
+  assert.equal(await note.count(), 0);
+
+  await fresh.route(isStream, (route) => route.abort());
+  await Promise.all([fresh.waitForRequest(/\/healthz$/), (await stream).abort()]);
+  // An answer without a majority lacks only the time after the server's last event.
+  await show(`history?prefix=shop/&from=${grants.first.began}&to=${iso(Date.now() - 1)}`, fresh);
+  await note.waitFor();
+  await fresh.unroute(isStream);
+  await note.waitFor({ state: "detached" });
   await context.close();
 });
 
 test("statistics and charts count the grants, waits and losses of a prefix", async () => {
   await show("history?prefix=shop/");
-  await Promise.all([bar(/^first held/).waitFor(), bar(/^fifth has/).waitFor()]);
-  await figures(/Grants 4 .*Median wait \d.*p99.*Median hold \d.*p99.*Expired 1 .*Forced 1/).waitFor();
+  await Promise.all([bar(/^first held/).waitFor(), bar(/^fifth waited/).waitFor()]);
+  await figures(/Grants 4 .*Failed waits 1 1 timed out Longest wait \d.*Longest hold \d.*median.*Expired 1 .*Forced 1/).waitFor();
   await row("Locks that cost the most waiting", /^shop\/till/).waitFor();
-  await chart("Grants", /per min.*grants [1-4]$/).waitFor();
-  await chart("Wait time", /median \d.*p99 \d/).waitFor();
+  await chart("Grants", /per min.*grants [1-4] failed waits 1$/).waitFor();
+  await chart("Wait time", /longest \d/).waitFor();
   await chart("Queue depth", /waiting claims 1$/).waitFor();
 
   const area = await chart("Grants").locator(".u-over").boundingBox();
   await page.mouse.move(area.x + area.width * 0.25, area.y + 20);
-  await chart("Grants", /grants 0$/).waitFor();
+  await chart("Grants", /grants 0 failed waits 0$/).waitFor();
   await page.mouse.down();
   await page.mouse.move(area.x + area.width * 0.75, area.y + 20, { steps: 2 });
   const { from, to } = await paramsAfter(() => page.mouse.up());
@@ -224,7 +311,7 @@ test("the overview, a limit and a queue have their own statistics, also in anoth
   await page.goto(`${server.base}/ui?zone=work#/limit/builds`);
   await figures(/Grants 2 /).waitFor();
   await show("queue/mails");
-  await figures(/Grants 1 /).waitFor();
+  await figures(/Pushed 3 /).waitFor();
   await chart("Queue depth", /items 3$/).waitFor();
   await show("overview");
   await figures(/Grants 3 /).waitFor();
@@ -241,7 +328,7 @@ test("names are text, and long ones fit on a phone", async () => {
   await row("Holders at this time", lock).getByText(MARKUP, { exact: true }).waitFor();
   await row("Past events", lock).getByText(MARKUP, { exact: true }).waitFor();
   await chart("Grants").waitFor();
-  await bar(`${MARKUP} held ${lock}`).locator(".timeline-hold").hover();
+  await bar(`${MARKUP} held ${lock}`).hover();
   await page.getByRole("tooltip").getByText(MARKUP, { exact: true }).waitFor();
   assert.equal(await page.locator("main img").count(), 0);
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390);
@@ -264,7 +351,9 @@ test("a user sees the history only of the locks that it may read", async () => {
 
 test("nothing serious for axe, light and dark", async () => {
   await show(`history?prefix=shop/&${aroundSecond(500)}&at=${grants.second.began}`);
-  await Promise.all([row("Holders at this time", "second"), row("Past events", "second").first(), bar(/^second/), chart("Grants")].map((part) => part.waitFor()));
+  await Promise.all([row("Holders at this time", "second"), row("Past events", "second").first(), bar(/^second held/), chart("Grants")].map((part) => part.waitFor()));
+  await bar(/^second held/).press("Enter");
+  await details().waitFor();
   await page.getByRole("button", { name: "Other" }).click();
   await page.evaluate(AXE);
   for (const colorScheme of ["dark", "light"]) {
@@ -282,10 +371,9 @@ test("the timeline says what it does not draw, and events have pages", async () 
     assert.ok((await fetch(`${server.base}/v1/locks`, { method: "POST", headers: { "content-type": "application/json" }, body })).ok);
   }
   await show("history?prefix=many/");
-  await page.getByText("It shows the first 2,000 grants").waitFor();
-  await page.getByText("1,984 more bars have no room").waitFor();
+  await page.getByText("This range has more than the timeline can draw").waitFor();
+  await page.getByText("1,984 more locks").waitFor();
   assert.equal(await bar(/^bulk held/).count(), 16);
-  await page.locator(".timeline-hold.others").waitFor();
   await row("Past events", "many/40/").first().waitFor();
   const newest = await row("Past events", "many/").first().getByRole("link").textContent();
   await page.getByRole("button", { name: "Older", exact: true }).click();
@@ -309,9 +397,9 @@ test("without history no page claims that a lock was free", async () => {
   await until(async () => !(await server.ask("GET", "/v1/history/grants?lock=unrecorded&from=1h")).complete);
   await server.take("unrecorded", { holder: "carol", ttl: "1h" });
   await show("lock/unrecorded?at=30m");
-  await bar(/^No history from/).waitFor();
+  await page.getByRole("img", { name: /^No history from/ }).waitFor();
   await page.getByText(/The history is incomplete.*Bars may be missing/).waitFor();
-  await page.getByText(/The history is incomplete.*Holders at this time may be missing/).waitFor();
+  await page.getByText(/The history is incomplete.*Holders and waiters at this time may be missing/).waitFor();
   assert.equal(await page.getByText("No client held").count(), 0);
   await row("Past events", "carol got the lock").waitFor();
 });
