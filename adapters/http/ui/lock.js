@@ -3,7 +3,7 @@
 import { addressOf } from "./ask.js";
 import { useDialog } from "./common/hooks.js";
 import { html } from "./common/html.js";
-import { limitRoute, listPairs, lockTitle, pathOf, queueRoute, reservedText } from "./common/names.js";
+import { limitRoute, listPairs, lockTitle, pathOf, queueRoute, reservedText, viewRoute } from "./common/names.js";
 import { PrefixLink } from "./common/widgets.js";
 import { about, count, sharing, time } from "./format.js";
 import { HistorySection } from "./history/views.js";
@@ -53,7 +53,7 @@ function Trail({ lock }) {
   const [limit, queue] = [reservedText(lock, "_limit"), reservedText(lock, "_queue")];
   if (!limit && !queue) return html`<${FolderTrail} path=${pathOf(lock) ?? ""} />`;
   return html`<nav class="trail" aria-label="Parent pages">
-    ${limit ? html`<a href="#/limits">Limits</a><a href=${limitRoute(limit)}>${limit}</a>` : html`<a href="#/queues">Queues</a><a href=${queueRoute(queue)}>${queue}</a>`}
+    ${limit ? html`<a href=${viewRoute("limits")}>Limits</a><a href=${limitRoute(limit)}>${limit}</a>` : html`<a href=${viewRoute("queues")}>Queues</a><a href=${queueRoute(queue)}>${queue}</a>`}
   </nav>`;
 }
 

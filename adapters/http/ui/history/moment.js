@@ -62,8 +62,9 @@ export function AtThisTime({ scope, at, moment, range }) {
     if (!chosen) return;
     const now = serverNow();
     const { from = now, to = now } = chosen;
-    setDraft(undefined);
-    setParams({ at: formatIsoPeriod({ from, to }), ...rangeThatShows({ from, to: Math.min(now, to) }, range, now) });
+    const chosenAt = formatIsoPeriod({ from, to });
+    setDraft({ text, at: chosenAt });
+    setParams({ at: chosenAt, ...rangeThatShows({ from, to: Math.min(now, to) }, range, now) });
   };
   const clear = () => {
     reset();

@@ -21,13 +21,14 @@ const PAGE = 25;
  * @param {Scope} props.scope
  * @param {{ from?: string, to?: string }} props.query
  * @param {boolean} props.isLive
+ * @param {string} [props.version] a change of it reads the events anew
  * @param {Filter} [props.filter] the server cannot apply it, so a page with one reads more events
  * @param {unknown} [props.children] shown instead if the history has nothing, as when it is turned off
  */
-export function PastEvents({ scope, query, isLive, filter, children }) {
+export function PastEvents({ scope, query, isLive, version, filter, children }) {
   const limit = filter ? PAGE_MAX : PAGE;
   const [cursors, setCursors] = useCursors(JSON.stringify([scope, query, limit]));
-  const options = { isLive: isLive && !cursors.length, list: { name: "events", max: limit } };
+  const options = { isLive: isLive && !cursors.length, version, list: { name: "events", max: limit } };
   /** @type {Result<{ events: LockEvent[] }>} */
   const result = useHistory("/v1/history", scope, { ...query, newest: true, limit, cursor: cursors.at(-1) }, options);
   const { body } = result;

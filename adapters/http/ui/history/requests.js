@@ -30,6 +30,7 @@ import { useEffect, useState } from "../vendor/preact.js";
  * @property {boolean} isLive whether the answer can still change
  * @property {number} [pauseMs] the shortest pause between two requests
  * @property {List} [list]
+ * @property {string} [version] a change of it repeats the request at once
  */
 
 const DEFAULT_PAUSE_MS = 2000;
@@ -58,7 +59,9 @@ export const serverNow = () => now() + clockOffset;
  */
 export function useHistory(route, scope, query, options) {
   const { list } = options;
-  return useHistoryReader(route, scope, query, options, (request, params) => (list ? readList(request, route, params, list) : request(withParams(route, params))));
+  /** @type {(request: Request, params: Query) => Promise<any>} */
+  const read = (request, params) => (list ? readList(request, route, params, list) : request(withParams(route, params)));
+  return useHistoryReader(route, scope, query, options, read);
 }
 
 /**
@@ -79,7 +82,7 @@ export function useHistoryReader(route, scope, query, options, read) {
   useEffect(() => query && repeat(() => answerBy((request) => read(request, params)), scope, options, ({ body, problem }) => {
     // After a failure, only an earlier answer to the same request stays.
     setResult((old) => ({ path, problem, body: body ?? (old.path === path ? old.body : undefined) }));
-  }), [path, options.isLive]);
+  }), [path, options.isLive, options.version]);
   return { body: result.body, problem: result.problem, isOld: result.path !== path };
 }
 

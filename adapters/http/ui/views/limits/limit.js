@@ -2,7 +2,7 @@
 
 import { useDialog } from "../../common/hooks.js";
 import { html } from "../../common/html.js";
-import { describeValues, limitRoute, quote } from "../../common/names.js";
+import { describeValues, limitRoute, quote, viewRoute } from "../../common/names.js";
 import { Figures, LimitLink } from "../../common/widgets.js";
 import { about, count, number } from "../../format.js";
 import { HistorySection } from "../../history/views.js";
@@ -31,7 +31,7 @@ export function Limit({ name, params }) {
   /** @param {"used" | "waiting"} field */
   const total = (field) => number(limits.reduce((sum, other) => sum + other[field], 0));
   return html`
-    <nav class="trail" aria-label="Parent pages"><a href="#/limits">Limits</a>${override && html`<a href=${limitRoute(parent)}>${parent}</a>`}</nav>
+    <nav class="trail" aria-label="Parent pages"><a href=${viewRoute("limits")}>Limits</a>${override && html`<a href=${limitRoute(parent)}>${parent}</a>`}</nav>
     <h1 class="name">${name}</h1>
     <${Trouble} told=${answer} />
     ${answer.body && !limit && html`<${Empty}>There is no such limit.<//>`}

@@ -4,7 +4,7 @@ import { withParams } from "../../ask.js";
 import { PAGE_MAX, POLL_SECONDS, useAnswer } from "../../common/api.js";
 import { useDialog } from "../../common/hooks.js";
 import { html } from "../../common/html.js";
-import { queueRoute } from "../../common/names.js";
+import { queueRoute, viewRoute } from "../../common/names.js";
 import { about, span } from "../../format.js";
 import { Outcome } from "../../history/claim-details.js";
 import { claimOf, durationOf } from "../../history/claims.js";
@@ -13,6 +13,7 @@ import { PastEvents } from "../../history/past-events.js";
 import { serverNow, useHistory } from "../../history/requests.js";
 import { formatDateTime } from "../../history/times.js";
 import { Empty, Name, State, Table, Trouble } from "../../parts.js";
+import { useEffect, useState } from "../../vendor/preact.js";
 import { ItemActions, queuePath } from "./actions.js";
 import { channelName, channelSelector, dataOf, describeAttempts, describeFailure, describeState } from "./items.js";
 
@@ -31,26 +32,35 @@ const EVENTS_READ = 10;
 
 /** @param {{ queue: string, item: string }} props */
 export function Item({ queue, item }) {
-  const [dialog, openDialog] = useDialog();
+  // The stream of events has no changes of items, so the history is read again when the state changes.
+  const [version, setVersion] = useState("");
   const scope = { queue, item };
   /** @type {Result<{ events: LockEvent[] }>} */
-  const latest = useHistory("/v1/history", scope, { newest: true }, { isLive: true, list: { name: "events", max: EVENTS_READ } });
-  const events = latest.body?.events ?? [];
+  const latest = useHistory("/v1/history", scope, { newest: true }, { isLive: true, version, list: { name: "events", max: EVENTS_READ } });
+  return html`
+    <nav class="trail" aria-label="Parent pages"><a href=${viewRoute("queues")}>Queues</a><a href=${queueRoute(queue)}>${queue}</a></nav>
+    <h1>Item <span class="name">${item}</span></h1>
+    ${!latest.isOld && html`<${CurrentState} queue=${queue} item=${item} events=${latest.body?.events ?? []} onChange=${setVersion} />`}
+    <${Attempts} queue=${queue} item=${item} version=${version} />
+    <section><h2>Events</h2><${PastEvents} scope=${scope} query=${{}} version=${version} isLive /></section>`;
+}
+
+/** @param {{ queue: string, item: string, events: LockEvent[], onChange: (version: string) => void }} props `events` are its latest */
+function CurrentState({ queue, item, events, onChange }) {
+  const [dialog, openDialog] = useDialog();
   const channel = events.find(({ lock }) => lock)?.lock;
   const path = withParams(`${queuePath(queue)}/items`, { selector: channel && channelSelector(channel), limit: PAGE_MAX });
   const answer = useAnswer(path, { seconds: POLL_SECONDS, read: (first, request) => findItem(item, first, request) });
-  const current = answer.body?.found;
+  const { found, hasMore } = answer.body ?? {};
+  useEffect(() => onChange(found ? `${found.state} ${found.attempts}` : ""), [found?.state, found?.attempts]);
   const end = events.find(({ event }) => event === "done" || event === "dropped");
   return html`
-    <nav class="trail" aria-label="Parent pages"><a href="#/queues">Queues</a><a href=${queueRoute(queue)}>${queue}</a></nav>
-    <div class="toolbar">
-      <h1>Item <span class="name">${item}</span></h1>
-      ${current && html`<p class="acts"><${ItemActions} item=${current} openDialog=${openDialog} /></p>`}
-    </div>
     <${Trouble} told=${answer} />
-    ${current ? html`<${Facts} item=${current} elapsedMs=${answer.elapsedMs} />` : answer.body && html`<${Absence} end=${end} channel=${channel} hasMore=${answer.body.hasMore} />`}
-    <${Attempts} queue=${queue} item=${item} />
-    <section><h2>Events</h2><${PastEvents} scope=${scope} query=${{}} isLive /></section>
+    ${found && html`<section class="toolbar">
+      <${Facts} item=${found} elapsedMs=${answer.elapsedMs} />
+      <p class="acts"><${ItemActions} item=${found} openDialog=${openDialog} /></p>
+    </section>`}
+    ${answer.body && !found && html`<${Absence} end=${end} channel=${channel} hasMore=${hasMore} />`}
     ${dialog}`;
 }
 
@@ -81,7 +91,7 @@ function Facts({ item, elapsedMs }) {
     ["Last failure", describeFailure(item)],
     ["Data", data && html`<code>${data}</code>`],
   ];
-  return html`<dl class="written" aria-label="Item">${facts.filter(([, text]) => text).map(([title, text]) => html`<dt>${title}</dt><dd>${text}</dd>`)}</dl>`;
+  return html`<dl class="written">${facts.filter(([, text]) => text).map(([title, text]) => html`<dt>${title}</dt><dd>${text}</dd>`)}</dl>`;
 }
 
 /**
@@ -91,16 +101,16 @@ function Facts({ item, elapsedMs }) {
 function Absence({ end, channel, hasMore }) {
   if (!end) return html`<${Empty}>${hasMore ? "The item is not among the oldest ones that this page reads." : "The item is not in the queue."}<//>`;
   const who = end.event === "done" ? end.holder : (end.by ?? end.user);
-  return html`<dl class="written" aria-label="Item">
+  return html`<dl class="written">
     <dt>State</dt><dd><${State} kind="free">${end.event}<//> <span class="soft">at ${formatDateTime(new Date(end.time).getTime())}${who && ` by ${who}`}</span></dd>
     <dt>Channel</dt><dd><code>${channelName(channel)}</code></dd>
   </dl>`;
 }
 
-/** @param {{ queue: string, item: string }} props */
-function Attempts({ queue, item }) {
+/** @param {{ queue: string, item: string, version: string }} props */
+function Attempts({ queue, item, version }) {
   /** @type {Result<{ grants: ClaimBody[] }>} */
-  const result = useHistory("/v1/history/grants", { queue, item }, {}, { isLive: true, list: { name: "grants", max: ATTEMPTS_MAX } });
+  const result = useHistory("/v1/history/grants", { queue, item }, {}, { isLive: true, version, list: { name: "grants", max: ATTEMPTS_MAX } });
   const { body } = result;
   const attempts = body?.grants.map(claimOf) ?? [];
   /** @type {Column<Claim>[]} */

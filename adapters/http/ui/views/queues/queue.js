@@ -3,7 +3,7 @@
 import { withParams } from "../../ask.js";
 import { PAGE_MAX, POLL_SECONDS, useAnswer } from "../../common/api.js";
 import { html } from "../../common/html.js";
-import { queueRoute, quote } from "../../common/names.js";
+import { queueRoute, quote, viewRoute } from "../../common/names.js";
 import { emphasized, Figures } from "../../common/widgets.js";
 import { about, count, number } from "../../format.js";
 import { EventsOfRange, HistorySection } from "../../history/views.js";
@@ -31,7 +31,7 @@ function WholeQueue({ name, params }) {
   const { body, elapsedMs } = useAnswer(withParams("/v1/queues", { selector: `_queue = ${quote(name)}` }), { seconds: POLL_SECONDS });
   const queue = body?.queues[0];
   return html`
-    <nav class="trail" aria-label="Parent pages"><a href="#/queues">Queues</a></nav>
+    <nav class="trail" aria-label="Parent pages"><a href=${viewRoute("queues")}>Queues</a></nav>
     <h1 class="name">${name}</h1>
     ${queue && html`<${Figures} figures=${[
       ["Depth", number(queue.depth)],
