@@ -2,11 +2,11 @@
 
 import { useDialog } from "../../common/hooks.js";
 import { html } from "../../common/html.js";
-import { limitRoute, listPairs, quote } from "../../common/names.js";
+import { describeValues, limitRoute, quote, viewRoute } from "../../common/names.js";
 import { Figures, LimitLink } from "../../common/widgets.js";
 import { about, count, number } from "../../format.js";
 import { HistorySection } from "../../history/views.js";
-import { Empty, Table, Trouble } from "../../parts.js";
+import { ClientName, Empty, Table, Trouble } from "../../parts.js";
 import { CancelButton } from "../locks/actions.js";
 import { describeMaximum } from "./maximum.js";
 import { UsageTable, useUsage } from "./usage.js";
@@ -31,7 +31,7 @@ export function Limit({ name, params }) {
   /** @param {"used" | "waiting"} field */
   const total = (field) => number(limits.reduce((sum, other) => sum + other[field], 0));
   return html`
-    <nav class="trail" aria-label="Parent pages"><a href="#/limits">Limits</a>${override && html`<a href=${limitRoute(parent)}>${parent}</a>`}</nav>
+    <nav class="trail" aria-label="Parent pages"><a href=${viewRoute("limits")}>Limits</a>${override && html`<a href=${limitRoute(parent)}>${parent}</a>`}</nav>
     <h1 class="name">${name}</h1>
     <${Trouble} told=${answer} />
     ${answer.body && !limit && html`<${Empty}>There is no such limit.<//>`}
@@ -50,7 +50,7 @@ export function Limit({ name, params }) {
       </section>
       <${WaitingJobs} values=${values} elapsedMs=${answer.elapsedMs} />
       ${overrides.length > 0 && html`<${Overrides} overrides=${overrides} />`}
-      <${HistorySection} scope=${{ limit_name: name }} params=${params} />`}`;
+      <${HistorySection} scope=${{ limit_name: name }} params=${params} hasTimeline />`}`;
 }
 
 /** @param {{ values: Usage[], elapsedMs: number }} props */
@@ -61,8 +61,8 @@ function WaitingJobs({ values, elapsedMs }) {
   const shown = jobs.sort((a, b) => b.waiting_ms - a.waiting_ms).slice(0, ROWS_SHOWN);
   /** @type {Column<Job>[]} */
   const columns = [
-    ["Job", ({ holder }) => holder, "main"],
-    ["Value", ({ lock }) => html`<code>${listPairs(lock)}</code>`],
+    ["Job", ({ holder }) => html`<${ClientName} name=${holder} />`, "main"],
+    ["Value", ({ lock }) => html`<code>${describeValues(lock)}</code>`],
     ["Position", ({ position }) => position, "num"],
     ["Waiting for", ({ waiting_ms: ms }) => about(ms + elapsedMs), "num"],
     ["", (job) => html`<${CancelButton} waiter=${job} openDialog=${openDialog} />`, "act"],
