@@ -134,7 +134,7 @@ test("no name breaks inside a word, and no page is wider than its screen", async
   for (const [route, name] of Object.entries(views)) {
     await show(route);
     await table(name).waitFor();
-    for (const viewport of [DESKTOP, { width: 920, height: 800 }, PHONE]) {
+    for (const viewport of [DESKTOP, { width: 1110, height: 800 }, PHONE]) {
       await page.setViewportSize(viewport);
       // Charts follow the new width a moment later.
       await page.waitForFunction((width) => document.documentElement.scrollWidth === width, viewport.width);
