@@ -117,6 +117,16 @@ test("an exclusive lock has one lane with all its holds, however many clients wa
   assert.equal(await contended.locator(".timeline-lane").first().locator(".timeline-hold").count(), 9);
 });
 
+test("a grant is the only event at the end of its wait, also in the stream", async () => {
+  await show("events?with=relay");
+  const { token } = await server.take("relay", { holder: "ahead", ttl: "1h" });
+  const behind = server.take("relay", { holder: "behind", ttl: "1h", wait: "1h" });
+  await row(/^Events/, "behind waits").waitFor();
+  await Promise.all([behind, server.ask("DELETE", "/v1/locks/relay", {}, { "lock-token": token })]);
+  await row(/^Events/, "behind got the lock").waitFor();
+  assert.equal(await row(/^Events/, "behind").count(), 2);
+});
+
 test("a bar lies where its times are, and tells its details", async () => {
   const length = Date.parse(grants.second.ended) - Date.parse(grants.second.began);
   await show(`${TILL}?${aroundSecond(length)}`);
@@ -227,7 +237,7 @@ test("a typed moment lists its holders, however it is written", async () => {
     await page.getByRole("button", { name: "Clear" }).click();
     await page.getByRole("table", { name: "Holders at this time" }).waitFor({ state: "detached" });
   }
-  for (const [text, message] of [["teatime", "teatime"], ["2999-01-01", "in the future"]]) {
+  for (const [text, message] of [["teatime", "“teatime”: expected a time"], ["2020-02-31 10:00", "no such date"], ["2999-01-01", "in the future"]]) {
     await typeMoment(text);
     await page.getByRole("alert").filter({ hasText: message }).waitFor();
   }

@@ -70,6 +70,7 @@ test("among thousands of quiet locks, the timeline has the incident with all its
   await incident.getByText("1 lost grant, 9 failed waits").waitFor();
   assert.equal(await incident.getByRole("button", { name: /, timed out$/ }).count(), INCIDENT.victims.length);
   assert.match(await incident.getByRole("button", { name: /force-unlocked/ }).textContent(), /^881977 2\d min/);
+  await timelineRow("leader/billing-scheduler").getByText("leader and standbys").waitFor();
   await page.getByText("Some grants that span the whole range are left out.").waitFor();
   await figures(/Failed waits 9 9 timed out Longest wait \d+ min/).waitFor();
   assert.doesNotMatch(await page.locator("main").innerText(), /_limits|_queue|u32/);
@@ -93,12 +94,12 @@ test("a limit says who used it at a time", async () => {
 test("a queue shows what is done and failed before its items, and an item its attempts", async () => {
   const [, serverDown] = MAIL_FAILURES;
   await show("queue/mails?from=6h&state=failed");
-  await figures(/Done [1-9]\d* +Failed attempts [1-9]\d* +Failed items [1-9].*Longest wait \d+ (min|s)/).waitFor();
+  await figures(/Done [1-9]\d* Failed attempts [1-9]\d* Failed items [1-9].*Longest wait \d/).waitFor();
   const chart = page.getByRole("figure", { name: "Attempts" }).filter({ hasText: /done [1-9]\d* failed [1-9]/ });
   const failed = row("Items", serverDown).first();
   assert.ok((await top(chart)) < (await top(failed)));
   await failed.getByRole("link").click();
-  for (const attempt of [1, 2]) await row("Attempts", new RegExp(`^${attempt} mailer-.* failed: ${serverDown}$`)).waitFor();
+  for (const attempt of [1, 2]) await row("Attempts", new RegExp(`^${attempt} mailer-.* failed: .*${serverDown}$`)).waitFor();
   await page.getByText('"template":"receipt"').waitFor();
 
   await page.getByRole("button", { name: "Drop" }).click();

@@ -8,7 +8,7 @@ import { PrefixLink } from "./common/widgets.js";
 import { about, count, sharing, time } from "./format.js";
 import { HistorySection } from "./history/views.js";
 import { now, useAsk, useLive } from "./live.js";
-import { Empty, Name, State, Table, Trouble } from "./parts.js";
+import { Name, State, Table, Trouble } from "./parts.js";
 import { CancelButton, HolderActions } from "./views/locks/actions.js";
 import { timeLeft } from "./views/locks/describe.js";
 import { FolderTrail } from "./views/locks/folders.js";
@@ -25,7 +25,7 @@ export function Lock({ name: lock, params }) {
     <h1 class="name" title=${lock}><${Name} name=${lockTitle(lock)} /></h1>
     <${Trouble} told=${told} />
     ${body && html`
-      <p class="verdict"><${State} kind=${body.state} /> ${body.waiting > 0 && html`<span class="soft">· ${body.waiting} waiting</span>`}</p>
+      <p class="verdict"><${State} kind=${body.state} /> <span class="soft">· ${body.waiting > 0 ? `${body.waiting} waiting` : "no client waits"}</span></p>
       ${body.tainted_prefix && html`<${InheritedTaints} ...${body.tainted_prefix} />`}
       <${Holders} lock=${lock} holders=${body.holders} lost=${body.lost ?? []} answeredAt=${told.at} grown=${grown} openDialog=${openDialog} />
       <${Line} body=${body} grown=${grown} openDialog=${openDialog} />
@@ -71,16 +71,17 @@ function Holders({ lock, holders, lost, answeredAt, grown, openDialog }) {
     ["", (holder) => html`<${HolderActions} lock=${lock} holder=${holder} openDialog=${openDialog} />`, "act"],
   ];
   const effect = reservedText(lock, "_limit") ? "counts towards the limit" : "no longer holds the lock. A lock delay or a minimum time keeps it closed";
+  if (!holders.length && !lost.length) return null;
   return html`<section>
     <h2>Holders</h2>
     ${holders.length > 0 && html`<${Table} label="Holders" columns=${columns} rows=${holders} keyOf=${({ fence }) => fence} />`}
-    ${!holders.length && !lost.length && html`<${Empty}>None.<//>`}
     ${lost.map(({ holder, lock_delay_remaining_ms: left }) => html`
       <p>${holder} ${effect} for another ${about(Math.max(0, left - grown))}.</p>`)}
   </section>`;
 }
 
 function Line({ body, grown, openDialog }) {
+  if (!body.waiting) return null;
   const columns = [
     ["Position", ({ place }) => place, "fit"],
     ["Client", ({ holder, tainted }) => html`<${Name} name=${holder} />${tainted && html` <span class="warning">held back by a taint</span>`}`, "main"],
@@ -93,7 +94,7 @@ function Line({ body, grown, openDialog }) {
   const hidden = body.waiting - waiters.length;
   return html`<section>
     <h2>Queue</h2>
-    ${waiters.length ? html`<${Table} label="Queue" columns=${columns} rows=${waiters} keyOf=${({ ticket }) => ticket} />` : html`<${Empty}>No client waits.<//>`}
+    <${Table} label="Queue" columns=${columns} rows=${waiters} keyOf=${({ ticket }) => ticket} />
     ${hidden > 0 && html`<p class="soft">and ${count(hidden, "more", "more")}</p>`}
   </section>`;
 }

@@ -35,7 +35,7 @@ export function Queues() {
     ["Depth", ({ depth }) => number(depth), "num"],
     ["Oldest item", ({ oldest_ms: ms }) => ms !== null && about(ms + grown), "num"],
     ["Taken", ({ taken }) => number(taken), "num"],
-    ["Failed", ({ failed }) => (failed ? html`<strong class="bad-end">${number(failed)}</strong>` : 0), "num"],
+    ["Failed", ({ failed }) => emphasized(failed, "danger"), "num"],
     ["Idle workers", ({ workers }) => number(workers), "num"],
   ];
   return html`<${List} title="Queues" one="queue" columns=${columns} keyOf=${({ queue }) => queue}>

@@ -16,10 +16,10 @@ const NAMES_SHOWN = 3;
 /** @param {{ figures: (Figure | false | undefined)[] }} props */
 export const Figures = ({ figures }) => html`<dl class="figures">
   ${figures.filter((figure) => !!figure).map(([title, value, detail, { tone, href } = {}]) => html`<div>
-    <dt>${href ? html`<a href=${href}>${title}</a>` : title}</dt>
+    <dt>${href ? html`<a href=${href}>${title}</a>` : title}</dt>${" "}
     <dd class="value ${tone || ""}">${value}</dd>
-    ${detail && html`<dd>${detail}</dd>`}
-  </div>`)}
+    ${detail && html` <dd>${detail}</dd>`}
+  </div> `)}
 </dl>`;
 
 /**

@@ -34,7 +34,7 @@ function Facts({ claim, now }) {
     ["Ended", ended && formatDateTime(to)],
     ["Held for", !isWait && span(durationOf(claim, now))],
     ["Waited", isWait ? span(durationOf(claim, now)) : waited && span(waited)],
-    ["Outcome", html`<span class=${markOf(claim) ? "bad-end" : ""}>${describeOutcome(claim)}</span>`],
+    ["Outcome", html`<span class=${markOf(claim) ? "danger" : ""}>${describeOutcome(claim)}</span>`],
     ["By", by],
     ["Reason", reason],
     ["Fence", fence && html`<code>${fence}</code>`],

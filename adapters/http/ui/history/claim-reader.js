@@ -29,7 +29,7 @@ const HOLDERS_MAX = 100;
  * @param {boolean} isLive
  * @returns {Result<Claims>}
  */
-export const useClaims = (scope, query, isLive) => useHistoryReader("/v1/history/grants", scope, query, { isLive }, readClaims);
+export const usePastClaims = (scope, query, isLive) => useHistoryReader("/v1/history/grants", scope, query, { isLive }, readClaims);
 
 /**
  * @param {Request} request

@@ -57,8 +57,14 @@ const OUTCOMES = {
 export function claimOf(body) {
   const isWait = body.fence === undefined;
   const key = `${isWait ? `ticket ${body.ticket}` : body.fence} ${body.lock}`;
-  return { ...body, key, isWait, from: Date.parse(body.began), to: body.ended ? Date.parse(body.ended) : Infinity };
+  return { ...body, reason: plainReason(body.reason), key, isWait, from: Date.parse(body.began), to: body.ended ? Date.parse(body.ended) : Infinity };
 }
+
+/**
+ * A reason without the words that only repeat the outcome of an attempt.
+ * @param {string} [reason]
+ */
+export const plainReason = (reason) => reason?.replace(/^the attempt failed(:| with|$) ?/, "");
 
 /** @param {{ outcome?: string }} claim */
 export const markOf = ({ outcome = "" }) => OUTCOMES[outcome]?.mark;

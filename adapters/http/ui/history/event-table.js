@@ -4,7 +4,7 @@ import { html } from "../common/html.js";
 import { sharing, span } from "../format.js";
 import { ClientName, LockLink, State, Table } from "../parts.js";
 import { ItemLink } from "../views/queues/item-link.js";
-import { markOf, outcomeText } from "./claims.js";
+import { markOf, outcomeText, plainReason } from "./claims.js";
 import { formatDateTime, formatExactly } from "./times.js";
 
 /** @import { Column } from "../common/api.js" */
@@ -61,17 +61,23 @@ const WORDS = {
  * @param {LockEvent} event
  * @returns {[string, string?]}
  */
-function wordsOf({ event, outcome }) {
+function wordsOf({ event, outcome, attempt }) {
+  if (event === "granted" && attempt) return ["attempt began", "held"];
   if (!outcome || outcome === event || outcome === "unknown") return WORDS[event] ?? [event];
   const subject = event === "left" ? "wait " : outcome === "done" || outcome === "failed" ? "attempt " : "";
   return [subject + outcomeText(outcome), markOf({ outcome }) ? "lost" : "free"];
 }
 
 /**
- * Whether an event only says that a wait has ended with a grant, which has an event of its own.
- * @param {LockEvent} event
+ * Leaves out the end of each wait that led to a grant, which has an event of its own. Where an event
+ * has no outcome, as in the stream, that grant is in the same entry of the log.
+ * @param {LockEvent[]} events
  */
-const isImplied = ({ event, outcome }) => event === "left" && outcome === "granted";
+function withoutGrantedWaits(events) {
+  const keyOf = (/** @type {LockEvent} */ { at, lock, holder }) => JSON.stringify([at?.split(".")[0], lock, holder]);
+  const grants = new Set(events.filter(({ event }) => event === "granted").map(keyOf));
+  return events.filter((event) => event.event !== "left" || (event.outcome !== "granted" && (markOf(event) || !grants.has(keyOf(event)))));
+}
 
 /** @param {{ label: string, events: LockEvent[], hasLock?: boolean }} props */
 export function EventTable({ label, events, hasLock = true }) {
@@ -84,7 +90,7 @@ export function EventTable({ label, events, hasLock = true }) {
     ["Event", (event) => html`<${State} kind=${wordsOf(event)[1]}>${wordsOf(event)[0]}<//>`, "bare"],
     ["Details", (event) => html`<span class="soft">${detailsOf(event)}</span>`, "bare"],
   ];
-  return html`<${Table} label=${label} columns=${columns} rows=${events.filter((event) => !isImplied(event))} keyOf=${(/** @type {LockEvent} */ { at }) => at} />`;
+  return html`<${Table} label=${label} columns=${columns} rows=${withoutGrantedWaits(events)} keyOf=${(/** @type {LockEvent} */ { at }) => at} />`;
 }
 
 /** @param {{ date: Date }} props */
@@ -96,7 +102,7 @@ function detailsOf({ lock = "", mode, permits, capacity, fence, by, reason, item
     item !== undefined && html`item <${ItemLink} lock=${lock} item=${item} />`,
     attempt && `attempt ${attempt}`,
     detail,
-    reason ? (by ? `${by}: ${reason}` : reason) : by && `by ${by}`,
+    reason ? [by, plainReason(reason)].filter(Boolean).join(": ") : by && `by ${by}`,
     mode !== "exclusive" && sharing({ mode, permits, capacity }),
     waited && `waited ${span(waited)}`,
     held !== undefined && `held ${span(held)}`,

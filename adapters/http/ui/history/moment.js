@@ -2,10 +2,10 @@
 
 import { html } from "../common/html.js";
 import { number, span } from "../format.js";
-import { LockLink, Name, Table, Trouble } from "../parts.js";
+import { ClientName, LockLink, Name, Table, Trouble } from "../parts.js";
 import { useLayoutEffect, useState } from "../vendor/preact.js";
 import { Outcome } from "./claim-details.js";
-import { useClaims } from "./claim-reader.js";
+import { usePastClaims } from "./claim-reader.js";
 import { claimOf, describeMode, durationOf, markOf } from "./claims.js";
 import { IncompleteNote } from "./coverage.js";
 import { movePeriod, paramsOfPeriod, setParams } from "./range.js";
@@ -37,7 +37,7 @@ export function useMoment(scope, at) {
   const query = from ? { from, to } : at ? { at: restorePlus(at), time_zone: TIME_ZONE } : undefined;
   // The claims of the past do not change, but those that still live may end.
   const [isLive, setLive] = useState(false);
-  const result = useClaims(scope, query, isLive);
+  const result = usePastClaims(scope, query, isLive);
   const body = query && !result.isOld ? result.body : undefined;
   const period = body && { from: Date.parse(body.period.from ?? body.now), to: Date.parse(body.period.to ?? body.now) };
   useLayoutEffect(() => {
@@ -105,7 +105,7 @@ function ClaimsAtTime({ scope, claims, period }) {
   const sorted = (/** @type {Claim[]} */ list) => (scope.lock === undefined ? list.toSorted((one, other) => weight(other) - weight(one)) : list);
   const locks = scope.lock !== undefined ? "this lock" : scope.limit_name ? "a permit of this limit" : "any of these locks";
   return html`<div aria-live="polite">
-      <p class="understood"><strong>${formatPeriod(period, { hasEnd: true })}</strong> <span class="soft">${TIME_ZONE} (${zoneName(period.from)})</span></p>
+      <p class="understood"><strong>${formatPeriod(period, { hasEnd: true })}</strong> <span class="soft">${TIME_ZONE}${zoneName(period.from) !== TIME_ZONE && ` (${zoneName(period.from)})`}</span></p>
       <${IncompleteNote} answer=${claims} from=${period.from}>Holders and waiters at this time may be missing.<//>
       ${isFree && html`<p>No ${scope.holder || scope.user ? "matching client" : "client"} held ${locks} at this time.</p>`}
       ${isPartial && html`<p class="notice">There are more than this page reads. Narrow the search, or run <code>tenure history --at</code>.</p>`}
@@ -147,8 +147,8 @@ function ClaimTable({ label, title, scope, claims }) {
   const rows = claims.slice(0, rowsMax);
   /** @type {Column<Claim>[]} */
   const columns = [
-    [title, ({ holder }) => html`<${Name} name=${holder} />`, "main"],
-    scope.lock === undefined && ["Lock", ({ lock }) => html`<${LockLink} lock=${lock} />`],
+    [title, ({ holder }) => html`<${scope.lock === undefined || isWait ? ClientName : Name} name=${holder} />`, "main"],
+    scope.lock === undefined && ["Lock", ({ lock }) => html`<${LockLink} lock=${lock} />`, "bare"],
     rows.some(({ user }) => user) && ["User", ({ user }) => user, "fit"],
     rows.some(({ permits, mode }) => permits || (mode !== "exclusive" && !scope.limit_name)) && ["Mode", describeMode, "fit"],
     [isWait ? "Asked" : "Granted", ({ from }) => formatDateTime(from), "fit"],

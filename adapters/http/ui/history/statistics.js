@@ -1,6 +1,7 @@
 // The statistics of a range: figures, charts, and the locks that cost the most waiting.
 
 import { html } from "../common/html.js";
+import { Figures } from "../common/widgets.js";
 import { number, span } from "../format.js";
 import { LockLink, Table, Trouble } from "../parts.js";
 import { useMemo } from "../vendor/preact.js";
@@ -10,6 +11,7 @@ import { useHistory } from "./requests.js";
 import { roundStep } from "./ticks.js";
 import { formatDateTime } from "./times.js";
 
+/** @import { Figure } from "../common/widgets.js" */
 /** @import { Series } from "./chart.js" */
 /** @import { Range } from "./range.js" */
 /** @import { Answer, Result, Scope } from "./requests.js" */
@@ -21,7 +23,6 @@ import { formatDateTime } from "./times.js";
  *   items?: number, done?: number, failed_attempts?: number, item_wait_median_ms?: number, item_wait_max_ms?: number,
  * }} Step
  * @typedef {{ pushed: number, done: number, failed_attempts: number, failed: number, dropped: number, wait_ms?: Distribution }} ItemCounts
- * @typedef {[title: string, value: string, detail?: string | false, isBad?: boolean]} Figure
  */
 /**
  * @typedef {object} Statistics
@@ -76,20 +77,16 @@ export function StatisticsNote({ result, range, hasTimeline }) {
 }
 
 /** @param {{ statistics: Statistics }} props */
-export function Figures({ statistics }) {
+export function StatisticsFigures({ statistics }) {
   const figures = statistics.items ? figuresOfItems(statistics.items, statistics.hold_ms) : figuresOfLocks(statistics);
-  return html`<section aria-label="Statistics"><dl class="history-figures history-card">
-    ${figures.map(([title, value, detail, isBad]) => html`<div>
-      <dt>${title}</dt> <dd class=${isBad ? "bad-end" : ""}>${value}</dd> ${detail && html`<dd class="soft">${detail}</dd>`}
-    </div> `)}
-  </dl></section>`;
+  return html`<section aria-label="Statistics"><${Figures} figures=${figures} /></section>`;
 }
 
 /** @type {(title: string, times?: Distribution) => Figure} */
 const longest = (title, times) => (times ? [title, span(times.max), `median ${span(times.median)}`] : [title, "–"]);
 
 /** @type {(title: string, value: number, detail?: string | false) => Figure} */
-const failures = (title, value, detail) => [title, number(value), detail, value > 0];
+const failures = (title, value, detail) => [title, number(value), detail, { tone: value > 0 && "danger" }];
 
 /**
  * @param {Statistics} statistics

@@ -34,7 +34,7 @@ export function useTimeReader(scope) {
     const own = ++latest.current;
     const { body, problem: refusal } = await requestOnce("/v1/history", scope, { ...times, time_zone: TIME_ZONE, limit: 1 });
     if (own !== latest.current) return undefined;
-    setProblem(refusal?.message ?? "");
+    setProblem(refusal ? `Cannot use ${times.at ? `“${times.at.trim()}”` : "this range"}: ${refusal.message}` : "");
     const parse = (/** @type {string | undefined} */ time) => (time ? Date.parse(time) : undefined);
     return body && { from: parse(body.period.from), to: parse(body.period.to) };
   };

@@ -22,6 +22,8 @@ import { extent, LETTER_PX, PADDING_PX, pixels } from "./timeline-scale.js";
 
 /** A name is not cut to fewer letters than this. */
 const LETTERS_MIN = 4;
+/** The room for the dot and the mark of a wait. */
+const WAIT_ENDS_PX = 14;
 
 /** @param {{ row: Row, scale: Scale, controls: BarControls }} props */
 export function RowLanes({ row: { holds, waits }, scale, controls }) {
@@ -60,14 +62,14 @@ function Bar({ claim, prefix, scale, controls }) {
     from < scale.from && "began-earlier",
     to > scale.to && (to === Infinity ? "living" : "ends-later"),
   ];
-  const room = Math.floor((pixels(scale, claim) - PADDING_PX * (isWait ? 2 : 1)) / LETTER_PX);
+  const room = Math.floor((pixels(scale, claim) - PADDING_PX - (isWait ? WAIT_ENDS_PX : 0)) / LETTER_PX);
   const label = room >= LETTERS_MIN && shortenName(claim.holder, (text) => text.length <= room, prefix);
   const detail = claim.permits ? describeMode(claim) : about(durationOf(claim, scale.now));
   const onPointerMove = (/** @type {PointerEvent} */ event) => event.pointerType === "mouse" && controls.onHover({ claim, x: event.clientX, y: event.clientY });
   return html`<button class="timeline-bar ${classes.filter(Boolean).join(" ")}" style=${extent(scale, claim)}
     aria-label=${describeClaim(claim, scale.now)} aria-expanded=${key === controls.openKey} tabindex=${key === controls.focusKey ? 0 : -1}
     onClick=${() => controls.onOpen(claim)} onFocus=${() => controls.onFocus(claim)} onPointerMove=${onPointerMove} onPointerLeave=${() => controls.onHover()}>
-    ${label && html`<span class="timeline-label">${label}${label.length + detail.length < room && html` <small>${detail}</small>`}</span>`}
+    ${label && html`<span class="timeline-label" aria-hidden="true">${label}${label.length + detail.length < room && html` <small>${detail}</small>`}</span>`}
     ${mark && to <= scale.to && html`<${EndMark} kind=${mark} />`}
   </button>`;
 }

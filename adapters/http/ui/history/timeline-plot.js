@@ -1,5 +1,8 @@
 // Draws the timeline: its axis, its rows, and what lies over them.
 
+import { addressOf } from "../ask.js";
+import { useAnswer } from "../common/api.js";
+import { isElection } from "../common/claims.js";
 import { useWidth } from "../common/hooks.js";
 import { html } from "../common/html.js";
 import { lockTitle, queueRoute } from "../common/names.js";
@@ -15,6 +18,7 @@ import { overlaps, rowKey } from "./timeline-rows.js";
 import { extent, fractionOf, LETTER_PX, PADDING_PX, pixels, position } from "./timeline-scale.js";
 import { formatDateTime, formatPeriod } from "./times.js";
 
+/** @import { Answer, Lock } from "../common/api.js" */
 /** @import { Claim } from "./claims.js" */
 /** @import { Move } from "./gestures.js" */
 /** @import { Period } from "./range.js" */
@@ -26,6 +30,7 @@ import { formatDateTime, formatPeriod } from "./times.js";
 /** The room for the label of a band, and for half of that of a tick. */
 const BAND_TEXT_PX = 84;
 const TICK_TEXT_PX = 28;
+const STANDBY_CHECK_SECONDS = 60;
 
 /**
  * @param {object} props
@@ -118,8 +123,19 @@ function RowName({ row: { lock, queue, holds, waits } }) {
   const notes = [failedHolds && count(failedHolds, queue === undefined ? "lost grant" : "failed attempt"), failedWaits && count(failedWaits, "failed wait")];
   return html`<div class="timeline-name">
     ${queue === undefined ? html`<${LockLink} lock=${lock} />` : html`<span><span class="soft">queue </span><a class="name" href=${queueRoute(queue)}>${queue}</a></span>`}
-    ${failedHolds + failedWaits > 0 && html`<small class="bad-end">${notes.filter(Boolean).join(", ")}</small>`}
+    ${failedHolds + failedWaits > 0 && html`<small class="danger">${notes.filter(Boolean).join(", ")}</small>`}
+    ${waits.lanes.flat().some(({ ended }) => !ended) && html`<${StandbyNote} lock=${lock} />`}
   </div>`;
+}
+
+/**
+ * Says so if the waiters of a lock are the standbys of an election. Their lines then have no colour.
+ * @param {{ lock: string }} props
+ */
+function StandbyNote({ lock }) {
+  /** @type {Answer<Lock>} */
+  const { body } = useAnswer(addressOf(lock), { seconds: STANDBY_CHECK_SECONDS, followsEvents: false });
+  return body && isElection(body) && html`<small class="standbys soft">leader and standbys</small>`;
 }
 
 /** @param {Period} moment */

@@ -21,8 +21,8 @@ const FAILED_LANES_MIN = 10;
 const PAUSE_FRACTION = 1 / 400;
 
 /**
- * Puts claims into rows, those with bad ends first. If there are too many rows, those with waits
- * and changes stay.
+ * Puts claims into rows, those with bad ends first and those without changes last.
+ * If there are too many rows, those with waits and changes stay.
  * @param {Claim[]} claims
  * @param {Period} period
  * @returns {{ rows: Row[], others: Claim[] }} `others` are the claims of the rows that are left out
@@ -31,7 +31,7 @@ export function arrange(claims, period) {
   const groups = [...Map.groupBy(claims, rowKey)].map(([key, members]) => ({ key, members, ...weigh(members, period) }));
   groups.sort((one, other) => other.failures - one.failures || other.waited - one.waited || other.changes - one.changes);
   const shown = groups.slice(0, ROWS_MAX);
-  shown.sort((one, other) => Math.sign(other.failures) - Math.sign(one.failures) || compareKeys(one.key, other.key));
+  shown.sort((one, other) => Math.sign(other.failures) - Math.sign(one.failures) || Math.sign(other.changes) - Math.sign(one.changes) || compareKeys(one.key, other.key));
   const lanesMax = Math.max(LANES_MIN, Math.floor(LANES_SHARED / shown.length));
   const rows = shown.map(({ key, members }) => {
     const [{ lock }] = members;

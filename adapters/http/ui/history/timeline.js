@@ -2,7 +2,7 @@
 
 import { html } from "../common/html.js";
 import { useEffect, useMemo, useRef, useState } from "../vendor/preact.js";
-import { useClaims } from "./claim-reader.js";
+import { usePastClaims } from "./claim-reader.js";
 import { IncompleteNote, missingPeriods } from "./coverage.js";
 import { MOVES } from "./gestures.js";
 import { movePeriod, paramsOfPeriod, setParams } from "./range.js";
@@ -23,7 +23,7 @@ const PICKED_UNITS_MIN = 200;
 
 /** @param {{ scope: Scope, range: Range, moment?: Period }} props `moment` is the chosen time */
 export function Timeline({ scope, range, moment }) {
-  const { body, problem, isOld } = useClaims(scope, range.query, range.isLive);
+  const { body, problem, isOld } = usePastClaims(scope, range.query, range.isLive);
   const [period, move] = useMovablePeriod(range);
   const { rows, others } = useMemo(
     () => arrange([...(body?.grants ?? []), ...(body?.waits ?? [])].filter((claim) => overlaps(claim, range)), range),

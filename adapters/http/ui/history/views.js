@@ -8,7 +8,7 @@ import { PastEvents, RememberedEvents } from "./past-events.js";
 import { RangePicker, RangeTitle } from "./range-picker.js";
 import { readRange, setParams } from "./range.js";
 import { serverNow } from "./requests.js";
-import { Charts, Figures, MostWaited, StatisticsNote, useStatistics } from "./statistics.js";
+import { Charts, MostWaited, StatisticsFigures, StatisticsNote, useStatistics } from "./statistics.js";
 import { Timeline } from "./timeline.js";
 
 /** @import { Params } from "../common/api.js" */
@@ -46,7 +46,7 @@ export function HistorySection({ scope: locks, title = "History", params, hasTim
     ${hasTimeline && html`<${Claims} scope=${scope} range=${range} at=${params.at} />`}
     <${StatisticsNote} result=${result} range=${range} hasTimeline=${hasTimeline} />
     ${statistics && html`<div class="history" aria-busy=${result.isOld}>
-      <${Figures} statistics=${statistics} />
+      <${StatisticsFigures} statistics=${statistics} />
       <${Charts} statistics=${statistics} />
       ${scope.prefix !== undefined && html`<${MostWaited} statistics=${statistics} />`}
     </div>`}

@@ -35,11 +35,11 @@ export function Items({ queue, params }) {
   const columns = [
     ["Item", ({ item }) => html`<${ItemLink} queue=${queue} item=${item} />`, "fit"],
     ["Channel", ({ channel }) => html`<code><${Name} name=${channelName(channel)} /></code>`, "main"],
-    ["State", (item) => describeState(item, answer.elapsedMs), "item-state"],
+    ["State", (item) => describeState(item, answer.elapsedMs), "item-state bare corner"],
     ["Attempts", describeAttempts, "num"],
     ["Age", ({ age_ms: ms }) => about(ms + answer.elapsedMs), "num"],
-    ["Data", describeData],
-    items.some(({ last_failure: failure }) => failure) && ["Last failure", describeFailure],
+    ["Data", describeData, "minor"],
+    items.some(({ last_failure: failure }) => failure) && ["Last failure", describeFailure, "bare item-failure"],
     ["", (item) => html`<${ItemActions} item=${item} openDialog=${openDialog} />`, "act"],
   ];
   return html`<section>

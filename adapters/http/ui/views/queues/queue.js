@@ -37,10 +37,10 @@ function WholeQueue({ name, params }) {
       ["Depth", number(queue.depth)],
       ["Oldest item", queue.oldest_ms === null ? "–" : about(queue.oldest_ms + elapsedMs)],
       ["Taken", number(queue.taken)],
-      ["Failed", queue.failed ? html`<a class="bad-end" href=${queueRoute(name, { state: "failed" })}>${number(queue.failed)}</a>` : 0],
+      ["Failed", number(queue.failed), undefined, queue.failed > 0 ? { tone: "danger", href: queueRoute(name, { state: "failed" }) } : {}],
       ["Idle workers", number(queue.workers)],
     ]} />`}
-    <${HistorySection} scope=${{ queue: name }} params=${params} />
+    <${HistorySection} title="Activity" scope=${{ queue: name }} params=${params} />
     <search class="filters">
       <${Field} label="Channels with these pairs" hint="image=cat.png" wide value=${selector ?? ""}
         onText=${(/** @type {string} */ text) => (location.hash = queueRoute(name, { ...params, selector: text }))} />
@@ -69,7 +69,7 @@ function Channels({ queue, params }) {
   /** @type {Column<Channel>[]} */
   const columns = [
     ["Channel", ({ pairs }) => html`<a class="name" href=${queueRoute(queue, { ...params, selector: channelSelector(pairs) })}>${channelName(pairs)}</a>`, "main"],
-    ["State", (channel) => describeState(currentItem(channel), elapsedMs)],
+    ["State", (channel) => describeState(currentItem(channel), elapsedMs), "bare corner"],
     ["Items", ({ items }) => number(items.length), "num"],
     ["Failed", ({ failed }) => emphasized(failed), "num"],
     ["Oldest item", ({ items }) => about(items[0].age_ms + elapsedMs), "num"],
