@@ -150,7 +150,7 @@ test("a rate shows its period, and counts the calls that have ended", async () =
   await row("Limits", "calls customer 100 per 1m").waitFor();
   await table("Limits").getByRole("link", { name: "mails" }).click();
   await page.locator(".figures").getByText("2 per 90m").waitFor();
-  await row("Use for each value", /^sender="ann" 2 of 2 per 90m 0 (first, second|second, first)$/).getByRole("link").click();
+  await row("Use for each value", /^ann 2 of 2 per 90m 0 (first, second|second, first)$/).getByRole("link").click();
   await page.getByText("first counts towards the limit for another 1 h.").waitFor();
   await show("limit/pings");
   await row("Use for each value", "120 of 500 per 1h").waitFor();

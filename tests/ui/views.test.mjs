@@ -108,15 +108,15 @@ test("the search finds locks by name, holder or waiter, however it is typed", as
 test("a limit shows its use for each value, and its waiting jobs can be cancelled", async () => {
   await show("limits");
   await page.getByRole("link", { name: "builds-per-repo", exact: true }).click();
-  await expectRows("Use for each value", ['repo="storefront"', 'repo="payments"', 'repo="search" by builds-per-repo/search', 'repo="docs"']);
-  await row("Use for each value", /"storefront" 3 of 3 2 .*jobs\/8121/).waitFor();
-  await row("Use for each value", /"search".* 5 of 8 /).waitFor();
+  await expectRows("Use for each value", ["storefront", "payments", "search by builds-per-repo/search", "docs"]);
+  await row("Use for each value", /^storefront 3 of 3 2 .*jobs\/8121/).waitFor();
+  await row("Use for each value", /^search .* 5 of 8 /).waitFor();
   await claimPermit("repo=payments", "impatient");
   await row("Waiting jobs", 'impatient payments 1').getByRole("button", { name: "Cancel wait" }).click();
   await confirm("Cancel the wait", "Cancelled. impatient has left the queue.");
   await expectRows("Waiting jobs", [8124, 8125].map((job) => `gitlab/shop/storefront/jobs/${job}`));
   await table("Overrides").getByRole("link").click();
-  await expectRows("Use for each value", ['repo="search"']);
+  await expectRows("Use for each value", ["search"]);
   await table("Use for each value").getByRole("link").click();
   await page.getByRole("link", { name: "statistics of the limit builds-per-repo/search" }).waitFor();
   assert.equal(await page.getByRole("region", { name: "Timeline" }).count(), 0);

@@ -38,7 +38,7 @@ export const Meter = ({ value, max, isWarning }) => html`<span class=${isWarning
 export const emphasized = (value, tone) => (value ? html`<strong class=${tone}>${number(value)}</strong>` : 0);
 
 /**
- * The first clients of a list, each once.
+ * The first clients of a list, each once. The others leave out the folders and the user of the first.
  * @param {string[]} names
  */
 export function firstNames(names) {
@@ -46,8 +46,9 @@ export function firstNames(names) {
   const shown = distinct.slice(0, NAMES_SHOWN);
   const prefix = sharedPrefix(shown);
   const others = distinct.length - shown.length;
+  const note = shown[0]?.match(/ \(user .*\)$/)?.[0] ?? "";
   const list = shown.map((name, index) => (index && prefix
-    ? html`, <span title=${name}>…/${name.slice(prefix.length)}</span>`
+    ? html`, <span title=${name}>…/${name.slice(prefix.length).replace(note, "")}</span>`
     : html`${index > 0 && ", "}<${ClientName} name=${name} />`));
   return html`${list}${others > 0 && ` and ${others} more`}`;
 }

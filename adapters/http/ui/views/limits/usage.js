@@ -4,7 +4,7 @@
 import { withParams } from "../../ask.js";
 import { PAGE_MAX, POLL_SECONDS, useAnswer } from "../../common/api.js";
 import { html } from "../../common/html.js";
-import { listPairs, reservedText } from "../../common/names.js";
+import { describeValues, listPairs, reservedText } from "../../common/names.js";
 import { emphasized, firstNames, LimitLink, Meter } from "../../common/widgets.js";
 import { number } from "../../format.js";
 import { lockRoute, Table } from "../../parts.js";
@@ -86,7 +86,7 @@ export function UsageTable({ label, values, limit }) {
   /** @param {Usage} usage */
   const title = ({ lock, limit: name }) => {
     if (!limit) return html`<${LimitLink} name=${name} pairs=${lock} />`;
-    return html`<a class="name" href=${lockRoute(lock)}>${listPairs(lock)}</a>${name !== limit && html` <span class="note">by ${name}</span>`}`;
+    return html`<a class="name" href=${lockRoute(lock)} title=${lock}>${describeValues(lock)}</a>${name !== limit && html` <span class="note">by ${name}</span>`}`;
   };
   /** @type {Column<Usage>[]} */
   const columns = [
