@@ -112,7 +112,7 @@ test("a limit shows its use for each value, and its waiting jobs can be cancelle
   await row("Use for each value", /^storefront 3 of 3 2 .*jobs\/8121/).waitFor();
   await row("Use for each value", /^search .* 5 of 8 /).waitFor();
   await claimPermit("repo=payments", "impatient");
-  await row("Waiting jobs", 'impatient payments 1').getByRole("button", { name: "Cancel wait" }).click();
+  await row("Waiting jobs", "impatient payments 1").getByRole("button", { name: "Cancel wait" }).click();
   await confirm("Cancel the wait", "Cancelled. impatient has left the queue.");
   await expectRows("Waiting jobs", [8124, 8125].map((job) => `gitlab/shop/storefront/jobs/${job}`));
   await table("Overrides").getByRole("link").click();
@@ -172,10 +172,10 @@ test("a queue shows its channels and failures, and filters its items", async () 
   await row("Items", /to=omar failed 1 of 1 .* timed out mailer-1, exit status 3/).waitFor();
   await page.getByRole("button", { name: "24 h" }).click();
   await page.getByText("Last 24 h").waitFor();
-  await table("Channels").getByRole("link", { name: 'to=ann', exact: true }).click();
-  await expectRows("Items", ['to=ann', 'to=ann']);
+  await table("Channels").getByRole("link", { name: "to=ann", exact: true }).click();
+  await expectRows("Items", ["to=ann", "to=ann"]);
   await page.getByRole("link", { name: "failed", exact: true }).click();
-  await expectRows("Items", ['to=ann']);
+  await expectRows("Items", ["to=ann"]);
   assert.match(page.url(), /from=24h/, "the filters keep the range");
 });
 
@@ -186,16 +186,16 @@ test("failed items are retried and dropped, alone or all that match", async () =
   await pushFailed("chores", "kind=old");
   const { item: waiting } = await push("chores", { channel: "kind=old" });
   await show("queue/chores?state=failed");
-  await row("Items", 'n=first').getByRole("button", { name: "Retry" }).click();
+  await row("Items", "n=first").getByRole("button", { name: "Retry" }).click();
   await confirm("Retry the item", `Retried item ${retried}.`);
-  await row("Items", 'n=second').getByRole("button", { name: "Drop" }).click();
+  await row("Items", "n=second").getByRole("button", { name: "Drop" }).click();
   await confirm("Drop the item", `Dropped item ${dropped}.`);
   await show("queue/chores?selector=kind=old");
-  await expectRows("Items", ['kind=old', 'kind=old']);
+  await expectRows("Items", ["kind=old", "kind=old"]);
   await page.getByRole("button", { name: "Drop all failed" }).click();
   await confirm("Drop the items", "Dropped 1 item.");
   await show("queue/chores?state=failed");
-  await row("Items", 'kind=bulk').first().waitFor();
+  await row("Items", "kind=bulk").first().waitFor();
   await page.getByRole("button", { name: "Retry all failed" }).click();
   await confirm("Retry the items", "Retried 101 items.");
   const items = await itemsOf("chores");
@@ -221,7 +221,7 @@ test("the overview names long waits with their blockers, full limits and failed 
   await table("Items without a worker").waitFor();
   assert.deepEqual(await page.locator("main > section h2").allTextContents(), ["Long waits", "Full limits", "Failed items", "Items without a worker", "Elections", "Servers"]);
   await row("Failed items", "mails 550 mailbox full mailer-1, exit status 3 2").getByRole("link").click();
-  await expectRows("Items", ['to=ann', 'to=omar']);
+  await expectRows("Items", ["to=ann", "to=omar"]);
 });
 
 test("a user with narrow rights lands on what it may see, without an error", async () => {
