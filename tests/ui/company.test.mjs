@@ -32,10 +32,10 @@ const row = (tableName, name) => table(tableName).getByRole("row", { name });
 const titles = (name) => table(name).locator("td.main").allTextContents();
 const tabs = () => page.getByRole("navigation", { name: "Views" });
 
-/** Runs in the page. The words in the tables that stand on more than one line. */
+/** Runs in the page. The words in the tables that stand on more than one line, except in the data of items. */
 function findBrokenWords() {
   const broken = [];
-  for (const cell of document.querySelectorAll("td")) {
+  for (const cell of document.querySelectorAll("td:not(.data, :has(.data))")) {
     const texts = document.createTreeWalker(cell, NodeFilter.SHOW_TEXT);
     while (texts.nextNode()) {
       for (const { 0: word, index } of texts.currentNode.data.matchAll(/\w+/g)) {

@@ -29,7 +29,7 @@ const row = (tableName, name, on = page) => table(tableName, on).getByRole("row"
 const lockPath = (lock) => `/v1/locks/${encodeURIComponent(lock)}`;
 const write = (lock, form) => server.ask("POST", `${lockPath(lock)}:write`, form);
 const freeze = (prefix, taints) => server.ask("POST", "/v1/locks:write", { prefix, taints });
-const expectCounts = (free, taken, broken) => page.locator(".figures", { hasText: new RegExp(`^Free${free}Taken${taken}Broken${broken}$`) }).waitFor();
+const expectCounts = (free, taken, broken) => page.locator(".figures", { hasText: new RegExp(`^Free ${free} +Taken ${taken} +Broken ${broken} *$`) }).waitFor();
 
 /** Adds a user, and returns the headers of its requests. */
 async function addUser(name, ...rights) {
