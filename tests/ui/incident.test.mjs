@@ -72,7 +72,7 @@ test("among thousands of quiet locks, the timeline has the incident with all its
   assert.match(await incident.getByRole("button", { name: /force-unlocked/ }).textContent(), /^881977 2\d min/);
   await timelineRow("leader/billing-scheduler").getByText("leader and standbys").waitFor();
   await page.getByText("Some grants that span the whole range are left out.").waitFor();
-  await figures(/Failed waits 9 9 timed out Longest wait \d+ min/).waitFor();
+  await figures(/Failed waits 9 9 timed out Longest wait \d/).waitFor();
   assert.doesNotMatch(await page.locator("main").innerText(), /_limits|_queue|u32/);
 });
 
@@ -99,7 +99,7 @@ test("a queue shows what is done and failed before its items, and an item its at
   const failed = row("Items", serverDown).first();
   assert.ok((await top(chart)) < (await top(failed)));
   await failed.getByRole("link").click();
-  for (const attempt of [1, 2]) await row("Attempts", new RegExp(`^${attempt} mailer-.* failed: .*${serverDown}$`)).waitFor();
+  for (const attempt of [1, 2]) await row("Attempts", new RegExp(`^${attempt} mailer-`)).filter({ hasText: `failed: exit status 75: ${serverDown}` }).waitFor();
   await page.getByText('"template":"receipt"').waitFor();
 
   await page.getByRole("button", { name: "Drop" }).click();
@@ -116,6 +116,6 @@ test("an item that was done after a failure is found by the events of its queue"
   await show(`queue/mails?from=1d&to=${new Date(Date.parse(ended) + 1).toISOString()}`);
   await row("Past events", "item done").getByRole("link", { name: item, exact: true }).click();
   await page.getByText(/^done at 2026-03-10 .* by mailer-/).waitFor();
-  await row("Attempts", /^1 .* failed: /).waitFor();
+  await row("Attempts", /^1 .* failed/).waitFor();
   await row("Attempts", /^2 .* done$/).waitFor();
 });

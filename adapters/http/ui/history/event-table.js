@@ -79,8 +79,8 @@ function withoutGrantedWaits(events) {
   return events.filter((event) => event.event !== "left" || (event.outcome !== "granted" && (markOf(event) || !grants.has(keyOf(event)))));
 }
 
-/** @param {{ label: string, events: LockEvent[], hasLock?: boolean }} props */
-export function EventTable({ label, events, hasLock = true }) {
+/** @param {{ label: string, events: LockEvent[], hasLock?: boolean, hasItem?: boolean }} props */
+export function EventTable({ label, events, hasLock = true, hasItem = true }) {
   /** @type {Column<LockEvent>[]} */
   const columns = [
     ["Time", ({ time }) => html`<${Time} date=${new Date(time)} />`, "fit soft bare"],
@@ -88,7 +88,7 @@ export function EventTable({ label, events, hasLock = true }) {
     ["Client", ({ holder }) => holder && html`<${ClientName} name=${holder} />`, hasLock ? "bare" : "main"],
     events.some(({ user }) => user) && ["User", ({ user }) => user],
     ["Event", (event) => html`<${State} kind=${wordsOf(event)[1]}>${wordsOf(event)[0]}<//>`, "bare"],
-    ["Details", (event) => html`<span class="soft">${detailsOf(event)}</span>`, "bare"],
+    ["Details", (event) => html`<span class="soft">${detailsOf(hasItem ? event : { ...event, item: undefined })}</span>`, "bare"],
   ];
   return html`<${Table} label=${label} columns=${columns} rows=${withoutGrantedWaits(events)} keyOf=${(/** @type {LockEvent} */ { at }) => at} />`;
 }

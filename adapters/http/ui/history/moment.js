@@ -149,11 +149,11 @@ function ClaimTable({ label, title, scope, claims }) {
   const columns = [
     [title, ({ holder }) => html`<${scope.lock === undefined || isWait ? ClientName : Name} name=${holder} />`, "main"],
     scope.lock === undefined && ["Lock", ({ lock }) => html`<${LockLink} lock=${lock} />`, "bare"],
-    rows.some(({ user }) => user) && ["User", ({ user }) => user, "fit"],
+    rows.some(({ user }) => user) && ["User", ({ user }) => user, isWait ? "fit minor" : "fit"],
     rows.some(({ permits, mode }) => permits || (mode !== "exclusive" && !scope.limit_name)) && ["Mode", describeMode, "fit"],
     [isWait ? "Asked" : "Granted", ({ from }) => formatDateTime(from), "fit"],
     [isWait ? "Waited" : "Held for", (claim) => span(durationOf(claim, serverNow())), "fit"],
-    ["Outcome", (claim) => html`<${Outcome} claim=${claim} />`, "bare"],
+    ["Outcome", (claim) => html`<${Outcome} claim=${claim} />`, rows.some(({ by, reason }) => by || reason) ? "bare" : "bare corner"],
   ];
   const hidden = claims.length - rows.length;
   return html`<div class="moment-table" data-title=${label}>

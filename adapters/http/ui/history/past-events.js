@@ -38,7 +38,7 @@ export function PastEvents({ scope, query, isLive, version, filter, children }) 
   const events = filter ? body.events.filter(filter) : body.events;
   return html`
     <${Trouble} told=${result} />
-    ${events.length > 0 && html`<${EventTable} label="Past events" events=${events} hasLock=${scope.lock === undefined && !scope.item} />`}
+    ${events.length > 0 && html`<${EventTable} label="Past events" events=${events} hasLock=${scope.lock === undefined && !scope.item} hasItem=${!scope.item} />`}
     ${!events.length && html`<${Empty}>${next ? "No events in the part that was searched. Older ones may exist." : complete ? "No events." : "No events are known."}<//>`}
     ${(next || cursors.length > 0) && html`<nav class="pages" aria-label="Pages of events">
       <button disabled=${!cursors.length} onClick=${() => setCursors(cursors.slice(0, -1))}>Newer</button>

@@ -2,7 +2,7 @@
 
 import { html } from "../common/html.js";
 import { Figures } from "../common/widgets.js";
-import { number, span } from "../format.js";
+import { about, number, span } from "../format.js";
 import { LockLink, Table, Trouble } from "../parts.js";
 import { useMemo } from "../vendor/preact.js";
 import { Chart } from "./chart.js";
@@ -82,8 +82,14 @@ export function StatisticsFigures({ statistics }) {
   return html`<section aria-label="Statistics"><${Figures} figures=${figures} /></section>`;
 }
 
+/**
+ * A duration that fits into a figure on a phone.
+ * @param {number} ms
+ */
+const brief = (ms) => (parseInt(span(ms)) < 10 ? span(ms) : about(ms));
+
 /** @type {(title: string, times?: Distribution) => Figure} */
-const longest = (title, times) => (times ? [title, span(times.max), `median ${span(times.median)}`] : [title, "–"]);
+const longest = (title, times) => (times ? [title, brief(times.max), `median ${brief(times.median)}`] : [title, "–"]);
 
 /** @type {(title: string, value: number, detail?: string | false) => Figure} */
 const failures = (title, value, detail) => [title, number(value), detail, { tone: value > 0 && "danger" }];
@@ -92,13 +98,17 @@ const failures = (title, value, detail) => [title, number(value), detail, { tone
  * @param {Statistics} statistics
  * @returns {Figure[]}
  */
-function figuresOfLocks({ grants, waited, wait_ms: wait, failed_wait_ms: failedWait, failed_waits: failed, timed_out: timedOut, unknown_waits: unknown, hold_ms: hold, expired, forced }) {
+function figuresOfLocks(statistics) {
+  const { grants, waited, wait_ms: wait, hold_ms: hold, expired, forced, series } = statistics;
+  const { failed_wait_ms: failedWait, failed_waits: failed, timed_out: timedOut, unknown_waits: unknown } = statistics;
   const longestWait = Math.max(wait?.max ?? 0, failedWait?.max ?? 0);
   const causes = [timedOut && `${number(timedOut)} timed out`, unknown && `${number(unknown)} not recorded`];
   return [
     ["Grants", number(grants), `${number(waited)} after a wait`],
     failures("Failed waits", failed, causes.filter(Boolean).join(", ")),
-    ["Longest wait", longestWait ? span(longestWait) : "–", longestWait > 0 && (longestWait === wait?.max ? "until its grant" : "without a grant")],
+    longestWait
+      ? ["Longest wait", brief(longestWait), longestWait === wait?.max ? "until its grant" : "without a grant"]
+      : ["Longest wait", "–", series.some(({ waiting }) => waiting) && "none has ended"],
     longest("Longest hold", hold),
     failures("Expired", expired),
     failures("Forced", forced),
