@@ -35,7 +35,7 @@ const tabs = () => page.getByRole("navigation", { name: "Views" });
 /** Runs in the page. The words in the tables that stand on more than one line, except in the data of items. */
 function findBrokenWords() {
   const broken = [];
-  for (const cell of document.querySelectorAll("td:not(.data, :has(.data))")) {
+  for (const cell of document.querySelectorAll('td:not([data-title="Data"])')) {
     const texts = document.createTreeWalker(cell, NodeFilter.SHOW_TEXT);
     while (texts.nextNode()) {
       for (const { 0: word, index } of texts.currentNode.data.matchAll(/\w+/g)) {
@@ -101,6 +101,19 @@ test("the search finds a title, and a name that was cut", async () => {
   }
 });
 
+test("the rows of the previous search are marked until the server has answered", async () => {
+  await show("locks?search=ledger");
+  await row("Locks", /^orders\/ledger/).waitFor();
+  const isSearch = (url) => url.searchParams.get("search") === "perth";
+  let answer;
+  const isAnswered = new Promise((resolve) => (answer = resolve));
+  await page.route(isSearch, (route) => isAnswered.then(() => route.continue()));
+  await page.getByLabel("Name or holder").fill("perth");
+  await page.locator('.results[aria-busy="true"]').waitFor();
+  answer();
+  await page.locator('.results[aria-busy="false"]', { hasText: "stock/perth" }).waitFor();
+});
+
 test("the range stays in the address from page to page", async () => {
   const range = { from: timeOfDay("14:00"), to: timeOfDay("14:30"), at: timeOfDay("14:10") };
   await show(`sessions?${new URLSearchParams(range)}`);
@@ -116,7 +129,7 @@ test("the range stays in the address from page to page", async () => {
 test("a phone has four tabs and a menu, and two lines for a lock", async () => {
   await page.setViewportSize(PHONE);
   await show("locks");
-  await row("Locks", /^orders\/ledger/).waitFor();
+  await row("Locks", /^leader\/outbox-relay/).waitFor();
   const lines = await row("Locks", /^orders\/ledger/).getByRole("cell").evaluateAll((cells) => {
     const tops = cells.map((cell) => cell.getBoundingClientRect().top);
     return tops.filter((top, index) => !tops.slice(0, index).some((other) => Math.abs(top - other) < 10)).length;

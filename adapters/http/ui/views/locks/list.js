@@ -87,11 +87,12 @@ function PagedLocks({ params: { search = "", prefix, selector, labels, sort } })
   return html`
     <${Trouble} told=${answer} />
     ${!order && html`<p class="notice">The locks are listed by name, because sorting them took too long. Open a folder, or see the contended ones in <a href=${viewRoute("waits")}>Waits</a>.</p>`}
-    ${body && html`
+    ${body && html`<div class="results" aria-busy=${answer.isOld}>
       <${LockTable} locks=${locks} elapsedMs=${answer.elapsedMs}>
         ${search || prefix || selector || labels ? "No lock matches." : "There are no locks with holders or waiting clients."}
       <//>
-      <${Pages} cursors=${cursors} next=${answer.isOld ? undefined : body.cursor} go=${setCursors}>${count(locks.length, "lock")}<//>`}`;
+      <${Pages} cursors=${cursors} next=${answer.isOld ? undefined : body.cursor} go=${setCursors}>${count(locks.length, "lock")}<//>
+    </div>`}`;
 }
 
 /**
