@@ -57,7 +57,8 @@ async function show(route, on = page) {
   await on.evaluate((hash) => (location.hash = hash), `#/${route}`);
 }
 
-const bar = (name, on = page) => on.getByRole("region", { name: "Timeline" }).getByRole("button", { name });
+/** The name of a bar begins with its label, if it has room for one. */
+const bar = (name, on = page) => on.getByRole("region", { name: "Timeline" }).getByRole("button", { name: name.source ? new RegExp(name.source.replace("^", "(^|: )")) : name });
 const row = (table, name, on = page) => on.getByRole("table", { name: table }).getByRole("row", { name });
 const details = (text) => page.getByRole("region", { name: /^Details of/ }).filter({ hasText: text });
 const figures = (text, on = page) => on.getByRole("region", { name: "Statistics" }).filter({ hasText: text });
@@ -102,6 +103,21 @@ test("the timeline of a lock has each holder, its wait and its end, and follows 
   await page.getByText("No grants in this range.").waitFor();
   await server.take("later", { holder: "carol", ttl: "1h" });
   await bar(/^carol held later/).waitFor();
+});
+
+test("a field keeps the focus while holders and waiters come and go", async () => {
+  await show("lock/revolving");
+  await page.getByText("no client waits").waitFor();
+  await page.getByLabel("At this time", { exact: true }).focus();
+  const { token } = await server.take("revolving", { holder: "guest", ttl: "1h" });
+  await row(/^Holders$/, "guest").waitFor();
+  const next = server.take("revolving", { holder: "next", ttl: "1h", wait: "1h" });
+  await row("Queue", "next").waitFor();
+  await server.ask("DELETE", "/v1/locks/revolving", {}, { "lock-token": token });
+  await server.ask("DELETE", "/v1/locks/revolving", {}, { "lock-token": (await next).token });
+  await page.getByRole("table", { name: "Holders", exact: true }).waitFor({ state: "detached" });
+  await bar(/^next held .*released$/).waitFor();
+  assert.equal(await page.evaluate(() => document.activeElement.placeholder), "yesterday 14:03");
 });
 
 test("an exclusive lock has one lane with all its holds, however many clients wait", async () => {

@@ -19,7 +19,10 @@ before(async () => {
   company = await startCompany({ port: PORT, quietLocks: 2100 });
   page = await openPage(browser, company, "sessions", { viewport: DESKTOP, timezoneId: "UTC" });
 });
-afterEach(() => assert.deepEqual(page.errors.splice(0), []));
+afterEach(async () => {
+  await page.setViewportSize(DESKTOP);
+  assert.deepEqual(page.errors.splice(0), []);
+});
 after(async () => {
   await browser?.close();
   await company?.remove();

@@ -23,13 +23,15 @@ export function Lock({ name: lock, params }) {
   return html`
     <${Trail} lock=${lock} />
     <h1 class="name" title=${lock}><${Name} name=${lockTitle(lock)} /></h1>
-    <${Trouble} told=${told} />
-    ${body && html`
-      <p class="verdict"><${State} kind=${body.state} /> <span class="soft">· ${body.waiting > 0 ? `${body.waiting} waiting` : "no client waits"}</span></p>
-      ${body.tainted_prefix && html`<${InheritedTaints} ...${body.tainted_prefix} />`}
-      <${Holders} lock=${lock} holders=${body.holders} lost=${body.lost ?? []} answeredAt=${told.at} grown=${grown} openDialog=${openDialog} />
-      <${Line} body=${body} grown=${grown} openDialog=${openDialog} />
-      <${Written} body=${body} />`}
+    <div class="sections">
+      <${Trouble} told=${told} />
+      ${body && html`
+        <p class="verdict"><${State} kind=${body.state} /> <span class="soft">· ${body.waiting > 0 ? `${body.waiting} waiting` : "no client waits"}</span></p>
+        ${body.tainted_prefix && html`<${InheritedTaints} ...${body.tainted_prefix} />`}
+        <${Holders} lock=${lock} holders=${body.holders} lost=${body.lost ?? []} answeredAt=${told.at} grown=${grown} openDialog=${openDialog} />
+        <${Line} body=${body} grown=${grown} openDialog=${openDialog} />
+        <${Written} body=${body} />`}
+    </div>
     ${limit ? html`<${CounterHistory} limit=${limit} />` : html`<${HistorySection} scope=${{ lock }} params=${params} hasTimeline />`}
     ${dialog}`;
 }

@@ -65,11 +65,14 @@ function Bar({ claim, prefix, scale, controls }) {
   const room = Math.floor((pixels(scale, claim) - PADDING_PX - (isWait ? WAIT_ENDS_PX : 0)) / LETTER_PX);
   const label = room >= LETTERS_MIN && shortenName(claim.holder, (text) => text.length <= room, prefix);
   const detail = claim.permits ? describeMode(claim) : about(durationOf(claim, scale.now));
+  const texts = label ? (label.length + detail.length < room ? [label, detail] : [label]) : [];
+  // Speech input finds a button by the text that it shows, so its name contains that.
+  const name = `${label ? `${texts.join(" ")}: ` : ""}${describeClaim(claim, scale.now)}`;
   const onPointerMove = (/** @type {PointerEvent} */ event) => event.pointerType === "mouse" && controls.onHover({ claim, x: event.clientX, y: event.clientY });
   return html`<button class="timeline-bar ${classes.filter(Boolean).join(" ")}" style=${extent(scale, claim)}
-    aria-label=${describeClaim(claim, scale.now)} aria-expanded=${key === controls.openKey} tabindex=${key === controls.focusKey ? 0 : -1}
+    aria-label=${name} aria-expanded=${key === controls.openKey} tabindex=${key === controls.focusKey ? 0 : -1}
     onClick=${() => controls.onOpen(claim)} onFocus=${() => controls.onFocus(claim)} onPointerMove=${onPointerMove} onPointerLeave=${() => controls.onHover()}>
-    ${label && html`<span class="timeline-label" aria-hidden="true">${label}${label.length + detail.length < room && html` <small>${detail}</small>`}</span>`}
+    ${label && html`<span class="timeline-label">${label}${texts.length > 1 && html` <small>${detail}</small>`}</span>`}
     ${mark && to <= scale.to && html`<${EndMark} kind=${mark} />`}
   </button>`;
 }

@@ -33,8 +33,10 @@ export function Limit({ name, params }) {
   return html`
     <nav class="trail" aria-label="Parent pages"><a href=${viewRoute("limits")}>Limits</a>${override && html`<a href=${limitRoute(parent)}>${parent}</a>`}</nav>
     <h1 class="name">${name}</h1>
-    <${Trouble} told=${answer} />
-    ${answer.body && !limit && html`<${Empty}>There is no such limit.<//>`}
+    <div class="sections">
+      <${Trouble} told=${answer} />
+      ${answer.body && !limit && html`<${Empty}>There is no such limit.<//>`}
+    </div>
     ${limit && html`
       <${Figures} figures=${[
         [html`Maximum for each <code>${limit.group}</code>`, describeMaximum(limit)],
@@ -49,7 +51,7 @@ export function Limit({ name, params }) {
           <p class="footnote">Only ${count(Math.min(values.length, ROWS_SHOWN), "value is", "values are")} shown, those with waiting jobs first.</p>`}
       </section>
       <${WaitingJobs} values=${values} elapsedMs=${answer.elapsedMs} />
-      ${overrides.length > 0 && html`<${Overrides} overrides=${overrides} />`}
+      <div class="sections">${overrides.length > 0 && html`<${Overrides} overrides=${overrides} />`}</div>
       <${HistorySection} scope=${{ limit_name: name }} params=${params} hasTimeline />`}`;
 }
 

@@ -33,19 +33,19 @@ function WholeQueue({ name, params }) {
   return html`
     <nav class="trail" aria-label="Parent pages"><a href=${viewRoute("queues")}>Queues</a></nav>
     <h1 class="name">${name}</h1>
-    ${queue && html`<${Figures} figures=${[
+    <div class="sections">${queue && html`<${Figures} figures=${[
       ["Depth", number(queue.depth)],
       ["Oldest item", queue.oldest_ms === null ? "–" : about(queue.oldest_ms + elapsedMs)],
       ["Taken", number(queue.taken)],
       ["Failed", number(queue.failed), undefined, queue.failed > 0 ? { tone: "danger", href: queueRoute(name, { state: "failed" }) } : {}],
       ["Idle workers", number(queue.workers)],
-    ]} />`}
+    ]} />`}</div>
     <${HistorySection} title="Activity" scope=${{ queue: name }} params=${params} />
     <search class="filters">
       <${Field} label="Channels with these pairs" hint="image=cat.png" wide value=${selector ?? ""}
         onText=${(/** @type {string} */ text) => (location.hash = queueRoute(name, { ...params, selector: text }))} />
     </search>
-    ${!state && html`<${Channels} queue=${name} params=${params} />`}
+    <div class="sections">${!state && html`<${Channels} queue=${name} params=${params} />`}</div>
     <${Items} queue=${name} params=${params} />
     <${EventsOfRange} scope=${{ queue: name }} params=${params} />`;
 }
