@@ -3,7 +3,8 @@
 //
 // The server's wall clock jumps from one minute of the plan to the next. Leases and waits take real
 // time, so the claims that are alive at the end report an age of seconds. The order and the outcomes
-// are always the same. On a stalled machine, only the waits of the incident may end some minutes early.
+// are always the same. On a stalled machine an event may be dated a minute early, and the waits of the
+// incident may end some minutes early.
 
 import { WallClock } from "./clock.mjs";
 import { Server } from "./servers.mjs";
@@ -36,9 +37,9 @@ export const BLOCKED = { lock: "deploy/storefront/production", holder: jobUrl("s
 export const ELECTIONS = ["billing-scheduler", "mail-dispatcher", "outbox-relay", "search-indexer", "stock-importer"];
 export const MAIL_FAILURES = ["550 5.2.2 mailbox full", "TimeoutError: connection to smtp-2.internal:587 timed out after 30 s"];
 
-/** The real time for which the first victim of the incident waits, and how much longer each further one does. */
-const VICTIM_WAIT_MS = 2000;
-const VICTIM_GAP_MS = 150;
+/** The real time that the incident allows for each of its minutes: this at least, and this many times what earlier minutes took. */
+const INCIDENT_MINUTE_MS = 120;
+const INCIDENT_MARGIN = 2.5;
 const REPOS = ["storefront", "payments", "search", "checkout-api"];
 const USERS = { ci: "lock *", cron: "lock cron/*", [INCIDENT.operator]: "admin" };
 
@@ -192,13 +193,18 @@ function planDeployments(company) {
 function planIncident(company) {
   const { lock, holder, victims, operator, reason } = INCIDENT;
   const begins = minuteOf("14:03");
-  let fence, firstTimeout;
-  company.at(begins, async () => ({ fence } = await (await company.claim(lock, { holder }, "ci")).granted));
+  const minutesMeasured = 40;
+  let fence, measuredFrom, beganAt, minuteMs;
+  company.at(begins - minutesMeasured, async () => (measuredFrom = performance.now()));
+  company.at(begins, async () => {
+    ({ fence } = await (await company.claim(lock, { holder }, "ci")).granted);
+    beganAt = performance.now();
+    minuteMs = Math.max(INCIDENT_MINUTE_MS, (INCIDENT_MARGIN * (beganAt - measuredFrom)) / minutesMeasured);
+  });
   for (const [index, victim] of victims.entries()) {
     let claim;
     company.at(begins + 1 + index, async () => {
-      firstTimeout ??= Date.now() + VICTIM_WAIT_MS;
-      const waitMs = Math.max(VICTIM_GAP_MS, firstTimeout + index * VICTIM_GAP_MS - Date.now());
+      const waitMs = Math.ceil(Math.max(5 * minuteMs, beganAt + (12 + index) * minuteMs - performance.now()));
       claim = await company.claim(lock, { holder: victim, wait: `${waitMs}ms` }, "ci");
     });
     company.at(begins + 11 + index, () => claim.granted.catch(() => {}));

@@ -9,14 +9,14 @@ const [, , folder, only] = process.argv;
 const MANUAL = ["README.md", ...readdirSync("docs", { recursive: true }).filter((name) => name.endsWith(".md")).map((name) => `docs/${name}`)]
   .map((path) => readFileSync(path, "utf8")).join("\n");
 const SIZES = { desktop: { width: 1280, height: 800 }, phone: { width: 390, height: 844 } };
-const AROUND_INCIDENT = `from=${timeOfDay("13:30")}&to=${timeOfDay("14:45")}&at=${timeOfDay("14:10")}`;
+const AROUND_INCIDENT = `from=${timeOfDay("13:30")}&to=${timeOfDay("14:45")}`;
 const lockRoute = (lock) => `lock/${encodeURIComponent(lock)}`;
 
 /** The address of each view, and the table that appears last in it. */
 const VIEWS = {
   timeline: [`history?prefix=deploy/&${AROUND_INCIDENT}`, "Past events"],
   history: ["history?from=3h", "Past events"],
-  lock: [`${lockRoute(INCIDENT.lock)}?${AROUND_INCIDENT}`, "Past events"],
+  lock: [`${lockRoute(INCIDENT.lock)}?${AROUND_INCIDENT}&at=14:10`, "Past events"],
   force: [lockRoute(BLOCKED.lock), "Past events"],
   cluster: ["cluster", "Servers"],
   limit: ["limit/builds-per-repo", "Waiting jobs"],
@@ -42,7 +42,7 @@ try {
     if (view === "gone" && pages.length) company.kill(1);
     for (const [look, page] of pages) {
       if (view === "gone") await page.getByText("has not answered since").waitFor();
-      await page.screenshot({ path: `${folder}/${view}-${look}.png` });
+      await page.screenshot({ path: `${folder}/${view}-${look}.png`, ...(view === "timeline" && await downToFigures(page)) });
       if (page.errors.length) console.error(view, look, page.errors);
       await page.context().close();
     }
@@ -66,4 +66,10 @@ async function openView(view, size, colorScheme) {
     await page.mouse.move(0, 0);
   }
   return page;
+}
+
+/** The options for a picture that ends below the figures. */
+async function downToFigures(page) {
+  const { y, height } = await page.getByRole("region", { name: "Statistics" }).boundingBox();
+  return { fullPage: true, clip: { x: 0, y: 0, width: page.viewportSize().width, height: y + height + 13 } };
 }

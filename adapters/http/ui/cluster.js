@@ -33,7 +33,7 @@ export function Cluster({ servers: told, groups }) {
     ["Log", ({ status }) => amount(status.disk?.log_bytes, bytes), "num minor"],
     ["Free disk", ({ status }) => amount(status.disk?.free_bytes, bytes), "num"],
     ["Clock", ({ status }) => amount(status.clock_ms, () => offset(status, best)), "num minor"],
-    ["Uptime", ({ status }) => amount(status.uptime_ms, about), "num"],
+    ["Uptime", ({ status }) => amount(status.uptime_ms, about), "num minor"],
   ];
   return html`
     <h1>Cluster</h1>

@@ -10,7 +10,7 @@ const TYPING_MS = 250;
 export const lockRoute = (lock) => viewRoute(`lock/${encodeURIComponent(lock)}`);
 
 /// A name that wraps at its separators if it is long.
-export const Name = ({ name }) => (name.length > SHORT_NAME ? splitWords(name).map((word) => html`${word}<wbr />`) : html`${name}`);
+export const Name = ({ name }) => (name.length > SHORT_NAME ? splitWords(name).map((word) => html`${word}<wbr />`) : html`<span class="short-name">${name}</span>`);
 
 /// The name of a client in a list, with its whole name as the title. A note in parentheses after it stays.
 export function ClientName({ name }) {

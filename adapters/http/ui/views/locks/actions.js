@@ -6,6 +6,7 @@ import { html } from "../../common/html.js";
 import { lockTitle } from "../../common/names.js";
 import { about, span } from "../../format.js";
 import { recall, remember } from "../../memory.js";
+import { Name } from "../../parts.js";
 
 /**
  * @import { Holder, Problem, Waiter } from "../../common/api.js"
@@ -47,7 +48,7 @@ function ForceDialog({ lock, holder, onClose }) {
   };
   const effect = html`The holder loses the lock at once, with all other locks of the same claim (fence <code>${holder.fence}</code>).
     ${" "}It may still rely on the lock ${howLong(holder.remaining_ms)}: only a storage that checks fences refuses its writes.`;
-  return html`<${ActionDialog} title=${html`Take <span class="name">${lockTitle(lock)}</span> from ${holder.holder}?`} effect=${effect}
+  return html`<${ActionDialog} title=${html`Take <span class="name"><${Name} name=${lockTitle(lock)} /></span> from <${Name} name=${holder.holder} />?`} effect=${effect}
       confirmLabel="Take the lock" isGrave dryRun=${{ path, form: { ...grant, reason: DRY_RUN_REASON } }} perform=${perform}
       describeRefusal=${describeGrantRefusal("taken")} whereToCheck="The history of the lock shows whether it was taken." onClose=${onClose}>
     <${CauseInputs} />
@@ -65,7 +66,7 @@ function RevokeDialog({ lock, holder, onClose }) {
   };
   const effect = html`The holder is asked to finish and release the lock (fence <code>${holder.fence}</code>).
     ${" "}The lock ends after the time to finish, or with its current lease if that is later.`;
-  return html`<${ActionDialog} title=${html`Revoke <span class="name">${lockTitle(lock)}</span> from ${holder.holder}?`} effect=${effect}
+  return html`<${ActionDialog} title=${html`Revoke <span class="name"><${Name} name=${lockTitle(lock)} /></span> from <${Name} name=${holder.holder} />?`} effect=${effect}
       confirmLabel="Revoke the lock" dryRun=${{ path, form: { ...grant, reason: DRY_RUN_REASON } }} perform=${perform}
       describeRefusal=${describeGrantRefusal("revoked")} whereToCheck="The history of the lock shows whether it was revoked." onClose=${onClose}>
     <${CauseInputs} />
