@@ -3,8 +3,7 @@
 //
 // The server's wall clock jumps from one minute of the plan to the next. Leases and waits take real
 // time, so the claims that are alive at the end report an age of seconds. The order and the outcomes
-// are always the same. On a stalled machine an event may be dated a minute early, and the waits of the
-// incident may end some minutes early.
+// are always the same. If the machine stalls, the waits of the incident may end some minutes early.
 
 import { WallClock } from "./clock.mjs";
 import { Server } from "./servers.mjs";
@@ -82,7 +81,11 @@ class Company extends Server {
     for (const { minute, act } of this.#plan.toSorted((a, b) => a.minute - b.minute)) {
       const second = (minute * 7 + 17) % 30;
       const time = MIDNIGHT + minute * 60_000 + second * 1000;
-      if (time > this.clock.now()) this.clock.set(time);
+      if (time > this.clock.now()) {
+        this.clock.set(time);
+        // The server ignores a reading of its clock during which it was interrupted. This gives it further ones.
+        await this.ask("GET", "/v1/locks/clock");
+      }
       await act();
     }
   }
