@@ -123,7 +123,8 @@ test("the range stays in the address from page to page", async () => {
   await table("Locks").getByRole("link", { name: BLOCKED.lock }).click();
   await page.getByRole("heading", { name: BLOCKED.lock }).waitFor();
   await tabs().getByRole("link", { name: "History" }).click();
-  assert.equal(new URL(page.url()).hash, `#/history?${new URLSearchParams(range)}`);
+  await page.getByRole("heading", { name: "History", level: 1 }).waitFor();
+  assert.equal(await page.evaluate(() => location.hash), `#/history?${new URLSearchParams(range)}`);
 });
 
 test("a phone has four tabs and a menu, and two lines for a lock", async () => {
