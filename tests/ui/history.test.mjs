@@ -257,6 +257,8 @@ test("a typed moment lists its holders, however it is written", async () => {
     await typeMoment(text);
     await page.getByRole("alert").filter({ hasText: message }).waitFor();
   }
+  assert.match((await paramsAfter(() => typeMoment("now"))).at, /^[^/]+Z$/);
+  await row("Waiters at this time", /^fifth .* still waiting$/).waitFor();
   const { at, from, to } = await paramsAfter(() => typeMoment("Yesterday  14:03"));
   assert.match(at, /T08:33Z$/);
   assert.ok(from < at && at < to, "the range moves to the moment");

@@ -39,9 +39,9 @@ export function useMoment(scope, at) {
   const [isLive, setLive] = useState(false);
   const result = usePastClaims(scope, query, isLive);
   const body = query && !result.isOld ? result.body : undefined;
-  const period = body && { from: Date.parse(body.period.from ?? body.now), to: Date.parse(body.period.to ?? body.now) };
+  const period = body && { from: Date.parse(body.period.from ?? body.now), to: Date.parse(body.period.to ?? body.period.from ?? body.now) };
   useLayoutEffect(() => {
-    if (body && period) setLive(period.to >= Date.parse(body.now) || [...body.grants, ...body.waits].some(({ ended }) => !ended));
+    if (body && period) setLive(!body.period.to || period.to >= Date.parse(body.now) || [...body.grants, ...body.waits].some(({ ended }) => !ended));
   }, [body]);
   return { body, period, problem: result.isOld ? undefined : result.problem, isOld: result.isOld };
 }
@@ -61,7 +61,8 @@ export function AtThisTime({ scope, at, moment, range }) {
     const chosen = await readTimes({ at: text });
     if (!chosen) return;
     const now = serverNow();
-    const { from = now, to = now } = chosen;
+    // "now" has no end.
+    const { from = now, to = from } = chosen;
     const chosenAt = formatIsoPeriod({ from, to });
     setDraft({ text, at: chosenAt });
     setParams({ at: chosenAt, ...rangeThatShows({ from, to: Math.min(now, to) }, range, now) });
