@@ -295,7 +295,7 @@ test("a healthy cluster is not called incomplete before its events arrive, nor a
   let holdStream;
   const stream = new Promise((resolve) => (holdStream = resolve));
   await fresh.route(isStream, holdStream, { times: 1 });
-  await fresh.goto(`${server.base}/ui#/history?prefix=shop/&${aroundSecond(500)}`);
+  await fresh.goto(`${server.base}/ui#/history?prefix=shop/`);
   await bar(/^second held/, fresh).waitFor();
   const note = fresh.getByText("cannot confirm them with a majority");
   assert.equal(await note.count(), 0);
