@@ -257,6 +257,8 @@ test("a typed moment lists its holders, however it is written", async () => {
     await typeMoment(text);
     await page.getByRole("alert").filter({ hasText: message }).waitFor();
   }
+  assert.match((await paramsAfter(() => typeMoment("now"))).at, /^[^/]+Z$/);
+  await row("Waiters at this time", /^fifth .* still waiting$/).waitFor();
   const { at, from, to } = await paramsAfter(() => typeMoment("Yesterday  14:03"));
   assert.match(at, /T08:33Z$/);
   assert.ok(from < at && at < to, "the range moves to the moment");
@@ -293,7 +295,7 @@ test("a healthy cluster is not called incomplete before its events arrive, nor a
   let holdStream;
   const stream = new Promise((resolve) => (holdStream = resolve));
   await fresh.route(isStream, holdStream, { times: 1 });
-  await fresh.goto(`${server.base}/ui#/history?prefix=shop/&${aroundSecond(500)}`);
+  await fresh.goto(`${server.base}/ui#/history?prefix=shop/`);
   await bar(/^second held/, fresh).waitFor();
   const note = fresh.getByText("cannot confirm them with a majority");
   assert.equal(await note.count(), 0);
