@@ -29,7 +29,7 @@ const row = (tableName, name, on = page) => table(tableName, on).getByRole("row"
 const lockPath = (lock) => `/v1/locks/${encodeURIComponent(lock)}`;
 const write = (lock, form) => server.ask("POST", `${lockPath(lock)}:write`, form);
 const freeze = (prefix, taints) => server.ask("POST", "/v1/locks:write", { prefix, taints });
-const expectCounts = (free, taken, broken) => page.locator(".figures", { hasText: new RegExp(`^Free${free}Taken${taken}Broken${broken}$`) }).waitFor();
+const expectCounts = (free, taken, broken) => page.locator(".figures", { hasText: new RegExp(`^Free ${free} +Taken ${taken} +Broken ${broken} *$`) }).waitFor();
 
 /** Adds a user, and returns the headers of its requests. */
 async function addUser(name, ...rights) {
@@ -70,17 +70,17 @@ test("a pool shows its free, taken and broken devices, and follows their changes
   await expectCounts(1, 2, 1);
   await row("Devices", /^dev\/1 free$/).waitFor();
   await row("Devices", /^dev\/2 taken debugging \(owner ann\) .*\d\d:\d\d:\d\d in [12] h$/).waitFor();
-  await row("Devices", 'dev/3 broken broken="screen"').waitFor();
+  await row("Devices", "dev/3 broken broken=screen").waitFor();
 
   await write("dev/4", { taints: "broken=battery" });
-  await row("Devices", 'dev/4 broken job-7 it is released broken="battery"').waitFor();
+  await row("Devices", "dev/4 broken job-7 it is released broken=battery").waitFor();
   await write("dev/3", { taints: "" });
   await expectCounts(2, 1, 1);
   await freeze("dev/", "moving=lab");
-  await row("Devices", 'dev/1 broken moving="lab" on dev/*').waitFor();
+  await row("Devices", "dev/1 broken moving=lab on dev/*").waitFor();
   await freeze("dev/", "");
 
-  await page.getByRole("link", { name: 'kind="ios" 1 device' }).click();
+  await page.getByRole("link", { name: 'kind=ios 1 device' }).click();
   await expectCounts(1, 0, 0);
   await page.getByLabel("Labels").fill("kind=android or kind=ios");
   await expectCounts(3, 1, 1);
@@ -96,7 +96,7 @@ test("the overview shows a freeze until it is lifted", async () => {
   await freeze("deploy/", 'freeze="release week"');
   await row("Freezes", 'deploy/* freeze="release week"').waitFor();
   await freeze("*", "incident=42");
-  await row("Freezes", /^\* incident="42"$/).waitFor();
+  await row("Freezes", /^\* incident=42$/).waitFor();
   for (const prefix of ["*", "deploy/"]) await freeze(prefix, "");
   await page.getByRole("heading", { name: "Freezes" }).waitFor({ state: "detached" });
 });
@@ -109,7 +109,7 @@ test("a user with narrow rights sees the freezes of its own locks, without an er
     const own = await openPage(browser, server, "", { extraHTTPHeaders: await addUser(name, ...rights) });
     await own.locator(".summary").waitFor();
     await table("Freezes", own).waitFor();
-    assert.deepEqual(await table("Freezes", own).getByRole("cell").allTextContents(), ["ship/*", 'freeze="audit"'], name);
+    assert.deepEqual(await table("Freezes", own).getByRole("cell").allTextContents(), ["ship/*", "freeze=audit"], name);
     assert.equal(await own.getByRole("alert").count(), 0, name);
     assert.deepEqual(own.errors, []);
     await own.context().close();
@@ -132,7 +132,7 @@ test("a lock shows the taints of its prefix, and the waiting clients that they h
   await row("Queue", "nightly held back by a taint").waitFor();
   await row("Queue", /hotfix exclusive/).waitFor();
   await page.getByText('This lock has the taints of release/*: freeze="audit".').getByRole("link").click();
-  await row("Locks", 'release/prod held running tainted: freeze="audit" on release/*').waitFor();
+  await row("Locks", "release/prod held running tainted: freeze=audit on release/*").waitFor();
   await freeze("release/", "");
   await row("Locks", /^release\/prod held running \d/).waitFor();
 });
@@ -150,12 +150,12 @@ test("a rate shows its period, and counts the calls that have ended", async () =
   await row("Limits", "calls customer 100 per 1m").waitFor();
   await table("Limits").getByRole("link", { name: "mails" }).click();
   await page.locator(".figures").getByText("2 per 90m").waitFor();
-  await row("Use for each value", /^sender="ann" 2 of 2 per 90m 0 (first, second|second, first)$/).getByRole("link").click();
+  await row("Use for each value", /^ann 2 of 2 per 90m 0 (first, second|second, first)$/).getByRole("link").click();
   await page.getByText("first counts towards the limit for another 1 h.").waitFor();
   await show("limit/pings");
   await row("Use for each value", "120 of 500 per 1h").waitFor();
   await show("");
-  await row("Full limits", 'mails sender="ann" 2 of 2 per 90m').waitFor();
+  await row("Full limits", 'mails · ann 2 of 2 per 90m').waitFor();
 });
 
 test("reasons, owners, labels, taints and prefixes are text, and fit a phone", async () => {

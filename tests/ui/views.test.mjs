@@ -108,15 +108,15 @@ test("the search finds locks by name, holder or waiter, however it is typed", as
 test("a limit shows its use for each value, and its waiting jobs can be cancelled", async () => {
   await show("limits");
   await page.getByRole("link", { name: "builds-per-repo", exact: true }).click();
-  await expectRows("Use for each value", ['repo="storefront"', 'repo="payments"', 'repo="search" by builds-per-repo/search', 'repo="docs"']);
-  await row("Use for each value", /"storefront" 3 of 3 2 .*jobs\/8121/).waitFor();
-  await row("Use for each value", /"search".* 5 of 8 /).waitFor();
+  await expectRows("Use for each value", ["storefront", "payments", "search by builds-per-repo/search", "docs"]);
+  await row("Use for each value", /^storefront 3 of 3 2 .*jobs\/8121/).waitFor();
+  await row("Use for each value", /^search .* 5 of 8 /).waitFor();
   await claimPermit("repo=payments", "impatient");
-  await row("Waiting jobs", 'impatient repo="payments" 1').getByRole("button", { name: "Cancel wait" }).click();
+  await row("Waiting jobs", "impatient payments 1").getByRole("button", { name: "Cancel wait" }).click();
   await confirm("Cancel the wait", "Cancelled. impatient has left the queue.");
   await expectRows("Waiting jobs", [8124, 8125].map((job) => `gitlab/shop/storefront/jobs/${job}`));
   await table("Overrides").getByRole("link").click();
-  await expectRows("Use for each value", ['repo="search"']);
+  await expectRows("Use for each value", ["search"]);
   await table("Use for each value").getByRole("link").click();
   await page.getByRole("link", { name: "statistics of the limit builds-per-repo/search" }).waitFor();
   assert.equal(await page.getByRole("region", { name: "Timeline" }).count(), 0);
@@ -168,14 +168,14 @@ test("a queue shows its channels and failures, and filters its items", async () 
   await push("mails", { channel: "to=ann,copy=yes" });
   await show("queues");
   await page.getByRole("link", { name: "mails" }).click();
-  await row("Channels", /^to="ines" taken by mailer-2 2 0/).waitFor();
-  await row("Items", /to="omar" failed 1 of 1 .* timed out mailer-1, exit status 3/).waitFor();
+  await row("Channels", /^to=ines taken by mailer-2 2 0/).waitFor();
+  await row("Items", /to=omar failed 1 of 1 .* timed out mailer-1, exit status 3/).waitFor();
   await page.getByRole("button", { name: "24 h" }).click();
   await page.getByText("Last 24 h").waitFor();
-  await table("Channels").getByRole("link", { name: 'to="ann"', exact: true }).click();
-  await expectRows("Items", ['to="ann"', 'to="ann"']);
+  await table("Channels").getByRole("link", { name: "to=ann", exact: true }).click();
+  await expectRows("Items", ["to=ann", "to=ann"]);
   await page.getByRole("link", { name: "failed", exact: true }).click();
-  await expectRows("Items", ['to="ann"']);
+  await expectRows("Items", ["to=ann"]);
   assert.match(page.url(), /from=24h/, "the filters keep the range");
 });
 
@@ -186,16 +186,16 @@ test("failed items are retried and dropped, alone or all that match", async () =
   await pushFailed("chores", "kind=old");
   const { item: waiting } = await push("chores", { channel: "kind=old" });
   await show("queue/chores?state=failed");
-  await row("Items", 'n="first"').getByRole("button", { name: "Retry" }).click();
+  await row("Items", "n=first").getByRole("button", { name: "Retry" }).click();
   await confirm("Retry the item", `Retried item ${retried}.`);
-  await row("Items", 'n="second"').getByRole("button", { name: "Drop" }).click();
+  await row("Items", "n=second").getByRole("button", { name: "Drop" }).click();
   await confirm("Drop the item", `Dropped item ${dropped}.`);
   await show("queue/chores?selector=kind=old");
-  await expectRows("Items", ['kind="old"', 'kind="old"']);
+  await expectRows("Items", ["kind=old", "kind=old"]);
   await page.getByRole("button", { name: "Drop all failed" }).click();
   await confirm("Drop the items", "Dropped 1 item.");
   await show("queue/chores?state=failed");
-  await row("Items", 'kind="bulk"').first().waitFor();
+  await row("Items", "kind=bulk").first().waitFor();
   await page.getByRole("button", { name: "Retry all failed" }).click();
   await confirm("Retry the items", "Retried 101 items.");
   const items = await itemsOf("chores");
@@ -216,11 +216,12 @@ test("a time has its date unless it is of today", async () => {
 test("the overview names long waits with their blockers, full limits and failed items", async () => {
   await show("");
   await row("Long waits", /^db\/orders\/migrate schema-bot@ops-2 .* order-api-1 2$/).waitFor();
-  await expectRows("Full limits", ['builds-per-repo repo="storefront"', 'builds-per-repo repo="payments"']);
+  await expectRows("Full limits", ["builds-per-repo · storefront", "builds-per-repo · payments"]);
   await page.getByText("No problems. Server 1 leads.").waitFor();
-  assert.deepEqual(await page.locator("main > section h2").allTextContents(), ["Long waits", "Full limits", "Failed items", "Servers"]);
+  await table("Items without a worker").waitFor();
+  assert.deepEqual(await page.locator("main > section h2").allTextContents(), ["Long waits", "Full limits", "Failed items", "Items without a worker", "Elections", "Servers"]);
   await row("Failed items", "mails 550 mailbox full mailer-1, exit status 3 2").getByRole("link").click();
-  await expectRows("Items", ['to="ann"', 'to="omar"']);
+  await expectRows("Items", ["to=ann", "to=omar"]);
 });
 
 test("a user with narrow rights lands on what it may see, without an error", async () => {
@@ -247,7 +248,7 @@ test("names are text in each view", async () => {
   await pushFailed("markup", `label=${value}`, { data: MARKUP.repeat(3), holder: MARKUP, reason: MARKUP });
   const views = {
     "": () => row("Failed items", `markup ${MARKUP} ${MARKUP} 1`),
-    "limit/markup": () => row("Waiting jobs", `${MARKUP} 2 tag=${value} 1`),
+    "limit/markup": () => row("Waiting jobs", `${MARKUP} 2 ${value} 1`),
     "queue/markup": () => row("Channels", `label=${value} failed`),
     locks: () => folders().getByRole("link", { name: `"${MARKUP}/ 1` }),
   };
@@ -290,7 +291,7 @@ test("axe finds nothing serious, and nothing is wider than a phone", async () =>
   }
 });
 
-test("a user lands in its own zone, where a large folder hides no other and the search states its bound", async () => {
+test("a user lands in its own zone, where a large folder hides no other and the search covers all locks", async () => {
   await server.ask("PUT", "/v1/zones/large");
   const take = async (locks) => {
     const body = JSON.stringify({ all: locks.map((lock) => ({ lock })), ttl: "1h" });
@@ -304,8 +305,6 @@ test("a user lands in its own zone, where a large folder hides no other and the 
   await folders(own).getByRole("link", { name: /^cart\/ [\d,]+\+ locks$/ }).waitFor();
   await folders(own).getByRole("link", { name: "stock/ 2" }).waitFor();
   await own.getByLabel("Name or holder").fill("perth");
-  await own.getByText(/^Only the first [\d,]+ locks were searched/).waitFor();
-  await own.getByLabel("Begins with").fill("stock/");
   await expectRows("Locks", ["stock/perth"], own);
   assert.equal(await own.getByRole("alert").count(), 0);
   assert.deepEqual(own.errors, []);

@@ -1,14 +1,25 @@
 // Components that several views use. All text goes through `html`, which never reads it as markup.
 
 import { html } from "./common/html.js";
+import { lockTitle, SHORT_NAME, shortenPath, splitWords, viewRoute } from "./common/names.js";
 import { useEffect, useRef, useState } from "./vendor/preact.js";
 
 /// How long after the last key a search starts.
 const TYPING_MS = 250;
 
-export const lockRoute = (lock) => `#/lock/${encodeURIComponent(lock)}`;
+export const lockRoute = (lock) => viewRoute(`lock/${encodeURIComponent(lock)}`);
 
-export const LockLink = ({ lock }) => html`<a class="name" href=${lockRoute(lock)} title=${lock}>${lock}</a>`;
+/// A name that wraps at its separators if it is long.
+export const Name = ({ name }) => (name.length > SHORT_NAME ? splitWords(name).map((word) => html`${word}<wbr />`) : html`<span class="short-name">${name}</span>`);
+
+/// The name of a client in a list, with its whole name as the title. A note in parentheses after it stays.
+export function ClientName({ name }) {
+  const [, path = "", note] = name.match(/^(\S+)( \(.*\))?$/) ?? [];
+  const short = shortenPath(path);
+  return short === path ? html`<${Name} name=${name} />` : html`<span class="whole" title=${path}>${short}</span>${note}`;
+}
+
+export const LockLink = ({ lock }) => html`<a class="name" href=${lockRoute(lock)} title=${lock}><${Name} name=${lockTitle(lock)} /></a>`;
 
 /// The state of a lock or of a server, as a sign and a word.
 export const State = ({ kind, children }) => html`<span class="state ${kind}"><i></i>${children ?? kind}</span>`;

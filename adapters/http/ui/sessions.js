@@ -2,9 +2,11 @@
 
 import { withParams } from "./ask.js";
 import { html } from "./common/html.js";
+import { lockTitle, viewRoute } from "./common/names.js";
+import { Meter } from "./common/widgets.js";
 import { about, count } from "./format.js";
 import { now, useAsk, useLive } from "./live.js";
-import { Empty, Field, LockLink, Pages, Table, Trouble } from "./parts.js";
+import { Empty, Field, LockLink, Name, Pages, Table, Trouble } from "./parts.js";
 import { useState } from "./vendor/preact.js";
 
 const PAGE = 100;
@@ -22,17 +24,17 @@ export function Sessions({ params }) {
   const grown = now() - told.at;
   const left = ({ remaining_ms: ms }) => Math.max(0, ms - grown);
   const columns = [
-    ["Client", ({ identifier, session }) => html`<span title=${session}>${identifier || html`<code>…${session.slice(-8)}</code>`}</span>`, "main"],
+    ["Client", ({ identifier, session }) => html`<span title=${session}>${identifier ? html`<${Name} name=${identifier} />` : html`<code>…${session.slice(-8)}</code>`}</span>`, "main"],
     ["Holds", ({ locks }) => names(locks)],
-    ["Waits for", ({ tickets: own }) => names(own.flatMap((ticket) => locksOf.get(ticket) ?? [`ticket ${ticket}`]))],
-    ["Last heard", ({ last_heard_ms: ms }) => (ms === undefined ? "unknown" : `${about(ms + grown)} ago`), "num"],
-    ["Ends in", (session) => html`<${Left} ms=${left(session)} of=${session.ttl_ms} />`, "num"],
+    ["Waits for", ({ tickets: own }) => own.length > 0 && names(own.flatMap((ticket) => locksOf.get(ticket) ?? [`ticket ${ticket}`]))],
+    ["Last heard", ({ last_heard_ms: ms }) => (ms === undefined ? "unknown" : `${about(ms + grown)} ago`), "num minor"],
+    ["Ends in", (session) => html`<${Left} ms=${left(session)} of=${session.ttl_ms} />`, "num bare corner time-left"],
   ];
   return html`
     <h1>Sessions</h1>
     <search class="filters">
       <${Field} label="Client begins with" wide hint="web-" value=${prefix}
-        onText=${(text) => (location.hash = withParams("#/sessions", { prefix: text }))} />
+        onText=${(text) => (location.hash = viewRoute("sessions", { prefix: text }))} />
     </search>
     <${Trouble} told=${told} />
     ${sessions.length > 0 && html`<${Table} label="Sessions" columns=${columns} rows=${sessions} keyOf=${({ session }) => session} />`}
@@ -42,13 +44,14 @@ export function Sessions({ params }) {
     <//>`}`;
 }
 
-function names(locks) {
+function names(all) {
+  const locks = [...new Map(all.map((lock) => [lockTitle(lock), lock])).values()];
   if (!locks.length) return html`<span class="soft">nothing</span>`;
   return html`<span class="names">${locks.slice(0, 3).map((lock) => html`<${LockLink} lock=${lock} />`)}
-    ${locks.length > 3 && html`<span class="soft">and ${locks.length - 3}${locks.length >= 10 ? " or more" : " more"}</span>`}</span>`;
+    ${locks.length > 3 && html`<span class="soft">and ${locks.length - 3}${all.length >= 10 ? " or more" : " more"}</span>`}</span>`;
 }
 
 /// The remaining time until the client must send a keep-alive.
 function Left({ ms, of }) {
-  return html`${about(ms)} <meter min="0" max=${of} low=${of / 4} value=${ms} aria-label="time left"></meter>`;
+  return html`${about(ms)}<${Meter} value=${ms} max=${of} isWarning=${ms < of / 4} />`;
 }

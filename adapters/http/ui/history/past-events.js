@@ -21,13 +21,14 @@ const PAGE = 25;
  * @param {Scope} props.scope
  * @param {{ from?: string, to?: string }} props.query
  * @param {boolean} props.isLive
+ * @param {string} [props.version] a change of it reads the events anew
  * @param {Filter} [props.filter] the server cannot apply it, so a page with one reads more events
  * @param {unknown} [props.children] shown instead if the history has nothing, as when it is turned off
  */
-export function PastEvents({ scope, query, isLive, filter, children }) {
+export function PastEvents({ scope, query, isLive, version, filter, children }) {
   const limit = filter ? PAGE_MAX : PAGE;
   const [cursors, setCursors] = useCursors(JSON.stringify([scope, query, limit]));
-  const options = { isLive: isLive && !cursors.length, list: { name: "events", max: limit } };
+  const options = { isLive: isLive && !cursors.length, version, list: { name: "events", max: limit } };
   /** @type {Result<{ events: LockEvent[] }>} */
   const result = useHistory("/v1/history", scope, { ...query, newest: true, limit, cursor: cursors.at(-1) }, options);
   const { body } = result;
@@ -37,7 +38,7 @@ export function PastEvents({ scope, query, isLive, filter, children }) {
   const events = filter ? body.events.filter(filter) : body.events;
   return html`
     <${Trouble} told=${result} />
-    ${events.length > 0 && html`<${EventTable} label="Past events" events=${events} hasLock=${scope.lock === undefined} />`}
+    ${events.length > 0 && html`<${EventTable} label="Past events" events=${events} hasLock=${scope.lock === undefined && !scope.item} hasItem=${!scope.item} />`}
     ${!events.length && html`<${Empty}>${next ? "No events in the part that was searched. Older ones may exist." : complete ? "No events." : "No events are known."}<//>`}
     ${(next || cursors.length > 0) && html`<nav class="pages" aria-label="Pages of events">
       <button disabled=${!cursors.length} onClick=${() => setCursors(cursors.slice(0, -1))}>Newer</button>

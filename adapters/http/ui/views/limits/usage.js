@@ -4,8 +4,8 @@
 import { withParams } from "../../ask.js";
 import { PAGE_MAX, POLL_SECONDS, useAnswer } from "../../common/api.js";
 import { html } from "../../common/html.js";
-import { listPairs, reservedText } from "../../common/names.js";
-import { emphasized, firstNames, LimitLink } from "../../common/widgets.js";
+import { describeValues, listPairs, reservedText } from "../../common/names.js";
+import { emphasized, firstNames, LimitLink, Meter } from "../../common/widgets.js";
 import { number } from "../../format.js";
 import { lockRoute, Table } from "../../parts.js";
 import { holderName } from "../locks/describe.js";
@@ -86,14 +86,14 @@ export function UsageTable({ label, values, limit }) {
   /** @param {Usage} usage */
   const title = ({ lock, limit: name }) => {
     if (!limit) return html`<${LimitLink} name=${name} pairs=${lock} />`;
-    return html`<a class="name" href=${lockRoute(lock)}>${listPairs(lock)}</a>${name !== limit && html` <span class="note">by ${name}</span>`}`;
+    return html`<a class="name" href=${lockRoute(lock)} title=${lock}>${describeValues(lock)}</a>${name !== limit && html` <span class="note">by ${name}</span>`}`;
   };
   /** @type {Column<Usage>[]} */
   const columns = [
     [limit ? "Value" : "Limit", title, "main"],
-    ["In use", (usage) => html`<${UsageBar} usage=${usage} />`, "usage"],
-    ["Waiting", ({ waiting }) => emphasized(waiting), "num"],
-    ["Holders", ({ holders }) => firstNames(holders)],
+    ["In use", (usage) => html`<${UsageBar} usage=${usage} />`, "usage bare"],
+    ["Waiting", ({ waiting }) => emphasized(waiting, "warning"), "num corner"],
+    ["Holders", ({ holders }) => firstNames(holders), limit ? "bare" : "minor"],
   ];
   return html`<${Table} label=${label} columns=${columns} rows=${values} keyOf=${(/** @type {Usage} */ { lock }) => lock} />`;
 }
@@ -102,5 +102,5 @@ export function UsageTable({ label, values, limit }) {
 function UsageBar({ usage }) {
   const { used, max } = usage;
   if (max === null) return number(used);
-  return html`<meter class=${isFull(usage) ? "full" : ""} max=${max} value=${used} aria-hidden="true"></meter>${number(used)} of ${describeMaximum(usage)}`;
+  return html`<${Meter} value=${used} max=${max} isWarning=${usage.waiting > 0} />${number(used)} of ${describeMaximum(usage)}`;
 }
