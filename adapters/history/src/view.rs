@@ -148,6 +148,18 @@ impl ZoneView {
         segments.iter().map(|segment| segment.number).collect()
     }
 
+    /// The size of the oldest segments that must go to free `bytes`, or `bytes` if that is more.
+    pub(crate) fn round_up_to_segments(&self, bytes: u64) -> u64 {
+        let add = |sum: u64, segment: &Segment| {
+            if sum < bytes {
+                sum + segment.bytes
+            } else {
+                sum
+            }
+        };
+        self.log.segments().iter().fold(0, add).max(bytes)
+    }
+
     /// The size of its files.
     pub(crate) fn bytes(&self) -> u64 {
         self.log.bytes()

@@ -30,7 +30,7 @@ pub(crate) struct ZoneLog {
 pub(crate) struct Archive {
     /// Segments with only the changes of the configuration, in order.
     pub(crate) changes: Vec<Segment>,
-    /// Later segments without the records of a user who had most of the history, in order.
+    /// Later segments without the records of the users who had most of the history, in order.
     pub(crate) spared: Vec<Segment>,
 }
 

@@ -33,7 +33,7 @@ pub enum Outcome {
     Replaced,
     /// The holder did not renew the grant in time.
     Expired,
-    /// The time that an operator had left to the holder was over.
+    /// An operator revoked the grant. Its holder released it then, or its time was over.
     Revoked,
     /// An operator took the grant.
     Forced,

@@ -109,6 +109,51 @@ fn all_that_clients_have_goes_on_after_two_moves() {
 }
 
 #[test]
+fn bookings_freezes_rates_and_minimum_times_go_on_after_a_move() {
+    let mut groups = Groups::home_only(&["--require-keys"]);
+    for words in [
+        "zone add lab",
+        "acquire staging --zone lab --ttl 1h --owner ann",
+        "write deploy/* --zone lab --taints freeze=week",
+        "limit add calls --zone lab --group repo --max 1 --per 1h",
+        "lock --zone lab --limits repo=web -- true",
+        "lock cron --zone lab --at-least 1h -- true",
+    ] {
+        groups.operate(HOME, words);
+    }
+    groups.add_group("perth", 1);
+    groups.move_zones("lab", "perth");
+    for (words, cause) in [
+        ("acquire staging --zone lab --owner ann", "owner"),
+        ("acquire deploy/prod --zone lab", "freeze"),
+        ("acquire --zone lab --limits repo=web", "calls"),
+        ("acquire cron --zone lab", "held"),
+    ] {
+        let refused = groups.try_operate(HOME, &format!("{words} --wait 0s"));
+        let message = text(&refused.stderr);
+        assert!(
+            !refused.status.success() && message.contains(cause),
+            "{words}: {message}"
+        );
+    }
+    groups.operate(HOME, "release staging --zone lab --owner ann");
+}
+
+#[test]
+fn a_group_estimates_what_a_setting_deletes_of_its_own_history() {
+    let mut groups = Groups::home_only(&["--require-keys"]);
+    groups.operate(HOME, "zone add lab");
+    let perth = groups.add_group("perth", 1).start;
+    groups.move_zones("lab", "perth");
+    groups.operate(perth, "config set history_age=0");
+    groups.operate(perth, "config set history_age=1d");
+    groups.operate(HOME, "config set history_age=0");
+    groups.operate(perth, "lock a --zone lab -- true");
+    let notes = groups.operate(perth, "config set history_age=0").1;
+    assert!(notes.contains("deletes about"), "{notes}");
+}
+
+#[test]
 fn two_commands_and_three_joins_move_a_zone_of_a_secure_cluster_under_load() {
     let name =
         "groups::moves::two_commands_and_three_joins_move_a_zone_of_a_secure_cluster_under_load";

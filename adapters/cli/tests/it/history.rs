@@ -234,7 +234,7 @@ fn an_empty_answer_names_its_time_and_the_holders_before_and_after() {
         &service,
         &format!("history a --at {}", ended.as_str().expect("a time")),
     );
-    for part in ["nobody held", "before: alice until", "after:  bob from"] {
+    for part in ["no holder", "before: alice until", "after:  bob from"] {
         assert!(notes.contains(part), "{notes}");
     }
 }

@@ -32,6 +32,9 @@ pub fn estimate_deleted_events(
     now: TimeOfDay,
 ) -> u64 {
     let bytes: u64 = views.iter().map(ZoneView::bytes).sum();
+    let excess = bytes.saturating_sub(retention.bytes);
+    let largest = views.iter().max_by_key(|it| it.bytes());
+    let excess = largest.map_or(0, |it| it.round_up_to_segments(excess));
     let mut count_before = |time| -> u64 {
         views
             .iter_mut()
@@ -42,7 +45,7 @@ pub fn estimate_deleted_events(
         return count_before(TimeOfDay::MAX);
     }
     let too_old = count_before(now.minus(Duration::from_millis(retention.age_ms)));
-    let too_many = match bytes.saturating_sub(retention.bytes) {
+    let too_many = match excess {
         0 => 0,
         excess => scale(count_before(TimeOfDay::MAX), excess, bytes),
     };

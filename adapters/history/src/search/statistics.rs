@@ -349,8 +349,12 @@ impl<'a> Counter<'a> {
         if event.kind.is_grant_end() {
             self.holds.add(event.elapsed_ms);
         }
-        let is_failure =
-            matches!(outcome, Outcome::Failed | Outcome::Expired) || outcome.is_forced_end();
+        // A mere release is no attempt, also after a revocation.
+        let is_failure = outcome == Outcome::Failed
+            || matches!(
+                event.kind,
+                LockEventKind::Expired | LockEventKind::Forced | LockEventKind::Killed
+            );
         if is_failure && event.details.attempt.is_some() {
             self.totals.items.failed_attempts += 1;
             self.step_at(time).failed_attempts += 1;

@@ -1,8 +1,7 @@
 //! Makes room in a history that has reached its size, so that one user cannot push out the others.
 //!
-//! If a user has more than half of a zone's history, only its records are deleted from the oldest segment,
-//! and the others are spared. Otherwise the oldest records go, whoever they belong to. The changes of the
-//! configuration outlast both.
+//! Only the records of the heavy users are deleted from the oldest segment. The others are spared, until
+//! they take half of the zone's history. The changes of the configuration outlast both.
 //!
 //! ```text
 //!  changes only <── spared <── segments <── new records
@@ -14,7 +13,7 @@ use crate::format::block::OpenBlock;
 use crate::format::summary::Summary;
 use crate::view::{BlockVisitor, ScanPlan};
 use crate::zone_log::{Archive, Segment, total_bytes};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::ControlFlow;
 use tenure_core::base::ids::ZoneId;
@@ -27,7 +26,7 @@ const SAMPLES: u64 = 32;
 #[derive(Clone, Copy)]
 enum Kept<'a> {
     Changes,
-    AllButUser(&'a [u8]),
+    AllButUsers(&'a BTreeSet<Box<[u8]>>),
 }
 
 struct KeptRecords<'a> {
@@ -42,13 +41,13 @@ struct UserShares(BTreeMap<Box<[u8]>, f64>);
 impl Kept<'_> {
     fn contains(self, record: &HistoryRecord<'_>) -> bool {
         record.event == HistoryEvent::Configured
-            || matches!(self, Self::AllButUser(user) if own_user(record) != user)
+            || matches!(self, Self::AllButUsers(users) if !users.contains(own_user(record)))
     }
 
     const fn tier(self, archive: &mut Archive) -> &mut Vec<Segment> {
         match self {
             Self::Changes => &mut archive.changes,
-            Self::AllButUser(_) => &mut archive.spared,
+            Self::AllButUsers(_) => &mut archive.spared,
         }
     }
 }
@@ -76,14 +75,15 @@ impl Store {
             self.delete_segments(zone, |log| vec![log.archive.changes.remove(0)]);
             return changes.bytes;
         }
-        let dominant = oldest.and_then(|_| self.find_dominant_user(zone));
-        if let Some(spared) = spared.filter(|_| dominant.is_none()) {
+        let has_spared_half = 2 * total_bytes(&log.archive.spared) > log.bytes();
+        if let Some(spared) = spared.filter(|_| has_spared_half || oldest.is_none()) {
             self.copy_to_archive(zone, &spared, Kept::Changes);
             self.delete_segments(zone, |log| vec![log.archive.spared.remove(0)]);
             return spared.bytes;
         }
         let Some(oldest) = oldest else { return 0 };
-        let kept = dominant.as_deref().map_or(Kept::Changes, Kept::AllButUser);
+        let heavy = self.find_heavy_users(zone);
+        let kept = Kept::AllButUsers(&heavy);
         self.copy_to_archive(zone, &oldest, kept);
         self.delete_segments(zone, |log| {
             log.delete_through(oldest.summary.span().through)
@@ -91,8 +91,8 @@ impl Store {
         oldest.bytes
     }
 
-    /// The user who has more than half of a zone's history, if there is one.
-    fn find_dominant_user(&self, zone: ZoneId) -> Option<Box<[u8]>> {
+    /// The users who have at least half as much of a zone's history as the largest one.
+    fn find_heavy_users(&self, zone: ZoneId) -> BTreeSet<Box<[u8]>> {
         let log = self.manifest.log(zone);
         let distance = log.bytes().div_ceil(SAMPLES).max(1);
         let mut view = self.view(zone);
@@ -105,9 +105,12 @@ impl Store {
             }
             offset -= segment.bytes;
         }
-        let total: f64 = shares.0.values().sum();
-        let mut users = shares.0.into_iter();
-        users.find_map(|(user, share)| (2.0 * share > total).then_some(user))
+        let largest = shares.0.values().copied().fold(0.0, f64::max);
+        let heavy = shares
+            .0
+            .into_iter()
+            .filter(|(_, share)| 2.0 * share >= largest);
+        heavy.map(|(user, _)| user).collect()
     }
 
     /// What can't be read or written is lost, as it would be without an archive.

@@ -103,12 +103,13 @@ impl Writer {
 }
 
 #[test]
-fn a_user_that_floods_under_many_names_pushes_out_only_its_own_events() {
+fn users_that_flood_under_many_names_push_out_only_their_own_events() {
     let mut writer = Writer::new();
-    writer.grant(200, |_| "ci".to_owned());
+    writer.grant(100, |_| "ci".to_owned());
     writer.grant(3000, |slot| format!("flood+{slot}"));
+    writer.grant(1500, |_| "second".to_owned());
     assert!(writer.store.bytes() <= SIZE);
-    assert_eq!(writer.slots_of("ci"), Vec::from_iter(2..=201));
+    assert_eq!(writer.slots_of("ci"), Vec::from_iter(2..=101));
     assert_eq!(writer.slots_of(""), [1]);
     assert!(writer.slots_of("flood")[0] > 2000);
     let coverage = writer.store.view(ZONE).coverage(point(writer.slot));
@@ -116,14 +117,14 @@ fn a_user_that_floods_under_many_names_pushes_out_only_its_own_events() {
 }
 
 #[test]
-fn a_flood_leaves_about_half_of_a_full_history() {
+fn a_flood_leaves_about_a_third_of_a_full_history() {
     let mut writer = Writer::new();
     writer.grant(1500, |_| "ci".to_owned());
     let before = writer.slots_of("ci").len();
     writer.grant(3000, |_| "flood".to_owned());
     let after = writer.slots_of("ci");
     assert!(
-        (before / 3..=before * 3 / 5).contains(&after.len()),
+        (before / 4..=before / 2).contains(&after.len()),
         "{} of {before}",
         after.len()
     );
@@ -161,5 +162,8 @@ fn the_estimate_counts_the_events_that_a_setting_would_delete() {
     assert_eq!(estimate(u64::MAX, SIZE), 0);
     assert_eq!(estimate(89_500, SIZE), 1 + 9 * 40);
     assert_eq!(estimate(0, SIZE), 1 + 99 * 40);
-    assert!(estimate(u64::MAX, writer.store.bytes() / 2).abs_diff(1980) <= 1);
+    assert!(
+        estimate(u64::MAX, writer.store.bytes() - 1) > 1000,
+        "a whole segment goes"
+    );
 }

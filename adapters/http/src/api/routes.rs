@@ -245,7 +245,7 @@ operations! {
         "Find who waited for locks",
         "The claims that waited `at` a time, or at any time of a period, by ticket, and how each wait ended. A claim for several locks has a row for each.",
         in_example: &["lock", "at"], error_codes: &[codes::NO_SUCH_LIMIT];
-    GET "/v1/history/deletion" estimateHistoryDeletion, deletion::estimate_deletion => Json(schema_for::<DeletionBody>),
+    GET "/v1/server/history-deletion" estimateHistoryDeletion, deletion::estimate_deletion => Json(schema_for::<DeletionBody>),
         "Estimate what a setting would delete",
         "About how many events this server would delete with this `history_age` or `history_size`. It changes nothing.",
         in_example: &["history_age"];

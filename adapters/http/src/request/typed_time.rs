@@ -2,7 +2,6 @@
 //! through it the dashboard, and the command line all use this. `docs/HISTORY.md` lists the forms.
 
 use civil_text::CivilText;
-use jiff::civil::Date;
 use jiff::tz::{TimeZone, TimeZoneDatabase};
 use jiff::{SignedDuration, Timestamp};
 use std::time::Duration;
@@ -109,13 +108,14 @@ impl TimeReader {
         let Some(start) = start.filter(|_| !civil.has_date()) else {
             return civil.resolve(date_of(self.now), &zone);
         };
-        let on = |date: Date| civil.resolve(date, &zone);
-        match on(date_of(start))? {
-            TypedTime::Unit(end) if end.first < start => {
-                on(date_of(start).tomorrow().map_err(|_| EXPECTED)?)
-            }
-            end => Ok(end),
-        }
+        let start = start.to_zoned_datetime(zone.clone());
+        let is_next_day = civil.clock_time().is_some_and(|end| end < start.time());
+        let date = if is_next_day {
+            start.date().tomorrow().map_err(|_| EXPECTED)?
+        } else {
+            start.date()
+        };
+        civil.resolve(date, &zone)
     }
 }
 

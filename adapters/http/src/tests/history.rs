@@ -359,6 +359,7 @@ fn holders_around_a_step_back_of_the_clock_are_not_called_complete() {
             ("/grants?at=2023-11-14T22:13:19Z", true),
             ("/grants?at=2023-11-14T22:23:21Z", true),
             ("?from=2020-01-01T00:00:00Z", true),
+            ("?from=2023-11-14T22:15:00Z", false),
         ] {
             let world = World::scripted(vec![vec![access.clone()]]).await;
             let answer = world.get(&format!("/v1/history{question}")).await.json();

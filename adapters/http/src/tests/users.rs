@@ -164,7 +164,7 @@ fn an_api_key_is_told_once_and_kept_as_a_hash() {
             "/v1/users",
             "/v1/config",
             "/v1/config/history",
-            "/v1/history/deletion",
+            "/v1/server/history-deletion",
         ] {
             let text = world.get(address).await.text;
             assert!(!text.contains(&key[4..36]), "{address}: {text}");

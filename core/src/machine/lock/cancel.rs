@@ -5,7 +5,6 @@ use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::delivery::request_dedup::RequestSource;
 use crate::machine::store::records::{Session, Ticket};
-use crate::machine::view::history::explanation::Explanation;
 use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::command::Command;
 use alloc::vec::Vec;
@@ -23,7 +22,7 @@ impl Machine {
             self.refresh_and_check_waiting(at, events);
         }
         let at = self.require_cancellable_ticket(zone, id, from.session())?;
-        let explanation = Explanation::cancelled_by(&command.principal);
+        let explanation = self.explain_cancellation(self.tickets.at(at), &command.principal);
         self.refuse_explained_ticket(at, Refusal::Cancelled, &explanation, events);
         self.budget.allow_at_least_one_lock();
         self.serve_marked_locks(false, events);

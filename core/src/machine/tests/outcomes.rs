@@ -73,9 +73,15 @@ fn each_wait_has_its_outcome() {
     );
 
     let ticket = world.queued(NONE, wait(60_000)).0;
-    world.principal = "olga";
     world.execute_with_events(NONE, Operation::Cancel { ticket });
-    assert_eq!(world.outcomes(), ["cancelled olga"]);
+    assert_eq!(world.outcomes(), ["cancelled"]);
+    for (canceller, outcome) in [("ann", "cancelled ann"), ("", "cancelled by an operator")] {
+        world.principal = "olga";
+        let ticket = world.queued(NONE, wait(60_000)).0;
+        world.principal = canceller;
+        world.execute_with_events(NONE, Operation::Cancel { ticket });
+        assert_eq!(world.outcomes(), [outcome]);
+    }
 
     let session = world.session(1000, "");
     world.queued(numbered(session, 1, 0), in_session("a", 60_000));
@@ -126,6 +132,18 @@ fn a_revocation_names_its_operator_at_the_end_also_after_a_snapshot() {
             [format!("revoked {name} {}", cause().reason)]
         );
     }
+}
+
+#[test]
+fn a_release_after_a_revocation_names_the_operator() {
+    let mut world = World::new().recording();
+    let fence = world.granted(NONE, lease("a")).fence;
+    world.execute_with_events(NONE, revoke("a", fence, 0));
+    world.execute_with_events(NONE, release("a", fence));
+    assert_eq!(
+        world.outcomes(),
+        [format!("revoked ann {}", cause().reason)]
+    );
 }
 
 #[test]

@@ -310,7 +310,11 @@ impl EventWriter<'_> {
 impl Machine {
     /// Records an event for all locks of a grant.
     pub(in crate::machine) fn record_grant_event(&mut self, at: Ref<Grant>, kind: LockEventKind) {
-        self.record_explained_grant_event(at, kind, &Explanation::NONE);
+        let explanation = match kind == LockEventKind::Released {
+            true => Self::explain_release(self.grants.at(at)),
+            false => Explanation::NONE,
+        };
+        self.record_explained_grant_event(at, kind, &explanation);
     }
 
     pub(in crate::machine) fn record_explained_grant_event(

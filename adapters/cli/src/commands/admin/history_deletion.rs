@@ -22,11 +22,11 @@ pub(super) async fn confirm_deletion(
     if query.is_empty() {
         return Ok(());
     }
-    let events = match http::get(service, &format!("/v1/history/deletion?{query}")).await {
+    let events = match http::get(service, &format!("/v1/server/history-deletion?{query}")).await {
         Ok(answer) if answer["events"] == 0 => return Ok(()),
         Ok(answer) => format!("deletes about {} events", answer["events"]),
         // The change itself reports a wrong value or a missing permission.
-        Err(exit) if !is_unknown_to_server(&exit) => return Ok(()),
+        Err(exit) if is_refused_anyway(&exit) => return Ok(()),
         Err(_) => "may delete events".to_owned(),
     };
     eprintln!("tenure: this {events} of the history on every server, and backups do not have them");
@@ -42,9 +42,13 @@ pub(super) async fn confirm_deletion(
         .ok_or_else(|| Exit::usage("nothing was changed"))
 }
 
-/// Whether the server is too old or too busy for the estimate, or has no history of its own.
-fn is_unknown_to_server(exit: &Exit) -> bool {
-    let codes = [codes::NOT_FOUND, codes::NOT_READY, codes::BUSY];
+fn is_refused_anyway(exit: &Exit) -> bool {
+    let codes = [
+        codes::BAD_VALUE,
+        codes::UNKNOWN_FIELD,
+        codes::FORBIDDEN,
+        codes::UNAUTHENTICATED,
+    ];
     codes
         .iter()
         .any(|code| exit.message.ends_with(&format!("({})", code.name)))

@@ -38,6 +38,8 @@ pub(super) struct CivilText {
     month: Option<i8>,
     day: Option<i8>,
     days_ago: Option<u8>,
+    /// From zero for Monday. It matters only without a date.
+    weekday: Option<usize>,
     clock: Option<Clock>,
     /// The end of a range.
     until: Option<Clock>,
@@ -51,6 +53,7 @@ pub(super) struct CivilText {
 struct Clock {
     time: Time,
     length: SignedDuration,
+    has_am_or_pm: bool,
 }
 
 impl CivilText {
@@ -73,7 +76,7 @@ impl CivilText {
         let has_no_date = found.day.is_none() && found.month.is_none() && found.year.is_none();
         let is_whole = match found.days_ago {
             Some(_) => has_no_date,
-            None => has_date || has_no_date && found.clock.is_some(),
+            None => has_date || has_no_date && (found.clock.is_some() || found.weekday.is_some()),
         };
         is_whole.then_some(found).ok_or_else(|| EXPECTED.to_owned())
     }
@@ -86,7 +89,10 @@ impl CivilText {
             // Go writes a name after the offset.
             "z" | "utc" | "gmt" if self.offset.is_some() => Some(()),
             "z" | "utc" | "gmt" => set_once(&mut self.offset, Some(Offset::UTC)),
-            _ if word.starts_with("m=") || find_name(&WEEKDAYS, word).is_some() => Some(()),
+            _ if word.starts_with("m=") => Some(()),
+            _ if find_name(&WEEKDAYS, word).is_some() => {
+                set_once(&mut self.weekday, find_name(&WEEKDAYS, word))
+            }
             _ if word.starts_with(['+', '-']) => self.add_offset_or_range_end(word),
             _ if word.contains(':') || word.ends_with("am") || word.ends_with("pm") => {
                 set_once(&mut self.clock, Clock::parse(word))
@@ -145,7 +151,11 @@ impl CivilText {
     }
 
     pub(super) const fn has_date(&self) -> bool {
-        self.day.is_some() || self.days_ago.is_some()
+        self.day.is_some() || self.days_ago.is_some() || self.weekday.is_some()
+    }
+
+    pub(super) fn clock_time(&self) -> Option<Time> {
+        self.clock.map(|it| it.time)
     }
 
     pub(super) fn resolve(&self, today: Date, zone: &TimeZone) -> Result<TypedTime, String> {
@@ -166,6 +176,9 @@ impl CivilText {
         };
         match self.until {
             None => Ok(TypedTime::Unit(span(clock)?)),
+            Some(until) if until.has_am_or_pm != clock.has_am_or_pm => {
+                Err("write am or pm at both ends of the range".to_owned())
+            }
             Some(until) if until.time < clock.time => {
                 Err("the range ends before it begins".to_owned())
             }
@@ -176,13 +189,17 @@ impl CivilText {
         }
     }
 
-    /// A date without a year, as syslog writes it, is the last such date.
+    /// A date without a year, as syslog writes it, is the last such date. So is a day of the week.
     fn date(&self, today: Date) -> Option<Date> {
         let Some((month, day)) = self.month.zip(self.day) else {
-            return if self.days_ago == Some(1) {
-                today.yesterday().ok()
-            } else {
-                Some(today)
+            let mut days = std::iter::successors(Some(today), |it| it.yesterday().ok());
+            let is_weekday = |day: &Date| {
+                self.weekday
+                    .is_none_or(|it| it as i8 == day.weekday().to_monday_zero_offset())
+            };
+            return match self.days_ago {
+                Some(ago) => days.nth(ago.into()),
+                None => days.find(is_weekday),
             };
         };
         let is_to_come = (month, day) > (today.month(), today.day());
@@ -242,7 +259,11 @@ impl Clock {
         // A leap second counts as the one before it.
         let second = if number(2) == 60 { 59 } else { number(2) };
         let time = Time::new(hour, number(1), second, millis * 1_000_000).ok()?;
-        Some(Self { time, length })
+        Some(Self {
+            time,
+            length,
+            has_am_or_pm: digits.len() < word.len(),
+        })
     }
 }
 
@@ -252,7 +273,12 @@ fn split_words(text: &str) -> Vec<String> {
         .to_lowercase()
         .replace(['–', '—'], " - ")
         .replace('−', "-");
-    // Access logs have brackets around the time, and JavaScript the zone's name in parentheses.
+    // Access logs have brackets around the time, and JavaScript a zone's name in parentheses after its offset.
+    let text = if text.contains("gmt+") || text.contains("gmt-") {
+        text
+    } else {
+        text.replace(['(', ')'], " ")
+    };
     let text = text
         .split('(')
         .next()
@@ -307,7 +333,8 @@ pub(super) fn parse_offset(word: &str) -> Option<Offset> {
     let size = 60 * parse_digits::<i32>(hours)? + minutes;
     let total = match sign {
         "+" => size,
-        "-" => -size,
+        // In `23:30-00:30` it is no offset: west of Greenwich, only these places have half hours.
+        "-" if minutes == 0 || ["0230", "0330", "0930"].contains(&digits.as_str()) => -size,
         _ => return None,
     };
     Offset::from_seconds(60 * total)

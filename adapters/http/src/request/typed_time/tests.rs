@@ -29,6 +29,7 @@ fn each_form_covers_what_was_typed() {
             "yesterday 14:03", " 'Yesterday  at 14:03' ", "2026-12-25 14:03", "2026-12-25T14:03", "25.12.2026 14:03",
             "2026-12-25 13:03 UTC", "2026-12-25 08:03-05:00", "yesterday 15:03 +02:00", "yesterday 13:03Z",
             "yesterday 2:03pm", "Dec 25, 2026 2:03 PM", "25 December 14:03", "2026-12-25 03:03-10:00", "yesterday 13:03utc",
+            "Friday 14:03", "2026-12-25 13:03 (UTC)",
         ]),
         ("2026-12-25T13:03:07Z 1000", &[
             "2026-12-25T13:03:07Z", "@1798203787", "2026/12/25 14:03:07", "[25/Dec/2026:14:03:07 +0100]", "Dec 25 14:03:07",
@@ -75,6 +76,7 @@ fn an_unclear_time_is_refused_with_its_cause() {
         ("2026-12-25 14:03 PST", "PST is not your time zone"),
         ("2026-02-30", "no such date"),
         ("14:10 - 13:50", "ends before it begins"),
+        ("1:50-2:10pm", "at both ends"),
         ("@", "after @"),
     ] {
         let found = reader().read(text);
@@ -93,6 +95,7 @@ fn an_unclear_time_is_refused_with_its_cause() {
         "2026",
         "now+1h",
         "14:03 14:04",
+        "yesterday 23:30-00:30",
         "2026-12-25 15:00-14:10",
         "é:é",
         "14:03+é",
@@ -115,6 +118,8 @@ fn the_end_of_a_period_takes_its_date_from_the_start() {
             Ok(expected)
         );
     }
+    let before_change = reader().read_bound("2026-10-25 22:00", None).ok();
+    assert!(reader().read_bound("02:30", before_change).is_ok());
     assert!(
         reader()
             .read_bound("13:50-14:10", None)

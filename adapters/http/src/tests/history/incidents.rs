@@ -216,3 +216,27 @@ fn a_search_finds_locks_by_the_words_of_their_names_and_clients() {
         }
     });
 }
+
+#[test]
+fn the_reason_of_a_refused_wait_names_no_pairs_of_other_locks() {
+    test(async {
+        let world = World::real().await;
+        let reader = add(&world, "web", "read web/*").await;
+        let set_limit = |max: u32| format!("/v1/limits/big?group=customer&max={max}");
+        world.request(Method::PUT, &set_limit(1), &[], "").await;
+        post(&world, &[], "/v1/locks?limits=customer=secret").await;
+        let claim = "/v1/locks/web/1?limits=customer=secret&wait=1h&async=true";
+        post(&world, &["Idempotency-Key: 1"], claim).await;
+        world.request(Method::PUT, &set_limit(0), &[], "").await;
+        for route in ["history", "history/waits", "events?since=0"] {
+            let seen = world
+                .request(Method::GET, &format!("/v1/{route}"), &[&reader], "")
+                .await;
+            assert!(
+                seen.text.contains("the limit big has no room") && !seen.text.contains("secret"),
+                "{}",
+                seen.text
+            );
+        }
+    });
+}

@@ -85,7 +85,7 @@ const CALLS: &[(Cost, &str)] = &[
         Sliced,
         "GET /v1/history/waits?at=now&limit=1000&holder=none",
     ),
-    (Point, "GET /v1/history/deletion?history_age=1h"),
+    (Point, "GET /v1/server/history-deletion?history_age=1h"),
     (Sliced, "GET /v1/history/statistics"),
     (Point, "GET /v1/history/extract?entries=0.0.9.0"),
     (Point, "POST /v1/sessions?ttl=1h"),

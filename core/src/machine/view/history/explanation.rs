@@ -11,6 +11,7 @@ use crate::machine::store::records::{
 use crate::protocol::answer::Refusal;
 use crate::protocol::claim_outcome::{Attempt, EventDetails, Outcome};
 use crate::protocol::command::Cause;
+use alloc::format;
 use alloc::string::{String, ToString};
 
 /// What an event tells besides its kind and its claim.
@@ -41,16 +42,6 @@ impl Explanation {
         self.cause = operator.map(|it| it.cause.clone());
         self.details.is_operator_unverified = operator.is_some_and(|it| !it.is_authenticated);
         self
-    }
-
-    /// For a wait that this user has cancelled. The name is empty if the request had no user.
-    pub(in crate::machine) fn cancelled_by(user: &[u8]) -> Self {
-        let by = String::from_utf8_lossy(user).into_owned();
-        let reason = String::new();
-        Self {
-            cause: Some(Cause { by, reason }),
-            ..Self::of(Outcome::Cancelled)
-        }
     }
 
     fn refused(mut reason: String) -> Self {
@@ -91,6 +82,14 @@ impl Machine {
             Refusal::Cancelled | Refusal::SessionGone => Explanation::of(Outcome::Abandoned),
             Refusal::SessionKilled => Explanation::of(Outcome::Cancelled)
                 .by_operator(self.session_killer(ticket.session())),
+            // Whoever may read one lock of the claim sees the reason, so it tells nothing of the others.
+            Refusal::Limited { limit, .. } => {
+                Explanation::refused(format!("the limit {} has no room", limit.limit()))
+            }
+            Refusal::Tainted { .. } => Explanation::refused("a lock is tainted".into()),
+            Refusal::HasCapacity { .. } => {
+                Explanation::refused("the capacity of a lock has changed".into())
+            }
             refusal => Explanation::refused(refusal.to_string()),
         }
     }
@@ -103,6 +102,38 @@ impl Machine {
             return Explanation::of(Outcome::Revoked).by_operator(revoked.operator.as_ref());
         }
         Explanation::NONE
+    }
+
+    /// Explains a release. After a revocation, the holder has only given way to the operator.
+    pub(in crate::machine) fn explain_release(grant: &Grant) -> Explanation {
+        if let GrantState::Revoked(revoked) = &grant.state
+            && revoked.operator.is_some()
+        {
+            return Explanation::of(Outcome::Revoked).by_operator(revoked.operator.as_ref());
+        }
+        Explanation::NONE
+    }
+
+    /// Explains the end of a wait that `user` has cancelled, unless that is the claim's own. A request
+    /// without a user for the claim of one comes from an operator with access to a server.
+    pub(in crate::machine) fn explain_cancellation(
+        &self,
+        ticket: &Ticket,
+        user: &[u8],
+    ) -> Explanation {
+        let own = self.user_of_claim(ticket).map_or(&[][..], |it| &it.name);
+        let cause = Cause {
+            by: String::from_utf8_lossy(user).into_owned(),
+            reason: if user.is_empty() {
+                "by an operator".into()
+            } else {
+                String::new()
+            },
+        };
+        Explanation {
+            cause: (user != own).then_some(cause),
+            ..Explanation::of(Outcome::Cancelled)
+        }
     }
 
     /// The operator who ended a session, if one did.

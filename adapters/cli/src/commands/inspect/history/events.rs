@@ -169,6 +169,7 @@ fn format_event(event: &Value) -> String {
     match str_or_empty(&event["outcome"]) {
         "" | "unknown" | "done" => safe_json_text(&event["event"]),
         "failed" => "attempt failed".to_owned(),
+        "revoked" if event["event"] == "released" => "released".to_owned(),
         "revoked" => "cut off".to_owned(),
         _ => safe_json_text(&event["outcome"]),
     }

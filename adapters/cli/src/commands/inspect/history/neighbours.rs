@@ -12,7 +12,7 @@ const EVENTS_MAX: usize = 200;
 /// `period` is that of the empty answer. A neighbour that can't be found is left out.
 pub(super) async fn describe_neighbours(args: &HistoryArgs, period: &Value) -> String {
     let time = |name: &str| period[name].as_str().map(str::to_owned);
-    let mut text = "nobody held a lock then".to_owned();
+    let mut text = "no holder is recorded at that time".to_owned();
     let before = [("to", time("from")), ("newest", Some("true".to_owned()))];
     if let Some(end) = find_event(args, &before, |event| event["held_ms"].is_u64()).await {
         text += &format!(

@@ -135,8 +135,7 @@ impl<'a> Pages<'a> {
     pub(super) async fn fetch(&mut self, suffix: &str) -> Result<Value, Exit> {
         let path = self.path_with(suffix);
         let began = clock::now();
-        let page = http::get_from_any(&self.addresses, self.args.service.timeout(), &path).await;
-        let mut page = page.map_err(explain_old_server)?;
+        let mut page = self.get_from_new_enough_server(&path).await?;
         if self.compared.is_empty() && self.lacks_part_of_history(&page) {
             let timeout = clock::now().since(began) * 2 + OTHER_SERVER_TIMEOUT;
             page = self.find_best_answer(page, &path, timeout).await;
@@ -146,6 +145,19 @@ impl<'a> Pages<'a> {
         }
         self.period = page["period"].clone();
         Ok(page)
+    }
+
+    /// During an upgrade, only some servers know the request.
+    async fn get_from_new_enough_server(&mut self, path: &str) -> Result<Value, Exit> {
+        for _ in 0..self.addresses.len().max(1) {
+            match http::get_from_any(&self.addresses, self.args.service.timeout(), path).await {
+                Err(exit) if is_unknown_request(&exit) => self.addresses.rotate_left(1),
+                answer => return answer,
+            }
+        }
+        Err(Exit::refused(
+            "the servers are too old for the request: upgrade them",
+        ))
     }
 
     fn path_with(&self, suffix: &str) -> String {
@@ -290,10 +302,7 @@ fn is_reserved_row(row: &Value) -> bool {
     key.is_none_or(|key| key.pairs().iter().any(|(name, _)| is_reserved(name)))
 }
 
-fn explain_old_server(exit: Exit) -> Exit {
+fn is_unknown_request(exit: &Exit) -> bool {
     let has_code = |name: &str| exit.message.ends_with(&format!("({name})"));
-    match has_code(codes::NOT_FOUND.name) || has_code(codes::UNKNOWN_FIELD.name) {
-        true => Exit::refused("this server is too old for the request: upgrade it"),
-        false => exit,
-    }
+    has_code(codes::NOT_FOUND.name) || has_code(codes::UNKNOWN_FIELD.name)
 }

@@ -26,7 +26,12 @@ pub(crate) async fn estimate_deletion(
     fields: Box<DeletionParams>,
 ) -> HandlerResult {
     context.require_global_read_right().await?;
-    let reader = HistoryReader::begin(&context, Selection::everything()?, None).await?;
+    // A query in any zone of this group makes the node pass on its latest records.
+    let config = context.config();
+    let mut zones = config.shared().zones().keys().copied();
+    let zone = zones.find(|zone| config.shared().directory().owns(*zone));
+    let in_zone = context.in_zone(zone.unwrap_or_default());
+    let reader = HistoryReader::begin(&in_zone, Selection::everything()?, None).await?;
     // A limit that is not given deletes nothing more.
     let retention = Retention {
         age_ms: fields.history_age.map_or(u64::MAX, ParsedDuration::as_ms),

@@ -176,9 +176,15 @@ impl HistoryReader {
         found.await.map_err(busy_problem)
     }
 
-    /// Describes `coverage` for an answer with the events of the period.
+    /// Describes `coverage` for an answer with the events of the period. A step back of the clock may have
+    /// moved some across its start or its end.
     pub(super) fn describe_events(&self, coverage: &Coverage) -> CoverageBody {
-        self.describe_coverage(coverage, self.selection.period.to)
+        let period = self.selection.period;
+        let mut unreliable = self.access.unreliable.iter();
+        let is_reliable =
+            !unreliable.any(|it| it.contains(&period.from) || it.contains(&period.to));
+        self.describe_coverage(coverage, period.to)
+            .complete_only_if(is_reliable)
     }
 
     /// Describes `coverage` for an answer about the grants or waits of the period. One of them may have
