@@ -249,7 +249,7 @@ fn what_became_of_a_lock_is_told() {
     follows.wait().expect("it ends");
     let past = service.run_ok(&["history", "a"]);
     let past: Vec<&str> = past.lines().collect();
-    assert!(past[1].ends_with(&format!("fence {fence}  alice")));
+    assert!(past[1].contains("  alice  ") && past[1].ends_with(&format!("fence {fence}")));
     assert_eq!(past.len(), 3);
     let of_another = service.run_ok(&["history", "b"]);
     assert_eq!(of_another.lines().count(), 1, "the head alone");

@@ -333,8 +333,8 @@ mod tests {
         };
         let freeze = Key::for_path_prefix("deploy/").unwrap();
         let lock = Key::from_text("{env=prod}").unwrap();
-        assert!(visits("_prefix=any", &freeze));
-        assert!(!visits("_prefix=any", &lock));
-        assert!(visits("_prefix=any or env=prod", &lock));
+        assert!(visits("_prefix = any", &freeze));
+        assert!(!visits("_prefix = any", &lock));
+        assert!(visits("_prefix = any or env=prod", &lock));
     }
 }
