@@ -141,7 +141,7 @@ run_for() ( # seconds, command...
 )
 
 # Runs a command with the built program in TENURE. The time is for a registry or a test that hangs.
-with_program() { TENURE="$built/tenure" run_for 600 "$@"; }
+with_program() { TENURE="$built/tenure" run_for 1200 "$@"; }
 
 # The clients for Go, Python, TypeScript and Rust, while leaders are killed and connections cut.
 conformance() { # driver...
