@@ -86,9 +86,11 @@ impl TimeReader {
         }
         match CivilText::parse(text) {
             Ok(civil) => self.resolve(&civil, start),
-            // The rarer forms of ISO 8601, such as 20261225T130300Z.
+            // The rarer forms of ISO 8601, such as 20261225T130300Z, or an offset that no place has.
             Err(error) => match text.parse::<Timestamp>() {
-                Ok(time) if !text.contains(':') || text.ends_with(']') => {
+                Ok(time)
+                    if text.contains(['T', 't']) || !text.contains(':') || text.ends_with(']') =>
+                {
                     Ok(TypedTime::Unit(TimeSpan::of(time, MILLISECOND)))
                 }
                 _ => Err(error),
