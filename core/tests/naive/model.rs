@@ -169,6 +169,7 @@ struct Ticket {
     holder: bytes::Bytes,
     owner: Option<bytes::Bytes>,
     since: Nanos,
+    queued_at: Nanos,
     /// The end of the offer, if there is one. Otherwise the end of the wait, or of the time for
     /// which the position is kept.
     until: Nanos,

@@ -99,8 +99,12 @@ impl WaiterPresence {
 }
 
 impl Ticket {
-    fn reset_arrival_time(&mut self, now: ClusterTime) {
-        self.since = now;
+    /// Snapshots of the earlier levels have only one time.
+    fn move_to_back(&mut self, now: ClusterTime, level: Level) {
+        self.queued_at = now;
+        if level < Level::VERSION_0_3 {
+            self.since = now;
+        }
         if let TicketAction::Acquire(options) = &mut self.action {
             options.priority = 0;
         }
@@ -311,7 +315,8 @@ impl Machine {
         }
         // Also behind claims with the same time.
         let last = self.stamp.plus(Duration::from_nanos(1));
-        self.update_and_requeue_ticket(at, |ticket| ticket.reset_arrival_time(last));
+        let level = self.level;
+        self.update_and_requeue_ticket(at, |ticket| ticket.move_to_back(last, level));
         let Some(deadlock) = self.deadlock_at_restored_position(at) else {
             return true;
         };

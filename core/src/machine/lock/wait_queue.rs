@@ -128,6 +128,7 @@ impl Machine {
             entries: None,
             action,
             since: self.stamp,
+            queued_at: self.stamp,
             deadline: self.stamp.plus(Duration::from_millis(wait_ms)),
             offered: false,
             presence: None,

@@ -407,6 +407,10 @@ impl SnapshotRecord for Ticket {
         write_claim_value(to, options.value.as_deref());
         write_owner(to, &options.owner);
         write_ticket_taints(to, self.taints.as_deref());
+        if self.queued_at != self.since {
+            to.u8(MOVED_BACK);
+            to.stamp(self.queued_at);
+        }
         // Claims of the first level have no `callers`, and keep their old format.
         let known = if self.presence.is_some() { 3 } else { 0 };
         match &self.requester {
@@ -438,6 +442,7 @@ impl SnapshotRecord for Ticket {
         let (value, requester) = read_claim_value(from, requester)?;
         let (owner, requester) = read_owner(from, requester)?;
         let (taints, requester) = read_ticket_taints(from, requester)?;
+        let (queued_at, requester) = read_queue_time(from, requester, since)?;
         let options = GrantOptions {
             lifetime: life,
             holder: holder.into(),
@@ -474,6 +479,7 @@ impl SnapshotRecord for Ticket {
             zone,
             entries: None,
             since,
+            queued_at,
             deadline,
             offered,
             action: converts.map_or(TicketAction::Acquire(options), TicketAction::Convert),
@@ -481,6 +487,24 @@ impl SnapshotRecord for Ticket {
             taints,
             requester,
         })
+    }
+}
+
+/// Stands before the kind of a ticket that was moved to the back of its queues.
+const MOVED_BACK: u8 = 14;
+
+/// The time that `kind` announces, or else `since`; and the kind that follows.
+fn read_queue_time(
+    from: &mut StateReader<'_>,
+    kind: u8,
+    since: ClusterTime,
+) -> ReadResult<(ClusterTime, u8)> {
+    if kind != MOVED_BACK || from.version < 14 {
+        return Ok((since, kind));
+    }
+    match from.stamp()? {
+        time if time > since => Ok((time, from.u8()?)),
+        _ => from.invalid_value_error(8, "a time after the start of the wait", 0),
     }
 }
 

@@ -185,7 +185,11 @@ pub(in crate::machine) struct Ticket {
     /// being read.
     pub(in crate::machine) entries: Option<Ref<QueueEntry>>,
     pub(in crate::machine) action: TicketAction,
+    /// When the wait began.
     pub(in crate::machine) since: ClusterTime,
+    /// The time by which its queues order it. It is later than `since` if the claim was moved back to
+    /// avoid a deadlock.
+    pub(in crate::machine) queued_at: ClusterTime,
     /// When the wait ends, or the offer if the claim was offered its locks.
     pub(in crate::machine) deadline: ClusterTime,
     pub(in crate::machine) offered: bool,

@@ -105,8 +105,8 @@ impl Ticket {
     /// Its turn unless it is set aside.
     pub(in crate::machine) fn queue_key_when_connected(&self) -> QueueKey {
         match self.options() {
-            Some(options) => QueueKey::for_claim(self.since, options.priority, self.id),
-            None => QueueKey::for_conversion(self.since, self.id),
+            Some(options) => QueueKey::for_claim(self.queued_at, options.priority, self.id),
+            None => QueueKey::for_conversion(self.queued_at, self.id),
         }
     }
 }

@@ -131,8 +131,9 @@ fn corrupt_ticket(machine: &mut Machine, change: Change) -> Option<()> {
             Ticket::table_mut(machine).at_mut(ticket).action = other;
         }
         0 => {
-            let other = Ticket::table(machine).at(other.ticket).since;
+            let other = Ticket::table(machine).at(other.ticket).queued_at;
             Ticket::table_mut(machine).at_mut(ticket).since = other;
+            Ticket::table_mut(machine).at_mut(ticket).queued_at = other;
         }
         1 => entry.queue = other.queue,
         2 => entry.ticket = other.ticket,

@@ -415,6 +415,7 @@ fn ticket(
         holder: claim.holder.clone(),
         owner: claim.parts.owner().cloned(),
         since: now,
+        queued_at: now,
         until: now + claim.wait_ms * MS,
         waits_until: now + claim.wait_ms * MS,
         callers,

@@ -56,6 +56,7 @@ impl Zone {
             holder: grant.holder.clone(),
             owner: None,
             since: now,
+            queued_at: now,
             until: now + convert.wait_ms * MS,
             waits_until: now + convert.wait_ms * MS,
             callers: ClientPresence::from_command(command),

@@ -15,7 +15,7 @@ impl Model {
             ..Observation::default()
         };
         for zone in &self.zones {
-            let moved = zone.tickets.iter().filter(|it| it.since > self.now);
+            let moved = zone.tickets.iter().filter(|it| it.queued_at > self.now);
             seen.moved_last.extend(moved.map(|it| it.id));
             for key in &known.keys {
                 seen.locks.push((zone.id, zone.lock_view(key, self.now)));

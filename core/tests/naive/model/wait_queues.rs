@@ -208,7 +208,7 @@ impl Ticket {
     pub(super) fn own_turn(&self) -> (u8, i128, TicketId) {
         let kind = if self.converts.is_some() { 1 } else { 2 };
         let earlier = u64::from(self.priority) * nanos(PRIORITY_STEP);
-        let arrival = i128::from(self.since) - i128::from(earlier);
+        let arrival = i128::from(self.queued_at) - i128::from(earlier);
         (kind, arrival, self.id)
     }
 }

@@ -324,7 +324,11 @@ impl Zone {
             matches!(cycle, Some(Answer::Refused(Refusal::Deadlock { .. })))
         };
         if is_cycle(&ticket) {
-            (ticket.since, ticket.priority) = (now + 1, 0);
+            ticket.queued_at = now + 1;
+            ticket.priority = 0;
+            if self.level < Level::VERSION_0_3 {
+                ticket.since = now + 1;
+            }
             ticket.callers.closes_cycle = is_cycle(&ticket);
         }
         self.tickets.push(ticket);

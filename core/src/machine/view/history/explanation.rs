@@ -82,7 +82,7 @@ impl Machine {
             Refusal::Cancelled | Refusal::SessionGone => Explanation::of(Outcome::Abandoned),
             Refusal::SessionKilled => Explanation::of(Outcome::Cancelled)
                 .by_operator(self.session_killer(ticket.session())),
-            // Whoever may read one lock of the claim sees the reason, so it tells nothing of the others.
+            // A user who may read one lock of the claim sees the reason, so it does not name the others.
             Refusal::Limited { limit, .. } => {
                 Explanation::refused(format!("the limit {} has no room", limit.limit()))
             }
