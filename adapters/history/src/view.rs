@@ -11,7 +11,9 @@ use std::sync::Arc;
 use tenure_core::base::hash::hash64;
 use tenure_core::base::ids::{Slot, ZoneId};
 use tenure_core::base::time::TimeOfDay;
-use tenure_core::protocol::history_record::{LogPoint, LogSpan, RecordReader};
+use tenure_core::protocol::history_record::{HistoryRecord, LogPoint, LogSpan, RecordReader};
+use tenure_core::protocol::key::KeyKind;
+use tenure_core::query::LockEventKind;
 
 /// The history of a zone. A file that is deleted meanwhile counts as a gap.
 #[derive(Debug)]
@@ -25,6 +27,8 @@ pub struct ZoneView {
     /// What searches could not read, and the numbers of its segments.
     unreadable: Vec<LogSpan>,
     damaged: BTreeSet<u64>,
+    /// From the first to the last attempt without an item that a search for items has met.
+    unknown_attempts: Option<Summary>,
 }
 
 /// The times for which a server has all events.
@@ -58,6 +62,28 @@ pub(crate) struct ScanPlan<'a> {
     pub(crate) lock: Option<&'a [u8]>,
     /// Whether the visitor gets no bytes, but an empty reader for each block that may have the lock.
     pub(crate) skips_bodies: bool,
+    /// Whether the answer is about items. Versions before 0.3 did not record the item of an attempt.
+    pub(crate) needs_attempts: bool,
+}
+
+impl ScanPlan<'_> {
+    /// Extends `range` by the attempts among `records` that have no item, if the answer needs it.
+    fn note_unknown_attempts(self, records: &[u8], range: &mut Option<Summary>) {
+        if !self.needs_attempts {
+            return;
+        }
+        let unknown = RecordReader::new(records).filter(is_attempt_without_item);
+        let summaries = unknown.map(|it| Summary::of_record(&it, 0));
+        *range = summaries.chain(*range).reduce(Summary::union);
+    }
+}
+
+fn is_attempt_without_item(record: &HistoryRecord<'_>) -> bool {
+    record.lock_event().is_some_and(|event| {
+        (event.kind == LockEventKind::Granted || event.kind.is_grant_end())
+            && event.details.attempt.is_none()
+            && KeyKind::of(record.lock) == KeyKind::Channel
+    })
 }
 
 impl Coverage {
@@ -84,6 +110,7 @@ impl ZoneView {
             through,
             unreadable: Vec::new(),
             damaged: BTreeSet::new(),
+            unknown_attempts: None,
         }
     }
 
@@ -94,6 +121,7 @@ impl ZoneView {
             through: end,
         };
         let mut gaps = [self.log.gaps(), &self.unreadable, &[tail]].concat();
+        gaps.extend(self.unknown_attempts.as_ref().map(Summary::span));
         gaps.retain(|gap| !gap.is_empty());
         gaps.sort_by_key(|gap| gap.after.slot);
         gaps.dedup();
@@ -180,7 +208,11 @@ impl ZoneView {
         let _ = parts.into_iter().try_for_each(|part| match part {
             Some(segment) => self.scan_segment(&segment, plan, visitor),
             None => match self.open.summary().filter(|it| visitor.wants(it)) {
-                Some(it) => visitor.visit(&it, Some(RecordReader::new(self.open.records()))),
+                Some(it) => {
+                    let records = self.open.records();
+                    plan.note_unknown_attempts(records, &mut self.unknown_attempts);
+                    visitor.visit(&it, Some(RecordReader::new(records)))
+                }
                 None => ControlFlow::Continue(()),
             },
         });
@@ -209,6 +241,8 @@ impl ZoneView {
                 true => self.read_records(segment, &name, (&head, offset)),
                 false => None,
             };
+            let found = records.as_deref().unwrap_or_default();
+            plan.note_unknown_attempts(found, &mut self.unknown_attempts);
             visitor.visit(&head.summary, records.as_deref().map(RecordReader::new))?;
         }
         ControlFlow::Continue(())

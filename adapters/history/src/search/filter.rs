@@ -165,6 +165,7 @@ impl Filter {
                 Scope::Lock(key) => Some(key.as_bytes()),
                 Scope::Locks { .. } => None,
             },
+            needs_attempts: self.is_of_queue || self.claims.item.is_some(),
             ..ScanPlan::default()
         }
     }

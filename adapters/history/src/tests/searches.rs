@@ -240,3 +240,34 @@ fn a_holder_has_the_mode_of_the_requested_time() {
         assert_eq!(page.claims()[&Fence::new(1)].locks[&lock], mode, "{slot}");
     }
 }
+
+/// Servers before 0.3 do not record the item of an attempt.
+#[test]
+fn attempts_without_an_item_are_a_gap_for_questions_about_items() {
+    let channel = Key::channel("photos", None).unwrap();
+    let claim = Claim::Grant(Fence::new(1 << 40));
+    let mut log = Log::random(1, 9, 0, 1);
+    lock_record(3, LockEventKind::Granted, claim, &channel, 0).append_to(&mut log.entries[2]);
+    lock_record(5, LockEventKind::Expired, claim, &channel, 2000).append_to(&mut log.entries[4]);
+    let store = log.stored().1;
+    let gaps = |filter: Filter| {
+        let mut view = store.view(ZONE);
+        let search = EventSearch {
+            period: Period::ALWAYS,
+            is_newest_first: false,
+            after: None,
+            limit: 100,
+        };
+        view.find_events(&filter, search);
+        view.coverage(point(9)).gaps
+    };
+    let all = Filter::unrestricted(all_locks());
+    let of_item = tenure_core::query::ClaimFilter {
+        item: Some(ItemId::new(7)),
+        ..Default::default()
+    };
+    let attempt = [(point(3).time, point(5).time)];
+    assert_eq!(gaps(all.clone().of_claims(of_item)), attempt);
+    assert_eq!(gaps(all.clone().of_queue(Some(&channel))), attempt);
+    assert_eq!(gaps(all), []);
+}
