@@ -88,9 +88,7 @@ impl TimeReader {
             Ok(civil) => self.resolve(&civil, start),
             // The rarer forms of ISO 8601, such as 20261225T130300Z, or an offset that no place has.
             Err(error) => match text.parse::<Timestamp>() {
-                Ok(time)
-                    if text.contains(['T', 't']) || !text.contains(':') || text.ends_with(']') =>
-                {
+                Ok(time) if !may_be_range(text) => {
                     Ok(TypedTime::Unit(TimeSpan::of(time, MILLISECOND)))
                 }
                 _ => Err(error),
@@ -126,6 +124,12 @@ impl TimeSpan {
         let last = first.checked_add(length - MILLISECOND).unwrap_or(first);
         Self { first, last }
     }
+}
+
+/// Whether a valid timestamp may be meant as a range through midnight, as in `2026-12-25 23:30-00:30`.
+/// Both ends of that have the same precision.
+fn may_be_range(timestamp: &str) -> bool {
+    !timestamp.contains(['T', 't', ']']) && matches!(timestamp.matches(':').count(), 2 | 4)
 }
 
 /// Reads `now`, `24h`, `-24h`, `1 day ago`, and Grafana's `now-1h`.
