@@ -6,11 +6,11 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tenure_core::base::ids::{ClusterId, Fence, Seed, Slot, ZoneId};
+use tenure_core::base::ids::{ClusterId, Fence, Seed, Slot, TicketId, ZoneId};
 use tenure_core::base::rng::Rng;
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::config::Retention;
-use tenure_core::protocol::claim_outcome::EventDetails;
+use tenure_core::protocol::claim_outcome::{EventDetails, Outcome};
 use tenure_core::protocol::command::Mode;
 use tenure_core::protocol::history_record::{
     Claim, HistoryBatch, HistoryEvent, HistoryRecord, LogPoint, LogSpan, RecordedLockEvent,
@@ -36,19 +36,28 @@ fn key(number: u64) -> Key {
     Key::from_path(&format!("builds/project-{number}")).expect("it is a name")
 }
 
-/// Appends an event of the grant that began at the slot `began`.
-fn append_event(records: &mut Vec<u8>, kind: LockEventKind, [slot, began]: [u64; 2], lock: &Key) {
+/// Appends an event of the grant or the wait that began at the slot `began`.
+fn append_event(records: &mut Vec<u8>, kind: LockEventKind, slot: u64, began: u64, lock: &Key) {
+    let claim = if matches!(kind, LockEventKind::Waits | LockEventKind::Left) {
+        Claim::Ticket(TicketId::new(began << 12))
+    } else {
+        Claim::Grant(Fence::new((1 << 50) + began))
+    };
+    let details = EventDetails {
+        outcome: (kind == LockEventKind::Left).then_some(Outcome::TimedOut),
+        ..EventDetails::NONE
+    };
     let record = HistoryRecord {
         slot: Slot::new(slot),
         time: point(slot).time,
         event: HistoryEvent::Lock(RecordedLockEvent {
             kind,
             number: 1,
-            claim: Claim::Grant(Fence::new((1 << 50) + began)),
+            claim,
             mode: Mode::Exclusive,
             delay_ms: 0,
             elapsed_ms: point(slot).time.as_millis() - point(began).time.as_millis(),
-            details: EventDetails::NONE,
+            details,
         }),
         lock: lock.as_bytes(),
         holder: &format!("runner-{}", began % 200).into_bytes(),
@@ -59,7 +68,8 @@ fn append_event(records: &mut Vec<u8>, kind: LockEventKind, [slot, began]: [u64;
     record.append_to(records);
 }
 
-/// Fills the store. Returns the last slot. Every tenth grant is of lock 0.
+/// Fills the store. Returns the last slot. Every tenth grant is of lock 0, for which one claim at a
+/// time waits in vain.
 fn fill(store: &mut Store) -> u64 {
     let (mut rng, mut slot) = (Rng::new(Seed::new(1)), 0);
     let mut held: [VecDeque<(u64, Key)>; 2] = Default::default();
@@ -68,11 +78,16 @@ fn fill(store: &mut Store) -> u64 {
         for _ in 0..500 {
             slot += 1;
             let lock = key(if slot % 10 == 1 { 0 } else { rng.below(LOCKS) });
-            append_event(&mut records, LockEventKind::Granted, [slot, slot], &lock);
+            append_event(&mut records, LockEventKind::Granted, slot, slot, &lock);
+            match slot % 100 {
+                1 => append_event(&mut records, LockEventKind::Waits, slot, slot, &key(0)),
+                0 => append_event(&mut records, LockEventKind::Left, slot, slot - 99, &key(0)),
+                _ => {}
+            }
             held[usize::from(slot % 1000 == 0)].push_back((slot, lock));
             for (grants, slots) in held.iter_mut().zip(HELD_SLOTS) {
                 if let Some((began, lock)) = grants.pop_front_if(|it| it.0 + slots <= slot) {
-                    append_event(&mut records, LockEventKind::Released, [slot, began], &lock);
+                    append_event(&mut records, LockEventKind::Released, slot, began, &lock);
                 }
             }
         }
@@ -89,13 +104,11 @@ fn fill(store: &mut Store) -> u64 {
     slot
 }
 
+/// A search that returns the number of its rows.
+type Question<'a> = dyn Fn(&mut ZoneView, &Filter) -> usize + 'a;
+
 /// Prints the median of five runs.
-fn measure(
-    store: &Store,
-    question: &str,
-    scope: Scope,
-    ask: impl Fn(&mut ZoneView, &Filter) -> usize,
-) {
+fn measure(store: &Store, question: &str, scope: Scope, ask: &Question<'_>) {
     let (filter, mut rows) = (Filter::unrestricted(scope), 0);
     let mut times = [Duration::ZERO; 5].map(|_| {
         let began = Instant::now();
@@ -136,6 +149,12 @@ fn measure_questions(store: &Store, grants: u64) {
         .claims()
         .len()
     };
+    let waiters = |view: &mut ZoneView, filter: &Filter| {
+        let page = WaitPage::new(TicketId::default(), 1000);
+        view.find_waits(filter, Period::at(time), page)
+            .claims()
+            .len()
+    };
     let last_events = |view: &mut ZoneView, filter: &Filter| {
         let search = EventSearch {
             period: Period::ALWAYS,
@@ -157,34 +176,16 @@ fn measure_questions(store: &Store, grants: u64) {
         prefix: encode_path_prefix("builds/"),
         selector: None,
     };
-    measure(
-        store,
-        "holders of a rare lock at one time",
-        Scope::Lock(key(7)),
-        holders,
-    );
-    measure(
-        store,
-        "holders of a busy lock at one time",
-        Scope::Lock(key(0)),
-        holders,
-    );
-    measure(
-        store,
-        "first 1,000 holders of all locks at one time",
-        prefix(),
-        holders,
-    );
-    measure(
-        store,
-        "last events of a lock that has none",
-        Scope::Lock(key(LOCKS)),
-        last_events,
-    );
-    measure(
-        store,
-        "statistics of all locks, shortened",
-        prefix(),
-        statistics,
-    );
+    let lock = |number| Scope::Lock(key(number));
+    let questions: [(&str, Scope, &Question<'_>); 6] = [
+        ("holders of a rare lock at one time", lock(7), &holders),
+        ("holders of a busy lock at one time", lock(0), &holders),
+        ("waiters of a busy lock at one time", lock(0), &waiters),
+        ("first 1,000 holders at one time", prefix(), &holders),
+        ("last events of an unused lock", lock(LOCKS), &last_events),
+        ("statistics of all locks, shortened", prefix(), &statistics),
+    ];
+    for (name, scope, ask) in questions {
+        measure(store, name, scope, ask);
+    }
 }
