@@ -15,6 +15,7 @@ use tenure_tests::http::{Http, Response};
 use tenure_tests::members::{Members, PATIENCE, wait_until};
 use tenure_tests::small_disk::{SmallDisk, with_small_disks};
 
+mod clock_steps;
 mod waits;
 
 const CLIENTS: u64 = 4;

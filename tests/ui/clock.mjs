@@ -6,25 +6,6 @@ import { mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-/** The shift in milliseconds is the target of a symbolic link, because that can be replaced atomically. */
-const LIBRARY_SOURCE = `
-#define _GNU_SOURCE
-#include <stdlib.h>
-#include <sys/syscall.h>
-#include <time.h>
-#include <unistd.h>
-
-int clock_gettime(clockid_t clock, struct timespec *time) {
-  char shift[32] = {0};
-  int result = syscall(SYS_clock_gettime, clock, time);
-  if (result == 0 && clock == CLOCK_REALTIME && readlink(getenv("CLOCK_SHIFT"), shift, sizeof shift - 1) > 0) {
-    long long nanos = time->tv_sec * 1000000000LL + time->tv_nsec + atoll(shift) * 1000000;
-    time->tv_sec = nanos / 1000000000;
-    time->tv_nsec = nanos % 1000000000;
-  }
-  return result;
-}`;
-
 export class WallClock {
   #folder = mkdtempSync(join(tmpdir(), "tenure-clock-"));
   #shift = 0;
@@ -33,7 +14,7 @@ export class WallClock {
 
   /** @param {number} time in milliseconds since 1970 */
   constructor(time) {
-    execFileSync("cc", ["-shared", "-fPIC", "-xc", "-", "-o", this.env.LD_PRELOAD], { input: LIBRARY_SOURCE });
+    execFileSync("cc", ["-shared", "-fPIC", join(import.meta.dirname, "shifted_clock.c"), "-o", this.env.LD_PRELOAD]);
     this.set(time);
   }
 

@@ -2,6 +2,7 @@
 // hurt, who ended it, and why an item failed.
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { after, afterEach, before, test } from "node:test";
 import { launch, openPage } from "./browser.mjs";
 import { BLOCKED, INCIDENT, MAIL_FAILURES, startCompany, timeOfDay } from "./company.mjs";
@@ -15,8 +16,7 @@ const AROUND_INCIDENT = `from=${timeOfDay("13:50")}&to=${timeOfDay("14:40")}`;
 let browser, company, page;
 before(async () => {
   browser = await launch();
-  // The timeline reads fewer grants than this.
-  company = await startCompany({ port: PORT, quietLocks: 2100 });
+  company = await startCompany({ port: PORT, quietLocks: 100_000 });
   page = await openPage(browser, company, "sessions", { viewport: DESKTOP, timezoneId: "UTC" });
 });
 afterEach(async () => {
@@ -45,6 +45,25 @@ async function typeMoment(text) {
   await page.keyboard.press("Enter");
 }
 
+/** What a command prints on a terminal of 80 columns. */
+function inTerminal(words) {
+  const command = `stty cols 80 rows 50; "$TENURE" ${words} --root ${company.data}`;
+  const env = { ...process.env, ...company.env, TENURE_ENDPOINTS: `127.0.0.1:${PORT + 1}`, TZ: "UTC", NO_COLOR: "1" };
+  const text = execFileSync("script", ["-qec", command, "/dev/null"], { env, encoding: "utf8" }).replaceAll("\r", "");
+  assert.deepEqual(text.split("\n").filter((line) => [...line].length > 80), []);
+  return text;
+}
+
+test("one command answers each question in 80 columns", async () => {
+  const incident = inTerminal(`history ${INCIDENT.lock} --at 14:03-14:25`);
+  assert.match(incident, /881977 +14:03:08.* forced/);
+  assert.ok(incident.includes(`${INCIDENT.operator}: ${INCIDENT.reason}`), incident);
+  for (const victim of INCIDENT.victims) assert.match(incident, new RegExp(`${victim.slice(-6)} .* min +timed_out`));
+  const { grants } = await company.ask("GET", "/v1/history/grants?queue=mails&from=1d&limit=1000");
+  const { item } = grants.find(({ reason }) => reason?.includes(MAIL_FAILURES[0]));
+  assert.ok(inTerminal(`history --item ${item}`).includes(MAIL_FAILURES[0]));
+});
+
 test("a minute names the holder that began in it, who ended it, and who waited", async () => {
   for (const viewport of [PHONE, DESKTOP]) {
     await page.setViewportSize(viewport);
@@ -67,7 +86,7 @@ test("a time without a holder names those before and after it", async () => {
   await row("Holder after", /2026-03-10 14:00:.* released$/).waitFor();
 });
 
-test("among thousands of quiet locks, the timeline has the incident with all its victims", async () => {
+test("among 100,000 quiet locks, the timeline has the incident with all its victims", async () => {
   await show(`history?${AROUND_INCIDENT}`);
   const incident = timelineRow(INCIDENT.lock);
   await incident.getByText("1 lost grant, 9 failed waits").waitFor();
