@@ -1,7 +1,8 @@
 //! The basic types and helpers that every other module may use: identifiers, time, limits, hashes,
-//! tokens and parsers of values.
+//! tokens, parsers of values, and collections.
 
 mod api_key;
+pub mod collections;
 pub mod feature_level;
 pub mod hash;
 pub mod ids;

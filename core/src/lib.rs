@@ -8,8 +8,7 @@
 //!
 //! | module          | contents                                               | knows nothing of      |
 //! |-----------------|--------------------------------------------------------|-----------------------|
-//! | [`base`]        | identifiers, time, limits, hashes, tokens, parsers     | all other modules     |
-//! | [`collections`] | tables, indexes, rings, timers, the fair queue         | locks                 |
+//! | [`base`]        | identifiers, time, limits, hashes, tokens, collections | all other modules     |
 //! | [`config`]      | the cluster's configuration, and its bootstrap         | consensus             |
 //! | [`entry`]       | the bytes of one log entry: kind, stamp, commands      | what a command means  |
 //! | [`replica`]     | Multi-Paxos over opaque entries                        | locks, sessions       |
@@ -48,7 +47,6 @@ extern crate std;
 
 pub mod base;
 pub mod client;
-pub mod collections;
 pub mod config;
 pub mod entry;
 pub mod machine;

@@ -32,12 +32,12 @@
 //!
 //! Commands, their answers and their bytes in the log are defined in [`crate::protocol`].
 
+use crate::base::collections::hash_index::NameHasher;
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::ids::{Fence, NodeId, Seed, SessionId, Slot, TicketId, Version, ZoneId};
 use crate::base::limits;
 use crate::base::time::ClusterTime;
-use crate::collections::hash_index::NameHasher;
-use crate::collections::record_table::Ref;
 use crate::config::{Membership, Role, SharedConfig};
 use crate::entry::{Entry, EntryKind, LeadershipStart};
 use crate::protocol::answer::{Answer, Event, Refusal};

@@ -129,7 +129,7 @@ pub struct NodeLimits {
 }
 
 /// Lengths of the queues that a server keeps for its own callers. When one is full, callers get
-/// [`Failure::Busy`]. Commands and waiters have a [reserve](crate::collections::fair_queue::has_capacity) beyond that.
+/// [`Failure::Busy`]. Commands and waiters have a [reserve](crate::base::collections::fair_queue::has_capacity) beyond that.
 #[derive(Clone, Copy, Debug)]
 pub struct QueueLimits {
     /// Requests that wait for the log.

@@ -52,10 +52,10 @@ pub use log::LogWindow;
 pub use queue_usage::QueueUsage;
 pub use size_limits::ReplicaBounds;
 
+use crate::base::collections::fair_queue::Lane;
 use crate::base::ids::{Ballot, Boot, NodeId, RecordNo, Seed, Slot};
 use crate::base::rng::Rng;
 use crate::base::time::{ClusterTime, HostTime};
-use crate::collections::fair_queue::Lane;
 use crate::config::{Config, SharedConfig};
 use crate::entry::{Entry, LeadershipStart};
 use acceptor::deferred_sync::DeferredSync;

@@ -19,18 +19,8 @@ struct Layers {
 const CORE: Layers = Layers {
     folder: "core/src",
     order: &[
-        "base",
-        "collections",
-        "config",
-        "entry",
-        "replica",
-        "protocol",
-        "machine",
-        "query",
-        "node",
-        "wal",
-        "wire",
-        "client",
+        "base", "config", "entry", "replica", "protocol", "machine", "query", "node", "wal",
+        "wire", "client",
     ],
     independent: &[
         ("protocol", "replica"),

@@ -4,8 +4,8 @@
 //! news waits with the request.
 
 use std::collections::{BTreeMap, BTreeSet};
+use tenure_core::base::collections::fair_queue::FairQueue;
 use tenure_core::base::ids::Tag;
-use tenure_core::collections::fair_queue::FairQueue;
 use tenure_core::node::input::{Input, Request};
 
 #[derive(Default)]

@@ -5,7 +5,7 @@ use super::delivery::request_dedup::RequestSource;
 use super::store::records::{Grant, RequestOutcome};
 use super::work_queue::{FailureReport, PushFields};
 use super::{LogPosition, Machine};
-use crate::collections::record_table::Ref;
+use crate::base::collections::record_table::Ref;
 use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::command::{Command, Kill, Operation, RetryIdentity, Write};
 use alloc::vec;

@@ -3,10 +3,10 @@
 use super::Machine;
 use super::store::records::{Grant, KeyedRequest, Session, SessionEnding, Ticket};
 use super::work_queue::Item;
+use crate::base::collections::record_table::Ref;
+use crate::base::collections::timers::Timers;
 use crate::base::ids::ZoneId;
 use crate::base::time::ClusterTime;
-use crate::collections::record_table::Ref;
-use crate::collections::timers::Timers;
 use crate::protocol::answer::Event;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;

@@ -17,7 +17,7 @@
 //! Each part dereferences to its main table, for reading only.
 
 use super::Machine;
-use crate::collections::record_table::Table;
+use crate::base::collections::record_table::Table;
 
 /// Lets a part be read as its main table, and names the tables that snapshots contain. Its other
 /// tables follow after a semicolon, so that their visits are counted.

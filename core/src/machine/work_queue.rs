@@ -8,10 +8,10 @@
 use super::store::SearchMarks;
 use super::store::records::Grant;
 use super::{LogPosition, Machine};
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::ids::{Fence, ItemId, ZoneId};
 use crate::base::time::ClusterTime;
-use crate::collections::record_table::Ref;
 use crate::config::Access;
 use crate::machine::lock::grant::millis_rounded_down;
 use crate::machine::view::history::explanation::Explanation;

@@ -8,12 +8,12 @@ use super::input::{
 use super::output::{BadProofTarget, Failure, NotReady, OperatorEvent, Reply};
 use super::pending_commands::{ProposedCommand, ReplyTo};
 use super::rights::RateLimit;
+use crate::base::collections::fair_queue::Lane;
 use crate::base::feature_level::Level;
 use crate::base::ids::{Tag, TraceId, ZoneId};
 use crate::base::limits::REQUEST_TIMEOUT;
 use crate::base::time::{ClusterTime, HostTime};
 use crate::base::token::SignedAction;
-use crate::collections::fair_queue::Lane;
 use crate::config::{Identity, Principal};
 use crate::protocol::command::{self, Command, Operation, RetryIdentity, Validity};
 use crate::protocol::log_codec;

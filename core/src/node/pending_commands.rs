@@ -3,12 +3,12 @@
 
 use super::output::Failure;
 use super::{Node, QueueLimits};
+use crate::base::collections::fair_queue::Lane;
+use crate::base::collections::sequence_map::SequenceMap;
+use crate::base::collections::visit_counting_map::CountedMap;
 use crate::base::ids::{Boot, NodeId, Tag, TicketId, ZoneId};
 use crate::base::limits::{COMMAND_ID_WINDOW, DISMISSALS_MAX, FORWARD_RETRY, REQUEST_TIMEOUT};
 use crate::base::time::{ClusterTime, HostTime};
-use crate::collections::fair_queue::Lane;
-use crate::collections::sequence_map::SequenceMap;
-use crate::collections::visit_counting_map::CountedMap;
 use crate::protocol::command::{Command, CommandId, Operation, RetryIdentity};
 use crate::protocol::log_codec;
 use crate::replica::message::{Proposal, ProposalRefusal};

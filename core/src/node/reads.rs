@@ -5,12 +5,12 @@ use super::Node;
 use super::admission::outdated_refusals::Freshness;
 use super::input::{Query, Request};
 use super::output::Failure;
+use crate::base::collections::visit_counting_map::CountedMap;
 use crate::base::ids::{Boot, Slot, Tag, ZoneId};
 use crate::base::limits::{
     FORWARD_RETRY, REQUEST_TIMEOUT, STRANGER_READ_INTERVAL, STRANGER_SHARE_OF_READS,
 };
 use crate::base::time::{ClusterTime, HostTime};
-use crate::collections::visit_counting_map::CountedMap;
 use crate::config::Identity;
 use alloc::boxed::Box;
 use alloc::collections::btree_map::Entry;

@@ -1,8 +1,8 @@
 //! The users of grants and waiting claims, and how many locks a claim counts for its user.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::ids::{TicketId, ZoneId};
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::{Grant, Ticket, User};
 use crate::protocol::command::Command;

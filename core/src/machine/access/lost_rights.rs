@@ -6,11 +6,11 @@
 //! checks the request again, and proposes it again if it is still allowed. The log could not check it
 //! alone: it knows the user, but not the API key.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::ids::{ChangeId, ZoneId};
 use crate::base::limits::CONFIG_HISTORY_MAX;
 use crate::base::time::ClusterTime;
-use crate::collections::record_table::Ref;
 use crate::config::{Enforcement, PermittedLocks, Verb};
 use crate::machine::Machine;
 use crate::machine::store::records::Ticket;

@@ -4,8 +4,8 @@
 //! Meanwhile no claim is served unchecked. Its user's rights are checked when its turn comes, when it is
 //! confirmed, and when a lock is transferred to it. Its servers are checked before every offer.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{TicketId, ZoneId};
-use crate::collections::record_table::Ref;
 use crate::config::SharedConfig;
 use crate::machine::store::records::Ticket;
 use crate::machine::{LogPosition, Machine};

@@ -6,11 +6,11 @@
 //! `ExpireOffer` behind all confirmations that have reached it. The offer's own deadline only covers
 //! the loss of that command.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::ids::{TicketId, ZoneId};
 use crate::base::limits::{ANSWER_MS, OFFER_MS, OFFER_RESERVE_MS, POSITION_RETENTION};
 use crate::base::time::ClusterTime;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::Ticket;
 use crate::protocol::answer::{Answer, Refusal};

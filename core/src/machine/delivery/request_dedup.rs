@@ -1,11 +1,11 @@
 //! Executes each request once, and answers retries (docs/GUARANTEES.md, promise 7, rule 38).
 
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::hash::{hash64, hash64_seeded};
 use crate::base::ids::{Fence, RequestId, RequestSeq, SessionId, Version, ZoneId};
 use crate::base::limits::DEDUPE_MS;
 use crate::base::time::ClusterTime;
-use crate::collections::record_table::Ref;
 use crate::machine::store::records::{
     KeyedRequest, NumberedOutcome, RequestOutcome, Requester, Session,
 };

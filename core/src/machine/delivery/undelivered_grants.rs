@@ -12,12 +12,12 @@
 //! A grant with an owner is left alone. Its user finds it without the answer, and may rely on it since.
 
 use super::request_dedup::RequestSource;
+use crate::base::collections::circular_list::RingLinks;
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
 use crate::base::limits::{ANSWERED_MAX, POSITION_RETENTION};
 use crate::base::time::ClusterTime;
-use crate::collections::circular_list::RingLinks;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::lock::grant::millis_rounded_down;
 use crate::machine::store::records::{

@@ -11,11 +11,11 @@
 //! that still wait. Its claims are passed over too, and stay for the whole time that they were to
 //! wait.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::ids::{NodeId, TicketId, ZoneId};
 use crate::base::limits::{DEADLOCK_VISITS_MAX, MEMBERS_MAX, OFFER_MS, POSITION_RETENTION};
 use crate::base::time::ClusterTime;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::lock::deadlock::NewClaim;
 use crate::machine::lock::grant::ClaimedLock;

@@ -1,8 +1,8 @@
 //! Estimates what it takes to apply a command, so that the leader can keep its entries short.
 
+use crate::base::collections::fair_queue::Lane;
 use crate::base::ids::{Fence, TicketId, ZoneId};
 use crate::base::limits::{CLAIM_KEYS_MAX, CLAIM_LIMITS_MAX, ENTRY_COST_MAX};
-use crate::collections::fair_queue::Lane;
 use crate::machine::Machine;
 use crate::machine::store::records::RequestOutcome;
 use crate::protocol::command::{Convert, Force, Operation};

@@ -3,9 +3,9 @@
 //! Each command has a function that decides and one that acts. The log and the dry run both call
 //! the first. Trying a command on a copy of the machine would take too long for an answer.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{SessionId, ZoneId};
 use crate::base::limits::BLOCKERS_SHOWN_MAX;
-use crate::collections::record_table::Ref;
 use crate::machine::lock::claim_plan::{ClaimPlan, ClaimPlanInput, existing_locks};
 use crate::machine::lock::convert::ConversionStep;
 use crate::machine::lock::grant::ClaimedLock;

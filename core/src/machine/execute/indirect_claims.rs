@@ -13,9 +13,9 @@
 //! on the channel.
 
 use super::dry_run::DryRun;
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
-use crate::collections::record_table::Ref;
 use crate::config::Access;
 use crate::machine::delivery::request_dedup::RequestSource;
 use crate::machine::limit::Limit;

@@ -9,12 +9,12 @@
 //! [`OVERDUE_BATCH_MAX`]: crate::base::limits::OVERDUE_BATCH_MAX
 
 use super::entry_work_budget::WorkBudget;
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
 use crate::base::limits::{
     DEADLOCK_SEARCHES_MAX, ENTRY_CHANNELS_MAX, ENTRY_VISITS_MAX, EXPIRY_BATCH_MAX,
 };
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::execute::dry_run::DryRun;
 use crate::machine::store::records::{Grant, Lock, Ticket};

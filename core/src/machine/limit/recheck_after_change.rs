@@ -5,9 +5,9 @@
 //! new claims, later workers and further changes wait if they concern that limit.
 
 use super::{Limit, counter_limit_hash, limit_name_hash};
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{TicketId, ZoneId};
 use crate::base::time::ClusterTime;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::{DeferredTask, QueueEntry};
 use crate::machine::store::wait_queue_order::QueueKey;

@@ -4,9 +4,9 @@
 //! keys, unless a name in its group sorts before `_limit`.
 
 use super::{Limit, LimitView};
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Fence, ZoneId};
 use crate::base::lock_name_pairs::RawPair;
-use crate::collections::record_table::Ref;
 use crate::machine::store::records::Lock;
 use crate::machine::{Machine, ReadBudget};
 use crate::protocol::key::{

@@ -1,9 +1,9 @@
 //! Limits, and their use, as queries show them.
 
 use super::Limit;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::ZoneId;
 use crate::base::limits::HOLDERS_SHOWN_MAX;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::Lock;
 use crate::protocol::answer::{Blocker, Refusal};

@@ -2,7 +2,7 @@
 
 use super::claim_plan::{ClaimPlan, ClaimPlanInput};
 use super::grant::{ClaimedLock, GrantTerms};
-use crate::collections::record_table::Ref;
+use crate::base::collections::record_table::Ref;
 use crate::machine::delivery::request_dedup::RequestSource;
 use crate::machine::store::records::{Grant, GrantOptions, RequestOutcome, Session, TicketAction};
 use crate::machine::store::wait_queue_order::QueueKey;

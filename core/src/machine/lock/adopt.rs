@@ -7,8 +7,8 @@
 //! A lease also restarts its ttl. The adopter then counts from its own request, like any other holder,
 //! and needs no rule of its own for a lease that was nearly over.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Fence, ZoneId};
-use crate::collections::record_table::Ref;
 use crate::config::Access;
 use crate::machine::Machine;
 use crate::machine::delivery::request_dedup::RequestSource;

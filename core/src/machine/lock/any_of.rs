@@ -10,8 +10,8 @@
 //! be claimed in this way, since a lock with another capacity would end the whole claim.
 
 use super::grant::ClaimedLock;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::ZoneId;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::{Lock, QueueEntry, Ticket, TicketAction};
 use crate::machine::store::wait_queue_order::QueueKey;

@@ -1,7 +1,7 @@
 //! Cancels a waiting claim.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{TicketId, ZoneId};
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::delivery::request_dedup::RequestSource;
 use crate::machine::store::records::{Session, Ticket};

@@ -2,8 +2,8 @@
 
 use super::deadlock::NewClaim;
 use super::grant::ClaimedLock;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::ZoneId;
-use crate::collections::record_table::Ref;
 use crate::config::Access;
 use crate::machine::Machine;
 use crate::machine::store::records::{Lock, Session};

@@ -12,8 +12,8 @@
 
 use super::deadlock::NewClaim;
 use super::grant::{ClaimedLock, GrantTerms};
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::ZoneId;
-use crate::collections::record_table::Ref;
 use crate::config::Access;
 use crate::machine::delivery::request_dedup::RequestSource;
 use crate::machine::store::holders_by_mode::{PackedMode, are_compatible, mode_covers};

@@ -23,9 +23,9 @@
 //! nothing. The search is part of `apply`, so every server refuses the same claim.
 
 use super::grant::ClaimedLock;
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::limits::{CHOICES_PASSED_MAX, CYCLE_SHOWN_MAX};
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::holders_by_mode::are_compatible;
 use crate::machine::store::records::{Grant, QueueEntry, Session, Ticket};

@@ -10,10 +10,10 @@
 //! the same identifier.
 
 use super::grant::millis_rounded_down;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{SessionId, ZoneId};
 use crate::base::limits::{BLOCKERS_SHOWN_MAX, BLOCKERS_SOUGHT_MAX, KILLED_SESSIONS_MAX};
 use crate::base::time::ClusterTime;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::{Grant, Lock, OperatorCause, SessionEnding, SessionKill};
 use crate::machine::view::history::explanation::Explanation;

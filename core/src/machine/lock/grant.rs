@@ -1,11 +1,11 @@
 //! Locks, and the grants that hold them.
 
+use crate::base::collections::circular_list::RingLinks;
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::ids::{Fence, ZoneId};
 use crate::base::limits::{BLOCKERS_SHOWN_MAX, BLOCKERS_SOUGHT_MAX, HOLDER_BYTES_MAX};
 use crate::base::time::ClusterTime;
-use crate::collections::circular_list::RingLinks;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::holders_by_mode::PackedMode;
 use crate::machine::store::records::{

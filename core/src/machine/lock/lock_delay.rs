@@ -18,9 +18,9 @@
 //! minimum time, since it protects no holder.
 
 use super::release::ReleasePlan;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Fence, ZoneId};
 use crate::base::time::ClusterTime;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::{Expiry, Grant, GrantState, OperatorCause, SessionEnding};
 use crate::machine::view::history::explanation::Explanation;

@@ -2,8 +2,8 @@
 //! lock delay (`lock_delay.rs`).
 
 use super::lock_delay::lock_delay_of;
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::{Grant, Session, SessionEnding};
 use crate::machine::view::history::explanation::Explanation;

@@ -4,8 +4,8 @@
 //! Holders use the value to leave data for each other (the value block of the classical lock
 //! managers). Labels help to find locks. Taints keep claims out (`taints.rs`).
 
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Fence, Version, ZoneId};
-use crate::collections::record_table::Ref;
 use crate::machine::store::records::{Grant, LockMetadata};
 use crate::machine::view::history::explanation::Explanation;
 use crate::machine::{LogPosition, Machine};

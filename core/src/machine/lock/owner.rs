@@ -4,8 +4,8 @@
 //! fence. So a claim for a lock that its owner holds is refused: on arrival, at its turn, when it confirms
 //! an offer, and when a lock is transferred to it. That also leaves at most one grant to be found.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Fence, ZoneId};
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::{Grant, Ticket, User};
 use crate::protocol::answer::{self, Refusal};

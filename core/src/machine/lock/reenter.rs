@@ -9,8 +9,8 @@
 //! threads could share a lock by mistake. A release that only undoes one entry must have a session
 //! request number or a request key. Otherwise a retry would undo two.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::holders_by_mode::{PackedMode, mode_covers};
 use crate::machine::store::records::{Grant, Hold, Lock, Session, Ticket};

@@ -1,7 +1,7 @@
 //! Releases a grant, or one entry of a re-entrant grant, at the request of its holder.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Fence, ZoneId};
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::delivery::request_dedup::RequestSource;
 use crate::machine::store::records::Grant;

@@ -5,10 +5,10 @@
 //! Only the client can tell that: a server sees the order of arrival, not that of sending.
 
 use super::grant::millis_rounded_down;
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::ids::{Fence, ZoneId};
 use crate::base::time::ClusterTime;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::{Expiry, Grant, Lease};
 use crate::protocol::answer::{Answer, Refusal};

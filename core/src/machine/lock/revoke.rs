@@ -10,8 +10,8 @@
 //! warning.
 
 use super::grant::millis_rounded_down;
+use crate::base::collections::record_table::Ref;
 use crate::base::time::ClusterTime;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::{
     Expiry, Grant, GrantState, OperatorCause, Revocation, Session,

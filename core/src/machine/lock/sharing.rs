@@ -1,7 +1,7 @@
 //! How a lock is shared: by modes, or by a number of permits that a command can change.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::ZoneId;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::Lock;
 use crate::protocol::answer::{Answer, Event, Refusal};

@@ -13,9 +13,9 @@
 //! claim is brought up to date when its turn comes and when it confirms an offer, and nothing is transferred
 //! to it before that.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::ids::{TicketId, ZoneId};
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::{DeferredTask, Lock, Ticket};
 use crate::machine::store::wait_queue_order::QueueKey;

@@ -9,8 +9,8 @@
 //! not know of.
 
 use super::grant::ClaimedLock;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Fence, TicketId, ZoneId};
-use crate::collections::record_table::Ref;
 use crate::config::Access;
 use crate::machine::Machine;
 use crate::machine::store::records::{Grant, Ticket};

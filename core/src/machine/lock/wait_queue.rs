@@ -7,9 +7,9 @@
 //! claim that waits only for holders, and claims cannot block each other in a cycle.
 
 use super::grant::{ClaimedLock, GrantTerms};
+use crate::base::collections::circular_list::RingLinks;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{TicketId, ZoneId};
-use crate::collections::circular_list::RingLinks;
-use crate::collections::record_table::Ref;
 use crate::config::Access;
 use crate::machine::Machine;
 use crate::machine::delivery::request_dedup::RequestSource;

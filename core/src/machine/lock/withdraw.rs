@@ -3,8 +3,8 @@
 //! Repeating the claim would tell the client too. But a claim that no server had accepted would then take
 //! the lock.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Fence, RequestId, ZoneId};
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::delivery::request_dedup::RequestSource;
 use crate::machine::store::records::{Grant, RequestOutcome};

@@ -4,9 +4,9 @@ use super::answer_codec::read_text;
 use super::lock_records::{SnapshotRecord, read_lock_key, read_queue_key, write_queue_key};
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::validate::{Restorable, ValidationResult, check_zone_exists};
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::ZoneId;
 use crate::base::limits::{LIMIT_NAME_BYTES_MAX, WORKER_KINDS_MAX};
-use crate::collections::record_table::Ref;
 use crate::machine::store::{
     ChannelGroup, GroupReopening, KindBits, LockAvailability, ReopenScope, SearchMarks, WorkerKind,
     WorkerKindId, WorkerKinds, WorkerVerdicts,

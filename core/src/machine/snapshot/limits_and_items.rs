@@ -8,12 +8,12 @@ use super::lock_records::{
 };
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::validate::{Restorable, ValidationResult, check_zone_exists, ensure};
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{ItemId, ZoneId};
 use crate::base::limits::{
     HOLDER_BYTES_MAX, ITEM_BYTES_MAX, LIMIT_NAME_BYTES_MAX, REASON_BYTES_MAX, SELECTORS_MAX,
 };
 use crate::base::time::ClusterTime;
-use crate::collections::record_table::Ref;
 use crate::machine::limit::Limit;
 use crate::machine::store::RoundRobinCursor;
 use crate::machine::work_queue::{Item, ItemFailure, ItemState};

@@ -8,14 +8,14 @@ use super::operator_cause::{read_operator_cause, write_operator_cause};
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::taints::{read_ticket_taints, write_ticket_taints};
 use super::users::{read_owner, read_user_ref, write_owner, write_user_ref};
+use crate::base::collections::circular_list::RingLinks;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Fence, RequestId, RequestSeq, TicketId, Version, ZoneId};
 use crate::base::limits::{
     ANSWERED_MAX, CLAIM_KEYS_MAX, HOLDER_BYTES_MAX, KEY_BYTES_MAX, LOCK_DELAY_MS_MAX, PERMITS_MAX,
     PRIORITY_MAX, TAGS_BYTES_MAX, VALUE_BYTES_MAX,
 };
 use crate::base::time::ClusterTime;
-use crate::collections::circular_list::RingLinks;
-use crate::collections::record_table::Ref;
 use crate::machine::delivery::waiter_presence::{PresenceState, SERVERS_MAX, WaiterPresence};
 use crate::machine::len_to_u64;
 use crate::machine::store::holders_by_mode::{HolderCounts, PackedMode};

@@ -1,9 +1,9 @@
 //! Reads and writes numbers and strings, little endian. The reader checks everything: an error says
 //! at which byte it expected what. It copies only bytes that exist.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Boot, NodeId};
 use crate::base::time::ClusterTime;
-use crate::collections::record_table::Ref;
 use crate::machine::len_to_u64;
 use crate::protocol::command::CommandId;
 use alloc::vec::Vec;

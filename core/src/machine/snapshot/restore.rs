@@ -9,9 +9,9 @@
 use super::primitives::{ReadResult, SnapshotReadError, StateReader};
 use super::sections::{Section, TableSection};
 use super::{global_state, hash_chunk};
+use crate::base::collections::record_table::GROUP;
 use crate::base::hash::StreamHasher;
 use crate::base::ids::{Seed, Slot, SnapshotId};
-use crate::collections::record_table::GROUP;
 use crate::machine::integrity::audit::Violation;
 use crate::machine::view::lock_events::ZoneEventLogs;
 use crate::machine::{Limits, Machine, StateScope, len_to_u64};

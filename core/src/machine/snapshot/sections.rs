@@ -2,7 +2,7 @@
 
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::validate::Restorable;
-use crate::collections::record_table::Ref;
+use crate::base::collections::record_table::Ref;
 use crate::machine::limit::Limit;
 use crate::machine::store::holders_by_mode::HolderCounts;
 use crate::machine::store::records::{

@@ -2,9 +2,9 @@
 
 use super::lock_records::SnapshotRecord;
 use super::primitives::{ReadResult, StateReader, StateWriter};
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::ZoneId;
 use crate::base::limits::{OWNER_BYTES_MAX, PRINCIPAL_BYTES_MAX};
-use crate::collections::record_table::Ref;
 use crate::machine::store::records::User;
 
 impl SnapshotRecord for User {

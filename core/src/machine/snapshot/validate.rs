@@ -1,8 +1,8 @@
 //! Checks the records that were read, before they are put into their tables.
 
 use super::lock_records::SnapshotRecord;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Fence, Version, ZoneId};
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::TableRecord;
 use crate::machine::store::holders_by_mode::{HolderCounts, PackedMode};

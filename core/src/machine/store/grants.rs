@@ -3,13 +3,13 @@
 use super::owned_holds::{OwnedHolds, indexed_owner};
 use super::zone_quota_usage::ZoneCounts;
 use super::{Locks, Sessions, WaitQueues};
+use crate::base::collections::circular_list::{self, RingLinks};
+use crate::base::collections::hash_index::{HashIndex, NameHasher};
+use crate::base::collections::named_table::NamedTable;
+use crate::base::collections::record_table::{Ref, Table};
 use crate::base::hash::hash64;
 use crate::base::ids::{Fence, ZoneId};
 use crate::base::time::ClusterTime;
-use crate::collections::circular_list::{self, RingLinks};
-use crate::collections::hash_index::{HashIndex, NameHasher};
-use crate::collections::named_table::NamedTable;
-use crate::collections::record_table::{Ref, Table};
 use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::lock::owner::Owner;
 use crate::machine::store::holders_by_mode::PackedMode;

@@ -5,13 +5,13 @@
 //! them.
 
 use super::zone_quota_usage::ZoneCounts;
+use crate::base::collections::hash_index::NameHasher;
+use crate::base::collections::named_table::NamedTable;
+use crate::base::collections::record_table::{Ref, Table};
 use crate::base::hash::hash64;
 use crate::base::ids::{ItemId, ZoneId};
 use crate::base::limits::SELECTORS_MAX;
 use crate::base::time::ClusterTime;
-use crate::collections::hash_index::NameHasher;
-use crate::collections::named_table::NamedTable;
-use crate::collections::record_table::{Ref, Table};
 use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::work_queue::{Item, ItemState};
 use crate::protocol::key::Key;

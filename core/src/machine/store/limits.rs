@@ -6,12 +6,12 @@
 //! collision costs a needless step, and changes no result.
 
 use super::zone_quota_usage::ZoneCounts;
+use crate::base::collections::hash_index::{HashIndex, NameHasher};
+use crate::base::collections::named_table::NamedTable;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::ZoneId;
 use crate::base::limits::CLAIM_LIMITS_MAX;
 use crate::base::lock_name_pairs::RawPair;
-use crate::collections::hash_index::{HashIndex, NameHasher};
-use crate::collections::named_table::NamedTable;
-use crate::collections::record_table::Ref;
 use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::limit::Limit;
 use crate::protocol::answer::{Refusal, Table};

@@ -1,10 +1,10 @@
 //! The locks that are held or waited for, and how they are shared.
 
 use super::WaitQueues;
+use crate::base::collections::hash_index::NameHasher;
+use crate::base::collections::named_table::NamedTable;
+use crate::base::collections::record_table::{Ref, Table};
 use crate::base::ids::ZoneId;
-use crate::collections::hash_index::NameHasher;
-use crate::collections::named_table::NamedTable;
-use crate::collections::record_table::{Ref, Table};
 use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::store::holders_by_mode::{HolderCounts, PackedMode};
 use crate::machine::store::records::Lock;

@@ -1,11 +1,11 @@
 //! The data on locks, and its size in each zone.
 
 use super::zone_quota_usage::ZoneCounts;
+use crate::base::collections::hash_index::NameHasher;
+use crate::base::collections::named_table::NamedTable;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::ZoneId;
 use crate::base::lock_name_pairs::{PATH_START, escaped_path_prefix};
-use crate::collections::hash_index::NameHasher;
-use crate::collections::named_table::NamedTable;
-use crate::collections::record_table::Ref;
 use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::store::records::LockMetadata;
 use alloc::boxed::Box;

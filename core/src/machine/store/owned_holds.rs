@@ -2,9 +2,9 @@
 
 use super::Locks;
 use super::records::{Grant, Hold, Lock};
+use crate::base::collections::hash_index::{HashIndex, NameHasher};
+use crate::base::collections::record_table::Ref;
 use crate::base::hash::hash64_seeded;
-use crate::collections::hash_index::{HashIndex, NameHasher};
-use crate::collections::record_table::Ref;
 use crate::machine::lock::owner::Owner;
 use crate::protocol::key::is_limit_counter;
 

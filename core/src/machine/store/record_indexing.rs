@@ -1,9 +1,9 @@
 //! The names of the records, their order in lists, and when they become due.
 
+use crate::base::collections::hash_index::NameHasher;
+use crate::base::collections::named_table::{NameOrder, NamedRecord};
 use crate::base::ids::{Fence, ItemId, RequestId, SessionId, TicketId, ZoneId};
 use crate::base::time::ClusterTime;
-use crate::collections::hash_index::NameHasher;
-use crate::collections::named_table::{NameOrder, NamedRecord};
 use crate::machine::limit::Limit;
 use crate::machine::store::records::{
     Grant, KeyedRequest, Lock, LockMetadata, Session, Ticket, User,

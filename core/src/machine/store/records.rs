@@ -7,11 +7,11 @@
 
 use super::holders_by_mode::{ConversionCounts, HolderCounts, PackedMode};
 use super::wait_queue_tree::TreeLinks;
+use crate::base::collections::circular_list::RingLinks;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Fence, RequestId, RequestSeq, SessionId, TicketId, Version, ZoneId};
 use crate::base::limits::{GRACE, GRACE_INTERVAL};
 use crate::base::time::ClusterTime;
-use crate::collections::circular_list::RingLinks;
-use crate::collections::record_table::Ref;
 use crate::machine::delivery::session_connections::SessionConnections;
 use crate::machine::delivery::waiter_presence::WaiterPresence;
 use crate::machine::lock::owner::Owner;

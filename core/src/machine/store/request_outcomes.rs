@@ -1,11 +1,11 @@
 //! The outcomes of requests with keys, from which retries are answered.
 
 use super::zone_quota_usage::ZoneCounts;
+use crate::base::collections::hash_index::NameHasher;
+use crate::base::collections::named_table::NamedTable;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{RequestId, ZoneId};
 use crate::base::time::ClusterTime;
-use crate::collections::hash_index::NameHasher;
-use crate::collections::named_table::NamedTable;
-use crate::collections::record_table::Ref;
 use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::store::records::{KeyedRequest, RequestOutcome};
 use alloc::vec::Vec;

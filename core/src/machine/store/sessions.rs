@@ -1,10 +1,10 @@
 //! Sessions, found by number and by identifier.
 
 use super::zone_quota_usage::ZoneCounts;
+use crate::base::collections::hash_index::{HashIndex, NameHasher};
+use crate::base::collections::named_table::NamedTable;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Fence, RequestSeq, ZoneId};
-use crate::collections::hash_index::{HashIndex, NameHasher};
-use crate::collections::named_table::NamedTable;
-use crate::collections::record_table::Ref;
 use crate::machine::integrity::audit::{AuditResult, Violation, ensure};
 use crate::machine::store::records::{NumberedOutcome, Session, SessionEnding};
 use alloc::vec::Vec;

@@ -1,12 +1,12 @@
 //! Waiting claims.
 
 use super::Sessions;
+use crate::base::collections::circular_list::{self, RingLinks};
+use crate::base::collections::hash_index::HashIndex;
+use crate::base::collections::named_table::NamedTable;
+use crate::base::collections::record_table::Ref;
 use crate::base::hash::hash64;
 use crate::base::ids::TicketId;
-use crate::collections::circular_list::{self, RingLinks};
-use crate::collections::hash_index::HashIndex;
-use crate::collections::named_table::NamedTable;
-use crate::collections::record_table::Ref;
 use crate::machine::delivery::waiter_presence::WaiterPresence;
 use crate::machine::integrity::audit::{AuditResult, Violation, ensure};
 use crate::machine::store::records::{Grant, Requester, Session, Ticket};

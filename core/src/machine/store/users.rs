@@ -1,9 +1,9 @@
 //! The users that hold locks or wait for them, and how many.
 
+use crate::base::collections::hash_index::NameHasher;
+use crate::base::collections::named_table::NamedTable;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::ZoneId;
-use crate::collections::hash_index::NameHasher;
-use crate::collections::named_table::NamedTable;
-use crate::collections::record_table::Ref;
 use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::store::records::User;
 use alloc::vec::Vec;

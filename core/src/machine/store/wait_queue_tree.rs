@@ -6,8 +6,8 @@
 //! (Treaps: Seidel and Aragon, Randomized search trees, Algorithmica 16, 1996.)
 
 use super::records::QueueEntry;
+use crate::base::collections::record_table::{Ref, Table};
 use crate::base::hash::hash64;
-use crate::collections::record_table::{Ref, Table};
 
 type EntryTable = Table<QueueEntry>;
 type EntryRef = Ref<QueueEntry>;

@@ -2,8 +2,8 @@
 
 use super::zone_quota_usage::ZoneCounts;
 use super::{Grants, Locks, Tickets};
+use crate::base::collections::record_table::{Ref, Table};
 use crate::base::ids::ZoneId;
-use crate::collections::record_table::{Ref, Table};
 use crate::machine::integrity::audit::{AuditResult, Violation, ensure};
 use crate::machine::limit::counter_limit_hash;
 use crate::machine::lock::grant::ClaimedLock;

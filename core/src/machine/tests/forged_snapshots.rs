@@ -5,7 +5,7 @@
 use super::snapshots::WrittenSnapshot;
 use super::workload::{Workload, entries, limits};
 use super::*;
-use crate::collections::record_table::Table;
+use crate::base::collections::record_table::Table;
 use crate::machine::store::TableRecord;
 use crate::machine::store::records::{
     self, Expiry, Grant, GrantState, Hold, KeyedRequest, QueueEntry, Session, SessionEnding, Ticket,

@@ -1,8 +1,8 @@
 //! Records how grants end and how long they were held, for metrics. This is not part of the agreed
 //! state.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::ZoneId;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::Grant;
 use crate::protocol::lock_event::LockEventKind;

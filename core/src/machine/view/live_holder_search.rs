@@ -1,9 +1,9 @@
 //! Finds the live holders of a shared lock, in slices. When many holders expire at once, their records
 //! stay until later entries have room (rule 42).
 
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Fence, ZoneId};
 use crate::base::limits::HOLDERS_SHOWN_MAX;
-use crate::collections::record_table::Ref;
 use crate::machine::store::records::{Grant, Hold, Lock};
 use crate::machine::{Machine, ReadBudget};
 use alloc::collections::BTreeMap;

@@ -5,13 +5,13 @@
 //! only exception, below the fourth level, is the name of an operator who ended a session before the
 //! snapshot that one of them began with. A [`EventId`] means the same on all servers.
 
+use crate::base::collections::record_table::Ref;
+use crate::base::collections::record_visit_counter::VisitCounter;
 use crate::base::ids::{Slot, ZoneId};
 use crate::base::limits::{
     CLAIM_KEYS_MAX, HISTORY_BYTES_MAX, HISTORY_PAGE_BYTES, PACE_GRANTS, REASON_BYTES_MAX,
 };
 use crate::base::time::ClusterTime;
-use crate::collections::record_table::Ref;
-use crate::collections::record_visit_counter::VisitCounter;
 use crate::machine::Machine;
 use crate::machine::store::records::{Grant, Lock, Ticket};
 use crate::machine::view::history::explanation::Explanation;

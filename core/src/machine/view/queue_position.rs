@@ -1,10 +1,10 @@
 //! The positions of waiting claims.
 
 use super::WaiterView;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{TicketId, ZoneId};
 use crate::base::limits::{AHEAD_SHOWN_MAX, PACE_EVENTS_MAX};
 use crate::base::time::ClusterTime;
-use crate::collections::record_table::Ref;
 use crate::machine::store::records::{QueueEntry, Ticket};
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::tags::Tags;

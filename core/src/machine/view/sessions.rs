@@ -1,10 +1,10 @@
 //! Lists sessions and what they hold: for people, and for a client that resumes its session.
 
 use super::WaiterView;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Fence, RequestSeq, SessionId, TicketId, ZoneId};
 use crate::base::limits::SESSION_SHOWN_MAX;
 use crate::base::time::ClusterTime;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::lock::grant::millis_rounded_down;
 use crate::machine::store::records::{Grant, Session};

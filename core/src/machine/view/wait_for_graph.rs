@@ -4,10 +4,10 @@
 //! answers could show a cycle that never existed.
 
 use super::sessions::WaitingView;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::{SessionId, TicketId, ZoneId};
 use crate::base::limits::{BLOCKERS_SHOWN_MAX, BLOCKERS_SOUGHT_MAX};
 use crate::base::time::ClusterTime;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::lock::grant::ClaimedLock;
 use crate::machine::store::records::{QueueEntry, Ticket};

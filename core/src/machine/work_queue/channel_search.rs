@@ -12,11 +12,11 @@
 //! have joined that.
 
 use super::Item;
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::hash::{hash64, hash64_seeded};
 use crate::base::ids::ZoneId;
 use crate::base::limits::{SEARCH_STEPS_MAX, WORKER_KINDS_MAX};
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::execute::indirect_claims::ResolvedLocks;
 use crate::machine::store::records::{Grant, Lock};

@@ -1,9 +1,9 @@
 //! The search for a channel by the rules of the second level. It passes all ready channels that the worker
 //! does not accept or that a limit stops, and is counted when it is over.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::hash::hash64_seeded;
 use crate::base::ids::ZoneId;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::execute::indirect_claims::ResolvedLocks;
 use crate::machine::store::records::Lock;

@@ -1,7 +1,7 @@
 //! How much the searches for channels may do in one entry, and the claims that wait for the next one.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::ZoneId;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::{Ticket, WaitQueue};
 use crate::machine::store::wait_queue_order::QueueKey;

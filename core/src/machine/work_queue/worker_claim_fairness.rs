@@ -3,8 +3,8 @@
 //! an unfinished search is decided in a later entry.
 
 use super::channel_search::SearchUnfinished;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::ZoneId;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::execute::indirect_claims::ResolvedLocks;
 use crate::machine::store::records::Lock;

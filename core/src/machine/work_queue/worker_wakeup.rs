@@ -4,10 +4,10 @@
 //! stops the whole queue. So a permit concerns workers only if channels wait at its counter.
 
 use super::{Item, ItemState};
+use crate::base::collections::record_table::Ref;
 use crate::base::hash::hash64;
 use crate::base::ids::ZoneId;
 use crate::base::lock_name_pairs::RawPair;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::store::records::Lock;

@@ -1,7 +1,7 @@
 //! What a host needs to share a round among requests.
 
 use super::{ClientRequest, Request};
-use crate::collections::fair_queue::Lane;
+use crate::base::collections::fair_queue::Lane;
 
 /// Checking a signature takes as long as this many plain requests.
 const SIGNATURE_COST: usize = 16;

@@ -5,8 +5,8 @@
 //! only lasts longer.
 
 use super::{AbandonedTicket, PendingCommands};
+use crate::base::collections::fair_queue::{FairQueue, Lane};
 use crate::base::ids::{SessionId, ZoneId};
-use crate::collections::fair_queue::{FairQueue, Lane};
 use crate::node::Node;
 use crate::node::pending_commands::restart_cleanup::OPEN_MAX;
 use crate::protocol::command::Operation;

@@ -1,8 +1,8 @@
 //! How much of this server's queues each lane occupies, so that a flood fills only its own part.
 
 use super::ReplyTo;
+use crate::base::collections::fair_queue::{Lane, LaneCounts, has_capacity};
 use crate::base::ids::ZoneId;
-use crate::collections::fair_queue::{Lane, LaneCounts, has_capacity};
 use crate::node::QueueLimits;
 use crate::protocol::command::Operation;
 

@@ -1,9 +1,9 @@
 //! A command that waits for its answer from the log, and its caller.
 
+use crate::base::collections::fair_queue::Lane;
 use crate::base::ids::{Tag, TraceId, ZoneId};
 use crate::base::limits::FORWARD_RETRY;
 use crate::base::time::{ClusterTime, HostTime};
-use crate::collections::fair_queue::Lane;
 use crate::config::Identity;
 use crate::node::admission::stale_requests::Deadline;
 use crate::node::input::Request;

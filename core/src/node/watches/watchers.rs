@@ -3,10 +3,10 @@
 //! A watcher is *idle* while nothing may have happened to it. Otherwise it is *due* for a check, or
 //! its search for events is in the backlog of queries.
 
+use crate::base::collections::visit_counting_map::CountedMap;
 use crate::base::hash::hash64;
 use crate::base::ids::{Tag, ZoneId};
 use crate::base::time::HostTime;
-use crate::collections::visit_counting_map::CountedMap;
 use crate::config::Identity;
 use crate::node::input::WatchTarget;
 use crate::query::{EventId, EventQuery, Scope};

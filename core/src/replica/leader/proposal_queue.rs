@@ -1,10 +1,10 @@
 //! The queue of commands that wait at the leader for a slot, without duplicates.
 
+use crate::base::collections::fair_queue::{FairQueue, Lane, has_capacity};
+use crate::base::collections::sequence_map::SequenceMap;
 use crate::base::hash::hash64;
 use crate::base::ids::{NodeId, TraceId};
 use crate::base::limits::ENTRY_COST_MAX;
-use crate::collections::fair_queue::{FairQueue, Lane, has_capacity};
-use crate::collections::sequence_map::SequenceMap;
 use crate::entry::EntryBuilder;
 use crate::replica::message::Proposal;
 use alloc::collections::{BTreeMap, BTreeSet};

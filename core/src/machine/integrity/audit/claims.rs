@@ -1,9 +1,9 @@
 //! Invariants of claims: grants, waiting claims, and the locks that they share.
 
 use super::{AuditResult, ensure};
+use crate::base::collections::record_table::Ref;
 use crate::base::limits::{CLAIM_KEYS_MAX, CLAIM_LIMITS_MAX};
 use crate::base::time::ClusterTime;
-use crate::collections::record_table::Ref;
 use crate::machine::store::TableRecord;
 use crate::machine::store::holders_by_mode::{ConversionCounts, HolderCounts, PackedMode};
 use crate::machine::store::records::{

@@ -1,7 +1,7 @@
 //! What holds of users.
 
 use super::{AuditResult, ensure};
-use crate::collections::record_table::Ref;
+use crate::base::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::User;
 

@@ -7,9 +7,9 @@
 
 use super::ready_channels::ReadyChannels;
 use super::{Items, WorkQueue};
+use crate::base::collections::record_table::Ref;
 use crate::base::hash::hash64;
 use crate::base::ids::ZoneId;
-use crate::collections::record_table::Ref;
 use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::limit::{counter_limit_hash, limit_name_hash};
 use crate::machine::store::wait_queue_order::QueueKey;

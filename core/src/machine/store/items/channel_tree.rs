@@ -4,8 +4,8 @@
 //! and Aragon, Randomized search trees, Algorithmica 16, 1996.)
 
 use super::worker_eligibility::{WorkerKindId, WorkerVerdicts};
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::ItemId;
-use crate::collections::record_table::Ref;
 use crate::machine::work_queue::Item;
 use alloc::boxed::Box;
 use alloc::vec::Vec;

@@ -3,8 +3,8 @@
 use super::SearchMarks;
 use super::channel_tree::{ChannelRank, ChannelTree};
 use super::worker_eligibility::WorkerKindId;
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::ItemId;
-use crate::collections::record_table::Ref;
 use crate::machine::work_queue::Item;
 use crate::protocol::worker_request::ChannelOrder;
 use core::ops::Bound;

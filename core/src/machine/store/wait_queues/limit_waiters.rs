@@ -1,7 +1,7 @@
 //! The claims that wait at the counters of each limit and of its overrides, in the order of their turns.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::ids::ZoneId;
-use crate::collections::record_table::Ref;
 use crate::machine::store::records::QueueEntry;
 use crate::machine::store::wait_queue_order::QueueKey;
 use alloc::collections::{BTreeMap, BTreeSet};

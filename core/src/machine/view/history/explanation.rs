@@ -1,8 +1,8 @@
 //! Why a wait or a grant ended, and who ended it.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::limits::REASON_BYTES_MAX;
-use crate::collections::record_table::Ref;
 use crate::machine::Machine;
 use crate::machine::lock::grant::millis_rounded_down;
 use crate::machine::store::records::{

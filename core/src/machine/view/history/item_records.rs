@@ -1,6 +1,6 @@
 //! Records what happens to the items of work queues.
 
-use crate::collections::record_table::Ref;
+use crate::base::collections::record_table::Ref;
 use crate::machine::store::records::Grant;
 use crate::machine::work_queue::{FailureReport, Item, ItemState};
 use crate::machine::{Machine, len_to_u64};

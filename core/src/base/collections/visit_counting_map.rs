@@ -1,6 +1,6 @@
 //! A map whose loops count towards the work of the node.
 
-use crate::collections::record_visit_counter::VisitCounter;
+use crate::base::collections::record_visit_counter::VisitCounter;
 use alloc::collections::BTreeMap;
 use core::ops::{Deref, DerefMut};
 

@@ -9,7 +9,7 @@
 //! copy is first saved in a side table (rule 37). Pages are never moved, so a growing table never
 //! delays the event loop.
 
-use crate::collections::record_visit_counter::VisitCounter;
+use crate::base::collections::record_visit_counter::VisitCounter;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::fmt;

@@ -3,7 +3,7 @@
 //! Most are removed soon and in order, which makes a B-tree move its values again and again. So the
 //! latest numbers are kept in a ring, and only those that stay for long in a B-tree.
 
-use crate::collections::record_visit_counter::VisitCounter;
+use crate::base::collections::record_visit_counter::VisitCounter;
 use alloc::collections::{BTreeMap, VecDeque};
 
 /// The longest ring. It bounds the work of one call.
