@@ -29,9 +29,10 @@ mod shared;
 pub use change::{AppliedChange, Change, ChangeConflict, Invite, Refused};
 pub use codec::FormError;
 pub use groups::{
-    ConfigAt, CopyStep, Directory, Founder, FounderStep, GroupChange, GroupInvite, GroupStage,
-    GroupStatus, HOME_NAME, HomeRestore, HomeRestoreError, MoveOutcome, MovePlan, MoveStage,
-    MoveStep, ServerChange, ServerGroup, SnapshotOffer, ZoneMove, ZoneOwner,
+    ConfigAt, CopyStep, Directory, DirectoryExtension, Founder, FounderStep, GroupChange,
+    GroupInvite, GroupStage, GroupStanding, GroupStatus, HOME_NAME, HomeRestore, HomeRestoreError,
+    MoveOutcome, MovePlan, MoveStage, MoveStep, ServerChange, ServerGroup, SnapshotOffer,
+    StoredCopy, ZoneMove, ZoneOwner,
 };
 pub(crate) use member_admission::AdmissionRules;
 pub use member_admission::UsedInvite;

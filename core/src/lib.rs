@@ -18,6 +18,7 @@
 //! | [`node`]        | one server, which combines the modules above           | bytes, files, sockets |
 //! | [`wal`]         | the log's bytes: records, seals, segments, recovery    | files                 |
 //! | [`wire`]        | the protocols between servers and with clients         | sockets               |
+//! | [`groups`]      | what servers ask of other groups, and when             | sockets, files        |
 //! | [`client`]      | the client's side: session, retries, lease validity    | sockets               |
 #![no_std]
 #![deny(
@@ -49,6 +50,7 @@ pub mod base;
 pub mod client;
 pub mod config;
 pub mod entry;
+pub mod groups;
 pub mod machine;
 pub mod node;
 pub mod protocol;

@@ -62,6 +62,7 @@ pub use storage::disk_reads::CatchUpBudget;
 use storage::disk_reads::DiskReads;
 use storage::output_barrier::Outbox;
 use storage::snapshots::{RestoredSnapshot, Snapshots};
+use storage::zone_extracts::PendingExtract;
 use time_of_day::TimeOfDayLog;
 use watches::Watches;
 use work_counter::WorkCounter;
@@ -83,6 +84,7 @@ pub struct Node {
     disk_reads: DiskReads,
     snapshots: Snapshots,
     backups: PendingBackups,
+    extract: Option<PendingExtract>,
     readiness: PeerReports,
     digests: StateDigests,
     watches: Watches,
@@ -273,6 +275,7 @@ impl Node {
             disk_reads: DiskReads::new(CatchUpBudget::default(), decided, now),
             snapshots,
             backups: PendingBackups::default(),
+            extract: None,
             readiness: PeerReports::new(decided),
             digests: StateDigests::default(),
             watches: Watches::default(),
@@ -344,6 +347,7 @@ impl Node {
             self.reads.wake_at(),
             self.disk_reads.wake_at(),
             self.snapshots.wake_at(),
+            self.extract_wake_at(),
             self.digests.wake_at(),
             self.watches.wake_at(),
             self.dismissal_wake_at(),
@@ -519,6 +523,7 @@ impl Node {
             self.run_effects_and_apply();
         }
         self.produce_snapshot_slice();
+        self.produce_extract_slice();
     }
 
     /// Performs the effects that the replica requested and applies decided entries, until nothing

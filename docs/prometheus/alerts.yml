@@ -91,6 +91,12 @@ groups:
         annotations:
           summary: "An API key of {{ $labels.job }} expires soon"
           description: "`tenure doctor` names the user, and the command that makes a new key."
+      - alert: TenureGroupLags
+        expr: max by (job, group) (tenure_group_lag_seconds) > 60
+        labels: {severity: page}
+        annotations:
+          summary: "Group {{ $labels.group }} gets no changes of users and zones"
+          description: "Removed API keys still work there. `tenure group ls` names the cause."
       - alert: TenureWrongProofs
         expr: sum by (job) (increase(tenure_wrong_proofs_total[10m])) > 20
         labels: {severity: ticket}

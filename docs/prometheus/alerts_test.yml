@@ -71,6 +71,7 @@ tests:
       - {series: 'tenure_log_applied_slot{job="tenure", instance="a"}', values: '200000x80'}
       - {series: 'tenure_log_applied_slot{job="tenure", instance="b"}', values: '50000x80'}
       - {series: 'tenure_wrong_proofs_total{job="tenure", instance="a"}', values: '0+10x80'}
+      - {series: 'tenure_group_lag_seconds{job="tenure", instance="a", group="perth"}', values: '0+15x80'}
       - {series: 'tenure_certificate_end_seconds{job="tenure", instance="a"}', values: '86400x80'}
       - {series: 'tenure_certificate_end_seconds{job="tenure", instance="b"}', values: '0x80'}
       - {series: 'tenure_api_key_end_seconds{job="tenure", instance="a"}', values: '2500000x80'}
@@ -92,6 +93,7 @@ tests:
           - {labels: '{alertname="TenureElections", severity="ticket"}', value: 1}
           - {labels: '{alertname="TenureBehind", instance="b", severity="ticket"}', value: 1}
           - {labels: '{alertname="TenureSlowDisk", instance="a", severity="ticket"}', value: 1}
+          - {labels: '{alertname="TenureGroupLags", severity="page"}', value: 1}
           - {labels: '{alertname="TenureWrongProofs", severity="ticket"}', value: 1}
           - {labels: '{alertname="TenureCertificateEnds", instance="a", severity="ticket"}', value: 1}
           - {labels: '{alertname="TenureApiKeyEnds", severity="ticket"}', value: 1}

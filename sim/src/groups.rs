@@ -1,16 +1,18 @@
 //! Several groups of real nodes, between which operators move zones while clients use them.
 //!
-//! What the adapters do between groups is written as tasks here: they call the same functions of the core,
-//! over a network that loses and delays their requests. Disks are simpler than in [`crate::world`], which
+//! Each server runs the procedures of `tenure_core::groups`, as a real one does, over a network that delays
+//! and repeats their requests. Disks are simpler than in [`crate::world`], which
 //! covers what happens within one group.
 
 mod checks;
 mod clients;
 mod founder;
-mod home_sync;
+mod host;
+mod late_reports;
 mod memory_disk;
 mod move_progress;
 mod nemesis;
+mod old_servers;
 mod operator;
 mod replacement;
 mod restores;
@@ -28,7 +30,7 @@ use checks::Checks;
 use move_progress::MoveProgress;
 use servers::Server;
 use std::collections::{BTreeMap, BTreeSet};
-use tasks::{Calls, Event, Simulation, Spawned};
+use tasks::{Calls, Event, Process, Simulation, Spawned};
 use tenure_core::base::ids::{ClusterId, NodeId, ZoneId};
 use tenure_core::machine;
 use tenure_core::node::NodeLimits;
@@ -39,8 +41,8 @@ const FAULTS_END: Nanos = 14 * SECOND;
 const LOAD_END: Nanos = FAULTS_END + 2 * SECOND;
 /// A run ends when all clients and operators are done, and fails if they are not by then.
 const RUN_END: Nanos = FAULTS_END + 45 * SECOND;
-/// The zones besides `default`.
-const ZONES: [ZoneId; 3] = [ZoneId::new(1), ZoneId::new(2), ZoneId::new(3)];
+/// The zones, with `default` first.
+const ZONES: [ZoneId; 3] = [ZoneId::new(0), ZoneId::new(1), ZoneId::new(2)];
 
 /// All that the tasks share.
 struct GroupWorld {
@@ -50,6 +52,12 @@ struct GroupWorld {
     event_count: u64,
     calls: Calls,
     spawned: Vec<Spawned>,
+    /// The processes whose nodes have started, and whose procedures have not. `None` in a run without those.
+    booted: Option<Vec<Process>>,
+    /// Until then, the servers report the level before the latest one.
+    upgrade_at: Nanos,
+    /// How far the date has jumped ahead.
+    date_offset: Nanos,
     /// The address of a server is its index.
     servers: Vec<Server>,
     members: BTreeMap<(ClusterId, NodeId), usize>,
@@ -87,6 +95,12 @@ impl GroupWorld {
             event_count: 0,
             calls: Calls::default(),
             spawned: Vec::new(),
+            booted: None,
+            upgrade_at: match rand.chance(250_000) {
+                true => rand.range(0, LOAD_END),
+                false => 0,
+            },
+            date_offset: 0,
             servers: Vec::new(),
             members: BTreeMap::new(),
             home: ClusterId([1; 16]),
@@ -120,10 +134,10 @@ impl GroupWorld {
 /// Runs one seed, until all is done or the first violation.
 pub fn run(seed: u64, trace: Trace) -> Outcome {
     let sim = Simulation::new(GroupWorld::new(seed, trace));
+    sim.world().booted = Some(Vec::new());
     sim.world().found_home();
     sim.spawn(nemesis::inject_faults(sim.clone()));
     sim.spawn(nemesis::aim_at_moves(sim.clone()));
-    sim.spawn(home_sync::begin_moves(sim.clone()));
     sim.spawn_awaited(run_until_settled(sim.clone()));
     if Rand::stream(seed, "claims at pauses").chance(500_000) {
         sim.spawn(clients::claim_at_pauses(sim.clone()));
@@ -134,7 +148,6 @@ pub fn run(seed: u64, trace: Trace) -> Outcome {
         let property = "after healing, all moves, restores and requests end";
         let reason = world.unsettled_reason().unwrap_or_default();
         world.errors.check(is_done, property, || reason);
-        world.check_final_items();
     }
     world.marks.hit_if(is_done, Mark::FullyHealed);
     Outcome {
@@ -152,6 +165,10 @@ async fn run_until_settled(sim: Simulation) {
     operator::create_zones(&sim).await;
     ZONES.iter().for_each(|it| clients::spawn_all(&sim, *it));
     sim.spawn_awaited(operator::add_groups(sim.clone()));
+    sim.spawn(operator::change_zones(sim.clone()));
+    if sim.chance(300_000) {
+        sim.spawn(operator::cancel_moves(sim.clone()));
+    }
     if sim.chance(300_000) {
         sim.spawn_awaited(operator::compete(sim.clone()));
     }
@@ -173,4 +190,6 @@ async fn run_until_settled(sim: Simulation) {
     {
         sim.sleep(100 * MS).await;
     }
+    sim.world().check_final_items();
+    old_servers::bring_back_one_group(&sim).await;
 }

@@ -18,10 +18,12 @@ use tenure_tests::native::{self, Native};
 use tenure_tests::process::Process;
 use tenure_tests::release::{Release, USERS_LEVEL};
 
+mod default_zone;
 mod faults;
 mod features;
 mod forwarded_headers;
 mod forwarding;
+mod links;
 mod machines;
 mod moves;
 mod restores;

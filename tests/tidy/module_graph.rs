@@ -20,7 +20,7 @@ const CORE: Layers = Layers {
     folder: "core/src",
     order: &[
         "base", "config", "entry", "replica", "protocol", "machine", "query", "node", "wal",
-        "wire", "client",
+        "wire", "groups", "client",
     ],
     independent: &[
         ("protocol", "replica"),

@@ -71,7 +71,7 @@ test("the cluster's page shows a new group, and a move that runs and is aborted"
   }
   await until(async () => (await listGroups()).last_move.state === "aborted");
   await refresh();
-  await page.getByText("The move of shop to group perth was aborted, and changed nothing: the copy took too long").waitFor();
+  await page.getByText("The move of shop to group perth was aborted: the copy took too long").waitFor();
 });
 
 test("events, locks and history go on after a move", async () => {

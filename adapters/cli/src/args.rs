@@ -10,6 +10,7 @@ use std::time::Duration;
 use tenure_client::{Key, Order, Selector, Tags};
 use tenure_core::base::limits::TTL_MS_MAX;
 use tenure_core::base::value_parsers::trim_pasted_value;
+use tenure_server::typed_time::TypedTime;
 
 pub(crate) use error_hints::add_hint;
 #[cfg(test)]
@@ -314,7 +315,13 @@ pub(crate) enum ConfigCommand {
     /// Change settings of the cluster: members_min, leader_location, rights, history_age or history_size.
     Set(ConfigEditArgs),
     /// List the last changes and their authors, the newest first.
-    History(ServiceOutputArgs),
+    History {
+        /// List all changes from this time on instead, such as 30d or 2026-12-01, the oldest first.
+        #[arg(long, value_name = "TIME", value_parser = time::parse_period_start)]
+        from: Option<TypedTime>,
+        #[command(flatten)]
+        view: ServiceOutputArgs,
+    },
 }
 
 /// The subcommands of `member`.

@@ -1,5 +1,6 @@
 //! How the commands reach the cluster: credentials, probes of endpoints, and HTTP requests.
 
+pub(crate) mod all_zones;
 pub(crate) mod cluster_status;
 pub(crate) mod credentials;
 pub(crate) mod http;

@@ -92,6 +92,9 @@ pub enum HostError {
          empty the data directory, and join the restored cluster"
     )]
     Superseded(ClusterId),
+    /// Another group knows that this server's group no longer counts.
+    #[error("stopped, because {0}: empty the data directory before you use this machine again")]
+    GroupSuperseded(tenure_core::groups::Superseded),
     /// The disk failed.
     #[error("stopped, because the log can't be {action}: {error}")]
     Disk {

@@ -368,6 +368,7 @@ const fn refusal_code(reply: &Reply) -> Option<Code> {
         | Reply::Queues { .. }
         | Reply::Servers { .. }
         | Reply::Snapshot { .. }
+        | Reply::Extract(_)
         | Reply::Me { .. } => None,
     }
 }

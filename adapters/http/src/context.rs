@@ -1,5 +1,6 @@
 //! What the handlers share: the state of this server, and the context of each request.
 
+use crate::client::groups::GroupNetwork;
 use crate::client::percent_encode;
 use crate::metrics::HttpMetrics;
 use crate::request::authentication::ClientCertificate;
@@ -27,7 +28,6 @@ use std::net::IpAddr;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tenure_core::base::ids::{Slot, SnapshotId, TraceId, ZoneId};
 use tenure_core::base::time::HostTime;
@@ -65,8 +65,6 @@ const NO_ZONE: ZoneId = ZoneId::new(u32::MAX);
 
 /// The state of this server, which all requests share.
 pub(crate) struct AppState {
-    /// Whether a task makes the snapshot for a move of zones.
-    pub(crate) is_offering_snapshot: AtomicBool,
     pub(crate) gateway: Arc<Gateway>,
     pub(crate) config: PublishedConfig,
     /// The first configuration of the cluster, for servers that join.
@@ -75,6 +73,8 @@ pub(crate) struct AppState {
     pub(crate) peer: String,
     /// Connects to other servers.
     pub(crate) dialer: Dialer,
+    /// Connects to other groups for this server itself.
+    pub(crate) groups: GroupNetwork,
     /// Connects to other groups for clients.
     pub(crate) group_dialer: GroupDialer,
     /// The data that is derived from the token key.

@@ -1,8 +1,8 @@
 //! The HTTP listener, and the limits of its connections.
 
 use crate::api::router::Router;
+use crate::client::groups::GroupNetwork;
 use crate::context::{AppState, SnapshotPath, WAIT_MARGIN};
-use crate::handlers::groups::sync::{follow_moves, keep_groups_in_sync};
 use crate::handlers::health::readiness_monitor::{self, OnReadiness};
 use crate::metrics::HttpMetrics;
 use crate::request::trace_id::TraceIdGenerator;
@@ -29,15 +29,15 @@ use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
+use tenure_core::groups::{self, Superseded};
 use tenure_history::History;
 use tenure_host::metrics::{ConnectionRefusal, RefusedConnections};
 use tenure_host::{GroupDialer, NodeSender, PublishedConfig, Stopped};
 use tenure_rt::backlog::Backlog;
 use tenure_rt::connection_limit::{ConnectionLimit, ConnectionPermit};
 use tenure_rt::net::{Dialer, HandshakeOutcome, Incoming, Listener, Stream, is_local};
-use tenure_rt::sync::watch;
+use tenure_rt::sync::{oneshot, watch};
 use tenure_rt::tls::OperatorCerts;
 use tenure_rt::{clock, select, spawn};
 
@@ -112,6 +112,8 @@ pub struct HttpServerConfig {
     pub history: Option<History>,
     /// Gets the result of `/readyz` several times a second.
     pub on_readiness: Option<OnReadiness>,
+    /// Gets the reason if this server's group was replaced or forgotten. The server must then stop.
+    pub on_superseded: oneshot::Sender<Superseded>,
 }
 
 /// Serves HTTP at `listener` until the node stops, and then until the waiting clients have their
@@ -130,12 +132,12 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
     // Otherwise the listener would keep the host's inbox open.
     drop(sender);
     let state = Arc::new(AppState {
-        is_offering_snapshot: AtomicBool::default(),
         gateway,
         config: served.config,
         genesis: served.genesis,
         peer: served.peer,
         group_dialer: GroupDialer::new(served.dialer.clone(), &limit),
+        groups: GroupNetwork::new(served.dialer.clone(), |status| tracing::warn!("{status}")),
         dialer: served.dialer,
         keyring: served.keyring,
         operator_certs: served.operator_certs,
@@ -157,14 +159,17 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
             report,
         )));
     }
-    drop(spawn(follow_moves(Arc::clone(&state))));
-    drop(spawn(keep_groups_in_sync(Arc::clone(&state))));
+    let links = spawn(run_group_links(Arc::clone(&state), served.on_superseded));
     select! { biased;
-        _ = node_ends => {}
+        _ = node_ends => links.abort(),
         never = accept_connections(&listener, state, &limit, &refused) => match never {},
     }
     clock::sleep(LINGER_PAUSE).await;
     Ok(())
+}
+
+async fn run_group_links(state: Arc<AppState>, on_superseded: oneshot::Sender<Superseded>) {
+    drop(on_superseded.send(groups::run(&*state).await));
 }
 
 async fn accept_connections(

@@ -5,23 +5,29 @@
 //! `--dev` must say it.
 
 use crate::console::progress;
+use crate::data_dir::moved_copy_file::MovedCopy;
 use crate::data_dir::{
     bootstrap_file, members_file, moved_copy_file, peers_file, require_keys_file,
 };
 use crate::join::{self, JoinError, JoinResponse};
+use crate::security::ServerTls;
 use crate::server::StartError;
 use crate::settings::{ClusterSource, Join, Settings, TokenKeyLocation};
 use crate::token_key::{self, TokenKeyError};
+use moved_zones::FounderFiles;
+use std::convert::Infallible;
 use std::io;
 use std::path::Path;
 use std::time::Duration;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{ClusterId, Incarnation, NodeId};
 use tenure_core::config::bootstrap::Bootstrap;
-use tenure_core::config::{Config, Member, SharedConfig};
+use tenure_core::config::{Config, Member, SharedConfig, StoredCopy};
+use tenure_core::groups::{self, FounderOutcome, FounderStart, Network as _};
 use tenure_core::machine::Machine;
 use tenure_core::node::Secrets;
 use tenure_disk::{DirectoryLock, DirectoryOwner, Disk, DiskOptions};
+use tenure_http::client::groups::GroupNetwork;
 use tenure_rt::net::{Dialer, Listener};
 use tenure_rt::sync::watch;
 use tenure_rt::{clock, select};
@@ -29,7 +35,7 @@ use tenure_tcp::native_server;
 
 pub use cluster_mismatch::OtherClusterError;
 pub(crate) use cluster_mismatch::{
-    check_not_superseded, poll_for_successor_cluster, write_superseded_marker,
+    check_group_standing, check_not_superseded, poll_for_successor_cluster, write_superseded_marker,
 };
 
 mod cluster_mismatch;
@@ -39,7 +45,7 @@ mod restore;
 /// The number of a server that founds a cluster alone.
 const FOUNDER: NodeId = NodeId::new(1);
 
-/// How often the founder of a group asks whether that has a zone.
+/// How often a server that waits reads the token key, and how long it pauses before it joins again.
 const FOUNDER_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Where peers and clients connect while a server founds a cluster.
@@ -81,34 +87,100 @@ enum FirstZones {
     Created(Box<JoinResponse>),
 }
 
+/// Shows a state in the health checks, and logs it once.
+fn status_reporter(wait_reason: &watch::Sender<String>, log: fn(&str)) -> impl Fn(String) + use<> {
+    let wait_reason = wait_reason.clone();
+    move |status| {
+        if *wait_reason.borrow() != status {
+            log(&status);
+            wait_reason.send_replace(status);
+        }
+    }
+}
+
+fn founder_network(lobby: &BootstrapListeners<'_>) -> GroupNetwork {
+    let report = status_reporter(lobby.wait_reason, |status| tracing::info!("{status}"));
+    GroupNetwork::new(lobby.dialer.clone(), report)
+}
+
+/// Takes new certificates when the token key is rotated, for a server that waits for its first start.
+pub(crate) async fn follow_token_key(
+    settings: &Settings,
+    security: Option<&ServerTls>,
+) -> Infallible {
+    let mut known = None;
+    loop {
+        clock::sleep(FOUNDER_POLL_INTERVAL).await;
+        if let (Some(security), Ok(secrets)) = (security, token_key::load(&settings.token_key))
+            && known.as_ref() != Some(&secrets)
+        {
+            if let Err(error) = security.replace_secrets(&secrets) {
+                tracing::warn!(%error, "the new token key gives no certificate");
+            }
+            known = Some(secrets);
+        }
+    }
+}
+
+/// Waits for the outcome of the move whose copy is in the data directory. Returns the owner of that after a
+/// commit.
+async fn resume_move(
+    settings: &Settings,
+    copy: MovedCopy,
+    lobby: &BootstrapListeners<'_>,
+) -> Result<Option<DirectoryOwner>, StartError> {
+    let network = founder_network(lobby);
+    let files = FounderFiles::new(&settings.data, &network, &copy.shared, copy.node);
+    let start = FounderStart {
+        known: copy.shared.clone(),
+        node: copy.node,
+        copy: StoredCopy::new(&copy.shared, copy.hash),
+        join: match &settings.origin {
+            ClusterSource::Join(how) => how.addresses.clone(),
+            _ => Vec::new(),
+        },
+    };
+    match groups::wait_for_zones(&network, &files, start).await {
+        FounderOutcome::Start => files.start_from_copy().map(Some),
+        FounderOutcome::JoinAgain(_) => Ok(None),
+    }
+}
+
 /// Waits until the group that this server has `joined` has zones.
 async fn wait_for_first_zones(
-    (settings, how): (&Settings, &Join),
+    settings: &Settings,
+    mut how: Join,
     mut joined: JoinResponse,
-    wait_reason: &watch::Sender<String>,
+    lobby: &BootstrapListeners<'_>,
 ) -> Result<FirstZones, StartError> {
-    let name = joined.founded_group().unwrap_or_default();
-    let idle = format!(
-        "this server has joined group {name}, which starts with its first zone: run `tenure group move ZONE --to {name}` or `tenure zone ZONE group={name}` when all its servers have joined"
-    );
+    let network = founder_network(lobby);
     while joined.waits {
-        if std::mem::take(&mut joined.receives) {
-            match moved_zones::receive_zones(settings, Some(&joined), wait_reason).await? {
-                Some(owner) => return Ok(FirstZones::Moved(owner)),
-                None => drop(wait_reason.send_replace(String::new())),
-            }
+        let files = FounderFiles::new(&settings.data, &network, &joined.genesis, joined.node);
+        let start = FounderStart {
+            known: joined.genesis.clone(),
+            node: joined.node,
+            copy: None,
+            join: how.addresses.clone(),
+        };
+        match groups::wait_for_zones(&network, &files, start).await {
+            FounderOutcome::Start => return files.start_from_copy().map(FirstZones::Moved),
+            FounderOutcome::JoinAgain(Some(first)) => how.addresses.sort_by_key(|it| *it != first),
+            FounderOutcome::JoinAgain(None) => clock::sleep(FOUNDER_POLL_INTERVAL).await,
         }
-        if wait_reason.borrow().is_empty() {
-            tracing::info!("{idle}");
-            wait_reason.send_replace(idle.clone());
-        }
-        clock::sleep(FOUNDER_POLL_INTERVAL).await;
         // The key may be rotated meanwhile.
         let secrets = token_key::load(&settings.token_key)?;
-        match join::join(how, &settings.member, Some(&secrets), settings.require_keys).await {
+        match join::join(
+            &how,
+            &settings.member,
+            Some(&secrets),
+            settings.require_keys,
+        )
+        .await
+        {
             Err(JoinError::NoAnswer(_)) => {}
             Err(error @ JoinError::OtherKey(_)) => {
-                drop(wait_reason.send_replace(error.to_string()))
+                network.report(error.to_string());
+                clock::sleep(FOUNDER_POLL_INTERVAL).await;
             }
             answer => joined = answer?,
         }
@@ -152,14 +224,14 @@ pub(crate) async fn determine_data_dir_owner(
     if let Some(owner) = Disk::read_owner(dir)? {
         return check_data_dir_owner(settings, owner, &lobby.dialer).await;
     }
-    if moved_copy_file::exists(dir) {
+    if let Some(copy) = moved_copy_file::load(dir)? {
         if !matches!(
             settings.origin,
             ClusterSource::Join(_) | ClusterSource::FromDataDir
         ) {
             return Err(StartError::NotEmpty(dir.clone()));
         }
-        let outcome = moved_zones::receive_zones(settings, None, lobby.wait_reason);
+        let outcome = resume_move(settings, copy, &lobby);
         if let Some(owner) = lobby.turn_clients_away_during(outcome).await? {
             return Ok(owner);
         }
@@ -198,7 +270,7 @@ pub(crate) async fn determine_data_dir_owner(
             let (joined, incarnation) = match joins {
                 true => (joined, random_incarnation()?),
                 false => {
-                    let zones = wait_for_first_zones((settings, how), joined, lobby.wait_reason);
+                    let zones = wait_for_first_zones(settings, how.clone(), joined, &lobby);
                     let joined = match lobby.turn_clients_away_during(zones).await? {
                         FirstZones::Moved(owner) => return Ok(owner),
                         FirstZones::Created(joined) => *joined,

@@ -13,7 +13,7 @@ use tenure_core::wire::groups::{GroupMessage, GroupRequest};
 use tenure_history::{Extract, History, Unavailable};
 use tenure_host::PublishedConfig;
 use tenure_host::metrics::{VALID, register};
-use tenure_http::client::groups::start_call;
+use tenure_http::client::groups::GroupNetwork;
 use tenure_http::client::{Download, HttpRequest};
 use tenure_rt::net::Dialer;
 use tenure_rt::{clock, select};
@@ -32,6 +32,7 @@ pub(crate) struct GapFiller {
     history: History,
     config: PublishedConfig,
     dialer: Dialer,
+    groups: GroupNetwork,
     gaps: IntGaugeVec,
 }
 
@@ -104,6 +105,7 @@ impl GapFiller {
         let filler = Self {
             history,
             config,
+            groups: GroupNetwork::new(dialer.clone(), drop),
             dialer,
             gaps,
         };
@@ -214,7 +216,8 @@ impl GapFiller {
             HistoryServer::Source { http, .. } => {
                 let message = GroupMessage::History(zone, wanted);
                 let request = GroupRequest::new(shared.home_cluster(), message);
-                start_call(&self.dialer, http, &request, REQUEST_TIMEOUT)
+                self.groups
+                    .download(http, &request, REQUEST_TIMEOUT)
                     .await
                     .ok()?
             }

@@ -77,8 +77,6 @@ pub(crate) struct JoinResponse {
     pub(crate) token_key: Option<Secrets>,
     /// Whether an operator must still approve this server, or give its group a zone.
     pub(crate) waits: bool,
-    /// Whether zones are being moved to its group.
-    pub(crate) receives: bool,
 }
 
 impl JoinResponse {
@@ -287,7 +285,6 @@ fn parse_response(body: &Value) -> Option<JoinResponse> {
         config,
         token_key: token_key.and_then(|text| token_key::parse(text).ok()),
         waits: body["waits"] == true,
-        receives: body["receives"] == true,
     })
 }
 

@@ -22,6 +22,7 @@ use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Ballot, Boot, Fence, NodeId, Seed, Slot};
 use tenure_core::base::value_parsers::Address;
 use tenure_core::config::{Config, SharedConfig};
+use tenure_core::groups::Superseded;
 use tenure_core::node::{self, Node, Secrets};
 use tenure_core::replica::durable_state::RecoveredState;
 use tenure_core::wire::peer::PeerHandshake;
@@ -33,7 +34,7 @@ use tenure_host::{
 use tenure_http::{HttpServerConfig, SnapshotPath};
 use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::net::{Dialer, Listener, is_local, resolve};
-use tenure_rt::sync::watch;
+use tenure_rt::sync::{oneshot, watch};
 use tenure_rt::tls::{IssueError, OperatorCerts, Port};
 use tenure_rt::{clock, open_file_limit, select, spawn};
 use tenure_tcp::{DiscoveryHandle, Mesh, PeerAddresses, StorePeers, native_server};
@@ -139,9 +140,12 @@ impl Server {
             snapshot_path: snapshot_path_resolver(settings.data.clone()),
             history,
             on_readiness: report.readiness_callback(),
+            on_superseded: stop_when_superseded(sender.clone()),
         };
         let http = listening.http.serve(served, rotation);
         check_token_key_with_peers(settings, config, (&secrets, &security)).await?;
+        first_start::check_group_standing(&settings.data, config.shared(), security.dialer())
+            .await?;
 
         let is_new = recovered.promised == Ballot::ZERO && recovered.decided == Slot::default();
         let (origin, now) = (initial_state(genesis), clock::now());
@@ -196,13 +200,30 @@ impl Server {
     pub fn run(self) -> BoxedFuture<'static, StoppedServer> {
         Box::pin(async move {
             let (ended, storage) = self.host.run_and_keep_storage().await;
-            if let Err(HostError::Superseded(by)) = &ended {
-                first_start::write_superseded_marker(&self.data, *by);
+            match &ended {
+                Err(HostError::Superseded(by)) => {
+                    first_start::write_superseded_marker(&self.data, by)
+                }
+                Err(HostError::GroupSuperseded(why)) => {
+                    first_start::write_superseded_marker(&self.data, why)
+                }
+                _ => {}
             }
             self.http.join().await;
             StoppedServer::new(ended, storage)
         })
     }
+}
+
+fn stop_when_superseded(node: NodeSender) -> oneshot::Sender<Superseded> {
+    let (sender, receiver) = oneshot::channel();
+    drop(spawn(async move {
+        if let Ok(reason) = receiver.await {
+            node.stop_with_error(HostError::GroupSuperseded(reason))
+                .await;
+        }
+    }));
+    sender
 }
 
 fn spawn_members_file_writer(settings: &Settings, config: &PublishedConfig) {
@@ -263,6 +284,7 @@ async fn first_start(
     let owner = select! { biased;
         owner = first_start::determine_data_dir_owner(settings, joined, listening.bootstrap_listeners(dialer)) => owner?,
         never = founds => match never {},
+        never = first_start::follow_token_key(settings, early.as_ref()) => match never {},
     };
     report.on_reading_data();
     Ok((listening, early, owner))

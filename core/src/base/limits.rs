@@ -30,6 +30,8 @@ pub const CONFIG_BYTES_MAX: usize = 256 << 10;
 pub const CONFIG_TIMEOUT: Duration = Duration::from_secs(1);
 /// Changes of the shared configuration that are remembered with their authors.
 pub const CONFIG_HISTORY_MAX: usize = 64;
+/// How often a server tries a change of the configuration while other changes come first.
+pub const CHANGE_TRIES: usize = 16;
 
 /// Bytes of the shared configuration that are reserved for its history and for leaving members. A
 /// change that would need them is refused.

@@ -324,6 +324,11 @@ pub enum ChangeConflict {
         "zones were being moved from this group, and their new group may have them: start its servers, or stop them for good and run `tenure group forget` for it"
     )]
     MoveUndecided,
+    /// Some group may have a server that cannot read the change.
+    #[error(
+        "this needs version 0.3 on the servers of all groups: upgrade them, or start those that do not answer"
+    )]
+    OldGroups,
 }
 
 impl SharedConfig {
@@ -533,7 +538,7 @@ impl SharedConfig {
                 self.retention = *retention;
                 Ok(())
             }
-            Change::Group(change) => self.apply_group_change((at, stamp), change),
+            Change::Group(change) => self.apply_group_change(at, stamp, change),
         }
     }
 

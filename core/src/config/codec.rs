@@ -1,7 +1,7 @@
 //! Encodes a shared configuration for superblocks and snapshots.
 //!
 //! ```text
-//! config  = version  cluster  genesis-hash  body  leaving  history  closed  rates  rights  used  retention  directory
+//! config  = version  cluster  genesis-hash  body  leaving  history  closed  rates  rights  used  retention  directory  extension
 //! body    = epoch  members  zones  policy  since  node-last  invites  draining
 //! closed  = (zone  access)*       zones that are restricted in what they may begin
 //! rates   = (zone  rate)*         zones that may begin only so much per second
@@ -11,9 +11,9 @@
 //! ```
 //!
 //! Version 1 ends with the history, version 2 with the rates, version 3 with the rights, version 4
-//! with the used invitations, and version 5 with the retention. The hash of a configuration covers
+//! with the used invitations, version 5 with the retention, and version 6 with the directory. The hash of a configuration covers
 //! the body. If there are restrictions or rights, it also covers `closed` and `rates`. It covers the
-//! rights, the used invitations and the directory, if there are any, and a retention that is not the
+//! rights, the used invitations the directory and its extension, if there are any, and a retention that is not the
 //! default.
 //!
 //! The encoding is Postcard: numbers are varints, and texts and lists begin with a varint length.
@@ -46,7 +46,9 @@ const VERSION_USERS: u8 = 3;
 const VERSION_USED_INVITES: u8 = 4;
 /// The version without groups.
 const VERSION_RETENTION: u8 = 5;
-const VERSION: u8 = 6;
+/// The version without the extension of the directory.
+const VERSION_GROUPS: u8 = 6;
+const VERSION: u8 = 7;
 
 /// Why bytes are not a valid configuration.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -55,7 +57,7 @@ pub enum FormError {
     #[error("the configuration cannot be read")]
     Form,
     /// A newer Tenure wrote the configuration.
-    #[error("configuration version {found}; this server supports 1 to 6")]
+    #[error("configuration version {found}; this server supports 1 to 7")]
     Version {
         /// The version read.
         found: u8,
@@ -107,6 +109,9 @@ pub(super) fn hashed_bytes(shared: &SharedConfig) -> Vec<u8> {
     }
     if !shared.directory.is_empty() {
         body.extend(serialize(&shared.directory));
+    }
+    if let Some(extension) = &shared.directory.extension {
+        body.extend(serialize(extension));
     }
     body
 }
@@ -185,8 +190,11 @@ impl SharedConfig {
         if version >= VERSION_RETENTION {
             bytes.extend(serialize(&self.retention));
         }
-        if version == VERSION {
+        if version >= VERSION_GROUPS {
             bytes.extend(serialize(&self.directory));
+        }
+        if version == VERSION {
+            bytes.extend(serialize(&self.directory.extension));
         }
         assert!(
             bytes.len() <= CONFIG_BYTES_MAX,
@@ -212,7 +220,9 @@ impl SharedConfig {
         let (rights, rest) = decode_since(VERSION_USERS, found, rest)?;
         let (used_invites, rest) = decode_since(VERSION_USED_INVITES, found, rest)?;
         let (retention, rest) = decode_since(VERSION_RETENTION, found, rest)?;
-        let (directory, rest) = decode_since(VERSION, found, rest)?;
+        let (mut directory, rest): (Directory, _) = decode_since(VERSION_GROUPS, found, rest)?;
+        let (extension, rest) = decode_since(VERSION, found, rest)?;
+        directory.extension = extension;
         if !rest.is_empty() {
             return Err(FormError::Trailing { extra: rest.len() });
         }
@@ -256,10 +266,13 @@ impl SharedConfig {
     /// The lowest version that can express this configuration, so that older servers can read it as
     /// long as possible.
     fn format_version(&self) -> u8 {
+        if self.directory.is_upgraded() {
+            return VERSION;
+        }
         let mut made = self.history.iter().map(|past| &past.change);
         let is_of_groups = |change: &Change| matches!(change, Change::Group(_));
         if self.directory != Directory::default() || made.clone().any(is_of_groups) {
-            return VERSION;
+            return VERSION_GROUPS;
         }
         let sets_retention = |change: &Change| matches!(change, Change::Retention(_));
         if self.retention != Retention::default() || made.clone().any(sets_retention) {

@@ -18,12 +18,14 @@ mod change;
 mod copy;
 mod founder;
 mod restore;
+mod standing;
 mod zone_move;
 
 pub use change::{GroupChange, GroupStatus, ServerChange};
 pub use copy::CopyStep;
-pub use founder::{Founder, FounderStep};
+pub use founder::{Founder, FounderStep, StoredCopy};
 pub use restore::{ConfigAt, HomeRestore, HomeRestoreError};
+pub use standing::GroupStanding;
 pub use zone_move::{MoveOutcome, MovePlan, MoveStage, MoveStep, SnapshotOffer, ZoneMove};
 
 /// The name of the first group.
@@ -48,6 +50,20 @@ pub struct Directory {
     first_home: Option<ClusterId>,
     /// The groups whose logs this one continues through moves, each with the last entry that both share.
     origins: Vec<(ServerGroupId, Slot)>,
+    /// Set when all groups have reached the fourth level. It is stored apart, since founders of earlier
+    /// versions get the other fields as a message.
+    #[serde(skip)]
+    pub(super) extension: Option<DirectoryExtension>,
+}
+
+// The order of the fields is their order in the encoded configuration: see `config/codec.rs`.
+/// The part of the directory that servers below the fourth level cannot read.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
+pub struct DirectoryExtension {
+    /// The present cluster of home, which changes with each restore. Home itself does not read this.
+    home_cluster: ClusterId,
+    /// The highest number of a group that has left the directory. No number is used twice.
+    highest_removed: ServerGroupId,
 }
 
 /// The group that owns a zone. Of two records, the one with the later change is right.
@@ -180,6 +196,16 @@ impl Directory {
         self.own == ServerGroupId::HOME
     }
 
+    /// Whether home has logged that all groups are at the fourth level.
+    pub const fn is_upgraded(&self) -> bool {
+        self.extension.is_some()
+    }
+
+    /// The newest change of home that this group has copied completely. Zero at home.
+    pub const fn copied(&self) -> ChangeId {
+        self.copied
+    }
+
     /// The groups by number. At home they do not include home.
     pub const fn groups(&self) -> &BTreeMap<ServerGroupId, ServerGroup> {
         &self.groups
@@ -231,6 +257,12 @@ impl Directory {
             Some(_) if self.has_zones(id) => GroupStage::Founding,
             Some(_) => GroupStage::Waiting,
         }
+    }
+
+    /// Whether a group has a cluster that must get the changes of home.
+    pub fn is_running(&self, id: ServerGroupId) -> bool {
+        let stage = self.stage_of(id);
+        self.groups.contains_key(&id) && matches!(stage, GroupStage::Founding | GroupStage::Started)
     }
 
     fn has_zones(&self, group: ServerGroupId) -> bool {
@@ -351,7 +383,11 @@ impl SharedConfig {
                 ..ServerGroup::new(HOME_NAME, self.home_cluster())
             };
             shared.groups.insert(ServerGroupId::HOME, home);
-            (shared.copying, shared.copied) = (self.version().change, self.version().change);
+            shared.copying = self.version().change;
+            shared.copied = self.version().change;
+            if let Some(extension) = &mut shared.extension {
+                extension.home_cluster = self.cluster;
+            }
         }
         shared
     }

@@ -348,6 +348,12 @@ impl Rights {
         Ok(())
     }
 
+    pub(super) fn shorten_api_key(&mut self, hash: KeyHash, until: ClusterTime) {
+        for key in self.keys.iter_mut().filter(|key| key.hash == hash) {
+            key.until = key.until.min(until);
+        }
+    }
+
     pub(super) fn remove_api_key(&mut self, hash: KeyHash) {
         self.keys.retain(|key| key.hash != hash);
     }

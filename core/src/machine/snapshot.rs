@@ -26,6 +26,7 @@
 //! before it is written, its table keeps the old copy until then.
 
 use super::{Limits, Machine, StateScope, len_to_u64};
+use crate::base::collections::record_table::SweepKind;
 use crate::base::hash::{StreamHasher, hash64};
 use crate::base::ids::{Slot, SnapshotId};
 use crate::entry::Entry;
@@ -52,8 +53,11 @@ mod sessions;
 mod taints;
 mod users;
 mod validate;
+mod zone_extract;
+mod zone_selection;
 
 pub use restore::{RestoreError, SnapshotRestorer};
+pub use zone_extract::ZoneExtract;
 
 /// The result of writing one slice of a snapshot.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -104,6 +108,7 @@ pub(super) struct SnapshotSchedule {
     /// Whether the last entry made a snapshot due.
     is_due: bool,
     in_progress: Option<SnapshotInProgress>,
+    extract: Option<zone_extract::ExtractInProgress>,
 }
 
 impl SnapshotSchedule {
@@ -149,9 +154,11 @@ impl Machine {
         );
         let version = global_state::format_version(self);
         let mut out = Vec::new();
-        global_state::write_global_state(&mut StateWriter(&mut out), self);
+        global_state::write_global_state(&mut StateWriter(&mut out), self, |_| true);
         let tables = TABLES.iter().filter(|table| table.since <= version);
-        let groups = tables.map(|table| (table.begin_sweep)(self)).collect();
+        let groups = tables
+            .map(|table| (table.begin_sweep)(self, SweepKind::Snapshot))
+            .collect();
         self.snapshots.in_progress = Some(SnapshotInProgress {
             slot: self.applied,
             version,
@@ -168,7 +175,7 @@ impl Machine {
     pub fn state_hash(&self) -> u64 {
         let mut out = Vec::new();
         let mut to = StateWriter(&mut out);
-        global_state::write_global_state(&mut to, self);
+        global_state::write_global_state(&mut to, self, |_| true);
         let version = global_state::format_version(self).max(global_state::VERSION_WITH_USERS);
         let tables = TABLES.iter().filter(|table| table.since <= version);
         tables.for_each(|table| (table.write_table)(self, &mut to));

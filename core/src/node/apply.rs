@@ -406,6 +406,7 @@ impl Node {
         self.reads.cancel_query(tag);
         self.watches.remove(tag);
         self.backups.remove_caller(tag);
+        self.abandon_extract_of(tag);
         self.checked_sessions.remove_waiting_request(tag);
         let Some(abandoned) = self.pending.on_caller_disconnected(tag, returns) else {
             return;

@@ -331,6 +331,8 @@ pub enum Query {
     Config,
     /// A snapshot of the whole state, for a backup.
     Snapshot,
+    /// A snapshot of the zones that are paused for a move.
+    PausedZones,
     /// The state of one lock.
     Inspect {
         /// The lock.
@@ -386,7 +388,7 @@ impl Query {
         if let Self::Explain(command) = self {
             return !matches!(command.operation, Operation::Configure(_));
         }
-        !matches!(self, Self::Config | Self::Snapshot)
+        !matches!(self, Self::Config | Self::Snapshot | Self::PausedZones)
     }
 
     /// Whether the answer is a page, which may be large.
@@ -394,6 +396,7 @@ impl Query {
         match self {
             Self::Config
             | Self::Snapshot
+            | Self::PausedZones
             | Self::Inspect { .. }
             | Self::Verify(_)
             | Self::OwnedGrant { .. }

@@ -10,6 +10,7 @@ use crate::base::ids::{
 use crate::base::time::ClusterTime;
 use crate::config::{Config, ConfigVersion, Membership, Right, SharedConfig};
 use crate::machine::snapshot::SnapshotRestorer;
+use crate::machine::snapshot::ZoneExtract;
 use crate::machine::{self, EndedGrant, Machine, StateScope, ZoneUsage};
 use crate::node::input::Proof;
 use crate::protocol::answer::{Answer, Refusal};
@@ -411,6 +412,8 @@ pub enum Reply {
         /// The snapshot.
         id: SnapshotId,
     },
+    /// The zones that are paused for a move.
+    Extract(Box<ZoneExtract>),
     /// A list of sessions.
     Sessions {
         /// One page of the list.

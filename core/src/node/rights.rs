@@ -14,8 +14,8 @@ use super::input::{Admin, ClientRequest, Query, Request, WatchTarget};
 use super::output::{Failure, Reply};
 use crate::base::ids::ZoneId;
 use crate::config::{
-    Change, Enforcement, GroupChange, Identity, PermittedLocks, Principal, Unauthenticated, User,
-    Verb, check_zone_name, delegating_service_of,
+    Change, Enforcement, GroupChange, Identity, MoveStep, PermittedLocks, Principal,
+    Unauthenticated, User, Verb, check_zone_name, delegating_service_of,
 };
 use crate::machine::ClaimRef;
 use crate::protocol::answer::Refusal;
@@ -112,7 +112,7 @@ fn right_for_request(request: &ClientRequest) -> RequiredRight<'_> {
 fn right_for_query(query: &Query) -> RequiredRight<'_> {
     match query {
         Query::Config => RequiredRight::Everything(Verb::Read),
-        Query::Snapshot => RequiredRight::Everything(Verb::Admin),
+        Query::Snapshot | Query::PausedZones => RequiredRight::Everything(Verb::Admin),
         Query::Inspect { key } => right_for_locks(Verb::Read, [key]),
         Query::Verify(verify) => right_for_locks(Verb::Read, [&verify.key]),
         Query::OwnedGrant { key, .. } => right_for_locks(Verb::Lock, [key]),
@@ -152,6 +152,9 @@ fn right_for_scope(scope: &Scope) -> RequiredRight<'_> {
 /// so it needs that secret.
 const fn right_for_change(change: &Change) -> RequiredRight<'_> {
     match change {
+        Change::Group(GroupChange::Move(_, MoveStep::Cancel)) => {
+            RequiredRight::Everything(Verb::Admin)
+        }
         Change::Add(_)
         | Change::Replace { .. }
         | Change::Invite { .. }
@@ -164,7 +167,8 @@ const fn right_for_change(change: &Change) -> RequiredRight<'_> {
             | GroupChange::Servers(..)
             | GroupChange::Copy { .. }
             | GroupChange::Move(..)
-            | GroupChange::Restore(..),
+            | GroupChange::Restore(..)
+            | GroupChange::Upgrade,
         ) => RequiredRight::Secret,
         Change::Group(
             GroupChange::Zone { .. } | GroupChange::PlanMove(_) | GroupChange::Forget(_),

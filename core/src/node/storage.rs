@@ -7,3 +7,4 @@ pub(super) mod disk_space;
 mod history;
 pub(super) mod output_barrier;
 pub mod snapshots;
+pub(super) mod zone_extracts;

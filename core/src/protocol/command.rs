@@ -320,12 +320,19 @@ impl Operation {
         if matches!(self, Self::Acquire(claim) if claim.parts.value().is_some()) {
             return Level::SENDER_TIME;
         }
+        if let Self::Configure(Configure {
+            change: Change::Group(change),
+            ..
+        }) = self
+        {
+            return change.required_level();
+        }
         if self.has_reserved_pairs() {
             return Level::IN_TIME;
         }
         schema!(since [match self] {
             Self::Configure(configure) if configure.change.is_of_rights() => Level::IN_TIME,
-            Self::Configure(Configure { change: Change::Retention(_) | Change::Group(_), .. }) => Level::SENDER_TIME,
+            Self::Configure(Configure { change: Change::Retention(_), .. }) => Level::SENDER_TIME,
             Self::CallerLeft { .. } | Self::Unheard(_) => Level::IN_TIME,
             Self::ReportFailure { .. } => Level::SENDER_TIME,
             Self::ExpireOffer { .. } => Level::VERSION_0_3,

@@ -76,6 +76,17 @@ pub struct ItemQuery {
 }
 
 impl Paging {
+    /// Bytes that sort as the limit does in this list. They do not depend on its zone.
+    pub fn sort_key_of_limit(&self, limit: &LimitView) -> Vec<u8> {
+        self.sort_key(&limit.cursor(), Limit::name_sort_key(&limit.name))
+            .to_vec()
+    }
+
+    /// The same for a work queue.
+    pub fn sort_key_of_queue(&self, queue: &QueueView) -> Vec<u8> {
+        self.sort_key(&queue.cursor(), queue.name.bytes()).to_vec()
+    }
+
     fn matches(&self, pairs: &Key, budget: &mut ReadBudget) -> bool {
         let selector = self.selector.as_ref();
         budget.charge_byte_scans(pairs.as_bytes(), 1 + selector_term_count(selector));

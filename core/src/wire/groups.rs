@@ -3,7 +3,9 @@
 
 use crate::base::ids::{ChangeId, ClusterId, ServerGroupId, SnapshotId, ZoneId};
 use crate::base::time::ClusterTime;
-use crate::config::{ConfigAt, Directory, GroupStatus, Member, MoveStep, SharedConfig};
+use crate::config::{
+    ConfigAt, Directory, GroupStanding, GroupStatus, Member, MoveStep, SharedConfig,
+};
 use crate::protocol::history_record::LogSpan;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -43,6 +45,12 @@ pub enum GroupMessage {
     },
     /// To the source of a move: the history of a zone in these entries. The reply is an extract, or empty.
     History(ZoneId, LogSpan),
+    /// What the server knows of this group. Servers before 0.3 refuse this and the following messages.
+    Inquire(ServerGroupId),
+    /// From a founder: the chunks of this offer, from this one on.
+    Chunks(SnapshotId, u32),
+    /// From a founder that cannot get this offer: the directory. The server makes another offer.
+    ReplaceOffer(SnapshotId),
 }
 
 // The order of the variants is their number: add at the end only.
@@ -57,6 +65,22 @@ pub enum GroupReply {
     Config(EncodedConfig),
     /// To `Restore`.
     Done,
+    /// To `Inquire`.
+    Standing {
+        /// The cluster of the server.
+        cluster: ClusterId,
+        /// The number of the level that the server has stored.
+        level: u16,
+        /// What it knows of the group.
+        standing: GroupStanding,
+    },
+    /// To `Chunks`.
+    Chunks {
+        /// At least one chunk.
+        chunks: Vec<Vec<u8>>,
+        /// Whether no chunk follows.
+        is_last: bool,
+    },
 }
 
 /// A configuration in its stored form, and the agreed time at which it was current.

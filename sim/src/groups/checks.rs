@@ -1,6 +1,7 @@
 //! What must hold across groups. A restore goes back to earlier locks and items, so after the loss of a
 //! group only owners and fences are checked.
 
+use super::servers::address_of;
 use super::tasks::Process;
 use super::{GroupWorld, ZONES};
 use crate::Nanos;
@@ -8,7 +9,9 @@ use crate::run::coverage::Mark;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use tenure_core::base::ids::{ChangeId, ClusterId, Fence, ServerGroupId, ZoneId};
-use tenure_core::config::{Change, GroupChange, GroupStage, MoveOutcome, SharedConfig};
+use tenure_core::config::{
+    Change, GroupChange, GroupStage, MoveOutcome, MovePlan, MoveStep, SharedConfig,
+};
 use tenure_core::machine::{LockView, Machine, ZoneUsage};
 
 pub(super) type Lock = (ZoneId, &'static str);
@@ -30,6 +33,8 @@ pub(super) struct Checks {
     /// The newest configuration that any server of each cluster has applied.
     configs: BTreeMap<ClusterId, SharedConfig>,
     lost: BTreeSet<ClusterId>,
+    /// The newest change of home whose client got no warning that a group lacks it.
+    confirmed_change: ChangeId,
     /// The validity of the latest grant of each lock, and since when its holder has had it.
     validities: BTreeMap<Lock, (GrantValidity, Nanos)>,
     fences: BTreeMap<Lock, Fence>,
@@ -73,6 +78,14 @@ impl Checks {
         let mut all = self.configs.values();
         let found = all.find(|it| it.directory().name_of(it.directory().own_group()) == name);
         found.map(SharedConfig::cluster)
+    }
+
+    pub(super) fn lost_clusters(&self) -> Vec<ClusterId> {
+        self.lost.iter().copied().collect()
+    }
+
+    pub(super) fn config_of(&self, cluster: ClusterId) -> Option<&SharedConfig> {
+        self.configs.get(&cluster)
     }
 
     pub(super) fn has_losses(&self) -> bool {
@@ -134,6 +147,9 @@ impl GroupWorld {
         let Some(shared) = self.servers[server].shared_config() else {
             return;
         };
+        if self.checks.is_lost(shared.cluster()) {
+            return;
+        }
         let known = self.checks.configs.get(&shared.cluster());
         if known.is_some_and(|it| it.version().change >= shared.version().change) {
             return;
@@ -146,18 +162,54 @@ impl GroupWorld {
                 Change::Group(GroupChange::PlanMove(_) | GroupChange::Move(..))
             );
             self.checks.move_steps += u64::from(is_step);
+            let is_replaced = matches!(
+                change,
+                Change::Group(GroupChange::Move(_, MoveStep::ReplaceOffer(..)))
+            );
+            self.marks.hit_if(is_replaced, Mark::MoveOfferReplaced);
         }
         if shared.directory().is_home() && ended_move(&shared) != had_ended {
             self.mark_ended_move(&shared);
         }
         self.track_move(&shared);
         self.checks.configs.insert(shared.cluster(), shared);
-        for zone in ZONES.into_iter().chain([ZoneId::default()]) {
+        self.check_confirmed_change();
+        for zone in ZONES {
             let groups = self.checks.groups_serving(zone);
             let detail = || format!("zone {zone}: {groups:?}");
             self.errors
                 .check(groups.len() <= 1, "at most one group serves a zone", detail);
         }
+    }
+
+    pub(super) fn on_change_confirmed(&mut self, change: ChangeId) {
+        self.checks.confirmed_change = change.max(self.checks.confirmed_change);
+        self.marks.hit(Mark::GroupCopyConfirmed);
+        self.check_confirmed_change();
+    }
+
+    fn check_confirmed_change(&mut self) {
+        let confirmed = self.checks.confirmed_change;
+        let serves = |it: &&SharedConfig| ZONES.iter().any(|zone| it.directory().serves(*zone));
+        let mut serving = self.checks.configs.values().filter(serves);
+        let lagging = serving.find(|it| it.last_change_of_home() < confirmed);
+        let lagging = lagging.map(|it| it.directory().own_group());
+        let property = "a change without a warning counts in all groups";
+        self.check_unless_lost(lagging.is_none(), property, || {
+            format!("{confirmed}: {lagging:?}")
+        });
+    }
+
+    fn on_move_committed(&mut self, home: &SharedConfig, plan: &MovePlan) {
+        let servers = home.directory().servers_of(plan.target).iter();
+        let servers = Vec::from_iter(servers.map(|it| &self.servers[address_of(it)]));
+        let is_distant = servers.iter().any(|it| it.distance > 0);
+        let is_open = servers.iter().all(|it| it.closed_port.is_none());
+        self.marks.hit_if(is_distant, Mark::MoveToDistantGroup);
+        self.marks
+            .hit_if(plan.zones.contains(&ZoneId::default()), Mark::MoveOfDefault);
+        let property = "zones move only to servers that can be reached";
+        self.errors.check(is_open, property, || format!("{plan:?}"));
     }
 
     fn mark_ended_move(&mut self, home: &SharedConfig) {
@@ -167,7 +219,11 @@ impl GroupWorld {
         let pause_ms = ended.outcome().and_then(MoveOutcome::pause_ms);
         let is_late = pause_ms.is_some_and(|it| it + 10 >= ended.plan().max_pause_ms);
         self.marks.hit_if(is_late, Mark::MoveCommittedLate);
+        if pause_ms.is_some() {
+            self.on_move_committed(home, ended.plan());
+        }
         match ended.outcome() {
+            Some(MoveOutcome::Cancelled) => self.marks.hit(Mark::MoveCancelled),
             Some(MoveOutcome::Committed { .. }) if ended.source() == ServerGroupId::HOME => {
                 self.marks.hit(Mark::MoveFromHome);
             }
@@ -264,6 +320,17 @@ impl GroupWorld {
                     "zone {zone} of group {owner} is served by {serving:?}"
                 ));
             }
+        }
+        let newest = self.checks.configs[&self.home].version().change;
+        let mut groups = home
+            .groups()
+            .values()
+            .filter_map(|it| self.checks.configs.get(&it.cluster()));
+        if let Some(lagging) = groups.find(|it| it.last_change_of_home() < newest) {
+            return Some(format!(
+                "group {} lacks change {newest}",
+                lagging.directory().own_group()
+            ));
         }
         let mut servers = self
             .servers

@@ -1,19 +1,17 @@
-//! A founder that waits for the zones of its group (`adapters/server/src/first_start/moved_zones.rs`),
-//! and what a server of the source does for it (`adapters/http/src/handlers/groups/peer_requests.rs`).
+//! Starts servers, and is the disk of those that wait for the zones of their group.
 
+use super::host::Host;
 use super::memory_disk::{MemoryDisk, SnapshotFile};
 use super::move_progress::{MovePhase, MoveProgress};
-use super::operator::config_in;
 use super::servers::address_of;
 use super::tasks::Simulation;
 use crate::run::coverage::Mark;
 use crate::scenario::MS;
-use tenure_core::base::ids::{ChangeId, ClusterId, ServerGroupId, SnapshotId};
-use tenure_core::config::{
-    Change, Directory, Founder, FounderStep, GroupChange, MoveStep, SharedConfig, SnapshotOffer,
-};
-use tenure_core::node::input::{ClientRequest, Query};
-use tenure_core::node::output::Reply;
+use tenure_core::base::ids::{Seed, SnapshotId};
+use tenure_core::config::{SharedConfig, SnapshotOffer, StoredCopy};
+use tenure_core::groups::{self, FounderDisk, FounderOutcome, FounderStart};
+use tenure_core::machine::Machine;
+use tenure_core::machine::snapshot::SnapshotRestorer;
 
 pub(super) fn start_founders(sim: &Simulation, genesis: &SharedConfig) {
     sim.world().assign_servers(genesis);
@@ -23,170 +21,111 @@ pub(super) fn start_founders(sim: &Simulation, genesis: &SharedConfig) {
     }
 }
 
+/// Starts a server that has run before, or a founder.
 pub(super) fn power_on(sim: &Simulation, server: usize) {
-    sim.world().power_on(server);
-    if sim.world().servers[server].is_founder {
-        let process = sim.connect(server).process;
-        sim.spawn_in(process, wait_for_zones(sim.clone(), server));
+    sim.world().begin_process(server);
+    let host = Host::of(sim, server);
+    let is_founder = sim.world().servers[server].is_founder;
+    match is_founder {
+        true => sim.spawn_in(host.process, run_founder(host)),
+        false => sim.spawn_in(host.process, restart(host)),
     }
 }
 
-async fn wait_for_zones(sim: Simulation, me: usize) {
-    let identity = sim.world().servers[me].identity.clone();
-    let (genesis, node) = identity.expect("it has joined");
-    let group = genesis.directory().own_group();
-    let mut source = Vec::new();
-    loop {
-        sim.sleep(sim.draw(2 * MS, 60 * MS)).await;
-        let Some((server, shared)) = ask_any_server(&sim, (me, genesis.cluster()), &source).await
-        else {
-            continue;
-        };
-        let copy = sim.world().servers[me].copy.clone();
-        let founder = Founder {
-            group,
-            cluster: genesis.cluster(),
+async fn restart(host: Host) {
+    let server = host.process.0;
+    let known = host.sim.world().servers[server].config.clone();
+    if let Some(known) = known
+        && let Err(reason) = groups::check_standing(&host, known.shared()).await
+    {
+        return host.sim.world().stop_superseded(server, &reason);
+    }
+    host.sim.world().boot_node(server);
+}
+
+async fn run_founder(host: Host) {
+    let server = host.process.0;
+    while groups::wait_for_zones(&host, &host, host.founder_start()).await != FounderOutcome::Start
+    {
+        host.sim.sleep(100 * MS).await;
+    }
+    let mut world = host.sim.world();
+    let (_, file) = world.servers[server].copy.clone().expect("it has one");
+    world.record(server, || "starts from its copy".into());
+    world.servers[server].disk = MemoryDisk::with_snapshot(file);
+    world.servers[server].is_founder = false;
+    world.boot_node(server);
+}
+
+impl Host {
+    fn founder_start(&self) -> FounderStart {
+        let world = self.sim.world();
+        let server = &world.servers[self.process.0];
+        let (genesis, node) = server.identity.clone().expect("it has joined");
+        let copy = server.copy.as_ref();
+        FounderStart {
+            known: copy.map_or(genesis, |(shared, _)| shared.clone()),
             node,
-            copy: copy.as_ref().map(|(id, file)| (*id, file.id.hash)),
-        };
-        match shared.directory().next_founder_step(founder) {
-            FounderStep::Idle => source.clear(),
-            FounderStep::Ask(group) => source = addresses(shared.directory(), group),
-            FounderStep::Report(id, step) => report(&sim, server, id, step).await,
-            FounderStep::Copy(offer) => copy_zones(&sim, me, &genesis, offer).await,
-            FounderStep::Discard => {
-                sim.world().marks.hit(Mark::MoveCopyDiscarded);
-                sim.world().servers[me].copy = None;
-            }
-            FounderStep::Start => {
-                let (mut world, (_, file)) = (sim.world(), copy.expect("it has one"));
-                world.record(me, || "starts from its copy".into());
-                world.servers[me].disk = MemoryDisk::with_snapshot(file);
-                world.servers[me].is_founder = false;
-                return world.boot_node(me);
-            }
+            copy: copy.and_then(|(shared, file)| StoredCopy::new(shared, file.id.hash)),
+            join: world.addresses_of(world.home),
         }
     }
-}
 
-fn addresses(directory: &Directory, group: ServerGroupId) -> Vec<usize> {
-    let servers = directory.groups().get(&group).map(|it| it.servers());
-    servers.unwrap_or_default().iter().map(address_of).collect()
-}
-
-/// Gets the configuration that a server of the source, of home or of the founder's `own` cluster has applied.
-async fn ask_any_server(
-    sim: &Simulation,
-    (me, own): (usize, ClusterId),
-    source: &[usize],
-) -> Option<(usize, SharedConfig)> {
-    let home = sim.world().home;
-    let cluster = if sim.chance(100_000) { own } else { home };
-    let others = sim.world().servers_of(cluster);
-    let of_source = sim.choose(source).filter(|_| sim.chance(800_000));
-    let server = of_source.or_else(|| sim.choose(&others))?;
-    sim.world().link_delay(me, server)?;
-    let reply = sim.ask_server(server, ClientRequest::Stale(Query::Config));
-    let (shared, _) = config_in(reply.await?)?;
-    if let Some(id) = shared.directory().move_without_offer() {
-        sim.spawn(offer_snapshot(sim.clone(), server, id));
-    }
-    Some((server, shared))
-}
-
-pub(super) async fn make_snapshot(sim: &Simulation, server: usize) -> Option<SnapshotId> {
-    let reply = sim.ask_server(server, ClientRequest::Read(Query::Snapshot));
-    match reply.await? {
-        Reply::Snapshot { id } => Some(id),
-        _ => None,
-    }
-}
-
-async fn offer_snapshot(sim: Simulation, server: usize, move_id: ChangeId) {
-    if let Some(id) = make_snapshot(&sim, server).await {
-        let http = server.to_string();
-        report(
-            &sim,
-            server,
-            move_id,
-            MoveStep::Offer(SnapshotOffer { id, http }),
-        )
-        .await;
-    }
-}
-
-/// Some reports are late. That of a copy may also race the abort, and come again in a later move.
-pub(super) async fn report(sim: &Simulation, server: usize, id: ChangeId, step: MoveStep) {
-    let has_faults = sim.world().has_faults();
-    if has_faults && matches!(step, MoveStep::Copied(..)) {
-        if sim.chance(500_000) {
-            sim.spawn(repeat_in_later_pause(sim.clone(), server, id, step.clone()));
+    fn check_disk(&self) -> Result<(), String> {
+        let mut world = self.sim.world();
+        if world.has_faults() && world.rand.chance(100_000) {
+            world.marks.hit(Mark::FounderDiskFailed);
+            return Err("the disk has failed".into());
         }
-        if sim.chance(150_000) {
-            wait_until_abort_is_near(sim, id).await;
-        }
-    }
-    if has_faults && sim.chance(100_000) {
-        let sim = sim.clone();
-        sim.clone().spawn(async move {
-            sim.sleep(sim.draw(10 * MS, 3_000 * MS)).await;
-            make_step(&sim, server, id, step).await;
-        });
-    } else {
-        make_step(sim, server, id, step).await;
+        Ok(())
     }
 }
 
-/// The server makes the step in its present configuration, however late the report is.
-async fn make_step(sim: &Simulation, server: usize, id: ChangeId, step: MoveStep) {
-    if let Some((shared, _)) = sim.read_config(server).await {
-        let change = Change::Group(GroupChange::Move(id, step));
-        sim.change(server, &shared, change).await;
+impl FounderDisk for Host {
+    fn new_restorer(&self, id: SnapshotId) -> Result<SnapshotRestorer, String> {
+        Ok(SnapshotRestorer::new(
+            id,
+            self.sim.world().limits.machine,
+            Seed::new(1),
+        ))
     }
-}
 
-async fn repeat_in_later_pause(sim: Simulation, server: usize, id: ChangeId, step: MoveStep) {
-    let source = sim.world().servers[server].cluster();
-    let is_later_pause = |it: &MoveProgress| {
-        it.id > id && it.phase == MovePhase::Paused && Some(it.source) == source
-    };
-    if sim.wait_for_move(is_later_pause).await.is_some() {
-        sim.world().marks.hit(Mark::MoveReportRepeated);
-        make_step(&sim, server, id, step).await;
+    async fn download_snapshot(&self, offer: &SnapshotOffer) -> Result<Machine, String> {
+        let from: usize = offer.http.parse().expect("an address is an index");
+        let mut world = self.sim.world();
+        let is_reached = world.link_delay(self.process.0, from).is_some();
+        let file = world.servers[from].disk.snapshot(offer.id);
+        let file = file
+            .filter(|_| is_reached)
+            .ok_or("it has no such snapshot")?;
+        world.marks.hit(Mark::MoveOfWholeSnapshot);
+        Ok(file.restore(world.limits.machine))
     }
-}
 
-async fn wait_until_abort_is_near(sim: &Simulation, id: ChangeId) {
-    let last = sim.world().last_move.clone();
-    if let Some(paused) = last.filter(|it| it.position() == (id, MovePhase::Paused)) {
-        let abort = paused.since + paused.plan.max_pause_ms * MS;
-        let time = abort.saturating_sub(sim.now() + sim.draw(MS, 15 * MS));
-        sim.sleep(time).await;
+    async fn store_copy(&self, mut state: Machine) -> Result<u64, String> {
+        self.sim.sleep(self.sim.draw(MS, 1_000 * MS)).await;
+        self.check_disk()?;
+        assert_eq!(state.audit(), Ok(()));
+        let shared = state.shared_config().clone();
+        let paused = shared
+            .directory()
+            .last_move()
+            .map(|it| (it.id(), MovePhase::Paused));
+        let file = SnapshotFile::of(&mut state);
+        let id = file.id;
+        let mut world = self.sim.world();
+        let is_late = world.last_move.as_ref().map(MoveProgress::position) > paused;
+        world.marks.hit_if(is_late, Mark::MoveCopyLate);
+        world.record(self.process.0, || format!("stores the copy {id}"));
+        world.servers[self.process.0].copy = Some((shared, file));
+        Ok(id.hash)
     }
-}
 
-async fn copy_zones(sim: &Simulation, me: usize, genesis: &SharedConfig, offer: SnapshotOffer) {
-    let server = offer.http.parse().expect("an address is an index");
-    let (process, limits) = (sim.connect(server).process, sim.world().limits.machine);
-    let is_up = sim.world().is_serving(process);
-    let is_reached = is_up && sim.world().link_delay(me, server).is_some();
-    let file = sim.world().servers[server].disk.snapshot(offer.id);
-    let Some(file) = file.filter(|_| is_reached) else {
-        return;
-    };
-    sim.sleep(sim.draw(MS, 1_000 * MS)).await;
-    let moved = file.restore(limits).into_moved_group(genesis);
-    let mut moved = moved.expect("the snapshot is of the pause");
-    assert_eq!(moved.audit(), Ok(()));
-    let id = moved
-        .shared_config()
-        .directory()
-        .last_move()
-        .map(|it| it.id());
-    let mut world = sim.world();
-    let paused = id.map(|id| (id, MovePhase::Paused));
-    let is_late = world.last_move.as_ref().map(MoveProgress::position) > paused;
-    world.marks.hit_if(is_late, Mark::MoveCopyLate);
-    world.record(me, || format!("stores a copy of {}", offer.id));
-    world.servers[me].copy = id.zip(Some(SnapshotFile::of(&mut moved)));
+    fn remove_copy(&self) -> Result<(), String> {
+        self.check_disk()?;
+        let mut world = self.sim.world();
+        world.marks.hit(Mark::MoveCopyDiscarded);
+        world.servers[self.process.0].copy = None;
+        Ok(())
+    }
 }

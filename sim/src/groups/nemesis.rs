@@ -29,9 +29,14 @@ fn inject_fault(sim: &Simulation) {
     };
     let (until, whole_group) = (FAULTS_END.min(sim.now() + length), sim.chance(150_000));
     let mut world = sim.world();
+    if world.rand.chance(30_000) {
+        world.date_offset += world.rand.log_uniform(SECOND, 1_000_000 * SECOND);
+        world.marks.hit(Mark::GroupDateJumped);
+    }
     let cluster = world.servers[server].cluster().filter(|_| whole_group);
     for server in cluster.map_or(vec![server], |it| world.servers_of(it)) {
-        match world.rand.below(5) {
+        match world.rand.below(6) {
+            5 => world.servers[server].old_key_until = until,
             0 => world.servers[server].cut_until = until,
             1 => world.servers[server].slow_until = until,
             2 => world.servers[server].isolated_until = until,
@@ -55,6 +60,9 @@ pub(super) async fn aim_at_moves(sim: Simulation) {
         seen = Some(progress.position());
         match progress.phase {
             MovePhase::Preparing if sim.chance(500_000) => isolate_source_server(&sim, &progress),
+            MovePhase::Paused if sim.chance(300_000) => {
+                sim.spawn(restart_source_server(sim.clone(), progress))
+            }
             MovePhase::Committed if sim.chance(200_000) => lose_founder(&sim, &progress),
             _ => {}
         }
@@ -66,6 +74,16 @@ fn isolate_source_server(sim: &Simulation, progress: &MoveProgress) {
     let until = FAULTS_END.min(sim.now() + sim.draw(50 * MS, SECOND));
     if let Some(server) = sim.choose(&servers) {
         sim.world().servers[server].isolated_until = until;
+    }
+}
+
+/// It may be the one that offers the zones.
+async fn restart_source_server(sim: Simulation, progress: MoveProgress) {
+    sim.sleep(sim.draw(10 * MS, 100 * MS)).await;
+    let servers = sim.world().servers_of(progress.source);
+    if let Some(server) = sim.choose(&servers) {
+        let downtime = sim.draw(10 * MS, 2 * SECOND);
+        restart(sim, server, downtime).await;
     }
 }
 

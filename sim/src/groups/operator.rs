@@ -1,14 +1,17 @@
 //! Operators, who add groups and move zones to them.
 
+use super::host::Host;
+use super::servers::address_of;
 use super::tasks::{Simulation, request};
-use super::{ZONES, founder, home_sync};
+use super::{ZONES, founder};
 use crate::Nanos;
 use crate::run::coverage::Mark;
 use crate::scenario::{MS, SECOND};
-use tenure_core::base::ids::{ServerGroupId, ZoneId};
+use tenure_core::base::ids::{ChangeId, ServerGroupId, SnapshotId, ZoneId};
 use tenure_core::config::{
     Change, ConfigAt, GroupChange, GroupStage, Member, MovePlan, Quota, SharedConfig,
 };
+use tenure_core::groups::{self, CopyAudience, ServerPort};
 use tenure_core::node::input::{Admin, ClientRequest, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Answer;
@@ -22,6 +25,14 @@ impl Simulation {
     pub(super) async fn ask_server(&self, server: usize, ask: ClientRequest) -> Option<Reply> {
         let request = request(ZoneId::default(), RetryIdentity::None, ask);
         self.call(self.connect(server), request, TIMEOUT).await
+    }
+
+    pub(super) async fn make_snapshot(&self, server: usize) -> Option<SnapshotId> {
+        let reply = self.ask_server(server, ClientRequest::Read(Query::Snapshot));
+        match reply.await? {
+            Reply::Snapshot { id } => Some(id),
+            _ => None,
+        }
     }
 
     pub(super) async fn read_config(&self, server: usize) -> Option<ConfigAt> {
@@ -80,7 +91,7 @@ impl Simulation {
     }
 }
 
-pub(super) fn config_in(reply: Reply) -> Option<ConfigAt> {
+fn config_in(reply: Reply) -> Option<ConfigAt> {
     match reply {
         Reply::Config { shared, stamp, .. } => Some((*shared, stamp)),
         _ => None,
@@ -90,7 +101,7 @@ pub(super) fn config_in(reply: Reply) -> Option<ConfigAt> {
 pub(super) async fn create_zones(sim: &Simulation) {
     let next_zone = |shared: &SharedConfig| {
         let (name, quota) = (format!("zone-{}", shared.zones().len()), Quota::default());
-        (shared.zones().len() <= ZONES.len()).then_some(Change::Zone { name, quota })
+        (shared.zones().len() < ZONES.len()).then_some(Change::Zone { name, quota })
     };
     sim.change_home(next_zone).await;
 }
@@ -108,10 +119,66 @@ pub(super) async fn add_groups(sim: Simulation) {
                 GroupStage::Waiting if sim.world().has_faults() => {
                     plan_move(&sim, server, &shared, target).await;
                 }
+                GroupStage::Receiving if has_closed_port(&sim, &shared, target) => {
+                    sim.world().marks.hit(Mark::MoveToClosedPort);
+                    sim.sleep(sim.draw(300 * MS, 3 * SECOND)).await;
+                    cancel_running_move(&sim).await;
+                    break;
+                }
                 GroupStage::Receiving => {}
                 _ => break,
             }
             sim.sleep(sim.draw(MS, 300 * MS)).await;
+        }
+    }
+}
+
+fn has_closed_port(sim: &Simulation, home: &SharedConfig, group: ServerGroupId) -> bool {
+    let mut servers = home.directory().servers_of(group).iter();
+    servers.any(|it| sim.world().servers[address_of(it)].closed_port.is_some())
+}
+
+async fn cancel_running_move(sim: &Simulation) {
+    let (server, (shared, _)) = sim.read_home().await;
+    if let Some(id) = shared.directory().running_move().map(|it| it.id()) {
+        let host = Host::of(sim, server);
+        let node = host.clone();
+        host.execute(SECOND, async move { groups::cancel_move(&node, id).await })
+            .await;
+    }
+}
+
+/// Cancels moves at any of their steps.
+pub(super) async fn cancel_moves(sim: Simulation) {
+    while sim.world().has_faults() {
+        sim.sleep(sim.draw(100 * MS, 4 * SECOND)).await;
+        cancel_running_move(&sim).await;
+    }
+}
+
+/// Makes changes that all groups must copy, and waits for the copies as the server of a client does.
+pub(super) async fn change_zones(sim: Simulation) {
+    while sim.world().has_faults() {
+        sim.sleep(sim.draw(100 * MS, 3 * SECOND)).await;
+        let (server, (shared, _)) = sim.read_home().await;
+        let change = Change::Zone {
+            name: "zone-1".into(),
+            quota: Quota {
+                locks: Some(sim.draw(1 << 20, 1 << 30)),
+                ..Quota::default()
+            },
+        };
+        if !sim.change(server, &shared, change).await {
+            continue;
+        }
+        let host = Host::of(&sim, server);
+        let node = host.clone();
+        let copies =
+            async move { groups::copy_to_groups(&node, CopyAudience::RunningAndReceiving).await };
+        if matches!(host.execute(6 * SECOND, copies).await, Some(Ok(lacking)) if lacking.is_empty())
+        {
+            sim.world()
+                .on_change_confirmed(ChangeId::new(shared.version().change.get() + 1));
         }
     }
 }
@@ -141,8 +208,17 @@ async fn invite_group(sim: &Simulation, number: u8) -> Option<ServerGroupId> {
     let id = shared.directory().group_named(&group_name(number))?;
     let genesis = shared.group_genesis(id).ok();
     let genesis = genesis.filter(|it| it.members().len() == founders.len())?;
+    let distance = u64::from(sim.chance(150_000)) * sim.draw(20 * MS, 225 * MS);
+    for founder in &founders {
+        sim.world().servers[address_of(founder)].distance = distance;
+    }
+    if sim.chance(100_000) {
+        let ports = [ServerPort::Http, ServerPort::Native, ServerPort::Peer];
+        // A single server needs no peers.
+        let port = sim.choose(&ports[..ports.len() - usize::from(count == 1)]);
+        sim.world().servers[address_of(&founders[0])].closed_port = port;
+    }
     founder::start_founders(sim, &genesis);
-    sim.spawn(home_sync::keep_in_sync(sim.clone(), id));
     Some(id)
 }
 

@@ -1,7 +1,6 @@
 //! Loses all servers of a group, and restores it from an earlier backup as the manual says.
 
-use super::founder::make_snapshot;
-use super::home_sync::read_group;
+use super::host::Host;
 use super::memory_disk::{MemoryDisk, SnapshotFile};
 use super::move_progress::{MovePhase, MoveProgress};
 use super::servers::address_of;
@@ -13,13 +12,13 @@ use crate::scenario::{MS, SECOND};
 use std::time::Duration;
 use tenure_core::base::ids::{ClusterId, ServerGroupId};
 use tenure_core::config::{
-    Change, ConfigAt, GroupChange, GroupStage, HomeRestore, HomeRestoreError, ServerGroup,
-    SharedConfig,
+    Change, GroupChange, GroupStage, HomeRestore, ServerGroup, SharedConfig,
 };
+use tenure_core::groups;
 use tenure_core::machine::{Machine, RestoreTimes};
 
 /// After this time an operator stops the servers of a silent group for good, and forgets it.
-const SILENCE_TIMEOUT: Nanos = 3 * SECOND;
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(4);
 
 const BACKUP_PHASES: [MovePhase; 6] = [
     MovePhase::Planned,
@@ -201,9 +200,10 @@ async fn lose_and_restore(sim: Simulation, backup: Backup) {
     let member = sim.world().add_server(1);
     let cluster = shared.cluster().successor(sim.now().to_be_bytes());
     let genesis = SharedConfig::genesis(cluster, vec![member]).expect("one voter is a cluster");
+    let host = Host::of(&sim, address_of(&genesis.members()[0]));
     let restored = match is_home {
-        true => ask_other_groups(&sim, &backup.machine).await,
-        false if register_at_home(&sim, shared, &genesis).await => {
+        true => restore_home(&host, &backup.machine).await,
+        false if restore_group(&host, &backup.machine, &genesis).await => {
             Some(shared.for_restored_group(cluster))
         }
         false => return,
@@ -236,7 +236,7 @@ async fn lose_and_restore(sim: Simulation, backup: Backup) {
 
 async fn take_backup(sim: &Simulation, servers: &[usize]) -> Option<Backup> {
     let (server, taken) = (sim.choose(servers)?, sim.world().date());
-    let id = make_snapshot(sim, server).await?;
+    let id = sim.make_snapshot(server).await?;
     let world = sim.world();
     let machine = world.servers[server]
         .disk
@@ -245,8 +245,10 @@ async fn take_backup(sim: &Simulation, servers: &[usize]) -> Option<Backup> {
     Some(Backup { machine, taken })
 }
 
-/// `None` if no other group is left that could name all owners, so that home is restored alone.
-async fn ask_other_groups(sim: &Simulation, backup: &Machine) -> Option<SharedConfig> {
+/// Starts the restore again with other flags, as its messages advise. `None` if no other group is left that
+/// could name all owners, so that home is restored alone.
+async fn restore_home(host: &Host, backup: &Machine) -> Option<SharedConfig> {
+    let sim = &host.sim;
     let config = (backup.shared_config().clone(), backup.stamp());
     let (mut flags, mut needs_group) = (RestoreFlags::default(), false);
     loop {
@@ -260,23 +262,44 @@ async fn ask_other_groups(sim: &Simulation, backup: &Machine) -> Option<SharedCo
         }
         needs_group = false;
         let mut restore = HomeRestore::new(config.clone(), flags.forget.clone());
-        if !ask_joined_groups(sim, &flags.join, &mut restore).await {
-            continue;
-        }
-        if let Some(silent) = ask_listed_groups(sim, &mut restore).await {
-            flags.join_or_forget(sim, &silent);
-            continue;
-        }
-        match restore.finish() {
-            Ok(restored) if !flags.join_missed_groups(sim, &restored) => return Some(restored),
-            Ok(_) => {}
-            Err(HomeRestoreError::OnlyOutdatedAnswers) => needs_group = true,
-            Err(error) => {
+        let join = Vec::from_iter(flags.join.iter().map(|it| any_address_of(sim, *it)));
+        let result = groups::timeout(
+            host,
+            SILENCE_TIMEOUT,
+            groups::restore_home(host, &mut restore, &join),
+        )
+        .await;
+        match result {
+            Some(Ok(restored)) if !flags.join_missed_groups(sim, &restored) => {
+                return Some(restored);
+            }
+            Some(Ok(_)) => {}
+            Some(Err(reason)) if reason.contains("add a server of another group") => {
+                needs_group = true
+            }
+            Some(Err(reason)) if reason.contains("use a backup of that home") => {
                 let property = "the backup of the latest home is accepted";
-                sim.world().errors.record(property, format!("{error:?}"));
+                sim.world().errors.record(property, reason);
+            }
+            Some(Err(_)) => flags.forget.clear(),
+            None => {
+                let advice = host.last_report();
+                let is_named =
+                    |it: &ServerGroup| advice.ends_with(&format!("--forget {}", it.name()));
+                if let Some(silent) = restore.unanswered_groups().into_iter().find(is_named) {
+                    flags.join_or_forget(sim, &silent);
+                }
             }
         }
+        sim.sleep(10 * MS).await;
     }
+}
+
+fn any_address_of(sim: &Simulation, cluster: ClusterId) -> String {
+    let servers = sim.world().servers_of(cluster);
+    sim.choose(&servers)
+        .expect("a cluster has servers")
+        .to_string()
 }
 
 /// What an operator passes to the restore of home.
@@ -331,79 +354,42 @@ impl RestoreFlags {
     }
 }
 
-/// Returns whether all have answered.
-async fn ask_joined_groups(
-    sim: &Simulation,
-    clusters: &[ClusterId],
-    restore: &mut HomeRestore,
-) -> bool {
-    for cluster in clusters {
-        let servers = sim.world().servers_of(*cluster);
-        let server = sim.choose(&servers).expect("a cluster has servers");
-        let answer = sim.read_config(server).await;
-        if !answer.is_some_and(|it| add_answer(sim, restore, it)) {
-            return false;
-        }
-    }
-    true
-}
-
-/// Returns a group that stays silent.
-async fn ask_listed_groups(sim: &Simulation, restore: &mut HomeRestore) -> Option<ServerGroup> {
-    let until = sim.now() + SILENCE_TIMEOUT;
-    while let Some(group) = restore.unanswered_groups().pop() {
-        if let Some((_, answer)) = read_group(sim, &group).await {
-            add_answer(sim, restore, answer);
-        } else if sim.now() > until {
-            return Some(group);
-        }
-        sim.sleep(10 * MS).await;
-    }
-    None
-}
-
-fn add_answer(sim: &Simulation, restore: &mut HomeRestore, answer: ConfigAt) -> bool {
-    let is_outdated = !answer.0.directory().has_first_copy();
-    sim.world()
-        .marks
-        .hit_if(is_outdated, Mark::HomeLostBeforeCopy);
-    restore.add_answer(answer)
-}
-
 /// Returns false if home refuses the backup. It may only if the group is forgotten, or unknown to it.
-async fn register_at_home(sim: &Simulation, backup: &SharedConfig, genesis: &SharedConfig) -> bool {
-    let (id, cluster, until) = (
-        backup.directory().own_group(),
-        genesis.cluster(),
-        sim.now() + SILENCE_TIMEOUT,
-    );
-    let next_change = |home: &SharedConfig| {
-        let directory = home.directory();
-        let group = directory.groups().get(&id)?;
-        if !home.has_group_of(backup) || group.cluster() == cluster {
-            return None;
+async fn restore_group(host: &Host, backup: &Machine, genesis: &SharedConfig) -> bool {
+    let sim = &host.sim;
+    let config = (backup.shared_config().clone(), backup.stamp());
+    let id = config.0.directory().own_group();
+    let patience_end = sim.now() + 3 * SECOND;
+    loop {
+        let home = sim.world().home;
+        let join = sim.world().addresses_of(home);
+        let register = groups::register_restored_group(host, &config, genesis, &join);
+        match groups::timeout(host, SILENCE_TIMEOUT, register).await {
+            Some(Ok(())) => return true,
+            Some(Err(reason)) if reason.contains("before the group") => return false,
+            Some(Err(reason)) if reason.contains("before the zone") => {
+                let stage = sim.read_home().await.1.0.directory().stage_of(id);
+                let property = "home accepts the backup of a group";
+                sim.world()
+                    .errors
+                    .check(stage == GroupStage::Forgotten, property, || reason);
+                return false;
+            }
+            Some(Err(reason))
+                if reason.contains("tenure group forget") && sim.now() > patience_end =>
+            {
+                let forget_target = |home: &SharedConfig| {
+                    let running = home
+                        .directory()
+                        .running_move()
+                        .filter(|it| it.source() == id)?;
+                    forget_group(sim, home, running.plan().target).map(Change::Group)
+                };
+                sim.change_home(forget_target).await;
+            }
+            Some(Err(_)) | None => sim.sleep(100 * MS).await,
         }
-        let undecided = directory
-            .running_move()
-            .filter(|it| it.source() == id && sim.now() > until);
-        let forget = undecided.and_then(|it| forget_group(sim, home, it.plan().target));
-        let restore = GroupChange::Restore(id, cluster, genesis.members()[0].clone());
-        let change = home.move_end_in(&backup.group_status()).or(forget);
-        if change.is_none() && home.zone_newer_in(backup).is_some() {
-            let stage = directory.stage_of(id);
-            let (holds, detail) = (stage == GroupStage::Forgotten, || {
-                format!("group {id}: {stage:?}")
-            });
-            sim.world()
-                .errors
-                .check(holds, "home accepts the backup of a group", detail);
-            return None;
-        }
-        Some(Change::Group(change.unwrap_or(restore)))
-    };
-    let home = sim.change_home(next_change).await;
-    let listed = home.directory().groups().get(&id);
-    listed.is_some_and(|it| it.cluster() == cluster)
+    }
 }
 
 fn forget_group(sim: &Simulation, home: &SharedConfig, id: ServerGroupId) -> Option<GroupChange> {

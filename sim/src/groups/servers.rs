@@ -1,6 +1,7 @@
 //! The servers of all groups, and the links between them.
 
 use super::GroupWorld;
+use super::host::HostMemory;
 use super::memory_disk::{MemoryDisk, SnapshotFile};
 use super::tasks::{Event, Process};
 use crate::Nanos;
@@ -8,13 +9,18 @@ use crate::hardware::clock::{Clock, DRIFT_PPM_MAX};
 use crate::run::coverage::Mark;
 use crate::run::transcript::describe_output;
 use crate::scenario::{MS, SECOND};
-use std::collections::VecDeque;
+use std::cell::RefCell;
+use std::collections::{BTreeSet, VecDeque};
+use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
-use tenure_core::base::ids::{Boot, ChangeId, ClusterId, Fence, NodeId, RecordNo, Seed, ZoneId};
+use tenure_core::base::ids::{Boot, ClusterId, Fence, NodeId, RecordNo, Seed, ZoneId};
 use tenure_core::config::{Config, Member, SharedConfig};
+use tenure_core::groups::ServerPort;
 use tenure_core::node::input::Input;
 use tenure_core::node::output::{HaltReason, OperatorEvent, Output};
 use tenure_core::node::{InitialState, Node, Secrets};
+use tenure_core::wire::groups::GroupReply;
 
 /// The time since 1970 at the start of a run.
 const START_DATE: Duration = Duration::from_secs(1_800_000_000);
@@ -29,8 +35,19 @@ pub(super) struct Server {
     pub(super) joined: Option<SharedConfig>,
     /// Whether it waits for the zones of its group, and is no member yet.
     pub(super) is_founder: bool,
-    /// The copy of a founder, with its move.
-    pub(super) copy: Option<(ChangeId, SnapshotFile)>,
+    /// The copy of a founder, with its configuration.
+    pub(super) copy: Option<(SharedConfig, SnapshotFile)>,
+    /// The last configuration of its node, which outlasts a crash.
+    pub(super) config: Option<Arc<Config>>,
+    /// The tasks that wait for a change of that.
+    pub(super) config_watchers: BTreeSet<usize>,
+    pub(super) memory: Rc<RefCell<HostMemory>>,
+    /// No other server reaches this port.
+    pub(super) closed_port: Option<ServerPort>,
+    /// How long a packet takes to a server of another group.
+    pub(super) distance: Nanos,
+    /// Until then it has missed a rotation of the token key, which its calls between groups need.
+    pub(super) old_key_until: Nanos,
     pub(super) disk: MemoryDisk,
     pub(super) node: Option<Node>,
     /// It changes with each start and each crash, and is odd in between.
@@ -75,7 +92,7 @@ impl GroupWorld {
     }
 
     pub(super) fn date(&self) -> Duration {
-        START_DATE + Duration::from_nanos(self.now)
+        START_DATE + Duration::from_nanos(self.now + self.date_offset)
     }
 
     /// Adds a server that is off, and has no group.
@@ -125,12 +142,25 @@ impl GroupWorld {
         self.is_running(process) && self.servers[process.0].node.is_some()
     }
 
-    pub(super) fn power_on(&mut self, server: usize) {
+    pub(super) fn addresses_of(&self, cluster: ClusterId) -> Vec<String> {
+        let servers = self.servers_of(cluster);
+        servers.iter().map(ToString::to_string).collect()
+    }
+
+    pub(super) fn has_old_key(&self, server: usize) -> bool {
+        self.now < self.servers[server].old_key_until
+    }
+
+    pub(super) fn begin_process(&mut self, server: usize) {
         self.servers[server].start += 1;
+        self.servers[server].memory = Rc::default();
         self.record(server, || "power on".into());
-        if !self.servers[server].is_founder {
-            self.boot_node(server);
-        }
+    }
+
+    /// Starts a server for the first time.
+    pub(super) fn power_on(&mut self, server: usize) {
+        self.begin_process(server);
+        self.boot_node(server);
     }
 
     pub(super) fn boot_node(&mut self, index: usize) {
@@ -152,6 +182,8 @@ impl GroupWorld {
         let node = Node::boot(&config, origin, recovered, snapshot, &secrets, seed, now);
         (server.node, server.tick_at) = (Some(node.with_limits(self.limits)), None);
         let process = (index, server.start);
+        server.config = Some(Arc::new(config));
+        self.booted.iter_mut().for_each(|it| it.push(process));
         self.step(process, Input::Tick);
     }
 
@@ -190,6 +222,32 @@ impl GroupWorld {
         }
         let mean = if is_slow { 60 * MS } else { MS / 2 };
         Some(self.rand.exponential(mean))
+    }
+
+    /// The same for a call between groups.
+    pub(super) fn call_link_delay(&mut self, from: usize, to: usize) -> Option<Nanos> {
+        let ends = [&self.servers[from], &self.servers[to]];
+        let is_apart = ends[0].cluster() != ends[1].cluster();
+        let distance = u64::from(is_apart) * ends[0].distance.max(ends[1].distance);
+        Some(self.link_delay(from, to)? + distance)
+    }
+
+    /// Marks what a reply between groups shows, and sometimes damages it.
+    pub(super) fn inspect_reply(&mut self, reply: &mut GroupReply) {
+        match reply {
+            GroupReply::Config(config) => {
+                let (shared, _) = config.parse().expect("it is of this version");
+                let is_outdated = !shared.directory().has_first_copy();
+                self.marks.hit_if(is_outdated, Mark::HomeLostBeforeCopy);
+            }
+            GroupReply::Chunks { chunks, .. } if self.has_faults() && self.rand.chance(100_000) => {
+                let chunk = self.rand.index(chunks.len());
+                let byte = self.rand.index(chunks[chunk].len());
+                chunks[chunk][byte] ^= 1;
+                self.marks.hit(Mark::MoveChunkDamaged);
+            }
+            _ => {}
+        }
     }
 
     pub(super) fn tick(&mut self, process: Process) {
@@ -283,6 +341,12 @@ impl GroupWorld {
                 reason: HaltReason::Removed { .. },
             } if self.servers[index].is_being_replaced => self.stop_server_for_good(index),
             Output::Halt { reason } => self.errors.record("no server halts", format!("{reason:?}")),
+            Output::Configured { config } => {
+                self.servers[index].config = Some(config.into());
+                for task in std::mem::take(&mut self.servers[index].config_watchers) {
+                    self.schedule(0, Event::Wake(task));
+                }
+            }
             Output::Event(OperatorEvent::Leading { .. }) => self.marks.hit(Mark::Election),
             other => return self.servers[index].disk.handle(other, self.limits.machine),
         }

@@ -1,6 +1,7 @@
 //! Runs tasks in virtual time, and carries their requests to the servers.
 
 use super::GroupWorld;
+use super::host::Host;
 use crate::Nanos;
 use crate::scenario::{MS, SECOND};
 use std::cell::{Cell, RefCell, RefMut};
@@ -259,6 +260,10 @@ impl Simulation {
 
     /// Handles the events of servers until a task is to run. `None` at the end, or after a violation.
     fn run_until_wake(&self, tasks: &mut Vec<Option<Spawned>>, end: Nanos) -> Option<usize> {
+        let booted = self.world().booted.as_mut().map(std::mem::take);
+        for process in booted.unwrap_or_default() {
+            self.spawn_in(process, Host::of(self, process.0).run());
+        }
         let mut world = self.world();
         for task in std::mem::take(&mut world.spawned) {
             world.schedule(0, Event::Wake(tasks.len()));

@@ -87,6 +87,7 @@ impl Client {
             | Reply::Queues { .. }
             | Reply::Servers { .. }
             | Reply::Snapshot { .. }
+            | Reply::Extract(_)
             | Reply::Me { .. } => {
                 self.finish_operation(attempt.op, scene);
             }

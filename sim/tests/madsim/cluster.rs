@@ -191,6 +191,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
         registry: Default::default(),
         snapshot_path: Box::new(|id| id.to_string().into()),
         on_readiness: None,
+        on_superseded: tenure_rt::sync::oneshot::channel().0,
     };
     drop(spawn(async {
         let ended = tenure_http::serve(for_http, served).await;

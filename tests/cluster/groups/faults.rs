@@ -159,6 +159,11 @@ impl Mover {
             let servers = parties.iter().cloned().flatten();
             let seen =
                 BTreeMap::from_iter(servers.map(|it| (it, self.groups.servers[it].line_count())));
+            for founder in target.clone() {
+                wait_until("it listens", || {
+                    self.groups.try_send(founder, "GET /healthz", &[]).is_some()
+                });
+            }
             let request = format!("POST /v1/groups/{name}:move?zones=shop&max_pause=2s");
             let planned = self.groups.send(HOME, &request, &[]);
             assert_eq!(planned.status, 200, "{}", planned.body);

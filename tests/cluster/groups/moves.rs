@@ -281,7 +281,7 @@ fn check_that_clients_go_on(mut groups: Groups, move_shop: impl FnOnce(&mut Grou
 }
 
 #[test]
-fn an_aborted_move_changes_nothing_and_can_be_repeated() {
+fn an_aborted_move_leaves_the_zones_and_can_be_repeated() {
     let mut groups = Groups::home_only(&[]);
     groups.operate(HOME, "zone shop locks=1000");
     groups.operate(HOME, "acquire a --zone shop --ttl 1h");
@@ -304,26 +304,14 @@ fn doctor_warns_of_a_pause_and_the_list_of_all_zones_waits_for_its_end() {
     let mut groups = Groups::home_only(&[]);
     groups.operate(HOME, "zone shop locks=1000");
     groups.operate(HOME, "acquire a --zone shop --ttl 1h");
-    groups.add_group("perth", 2);
-    groups.servers[2].signal(Signal::STOP);
-    let words = "group move shop --to perth --max-pause 10m";
-    let mover = Process::start(&mut groups.command(tenure(), HOME, words));
+    let (mover, stopped) = groups.pause_move_to("perth", HOME);
     mover.wait_for_line(PATIENCE, "a note", |line| {
         line.contains("the move goes on").then_some(())
-    });
-    // The pause begins when both have been ready, and lasts until both have their copies.
-    groups.servers[HOME].wait_for_line(PATIENCE, "a step", |line| {
-        line.contains("is ready").then_some(())
-    });
-    groups.servers[1].signal(Signal::STOP);
-    groups.servers[2].signal(Signal::CONT);
-    wait_until("it is paused", || {
-        groups.send(HOME, "GET /v1/zones/shop/locks", &[]).status == 503
     });
     let mut list = Process::start(&mut groups.command(tenure(), HOME, "ls --zone *"));
     let report = text(&groups.try_operate(HOME, "doctor").stdout);
     assert!(report.contains("may be paused: shop"), "{report}");
-    groups.servers[1].signal(Signal::CONT);
+    groups.servers[stopped].signal(Signal::CONT);
     assert!(list.wait_for_exit(PATIENCE).success(), "{}", list.output());
     assert!(list.output().contains("shop  a"), "{}", list.output());
 }

@@ -3,7 +3,7 @@
 use super::*;
 
 impl Groups {
-    fn save_backup(&self, server: usize) -> PathBuf {
+    pub(super) fn save_backup(&self, server: usize) -> PathBuf {
         let folder = tempfile::tempdir_in(&self.folder).expect("there is room");
         let file = folder.keep().join("backup");
         self.operate(server, &format!("snapshot save {}", file.display()));
@@ -29,7 +29,7 @@ impl Groups {
     }
 
     /// Starts a server from a backup, at the address of `server` and with its emptied data directory.
-    fn restore(&self, server: usize, backup: &Path, flags: &str) -> Process {
+    pub(super) fn restore(&self, server: usize, backup: &Path, flags: &str) -> Process {
         self.empty_data_directory(server);
         let mut command = Command::new(tenure());
         command
@@ -62,7 +62,7 @@ impl Groups {
         fence.get().expect("it was granted")
     }
 
-    fn lock_names(&self, zone: &str) -> Vec<String> {
+    pub(super) fn lock_names(&self, zone: &str) -> Vec<String> {
         let list = self.operate(HOME, &format!("ls --zone {zone}")).0;
         list.lines()
             .skip(1)
@@ -209,7 +209,11 @@ fn the_zone_of_a_forgotten_group_is_created_anew_with_higher_fences_or_restored_
             .contains("no group serves these zones: shop")
     );
     groups.add_group("oslo", 1);
-    groups.operate(HOME, "zone shop group=oslo");
+    let warning = groups.operate(HOME, "zone shop group=oslo").1;
+    assert!(warning.contains("zone shop is frozen"), "{warning}");
+    let refusal = groups.send(HOME, "POST /v1/zones/shop/locks/saved", &[]);
+    assert!(refusal.body.contains("zone-closed"), "{refusal:?}");
+    groups.operate(HOME, "zone shop state=open");
     assert!(groups.fence_of_new_lock(HOME, "shop", "saved") > old);
 
     groups.servers.iter_mut().for_each(Process::kill);

@@ -4,12 +4,14 @@ use crate::args::{
     ClaimArgs, ServiceArgs, ServiceOutputArgs, group_parser, parse_duration, parse_short_name,
 };
 use crate::commands::paged_list::{ListArgs, ListRow};
+use crate::connect::all_zones::ALL_ZONES;
 use crate::connect::native_client::{NOTICE_DELAY, connect_client};
 use crate::output::duration::format_exact_duration;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::lock_fields::blocker_to_json;
 use crate::output::print::{OutputFormat, print_line};
+use crate::output::response_reader::safe_json_text;
 use crate::output::table::TablePrinter;
 use crate::output::text::join_with;
 use clap::{Args, Subcommand};
@@ -131,6 +133,15 @@ pub(crate) async fn run(command: &LimitCommand) -> Result<(), Exit> {
             }
             let name = name.clone().unwrap_or_else(|| derive_override_name(pairs));
             set_limit(&format!("{limit}/{name}"), pairs, None, setting).await
+        }
+        LimitCommand::Ls {
+            limit: None,
+            list,
+            view,
+        } if view.service.zone() == ALL_ZONES => {
+            let head = ["ZONE", "LIMIT", "MAX", "USED", "WAITING", "GROUP"];
+            list.print_all_zones(view, "limits", head, zone_limit_row)
+                .await
         }
         LimitCommand::Ls { limit, list, view } => {
             let client = connect_client(&view.service)?;
@@ -274,18 +285,31 @@ fn format_or_none(number: Option<impl ToString>) -> String {
     number.map_or_else(|| "none".to_owned(), |number| number.to_string())
 }
 
+fn format_maximum(max: Option<u64>, period_ms: Option<u64>) -> String {
+    let period = period_ms.map(|ms| format!("/{}", format_exact_duration(ms)));
+    format_or_none(max) + &period.unwrap_or_default()
+}
+
+fn zone_limit_row(limit: &Value) -> [String; 6] {
+    [
+        safe_json_text(&limit["zone"]),
+        safe_json_text(&limit["name"]),
+        format_maximum(limit["max"].as_u64(), limit["per_ms"].as_u64()),
+        limit["used"].to_string(),
+        limit["waiting"].to_string(),
+        safe_json_text(&limit["group"]),
+    ]
+}
+
 impl ListRow<5> for LimitView {
     const HEAD: [&'static str; 5] = ["LIMIT", "MAX", "USED", "WAITING", "GROUP"];
 
     fn cells(&self) -> [String; 5] {
         let (used, waiting) = (self.used.to_string(), self.waiting.to_string());
         let group = terminal_safe_text(self.group.to_string());
-        let period = self
-            .period_ms
-            .map(|ms| format!("/{}", format_exact_duration(ms)));
         [
             terminal_safe_text(&self.name),
-            format_or_none(self.max) + &period.unwrap_or_default(),
+            format_maximum(self.max.map(u64::from), self.period_ms),
             used,
             waiting,
             group,

@@ -1,6 +1,7 @@
 //! Prints the lists of limits, work queues and items, page by page.
 
-use crate::args::{selector_parser, sort_order_parser};
+use crate::args::{ServiceOutputArgs, selector_parser, sort_order_parser};
+use crate::connect::all_zones::for_each_page;
 use crate::connect::native_client::await_with_slow_notice;
 use crate::output::exit::Exit;
 use crate::output::print::{OutputFormat, print_lines};
@@ -33,6 +34,26 @@ pub(crate) struct ListArgs {
 }
 
 impl ListArgs {
+    /// Prints the list `name` of all zones. `cells` makes the row of a table from that of the answer.
+    pub(crate) async fn print_all_zones<const N: usize>(
+        &self,
+        view: &ServiceOutputArgs,
+        name: &str,
+        head: [&'static str; N],
+        cells: fn(&Value) -> [String; N],
+    ) -> Result<(), Exit> {
+        let mut table = TablePrinter::new(head);
+        let fields = [
+            ("selector", self.selector.as_ref().map(ToString::to_string)),
+            ("sort", self.sort.as_ref().map(ToString::to_string)),
+        ];
+        let print = |rows: &[Value]| match view.output {
+            OutputFormat::Table => table.print_page(rows.iter().map(cells)),
+            OutputFormat::Json => print_lines(rows),
+        };
+        for_each_page(&view.service, name, &fields, print).await
+    }
+
     /// Prints all pages that `read` returns.
     pub(crate) async fn print_pages<const N: usize, T: ListRow<N>>(
         &self,

@@ -2,6 +2,7 @@
 
 use crate::args::{ServiceOutputArgs, parse_number, parse_short_name};
 use crate::commands::paged_list::{ListArgs, ListRow};
+use crate::connect::all_zones::ALL_ZONES;
 use crate::connect::native_client::connect_client;
 use crate::output::duration::{
     format_duration, format_duration_rounded_up, format_optional_duration,
@@ -9,6 +10,7 @@ use crate::output::duration::{
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::print::{OutputFormat, print_line, print_lines};
+use crate::output::response_reader::safe_json_text;
 use crate::output::text::{join_with, to_hex};
 use clap::Args;
 use serde_json::{Value, json};
@@ -65,7 +67,24 @@ fn parse_item_selection(text: &str) -> Result<ItemSelection, String> {
 }
 
 pub(crate) async fn run(items: &ItemsArgs) -> Result<(), Exit> {
-    let (client, output) = (connect_client(&items.view.service)?, items.view.output);
+    if items.queue.is_none() && items.view.service.zone() == ALL_ZONES {
+        let head = [
+            "ZONE",
+            "QUEUE",
+            "DEPTH",
+            "READY",
+            "TAKEN",
+            "FAILED",
+            "OLDEST",
+            "IDLE WORKERS",
+        ];
+        return items
+            .list
+            .print_all_zones(&items.view, "queues", head, zone_queue_row)
+            .await;
+    }
+    let client = connect_client(&items.view.service)?;
+    let output = items.view.output;
     let Some(queue) = &items.queue else {
         let read = async |paging| client.list_queues(paging).await;
         return items.list.print_pages(output, read).await;
@@ -192,6 +211,19 @@ impl ListRow<8> for ItemView {
     fn page_cursor(&self) -> Key {
         self.cursor()
     }
+}
+
+fn zone_queue_row(queue: &Value) -> [String; 8] {
+    [
+        safe_json_text(&queue["zone"]),
+        safe_json_text(&queue["queue"]),
+        queue["depth"].to_string(),
+        queue["ready"].to_string(),
+        queue["taken"].to_string(),
+        queue["failed"].to_string(),
+        format_optional_duration(queue["oldest_ms"].as_u64()),
+        queue["workers"].to_string(),
+    ]
 }
 
 impl ListRow<7> for QueueView {

@@ -23,11 +23,20 @@ pub struct Period {
 pub struct Filter {
     scope: Scope,
     claims: ClaimFilter,
-    includes_changes: bool,
+    kinds: RecordKinds,
     is_of_queue: bool,
     has_only_changed_grants: bool,
     visible: OwnedPermittedLocks,
     may_read_config: bool,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum RecordKinds {
+    /// The events of locks and items.
+    Claims,
+    ConfigChanges,
+    /// Both, and the changes of limits.
+    All,
 }
 
 impl Period {
@@ -67,7 +76,7 @@ impl Filter {
 
     fn with_permissions(scope: Scope, visible: OwnedPermittedLocks, may_read_config: bool) -> Self {
         Self {
-            includes_changes: false,
+            kinds: RecordKinds::Claims,
             is_of_queue: false,
             has_only_changed_grants: false,
             scope,
@@ -119,10 +128,18 @@ impl Filter {
     /// Chooses whether changes of limits and of the configuration are selected too. They have no lock.
     #[must_use]
     pub fn with_changes(self, includes_changes: bool) -> Self {
-        Self {
-            includes_changes,
-            ..self
-        }
+        let kinds = match includes_changes {
+            true => RecordKinds::All,
+            false => RecordKinds::Claims,
+        };
+        Self { kinds, ..self }
+    }
+
+    /// Selects only the changes of the configuration.
+    #[must_use]
+    pub fn only_config_changes(self) -> Self {
+        let kinds = RecordKinds::ConfigChanges;
+        Self { kinds, ..self }
     }
 
     /// What an operator did to a holder belongs to both, unless anybody could have typed that name.
@@ -150,11 +167,15 @@ impl Filter {
         self.claims.matches(claim)
             && match record.event {
                 HistoryEvent::Lock(_) | HistoryEvent::Item { .. } => {
-                    self.scope.contains(record.lock) && self.visible.contains(record.lock)
+                    self.kinds != RecordKinds::ConfigChanges
+                        && self.scope.contains(record.lock)
+                        && self.visible.contains(record.lock)
                 }
                 // Every reader may list the limits.
-                HistoryEvent::LimitChanged => self.includes_changes,
-                HistoryEvent::Configured => self.includes_changes && self.may_read_config,
+                HistoryEvent::LimitChanged => self.kinds == RecordKinds::All,
+                HistoryEvent::Configured => {
+                    self.kinds != RecordKinds::Claims && self.may_read_config
+                }
             }
     }
 
@@ -162,6 +183,7 @@ impl Filter {
     pub(crate) fn scan_plan(&self) -> ScanPlan<'_> {
         ScanPlan {
             lock: match &self.scope {
+                _ if self.kinds == RecordKinds::ConfigChanges => Some(&[]),
                 Scope::Lock(key) => Some(key.as_bytes()),
                 Scope::Locks { .. } => None,
             },

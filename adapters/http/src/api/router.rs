@@ -9,7 +9,7 @@ use crate::context::forwarding::{
     other_group_for,
 };
 use crate::context::{AppState, Context};
-use crate::handlers::groups::sync::lagging_group_warnings;
+use crate::handlers::groups::lagging_group_warnings;
 use crate::handlers::health::healthy_response;
 use crate::request::authentication::require_authentication;
 use crate::request::head::{RequestHead, check_size_and_path};

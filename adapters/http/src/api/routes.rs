@@ -8,12 +8,16 @@ use crate::api::operation::{ApiOperation, operations, schema_for};
 use crate::handlers::cluster::{self, ClusterBody};
 use crate::handlers::config::change::MarkBody;
 use crate::handlers::config::{self, ConfigBody, HistoryBody, MembersBody};
+use crate::handlers::events::history::config_events::list_config_events;
 use crate::handlers::events::history::deletion::{self, DeletionBody};
 use crate::handlers::events::history::grants::{self, PastGrantsBody};
 use crate::handlers::events::history::statistics::{self, StatisticsBody};
 use crate::handlers::events::history::waits::{self, PastWaitsBody};
 use crate::handlers::events::history::{self, PastEventsBody, extract};
 use crate::handlers::events::{EventsBody, stream};
+use crate::handlers::groups::all_zones::lists::{
+    self as all_zones, AllZonesBody, AllZonesLimitsBody, AllZonesQueuesBody,
+};
 use crate::handlers::groups::peer_requests::{self, MESSAGE_BYTES_MAX};
 use crate::handlers::groups::{self, GroupsBody};
 use crate::handlers::health::{self, HealthBody};
@@ -21,7 +25,6 @@ use crate::handlers::limits::{self, LimitsBody, OneLimitBody, RemovedLimitBody};
 use crate::handlers::lock_bodies::{
     ConvertedBody, GrantBody, LockBody, LocksBody, ReleasedBody, RenewedBody, WrittenBody,
 };
-use crate::handlers::locks::all_zones::AllZonesBody;
 use crate::handlers::locks::capacity::{self, ResizedBody};
 use crate::handlers::locks::force_unlock::{self, ForcedBody, KilledBody};
 use crate::handlers::locks::gate::{self, PassedBody};
@@ -110,7 +113,7 @@ operations! {
         "Find locks",
         "Locks that have holders, waiting claims or data, sorted by name.",
         is_basic: true, in_example: &["prefix", "limit"];
-    GET "/v1/all-zones/locks" listLocksOfAllZones, locks::all_zones::list => Json(schema_for::<AllZonesBody>),
+    GET "/v1/all-zones/locks" listLocksOfAllZones, all_zones::list_locks => Json(schema_for::<AllZonesBody>),
         "Find locks in all zones", "The locks of all zones that the client may read, also of other groups, sorted by name and zone.",
         in_example: &["prefix", "limit"];
     POST "/v1/locks" acquireLocks, locks::acquire_many => JsonOrTicket(schema_for::<GrantBody>),
@@ -154,6 +157,9 @@ operations! {
         headers: KEYED, required: &["capacity"], error_codes: &[codes::NO_PERMITS];
 
     // Limits.
+    GET "/v1/all-zones/limits" listLimitsOfAllZones, all_zones::list_limits => Json(schema_for::<AllZonesLimitsBody>),
+        "List the limits of all zones", "The limits of all zones that the client may read, also of other groups, sorted by name and zone.",
+        in_example: &["limit"];
     GET "/v1/limits" listLimits, limits::list => Json(schema_for::<LimitsBody>),
         "List limits",
         "Limits sorted by name, each before its overrides. With `pairs`: the limits that apply to such a claim, which override replaces which limit, the room that is left, and the holders.",
@@ -195,6 +201,9 @@ operations! {
         "Report a failed attempt",
         "Releases the channel. The item is retried after 1 s, doubling to 5 min. If its attempts are used up, it is kept as failed for 7 days.",
         headers: CHANGES, required: &["Lock-Token"], error_codes: REPORT;
+    GET "/v1/all-zones/queues" listQueuesOfAllZones, all_zones::list_queues => Json(schema_for::<AllZonesQueuesBody>),
+        "List the work queues of all zones", "The queues of all zones that the client may read, also of other groups, sorted by name and zone.",
+        in_example: &["limit"];
     GET "/v1/queues" listQueues, work_queues::list => Json(schema_for::<QueuesBody>),
         "List work queues", "The queues that have items, sorted by name.",
         in_example: &["limit"];
@@ -325,6 +334,9 @@ operations! {
         headers: CHANGES, in_example: &["members_min", "by"];
     GET "/v1/config/history" listChanges, config::show_change_history => Json(schema_for::<HistoryBody>),
         "List changes of the configuration", "The last 64 changes with their authors, the newest first.";
+    GET "/v1/config/events" listConfigEvents, list_config_events => Json(schema_for::<PastEventsBody<'static>>),
+        "List past changes of the configuration", "From this server's history on disk, the oldest first.",
+        in_example: &["from"];
     PUT "/v1/zones/{zone}" putZone, zone_settings::put => Json(schema_for::<MarkBody>),
         "Create or change a zone",
         "Quotas that are not given stay. `state` and `rate`, each in a request of its own, need an existing zone.",
@@ -381,8 +393,11 @@ operations! {
         "Tell home where a group is", "For a group whose servers have all moved while `home` could not ask them.",
         headers: CHANGES, required: &["http"], error_codes: &[codes::NOT_FOUND];
     POST "/v1/groups/{group_name}:move" moveZones, groups::move_zones => Json(schema_for::<MarkBody>),
-        "Move zones to a new group", "Plans the move, whose `id` is the `change` of the answer. The list of groups shows how it ends.",
+        "Move zones to a new group", "Checks that the new servers can be reached, and plans the move, whose `id` is the `change` of the answer. The list of groups shows how it ends.",
         headers: CHANGES, required: &["zones"], in_example: &["max_pause"], error_codes: &[codes::NOT_FOUND];
+    POST "/v1/groups/{group_name}:cancel-move" cancelMove, groups::cancel_move => Json(schema_for::<GroupsBody<'static>>),
+        "Cancel a move", "Aborts the running move to this group, unless it is committed. The answer is the list of groups.",
+        error_codes: &[codes::NOT_FOUND, codes::CONFIG_UNFIT];
     POST "/v1/groups/{group_name}:forget" forgetGroup, groups::forget => Json(schema_for::<MarkBody>),
         "Give up a group", "Its servers must be stopped for good. Its zones stay closed until it is restored, or they are created in a new group.",
         headers: CHANGES, error_codes: &[codes::NOT_FOUND];

@@ -1,136 +1,219 @@
-//! Sends the requests of [`tenure_core::wire::groups`].
+//! Carries the requests of [`tenure_core::groups`] over HTTP/1.1 connections that stay open.
 
-use super::{Download, HttpRequest, send_to_host};
+use super::{ANSWER_BYTES_MAX, Download, HttpRequest, to_io_error};
+use crate::handlers::backup::BINARY;
 use crate::hex::to_hex;
+use bytes::Bytes;
+use http::header::{CONTENT_TYPE, HOST};
+use http::{Request, StatusCode};
+use http_body_util::Full;
+use hyper::client::conn::http1::{self, SendRequest};
+use hyper_util::rt::TokioIo;
+use serde_json::Value;
+use std::io;
+use std::sync::Mutex;
 use std::time::Duration;
-use tenure_core::base::ids::{ClusterId, ServerGroupId};
-use tenure_core::config::{Directory, GroupStage};
-use tenure_core::wire::groups::{GroupMessage, GroupReply, GroupRequest};
+use tenure_core::base::ids::ClusterId;
+use tenure_core::base::time::HostTime;
+use tenure_core::config::Member;
+use tenure_core::groups::{GroupError, GroupState, Network, ServerPort};
+use tenure_core::wire::groups::{GroupReply, GroupRequest};
 use tenure_rt::net::Dialer;
-use tenure_rt::{clock, spawn};
+use tenure_rt::{clock, lock, spawn};
 
-/// How long a server may take to answer, or to send the next part of a snapshot.
-pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+const PATH: &str = "/v1/groups:sync";
+/// How long the addresses of a server may take to connect. A handshake has two round trips.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// An unused connection is closed after this time, which is before its server would do so.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Why a server of another group has given no reply. The text begins with its address.
-#[derive(Debug, thiserror::Error)]
-pub enum GroupCallError {
-    /// Another attempt may succeed.
-    #[error("{0}")]
-    Unavailable(String),
-    /// The server has refused the request.
-    #[error("{0}")]
-    Refused(String),
+/// The connections of one process to other groups.
+pub struct GroupNetwork {
+    dialer: Dialer,
+    idle: Mutex<Vec<Connection>>,
+    state: Mutex<GroupState>,
+    report: Box<dyn Fn(String) + Send + Sync>,
 }
 
-impl GroupCallError {
-    /// A temporary failure at the address `http`.
-    pub fn at(http: &str, reason: impl std::fmt::Display) -> Self {
-        Self::Unavailable(format!("{http}: {reason}"))
-    }
+struct Connection {
+    http: String,
+    sender: SendRequest<Full<Bytes>>,
+    /// Whether the server is of version 0.2, which takes a request only in hex digits.
+    needs_hex: bool,
+    last_used: HostTime,
 }
 
-/// Sends a request to the server with the address `http`, and returns the body of a successful answer.
-///
-/// # Errors
-///
-/// The server does not answer in time, or with an error.
-pub async fn start_call(
-    dialer: &Dialer,
-    http: &str,
-    request: &GroupRequest,
-    timeout: Duration,
-) -> Result<Download, GroupCallError> {
-    let message = to_hex(&request.encode());
-    let request = HttpRequest {
-        method: "POST",
-        form: &[("message", &message)],
-        ..HttpRequest::get("/v1/groups:sync")
-    };
-    let exchange = async {
-        let answer = Download::start(dialer, http, &request).await?;
-        let status = answer.status();
-        if status == 200 {
-            return Ok(Ok(answer));
-        }
-        let problem = answer.read_json().await?;
-        let detail = problem["detail"].as_str().unwrap_or("invalid answer");
-        std::io::Result::Ok(Err(match status {
-            429 | 500.. => GroupCallError::at(http, detail),
-            _ => GroupCallError::Refused(format!("{http}: {detail}")),
-        }))
-    };
-    let answer = clock::timeout(timeout, exchange).await;
-    let answer = answer.ok_or_else(|| GroupCallError::at(http, "no answer in time"))?;
-    answer.map_err(|error| GroupCallError::at(http, error))?
-}
-
-/// Like [`start_call`], for a request with a [`GroupReply`].
-///
-/// # Errors
-///
-/// As for [`start_call`].
-pub async fn call(
-    dialer: &Dialer,
-    http: &str,
-    request: &GroupRequest,
-    timeout: Duration,
-) -> Result<GroupReply, GroupCallError> {
-    let mut answer = start_call(dialer, http, request, timeout).await?;
-    let body = clock::timeout(ANSWER_TIMEOUT, answer.read_to_end()).await;
-    let reply = body.and_then(|body| GroupReply::parse(&body.ok()?));
-    reply.ok_or_else(|| GroupCallError::at(http, "invalid answer"))
-}
-
-/// Refuses to give up the group `id` while any of its servers answers, even one without a majority or one
-/// that waits for its zones. Each of those could serve later.
-///
-/// # Errors
-///
-/// A server answers. The text says what to do.
-pub async fn require_stopped(
-    dialer: &Dialer,
-    (home, directory): (ClusterId, &Directory),
-    id: ServerGroupId,
-) -> Result<(), String> {
-    let has_founders = match directory.stage_of(id) {
-        GroupStage::Invited | GroupStage::Waiting | GroupStage::Forgotten => return Ok(()),
-        GroupStage::Receiving | GroupStage::Founding => true,
-        GroupStage::Started => false,
-    };
-    let probes = directory.servers_of(id).iter().map(|server| {
-        let (dialer, http) = (dialer.clone(), server.http.clone());
-        spawn(async move {
-            let runs = match has_founders {
-                true => is_alive(&dialer, &http).await,
-                // Its address may have gone to the server that restores it.
-                false => group_at(&dialer, &http, home).await == Some(id),
-            };
-            runs.then_some(http)
+impl Connection {
+    async fn open(dialer: &Dialer, http: &str) -> io::Result<Self> {
+        let stream = dialer.dial(http, CONNECT_TIMEOUT).await?;
+        let handshake = http1::handshake(TokioIo::new(stream)).await;
+        let (sender, connection) = handshake.map_err(to_io_error)?;
+        // The task ends when the sender is dropped. The answers report its errors.
+        drop(spawn(async move { drop(connection.await) }));
+        Ok(Self {
+            http: http.to_owned(),
+            sender,
+            needs_hex: false,
+            last_used: clock::now(),
         })
-    });
-    for probe in Vec::from_iter(probes) {
-        if let Ok(Some(http)) = probe.await {
-            let name = directory.name_of(id);
-            return Err(format!(
-                "a server of group {name} runs at {http}: stop all its servers for good first"
-            ));
+    }
+
+    async fn send(&mut self, message: &Bytes) -> io::Result<Download> {
+        let request = Request::post(PATH).header(HOST, &self.http);
+        let request = match self.needs_hex {
+            true => request
+                .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
+                .body(Full::from(format!("message={}", to_hex(message)))),
+            false => request
+                .header(CONTENT_TYPE, BINARY)
+                .body(Full::new(message.clone())),
+        };
+        self.sender.ready().await.map_err(to_io_error)?;
+        let answer = self.sender.send_request(request.map_err(io::Error::other)?);
+        answer.await.map(Download).map_err(to_io_error)
+    }
+
+    /// Sends a message in the form that the server takes.
+    async fn exchange(&mut self, message: &Bytes) -> io::Result<Download> {
+        let mut answer = self.send(message).await?;
+        if answer.status() != StatusCode::UNSUPPORTED_MEDIA_TYPE || self.needs_hex {
+            return Ok(answer);
+        }
+        answer.read_to_end().await?;
+        self.needs_hex = true;
+        self.send(message).await
+    }
+}
+
+impl GroupNetwork {
+    /// `report` gets what an operator should know.
+    pub fn new(dialer: Dialer, report: impl Fn(String) + Send + Sync + 'static) -> Self {
+        Self {
+            dialer,
+            idle: Mutex::default(),
+            state: Mutex::default(),
+            report: Box::new(report),
         }
     }
-    Ok(())
+
+    fn take_idle_connection(&self, http: &str) -> Option<Connection> {
+        let now = clock::now();
+        let mut idle = lock(&self.idle);
+        idle.retain(|it| !it.sender.is_closed() && now.since(it.last_used) < IDLE_TIMEOUT);
+        let index = idle.iter().rposition(|it| it.http == http)?;
+        Some(idle.remove(index))
+    }
+
+    /// Returns a successful answer, whose body is still to be read from the connection. One that has failed
+    /// is not used again, since its certificate may be outdated.
+    async fn begin_call(
+        &self,
+        http: &str,
+        request: &GroupRequest,
+        patience: Duration,
+    ) -> Result<(Connection, Download), GroupError> {
+        let exchange = async {
+            let mut connection = match self.take_idle_connection(http) {
+                Some(connection) => connection,
+                None => Connection::open(&self.dialer, http).await?,
+            };
+            let answer = connection.exchange(&request.encode().into()).await?;
+            io::Result::Ok(match answer.status() {
+                200 => Ok((connection, answer)),
+                status => Err(to_group_error(status, &answer.read_json().await?)),
+            })
+        };
+        let answer = within(patience, exchange).await;
+        answer.map_err(|error| GroupError::Unavailable(error.to_string()))?
+    }
+
+    /// Sends a request whose answer is a file.
+    ///
+    /// # Errors
+    ///
+    /// The server does not begin its answer within `patience`, or refuses the request.
+    pub async fn download(
+        &self,
+        http: &str,
+        request: &GroupRequest,
+        patience: Duration,
+    ) -> Result<Download, GroupError> {
+        Ok(self.begin_call(http, request, patience).await?.1)
+    }
+
+    /// Asks a server for its readiness, whose answer names the cluster of one that runs.
+    async fn fetch_cluster(&self, http: &str) -> io::Result<Option<ClusterId>> {
+        let request = HttpRequest::get("/readyz").build_form_request(http)?;
+        let stream = self.dialer.dial(http, CONNECT_TIMEOUT).await?;
+        let answer = Download::start_on_stream(stream, request).await?;
+        let cluster = answer.0.headers().get("tenure-group");
+        Ok(cluster.and_then(|it| ClusterId::from_hex(it.to_str().ok()?)))
+    }
 }
 
-async fn is_alive(dialer: &Dialer, http: &str) -> bool {
-    let request = HttpRequest::get("/healthz");
-    let answer = clock::timeout(ANSWER_TIMEOUT, send_to_host(dialer, http, &request)).await;
-    matches!(answer, Some(Ok(_)))
+fn to_group_error(status: u16, problem: &Value) -> GroupError {
+    let detail = problem["detail"].as_str().unwrap_or("invalid answer");
+    match status {
+        429 | 500.. => GroupError::Unavailable(detail.to_owned()),
+        _ => GroupError::Refused(detail.to_owned()),
+    }
 }
 
-/// The group of the server at `http`. The answer needs no majority.
-async fn group_at(dialer: &Dialer, http: &str, home: ClusterId) -> Option<ServerGroupId> {
-    let request = GroupRequest::new(home, GroupMessage::Founder(None));
-    match call(dialer, http, &request, ANSWER_TIMEOUT).await {
-        Ok(GroupReply::Directory(directory)) => Some(directory.own_group()),
-        _ => None,
+async fn within<T>(patience: Duration, work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    let result = clock::timeout(patience, work).await;
+    result.unwrap_or_else(|| Err(io::Error::other("no answer in time")))
+}
+
+async fn read_reply(mut answer: Download, patience: Duration) -> io::Result<GroupReply> {
+    let mut body = Vec::new();
+    while body.len() <= ANSWER_BYTES_MAX
+        && let Some(piece) = within(patience, answer.next_chunk()).await?
+    {
+        body.extend_from_slice(&piece);
+    }
+    GroupReply::parse(&body).ok_or_else(|| io::Error::other("invalid answer"))
+}
+
+impl Network for GroupNetwork {
+    fn now(&self) -> HostTime {
+        clock::now()
+    }
+
+    async fn sleep(&self, time: Duration) {
+        clock::sleep(time).await;
+    }
+
+    async fn call(
+        &self,
+        http: &str,
+        request: &GroupRequest,
+        patience: Duration,
+    ) -> Result<GroupReply, GroupError> {
+        let (mut connection, answer) = self.begin_call(http, request, patience).await?;
+        let reply = read_reply(answer, patience).await;
+        let reply = reply.map_err(|error| GroupError::Unavailable(error.to_string()))?;
+        connection.last_used = clock::now();
+        lock(&self.idle).push(connection);
+        Ok(reply)
+    }
+
+    async fn probe(&self, server: &Member, port: ServerPort) -> Result<(), String> {
+        let connected = Dialer::PLAIN
+            .dial(port.address_of(server), CONNECT_TIMEOUT)
+            .await;
+        connected.map(drop).map_err(|error| error.to_string())
+    }
+
+    async fn identify(&self, server: &Member) -> Result<Option<ClusterId>, String> {
+        let cluster = self.fetch_cluster(&server.http).await;
+        cluster.map_err(|error| error.to_string())
+    }
+
+    fn with_state<T>(&self, access: impl FnOnce(&mut GroupState) -> T) -> T {
+        access(&mut lock(&self.state))
+    }
+
+    fn report(&self, status: String) {
+        (self.report)(status);
     }
 }

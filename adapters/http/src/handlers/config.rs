@@ -399,7 +399,7 @@ pub(crate) async fn change_policy(context: Context, fields: Box<PolicyParams>) -
     let change = |shared: &SharedConfig| {
         let mut policy = shared.policy().clone();
         policy.members_min = members_min.unwrap_or(policy.members_min);
-        policy.leader_location = location.unwrap_or(policy.leader_location);
+        policy.leader_location = location.clone().unwrap_or(policy.leader_location);
         Ok(Change::Policy(policy))
     };
     context.change_and_respond(fields.by, change).await

@@ -1,25 +1,26 @@
 //! Requests about groups: list them, invite the founders of a new one, move zones there, and forget one.
 
-use crate::context::{Context, answer_to_problem};
+use crate::context::{AppState, Context};
 use crate::handlers::config::change::response_with_version_etag;
-use crate::handlers::members::{INVITE_MS, JOIN_TRIES, create_invitation};
+use crate::handlers::members::{INVITE_MS, create_invitation};
 use crate::request::params::{ChangeParams, Inspect, requests};
 use crate::response::json_document::{add_header_if_stale, documents};
 use crate::response::problem::{HandlerResult, Problem};
 use tenure_core::base::ids::{ServerGroupId, Slot};
+use tenure_core::base::limits::CHANGE_TRIES;
 use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::config::{
-    Change, GroupChange, GroupStage, Member, MoveOutcome, MovePlan, ServerChange, SharedConfig,
-    ZoneMove,
+    Change, GroupChange, GroupStage, Member, MoveOutcome, MovePlan, MoveStep, ServerChange,
+    SharedConfig, ZoneMove,
 };
-use tenure_core::node::input::{Admin, ClientRequest};
+use tenure_core::groups::{self, CopyAudience, GroupError, GroupLag, Network as _};
 use tenure_core::node::output::Failure;
-use tenure_core::protocol::answer::{Answer, Refusal};
-use tenure_core::protocol::command::{Configure, RetryIdentity};
 use tenure_core::wire::codes;
+use tenure_rt::clock::{self, millis};
 
+pub(crate) mod all_zones;
+mod own_node;
 pub(crate) mod peer_requests;
-pub(crate) mod sync;
 
 requests! {
     GroupInviteParams { count, invite_ttl, by }
@@ -34,8 +35,8 @@ const MAX_PAUSE_MS: u64 = 10_000;
 
 documents! {
     /// The groups, as the answering one knows them.
-    struct GroupsBody<'a> of(shared: &'a SharedConfig) {
-        groups: Vec<GroupBody<'a>> = GroupBody::list_from_config(shared),
+    struct GroupsBody<'a> of(shared: &'a SharedConfig, state: &AppState) {
+        groups: Vec<GroupBody<'a>> = GroupBody::list(shared, state),
         last_move?: Option<MoveBody<'a>> = shared.directory().last_move().map(|it| MoveBody::of(shared, it)),
     }
 
@@ -60,7 +61,7 @@ documents! {
     }
 
     /// A group of servers.
-    struct GroupBody<'a> of(shared: &'a SharedConfig, id: ServerGroupId, servers: &[Member]) {
+    struct GroupBody<'a> of(shared: &'a SharedConfig, id: ServerGroupId, servers: &[Member], lag: Option<GroupLag>) {
         id: u32 = id.get(),
         name: &'a str = shared.directory().name_of(id),
         /// `invited`, `waiting` for its first zone, `receiving`, `founding`, `started` or `forgotten`.
@@ -73,6 +74,12 @@ documents! {
             .collect(),
         /// Its servers that take clients.
         servers: Vec<GroupServerBody> = servers.iter().map(GroupServerBody::of).collect(),
+        /// The age of the oldest change of `home` that it lacks. A server of `home` knows this of all groups, and another server of its own.
+        lag_ms?: Option<u64> = lag.as_ref().map(|it| millis(it.age)),
+        /// Whether that is longer than a working connection needs.
+        lags?: bool = lag.as_ref().is_some_and(GroupLag::is_excessive),
+        /// Why the last call between `home` and the group has failed.
+        link_error?: Option<String> = lag.and_then(|it| it.error),
     }
 
     /// A server of a group.
@@ -86,12 +93,19 @@ documents! {
 }
 
 impl<'a> GroupBody<'a> {
-    fn list_from_config(shared: &'a SharedConfig) -> Vec<Self> {
+    fn list(shared: &'a SharedConfig, state: &AppState) -> Vec<Self> {
         let directory = shared.directory();
         let own = directory.own_group();
+        let lag = |id| state.with_state(|it| it.lag_of(id, clock::now()));
         let others = directory.groups().iter().filter(|(id, _)| **id != own);
-        let mut groups = Vec::from_iter(others.map(|(id, it)| Self::of(shared, *id, it.servers())));
-        groups.push(Self::of(shared, own, &shared.servers_for_clients()));
+        let mut groups =
+            Vec::from_iter(others.map(|(id, it)| Self::of(shared, *id, it.servers(), lag(*id))));
+        groups.push(Self::of(
+            shared,
+            own,
+            &shared.servers_for_clients(),
+            lag(own),
+        ));
         groups.sort_by_key(|group| group.id);
         groups
     }
@@ -100,8 +114,31 @@ impl<'a> GroupBody<'a> {
 pub(crate) async fn list(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let (shared, slot, _) = context.read_config(is_stale).await?;
-    let response = response_with_version_etag(shared.version(), slot, &GroupsBody::of(&shared));
+    let body = GroupsBody::of(&shared, context.state());
+    let response = response_with_version_etag(shared.version(), slot, &body);
     Ok(add_header_if_stale(response, is_stale))
+}
+
+fn group_problem(error: GroupError) -> Problem {
+    match error {
+        GroupError::Unavailable(detail) => Problem::new(codes::NOT_READY, detail),
+        GroupError::Refused(detail) => Problem::new(codes::CONFIG_UNFIT, detail),
+    }
+}
+
+/// After a change at home: sends it to all groups, and returns a warning for each that lacks it.
+pub(crate) async fn lagging_group_warnings(context: &Context) -> Vec<String> {
+    let audience = match context.head().parts.uri.path().starts_with("/v1/groups/") {
+        true => CopyAudience::Running,
+        false => CopyAudience::RunningAndReceiving,
+    };
+    let Ok(failed) = groups::copy_to_groups(context.state(), audience).await else {
+        return vec!["other groups may lack this change, until home has a leader again".to_owned()];
+    };
+    let warning = |(name, reason)| {
+        format!("group {name} lacks this change until it can be reached ({reason})")
+    };
+    failed.into_iter().map(warning).collect()
 }
 
 /// Creates the secret with which the founders of a group join.
@@ -134,7 +171,10 @@ pub(crate) async fn set_address(
         let id = other_group_named(shared, &name)?;
         let group = &shared.directory().groups()[&id];
         let first = group.servers().first().cloned().unwrap_or_default();
-        let moved = ServerChange::Set(Member { http, ..first });
+        let moved = ServerChange::Set(Member {
+            http: http.clone(),
+            ..first
+        });
         Ok(Change::Group(GroupChange::Servers(id, moved)))
     };
     context.change_and_respond(fields.by, change).await
@@ -171,14 +211,59 @@ pub(crate) async fn move_zones(context: Context, fields: Box<GroupMoveParams>) -
             max_pause_ms: fields.max_pause.map_or(MAX_PAUSE_MS, ParsedDuration::as_ms),
         })))
     };
+    // The log refuses a plan for a group in any other state, with a better reason.
+    let (shared, ..) = context.read_config(false).await?;
+    plan(&shared)?;
+    let target = other_group_named(&shared, &name)?;
+    if shared.directory().stage_of(target) == GroupStage::Waiting {
+        let checked = groups::check_founders(context.state(), &shared, target, None);
+        checked.await.map_err(group_problem)?;
+    }
     context.change_and_respond(fields.by, plan).await
+}
+
+/// Aborts the running move to a group.
+pub(crate) async fn cancel_move(context: Context, fields: Box<ChangeParams>) -> HandlerResult {
+    let (shared, ..) = context.read_config(false).await?;
+    let target = other_group_named(&shared, &context.path_name()?)?;
+    let running = shared
+        .directory()
+        .running_move()
+        .filter(|it| it.plan().target == target);
+    let none = || {
+        Problem::new(
+            codes::CONFIG_UNFIT,
+            "no move to this group is running: see `tenure group ls`",
+        )
+    };
+    let id = running.ok_or_else(none)?.id();
+    // The node checks the client's permission, also if only the source can make the step.
+    let cancel = |_: &SharedConfig| Ok(Change::Group(GroupChange::Move(id, MoveStep::Cancel)));
+    match context.change_config(fields.by, cancel).await {
+        Err(problem) if !problem.has_code(codes::CONFIG_UNFIT) => return Err(problem),
+        Ok(_) | Err(_) => {}
+    }
+    let outcome = groups::cancel_move(context.state(), id).await;
+    if outcome.map_err(group_problem)?.pause_ms().is_some() {
+        let detail = "the move is committed, so the new group owns the zones";
+        return Err(Problem::new(codes::CONFIG_UNFIT, detail));
+    }
+    list(context, Box::default()).await
 }
 
 /// Gives up a group whose servers are stopped for good.
 pub(crate) async fn forget(context: Context, fields: Box<ChangeParams>) -> HandlerResult {
     let (shared, ..) = context.read_config(false).await?;
     let id = other_group_named(&shared, &context.path_name()?)?;
-    sync::require_silence(&context, &shared, id).await?;
+    let stopped = groups::require_stopped(
+        context.state(),
+        shared.home_cluster(),
+        shared.directory(),
+        id,
+    );
+    stopped
+        .await
+        .map_err(|detail| Problem::new(codes::CONFIG_UNFIT, detail))?;
     let forget = |_: &SharedConfig| Ok(Change::Group(GroupChange::Forget(id)));
     context.change_and_respond(fields.by, forget).await
 }
@@ -204,7 +289,7 @@ impl Context {
         secret_hash: [u8; 32],
         member: &Member,
     ) -> Result<Option<Founder>, Problem> {
-        for _ in 0..JOIN_TRIES {
+        for _ in 0..CHANGE_TRIES {
             let (shared, slot, now) = self.read_config(false).await?;
             let directory = shared.directory();
             let Some(id) = directory.invited_group(&secret_hash) else {
@@ -238,27 +323,9 @@ impl Context {
                 secret_hash,
                 member,
             };
-            self.try_group_change(&shared, "a new server", join).await?;
+            let joined = groups::try_change(self.state(), &shared, "a new server", join);
+            joined.await.map_err(group_problem)?;
         }
         Err(Problem::from_failure(&Failure::Busy))
-    }
-
-    /// Makes a change of the directory, unless another change has followed `shared`. In both cases the
-    /// caller reads the configuration again.
-    async fn try_group_change(
-        &self,
-        shared: &SharedConfig,
-        by: &str,
-        change: GroupChange,
-    ) -> Result<(), Problem> {
-        let request = ClientRequest::Admin(Admin::Configure(Configure {
-            expect: shared.version().change,
-            by: by.to_owned(),
-            change: Change::Group(change),
-        }));
-        match self.submit_change(RetryIdentity::None, request).await? {
-            (Answer::Configured { .. } | Answer::Refused(Refusal::ConfigMoved { .. }), _) => Ok(()),
-            (answer, slot) => Err(answer_to_problem(answer, slot)),
-        }
     }
 }

@@ -25,7 +25,6 @@ use tenure_core::protocol::key::{Key, PREFIX_NAME, encode_path_prefix};
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::{Listing, LockSearch, Selector};
 
-pub(crate) mod all_zones;
 pub(crate) mod capacity;
 pub(crate) mod force_unlock;
 pub(crate) mod gate;
@@ -284,7 +283,7 @@ fn key_prefix(path_prefix: Option<&str>, selector: Option<&Selector>) -> Bytes {
     }
 }
 
-fn read_listing(context: &Context, fields: LocksParams) -> Result<Listing, Problem> {
+pub(super) fn read_listing(context: &Context, fields: LocksParams) -> Result<Listing, Problem> {
     let mut listing = Listing {
         prefix: key_prefix(fields.prefix.as_deref(), fields.selector.as_ref()),
         labels: fields.condition,

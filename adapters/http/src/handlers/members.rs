@@ -15,6 +15,7 @@ use sha2::{Digest as _, Sha256};
 use std::mem::take;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{NodeId, Slot};
+use tenure_core::base::limits::CHANGE_TRIES;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::base::value_parsers::{self, Invitation, ParsedDuration};
 use tenure_core::config::{
@@ -40,8 +41,6 @@ requests! {
 
 /// The default duration of an invitation.
 pub(super) const INVITE_MS: u64 = 3_600_000;
-/// How often a join is repeated if other changes of the configuration came first.
-pub(super) const JOIN_TRIES: usize = 16;
 
 documents! {
     /// A new member.
@@ -120,7 +119,7 @@ pub(crate) async fn undrain(context: Context, fields: Box<ChangeParams>) -> Hand
 async fn change_member(
     context: Context,
     by: Option<String>,
-    change: impl FnOnce(NodeId) -> Change,
+    change: impl Fn(NodeId) -> Change,
 ) -> HandlerResult {
     let node = member_id_in_path(&context)?;
     let change = |shared: &SharedConfig| Ok(change(find_member(shared, node)?.node));
@@ -136,7 +135,7 @@ pub(crate) async fn change_addresses(
     let addresses = [fields.peer, fields.client, fields.http, fields.location];
     let change = |shared: &SharedConfig| {
         let mut member = find_member(shared, node)?.clone();
-        set_addresses(&mut member, addresses);
+        set_addresses(&mut member, addresses.clone());
         Ok(Change::Member(member))
     };
     context.change_and_respond(by, change).await
@@ -161,7 +160,7 @@ pub(crate) async fn create_invitation(
 ) -> HandlerResult {
     let secret = generate_invite_secret(context.state().keyring.current().cluster)?;
     let change = change(hash_invite_secret(&secret));
-    let (mark, slot) = context.change_config(by, |_| Ok(change)).await?;
+    let (mark, slot) = context.change_config(by, |_| Ok(change.clone())).await?;
     let body = InvitedBody::of(mark, secret);
     Ok(response_with_version_etag(mark, slot, &body))
 }
@@ -513,7 +512,7 @@ async fn admit_by_invitation(
 ) -> Result<(SharedConfig, UsedInvite, Slot, ClusterTime), Problem> {
     // Below level 3 the configuration may forget this with the join.
     let mut seen_end = None;
-    for _ in 0..JOIN_TRIES {
+    for _ in 0..CHANGE_TRIES {
         let (shared, slot, now) = context.read_config(false).await?;
         if let Some(mut used) = shared.used_invite(&hash) {
             let node = used.node;

@@ -170,7 +170,9 @@ pub(crate) async fn add(context: Context, fields: Box<NewUser>) -> HandlerResult
             );
             return Err(Problem::bad_value("user", detail));
         }
-        let right = right.map(|right| parse_right(shared, &right, zone.as_deref(), limits));
+        let right = right
+            .as_ref()
+            .map(|right| parse_right(shared, right, zone.as_deref(), limits));
         let right = right.transpose()?;
         Ok(right.map(|right| inherit_user_quotas(shared, user, right, limits)))
     };
@@ -195,7 +197,7 @@ pub(crate) async fn remove(context: Context, fields: Box<ChangeParams>) -> Handl
     let user = context.path_name()?;
     let remove = |shared: &SharedConfig| {
         require_known_user(shared, &user)?;
-        Ok(Change::RemoveUser(user))
+        Ok(Change::RemoveUser(user.clone()))
     };
     context.change_and_respond(fields.by, remove).await
 }
@@ -206,7 +208,10 @@ pub(crate) async fn add_right(context: Context, fields: Box<RightParams>) -> Han
     let limits = [fields.max_locks, fields.rate];
     let allow = |shared: &SharedConfig, right: Right| {
         let right = inherit_user_quotas(shared, &user, right, limits);
-        Change::Allow(Rule { user, right })
+        Change::Allow(Rule {
+            user: user.clone(),
+            right,
+        })
     };
     change_right(context, fields, allow).await
 }
@@ -232,14 +237,19 @@ fn inherit_user_quotas(
 
 pub(crate) async fn remove_right(context: Context, fields: Box<RightParams>) -> HandlerResult {
     let user = context.path_name()?;
-    let disallow = |_: &SharedConfig, right: Right| Change::Disallow(Rule { user, right });
+    let disallow = |_: &SharedConfig, right: Right| {
+        Change::Disallow(Rule {
+            user: user.clone(),
+            right,
+        })
+    };
     change_right(context, fields, disallow).await
 }
 
 async fn change_right(
     context: Context,
     fields: Box<RightParams>,
-    change: impl FnOnce(&SharedConfig, Right) -> Change,
+    change: impl Fn(&SharedConfig, Right) -> Change,
 ) -> HandlerResult {
     let right = fields.right;
     let right = right.ok_or_else(|| Problem::missing_field("right", RIGHTS))?;
@@ -306,7 +316,7 @@ async fn issue_credential(
     context: Context,
     user: String,
     fields: NewKeyParams,
-    right: impl FnOnce(&SharedConfig, &str) -> Result<Option<Right>, Problem>,
+    right: impl Fn(&SharedConfig, &str) -> Result<Option<Right>, Problem>,
 ) -> HandlerResult {
     let keyring = context.state().keyring.current();
     let ttl_ms = fields.key_ttl.map_or(KEY_MS, ParsedDuration::as_ms);

@@ -1,11 +1,12 @@
 //! Zones: their limits, and what their clients may begin.
 
+use crate::api::field_warnings::add_warnings;
 use crate::context::Context;
 use crate::handlers::config::change::reject_other_fields;
 use crate::request::params::requests;
 use crate::response::problem::{HandlerResult, Problem};
 use tenure_core::base::ids::ServerGroupId;
-use tenure_core::config::{Change, GroupChange, GroupStage, Quota, SharedConfig};
+use tenure_core::config::{Access, Change, GroupChange, GroupStage, Quota, SharedConfig};
 
 requests! {
     ZoneParams { locks, tickets, sessions, state, rate, zone_group, by }
@@ -28,6 +29,7 @@ pub(crate) async fn put(context: Context, fields: Box<ZoneParams>) -> HandlerRes
         reject_other_fields("group", &[has_quota, rate.is_some(), state.is_some()])?;
     }
     let change = |shared: &SharedConfig| {
+        let name = name.clone();
         if let Some(group) = &fields.zone_group {
             let (directory, zone) = (shared.directory(), shared.zone_named(&name));
             let unknown =
@@ -61,5 +63,16 @@ pub(crate) async fn put(context: Context, fields: Box<ZoneParams>) -> HandlerRes
         };
         Ok(Change::Zone { name, quota })
     };
-    context.change_and_respond(fields.by, change).await
+    let response = context.change_and_respond(fields.by, change).await;
+    let warnings = fields
+        .zone_group
+        .and_then(|_| frozen_zone_warning(context.config().shared(), &name));
+    add_warnings(response, Vec::from_iter(warnings)).await
+}
+
+/// A zone of a forgotten group begins frozen in its new one.
+fn frozen_zone_warning(shared: &SharedConfig, name: &str) -> Option<String> {
+    (shared.access(shared.zone_named(name)?) == Access::Frozen).then(|| format!(
+        "zone {name} is frozen, since clients may still hold locks of its earlier group: wait for their longest ttl, stop the holders of static locks, and then run `tenure zone {name} state=open`"
+    ))
 }

@@ -170,7 +170,7 @@ impl Gateway {
     pub(crate) fn send_to_node(&self, request: Request) -> Result<Call<'_>, QueueFull> {
         let may_take_long = matches!(
             request.ask.inner(),
-            ClientRequest::Watch(_) | ClientRequest::Read(Query::Snapshot)
+            ClientRequest::Watch(_) | ClientRequest::Read(Query::Snapshot | Query::PausedZones)
         );
         let reply_by = (!may_take_long).then(|| clock::now().plus(REPLY_TIMEOUT));
         let mut call = self.register_call(&request, reply_by);

@@ -33,6 +33,7 @@ pub(super) fn served(world: &World) -> HttpServerConfig {
         operator_certs: OperatorCerts::default(),
         snapshot_path: Box::new(|id| id.to_string().into()),
         on_readiness: None,
+        on_superseded: tenure_rt::sync::oneshot::channel().0,
     }
 }
 

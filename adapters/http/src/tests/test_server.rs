@@ -263,7 +263,7 @@ impl World {
             wait_margin,
             liveness: LivenessProbe::new(wait_margin),
             connections_max: 100,
-            is_offering_snapshot: false.into(),
+            groups: crate::client::groups::GroupNetwork::new(Dialer::PLAIN, drop),
         };
         Self {
             sender,

@@ -39,11 +39,24 @@ impl Backup {
         )
     }
 
+    /// The names of the zones that other groups own.
+    pub fn missing_zones(&self) -> Vec<&str> {
+        let shared = self.machine.shared_config();
+        let others = shared
+            .zones()
+            .iter()
+            .filter(|(id, _)| !shared.directory().owns(**id));
+        others.map(|(_, zone)| zone.name.as_str()).collect()
+    }
+
     /// How many records of each kind the backup has.
     pub fn record_counts(&self) -> [(&'static str, usize); 7] {
         let machine = &self.machine;
         [
-            ("zones", machine.shared_config().zones().len()),
+            (
+                "zones",
+                machine.shared_config().zones().len() - self.missing_zones().len(),
+            ),
             ("grants", machine.grants_len()),
             ("sessions", machine.sessions_len()),
             ("waiting", machine.tickets_len()),

@@ -3,11 +3,15 @@
 use crate::data_dir::members_file;
 use crate::data_dir::small_files;
 use crate::settings::Join;
+use std::fmt::Display;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_core::base::ids::ClusterId;
+use tenure_core::config::SharedConfig;
+use tenure_core::groups;
 use tenure_host::Status;
+use tenure_http::client::groups::GroupNetwork;
 use tenure_http::client::{HttpRequest, send_to_address};
 use tenure_rt::net::{Dialer, resolve_all};
 use tenure_rt::sync::watch;
@@ -27,7 +31,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 pub enum OtherClusterError {
     /// The server has met a cluster that was restored from a backup of its own.
     #[error(
-        "{0} has the data of a cluster that a restored one has replaced: empty the directory, and join the \
+        "{0} has the data of a cluster that a restored one has replaced, or of a forgotten group: empty the directory, and join the \
          restored cluster. If that one is gone and has granted no locks, remove {0}/{SUPERSEDED} instead"
     )]
     Superseded(PathBuf),
@@ -54,8 +58,8 @@ pub enum OtherClusterError {
     OtherKey(PathBuf, String),
 }
 
-/// Records that the cluster `by` replaces that of `dir`, so that no restart serves its data.
-pub(crate) fn write_superseded_marker(dir: &Path, by: ClusterId) {
+/// Records what replaces the cluster of `dir`, so that no restart serves its data.
+pub(crate) fn write_superseded_marker(dir: &Path, by: impl Display) {
     if let Err(error) = small_files::replace_durably(dir, SUPERSEDED, format!("{by}\n").as_bytes())
     {
         tracing::error!(%error, "the file `{SUPERSEDED}` can't be written: do not start this server again");
@@ -75,6 +79,20 @@ pub(crate) fn check_not_superseded(dir: &Path) -> Result<(), OtherClusterError> 
         true => Err(OtherClusterError::Superseded(dir.to_owned())),
         false => Ok(()),
     }
+}
+
+/// Asks the other groups, if there are any, whether the group of the data in `dir` may still serve.
+pub(crate) async fn check_group_standing(
+    dir: &Path,
+    shared: &SharedConfig,
+    dialer: Dialer,
+) -> Result<(), OtherClusterError> {
+    let standing = groups::check_standing(&GroupNetwork::new(dialer, drop), shared).await;
+    standing.map_err(|reason| {
+        tracing::error!("{reason}");
+        write_superseded_marker(dir, reason);
+        OtherClusterError::Superseded(dir.to_owned())
+    })
 }
 
 /// What the server at an address to join belongs to.

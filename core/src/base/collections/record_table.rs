@@ -86,12 +86,20 @@ pub(crate) struct Table<T> {
     pages: Vec<Vec<Option<T>>>,
     free: FreeSlots,
     len: usize,
-    sweep: Option<TableSweep<T>>,
+    sweeps: Vec<TableSweep<T>>,
     visits: VisitCounter,
+}
+
+/// What a sweep is for. One of each kind can run at a time.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum SweepKind {
+    Snapshot,
+    Extract,
 }
 
 #[derive(Debug)]
 struct TableSweep<T> {
+    kind: SweepKind,
     /// The first group that has not been returned yet.
     next: usize,
     /// The first group after all records that existed when the sweep started.
@@ -106,7 +114,7 @@ impl<T> Default for Table<T> {
             pages: Vec::new(),
             free: FreeSlots::default(),
             len: 0,
-            sweep: None,
+            sweeps: Vec::new(),
             visits: VisitCounter::new(),
         }
     }
@@ -222,16 +230,15 @@ impl<T: Clone> Table<T> {
 
     /// Called before a slot changes. Saves its old content if a sweep still has to return it.
     fn save_old_slot_for_sweep(&mut self, slot: usize) {
-        let Some(sweep) = &mut self.sweep else {
-            return;
-        };
         let group = slot / GROUP;
-        if group < sweep.next || group >= sweep.end || sweep.old.contains_key(&slot) {
-            return;
+        for sweep in &mut self.sweeps {
+            if group < sweep.next || group >= sweep.end || sweep.old.contains_key(&slot) {
+                continue;
+            }
+            let page = self.pages.get(group);
+            let record = page.and_then(|page| page.get(slot % GROUP));
+            sweep.old.insert(slot, record.and_then(Option::clone));
         }
-        let page = self.pages.get(group);
-        let record = page.and_then(|page| page.get(slot % GROUP));
-        sweep.old.insert(slot, record.and_then(Option::clone));
     }
 }
 
@@ -239,12 +246,14 @@ impl<T: Clone> Table<T> {
 impl<T: Clone> Table<T> {
     /// Starts a sweep: [`Self::sweep_next_group`] will return what is in the table now. Returns the
     /// number of groups.
-    pub(crate) fn begin_sweep(&mut self) -> usize {
-        assert!(self.sweep.is_none(), "one sweep at a time");
+    pub(crate) fn begin_sweep(&mut self, kind: SweepKind) -> usize {
+        let is_first = self.sweeps.iter().all(|it| it.kind != kind);
+        assert!(is_first, "one sweep at a time");
         let mut groups = (0..self.pages.len()).rev();
         let last = groups.find(|group| self.free.used_mask(*group) != 0);
         let end = last.map_or(0, |group| group + 1);
-        self.sweep = Some(TableSweep {
+        self.sweeps.push(TableSweep {
+            kind,
             next: 0,
             end,
             old: BTreeMap::new(),
@@ -252,13 +261,22 @@ impl<T: Clone> Table<T> {
         end
     }
 
+    /// Ends a sweep, if it runs.
+    pub(crate) fn end_sweep(&mut self, kind: SweepKind) {
+        self.sweeps.retain(|it| it.kind != kind);
+    }
+
     /// Passes the records of the next group of 64 slots to `give`, as they were when the sweep
     /// started. Returns which of the slots were in use. `None` at the end; the sweep is then over.
-    pub(crate) fn sweep_next_group(&mut self, mut give: impl FnMut(&T)) -> Option<u64> {
-        let sweep = self.sweep.as_mut()?;
+    pub(crate) fn sweep_next_group(
+        &mut self,
+        kind: SweepKind,
+        mut give: impl FnMut(Ref<T>, &T),
+    ) -> Option<u64> {
+        let sweep = self.sweeps.iter_mut().find(|it| it.kind == kind)?;
         if sweep.next == sweep.end {
             assert!(sweep.old.is_empty(), "every old image was handed out");
-            self.sweep = None;
+            self.end_sweep(kind);
             return None;
         }
         let page = self.pages.get(sweep.next).map_or(&[][..], |page| page);
@@ -268,7 +286,7 @@ impl<T: Clone> Table<T> {
             let changed = sweep.old.first_entry().filter(|old| *old.key() == slot);
             let old = changed.map(|old| old.remove());
             if let Some(record) = old.as_ref().unwrap_or(now) {
-                give(record);
+                give(Ref::new(slot), record);
                 used |= 1 << (slot % GROUP);
             }
         }

@@ -1,14 +1,15 @@
 //! Changes of the directory.
 
 use super::{
-    CopyStep, Directory, GroupInvite, GroupStage, HOME_NAME, MoveOutcome, MovePlan, MoveStage,
-    MoveStep, ServerGroup, ZoneOwner, check_group_name,
+    CopyStep, Directory, DirectoryExtension, GroupInvite, GroupStage, HOME_NAME, MoveOutcome,
+    MovePlan, MoveStage, MoveStep, ServerGroup, ZoneMove, ZoneOwner, check_group_name,
 };
+use crate::base::feature_level::Level;
 use crate::base::ids::{ChangeId, ClusterId, NodeId, ServerGroupId, Slot};
 use crate::base::limits::{GROUPS_MAX, INVITE_MS_MAX, MEMBERS_MAX};
 use crate::base::time::ClusterTime;
 use crate::config::shared::{check_member_texts, check_zone_name};
-use crate::config::{ChangeConflict, Member, Quota, Role, SharedConfig};
+use crate::config::{Access, ChangeConflict, Member, Quota, Role, SharedConfig};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -65,6 +66,8 @@ pub enum GroupChange {
     Forget(ServerGroupId),
     /// Record the cluster that is restored from the backup of a group, and its only server.
     Restore(ServerGroupId, ClusterId, Member),
+    /// Record that all groups have reached the fourth level.
+    Upgrade,
 }
 
 /// What home learns from a running group.
@@ -120,11 +123,32 @@ impl GroupChange {
             Self::Invite { name, .. } => check_group_name(name),
             Self::Join { member, .. } | Self::Restore(.., member) => check_member_texts(member),
             Self::Zone { name, .. } => check_zone_name(name),
-            Self::Start(_) | Self::Forget(_) => Ok(()),
+            Self::Start(_) | Self::Forget(_) | Self::Upgrade => Ok(()),
             Self::PlanMove(plan) => plan.check(),
             Self::Move(_, step) => step.check(),
             Self::Servers(_, change) => change.check(),
             Self::Copy { step, .. } => step.check(),
+        }
+    }
+
+    /// The level from which all servers can read the change.
+    pub(crate) fn required_level(&self) -> Level {
+        let is_new = match self {
+            Self::Upgrade => true,
+            Self::Copy { step, .. } => step.needs_upgrade(),
+            Self::PlanMove(plan) => plan.needs_upgrade(),
+            Self::Move(_, step) => step.needs_upgrade(),
+            Self::Invite { .. }
+            | Self::Join { .. }
+            | Self::Zone { .. }
+            | Self::Start(_)
+            | Self::Servers(..)
+            | Self::Forget(_)
+            | Self::Restore(..) => false,
+        };
+        match is_new {
+            true => Level::VERSION_0_3,
+            false => Level::SENDER_TIME,
         }
     }
 
@@ -143,6 +167,7 @@ impl GroupChange {
             Self::Move(id, step) => format!("move {id}: {}", step.summary()),
             Self::Forget(group) => format!("forget group {group}"),
             Self::Restore(group, _, server) => format!("restore group {group} at {}", server.peer),
+            Self::Upgrade => "all groups run version 0.3 or later".into(),
         }
     }
 }
@@ -209,12 +234,29 @@ impl SharedConfig {
 
     pub(in crate::config) fn apply_group_change(
         &mut self,
-        (at, stamp): (Slot, ClusterTime),
+        at: Slot,
+        stamp: ClusterTime,
         change: &GroupChange,
     ) -> Result<(), ChangeConflict> {
         if !matches!(change, GroupChange::Copy { .. } | GroupChange::Move(..)) {
             self.require_home()?;
         }
+        // The copy that brings the extension comes before those that need it.
+        let is_first = matches!(change, GroupChange::Upgrade | GroupChange::Copy { .. });
+        if change.required_level() > Level::SENDER_TIME && !is_first {
+            self.directory.require_upgrade()?;
+        }
+        self.change_directory(at, stamp, change)?;
+        self.directory.remove_forgotten_groups();
+        Ok(())
+    }
+
+    fn change_directory(
+        &mut self,
+        at: Slot,
+        stamp: ClusterTime,
+        change: &GroupChange,
+    ) -> Result<(), ChangeConflict> {
         let change_id = ChangeId::new(at.get());
         match change {
             GroupChange::Invite {
@@ -258,14 +300,15 @@ impl SharedConfig {
             GroupChange::PlanMove(plan)
                 if plan.zones.iter().all(|it| self.zones.contains_key(it)) =>
             {
-                self.directory.plan_move((change_id, stamp), plan)
+                self.directory.plan_move(change_id, stamp, plan)
             }
             GroupChange::PlanMove(_) => Err(ChangeConflict::NoSuchZone),
-            GroupChange::Move(id, step) => self.directory.apply_move_step((at, stamp), *id, step),
+            GroupChange::Move(id, step) => self.directory.apply_move_step(at, stamp, *id, step),
             GroupChange::Forget(id) => self.directory.forget_group(*id),
             GroupChange::Restore(id, cluster, server) => {
-                self.directory.replace_cluster(*id, (*cluster, server))
+                self.directory.replace_cluster(*id, *cluster, server)
             }
+            GroupChange::Upgrade => self.directory.add_extension(self.cluster),
         }
     }
 
@@ -290,6 +333,10 @@ impl SharedConfig {
             if owner.group < first_heir.ok_or(ChangeConflict::ZoneExists)? || is_moved {
                 return Err(ChangeConflict::GroupNotNew);
             }
+            // Holders of the old group's leases may still work. Only an operator knows for how long.
+            if self.directory.is_upgraded() {
+                self.set_zone_access(name, Access::Frozen)?;
+            }
         } else {
             self.create_or_update_zone(name, Quota::default())?;
         }
@@ -308,9 +355,43 @@ impl Directory {
     }
 
     pub(super) fn next_group_id(&self) -> Result<ServerGroupId, ChangeConflict> {
-        let last = self.groups.last_key_value().map_or(0, |(id, _)| id.get());
-        let next = last.checked_add(1).ok_or(ChangeConflict::Groups);
-        next.map(ServerGroupId::new)
+        let listed = self.groups.keys().next_back().copied();
+        let last = listed.max(self.extension.map(|it| it.highest_removed));
+        let next = last.unwrap_or_default().get().checked_add(1);
+        next.map(ServerGroupId::new).ok_or(ChangeConflict::Groups)
+    }
+
+    /// Refuses what servers below the fourth level cannot read, until no group has any.
+    pub fn require_upgrade(&self) -> Result<(), ChangeConflict> {
+        let is_upgraded = self.is_upgraded();
+        is_upgraded.then_some(()).ok_or(ChangeConflict::OldGroups)
+    }
+
+    /// A move that has begun keeps the rules with which it began.
+    fn add_extension(&mut self, home_cluster: ClusterId) -> Result<(), ChangeConflict> {
+        if self.running_move().is_some_and(ZoneMove::has_begun) {
+            return Err(ChangeConflict::MoveRunning);
+        }
+        self.extension.get_or_insert(DirectoryExtension {
+            home_cluster,
+            highest_removed: ServerGroupId::HOME,
+        });
+        Ok(())
+    }
+
+    /// At home: removes the forgotten groups that have no zone, and can get none.
+    fn remove_forgotten_groups(&mut self) {
+        let Some(mut extension) = self.extension.filter(|_| self.is_home()) else {
+            return;
+        };
+        for id in Vec::from_iter(self.groups.keys().copied()) {
+            let is_target = self.running_move().is_some_and(|it| it.plan.target == id);
+            if self.stage_of(id) == GroupStage::Forgotten && !self.has_zones(id) && !is_target {
+                self.groups.remove(&id);
+                extension.highest_removed = extension.highest_removed.max(id);
+            }
+        }
+        self.extension = Some(extension);
     }
 
     fn add_invited_group(&mut self, group: ServerGroup) -> Result<(), ChangeConflict> {

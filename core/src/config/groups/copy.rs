@@ -4,7 +4,10 @@
 //! removes one difference. Removals come first. So in between a user has either no more than before,
 //! or no more than afterwards.
 
-use super::{Directory, GroupChange, GroupStage, ServerChange, ServerGroup, ZoneMove, ZoneOwner};
+use super::{
+    Directory, DirectoryExtension, GroupChange, GroupStage, ServerChange, ServerGroup, ZoneMove,
+    ZoneOwner,
+};
 use crate::base::ids::{ChangeId, ServerGroupId, ZoneId};
 use crate::base::limits::API_KEY_MS_MAX;
 use crate::base::time::ClusterTime;
@@ -12,10 +15,11 @@ use crate::config::shared::check_zone_name;
 use crate::config::{
     Access, ChangeConflict, Enforcement, KeyHash, Rights, Rule, SharedConfig, Zone, check_user_name,
 };
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::num::NonZeroU32;
+use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
 // The order of the variants is their number in the log: add at the end only.
@@ -62,7 +66,19 @@ pub enum CopyStep {
     Enforce(Enforcement),
     /// No difference is left.
     Done,
+    /// Learn that all groups are upgraded, or what has changed in that part of the directory.
+    Extension(DirectoryExtension),
+    /// Let an API key expire earlier, because this group's agreed time has stood still.
+    ShortenApiKey {
+        /// SHA-256 of the key.
+        hash: KeyHash,
+        /// How long it is still valid.
+        ttl_ms: u64,
+    },
 }
+
+/// By how much an API key may outlast that of home. The times are read at different moments.
+const KEY_EXPIRY_TOLERANCE: Duration = Duration::from_secs(2);
 
 impl CopyStep {
     /// Whether this changes users or rights.
@@ -72,14 +88,22 @@ impl CopyStep {
             | Self::Disallow(_)
             | Self::Allow(_)
             | Self::ApiKey { .. }
+            | Self::ShortenApiKey { .. }
             | Self::Enforce(_) => true,
             Self::RemoveGroup(_)
             | Self::Group(..)
             | Self::Servers(..)
             | Self::Zone { .. }
             | Self::Move(_)
+            | Self::Extension(_)
             | Self::Done => false,
         }
+    }
+
+    /// Whether servers below the fourth level cannot read this.
+    pub(super) fn needs_upgrade(&self) -> bool {
+        matches!(self, Self::Extension(_) | Self::ShortenApiKey { .. })
+            || matches!(self, Self::Move(known) if known.needs_upgrade())
     }
 
     pub(super) fn check(&self) -> Result<(), &'static str> {
@@ -91,11 +115,18 @@ impl CopyStep {
             Self::Move(_) => Err("only its source knows the pause of a move"),
             Self::Servers(_, change) => change.check(),
             Self::Zone { zone, .. } => check_zone_name(&zone.name),
-            Self::ApiKey { ttl_ms, .. } if *ttl_ms > API_KEY_MS_MAX => {
+            Self::ApiKey { ttl_ms, .. } | Self::ShortenApiKey { ttl_ms, .. }
+                if *ttl_ms > API_KEY_MS_MAX =>
+            {
                 Err("an API key can last for at most ten years")
             }
             Self::ApiKey { user, .. } => check_user_name(user),
-            Self::RemoveApiKey(_) | Self::RemoveGroup(_) | Self::Enforce(_) | Self::Done => Ok(()),
+            Self::RemoveApiKey(_)
+            | Self::RemoveGroup(_)
+            | Self::Enforce(_)
+            | Self::Done
+            | Self::Extension(_)
+            | Self::ShortenApiKey { .. } => Ok(()),
         }
     }
 }
@@ -122,6 +153,28 @@ fn next_removal(own: &Rights, home: &Rights) -> Option<CopyStep> {
     })
 }
 
+fn to_key_ttl_ms(left: Duration) -> u64 {
+    let ms = u64::try_from(left.as_millis());
+    ms.unwrap_or(u64::MAX).min(API_KEY_MS_MAX)
+}
+
+fn next_shortening(
+    own: &Rights,
+    own_time: ClusterTime,
+    home: &Rights,
+    home_time: ClusterTime,
+) -> Option<CopyStep> {
+    let expiries = BTreeMap::from_iter(home.keys().iter().map(|key| (key.hash, key.until)));
+    own.keys().iter().find_map(|key| {
+        let left = expiries.get(&key.hash)?.since(home_time);
+        let is_too_long = key.until.since(own_time) > left + KEY_EXPIRY_TOLERANCE;
+        is_too_long.then(|| CopyStep::ShortenApiKey {
+            hash: key.hash,
+            ttl_ms: to_key_ttl_ms(left),
+        })
+    })
+}
+
 fn next_addition(own: &Rights, home: &Rights, home_time: ClusterTime) -> Option<CopyStep> {
     if let Some(rule) = home.rules().iter().find(|rule| !own.rules().contains(rule)) {
         return Some(CopyStep::Allow(rule.clone()));
@@ -132,11 +185,10 @@ fn next_addition(own: &Rights, home: &Rights, home_time: ClusterTime) -> Option<
         .iter()
         .find(|key| !known.contains(&(key.hash, &key.user)))
     {
-        let ttl_ms = u64::try_from(key.until.since(home_time).as_millis());
         return Some(CopyStep::ApiKey {
             user: key.user.clone(),
             hash: key.hash,
-            ttl_ms: ttl_ms.unwrap_or(u64::MAX).min(API_KEY_MS_MAX),
+            ttl_ms: to_key_ttl_ms(key.until.since(home_time)),
         });
     }
     let enforcement = home.enforcement();
@@ -152,15 +204,30 @@ impl SharedConfig {
             && listed.is_some_and(|group| group.cluster == self.cluster)
     }
 
-    /// The next change that makes this configuration follow that of `home`, which was current at its
-    /// agreed time `home_time`. `None` if this one is as new, or must not copy it.
-    pub fn next_copy_change(&self, home: &Self, home_time: ClusterTime) -> Option<GroupChange> {
-        let (from, directory) = (home.version().change, &self.directory);
+    /// The next change that makes this configuration follow that of `home`. Each was current at the given
+    /// agreed time of its group. `None` if this one is as new, or must not copy it.
+    pub fn next_copy_change(
+        &self,
+        own_time: ClusterTime,
+        home: &Self,
+        home_time: ClusterTime,
+    ) -> Option<GroupChange> {
+        let from = home.version().change;
+        let directory = &self.directory;
         let has_started = home.directory.stage_of(directory.own) == GroupStage::Started;
         let is_newer = from > directory.copied && from >= directory.copying;
         (self.is_group_in(home) && has_started && is_newer).then(|| {
             let wanted = home.directory_for_other_groups();
+            let extension = wanted
+                .extension
+                .filter(|it| Some(*it) != directory.extension);
+            let shortening = || {
+                directory.extension?;
+                next_shortening(&self.rights, own_time, &home.rights, home_time)
+            };
             let step = next_removal(&self.rights, &home.rights)
+                .or_else(|| extension.map(CopyStep::Extension))
+                .or_else(shortening)
                 .or_else(|| directory.next_group_step(&wanted))
                 .or_else(|| self.next_zone_step(home))
                 .or_else(|| directory.next_move_step(wanted))
@@ -238,6 +305,11 @@ impl SharedConfig {
             }
             CopyStep::Enforce(enforcement) => self.rights.set_enforcement(*enforcement),
             CopyStep::Done => directory.copied = from,
+            CopyStep::Extension(extension) => directory.extension = Some(*extension),
+            CopyStep::ShortenApiKey { hash, ttl_ms } => {
+                let until = stamp.plus(Duration::from_millis(*ttl_ms));
+                self.rights.shorten_api_key(*hash, until);
+            }
         }
         // A step comes from another cluster, and must leave a configuration that can be read again.
         let valid = self.validate(self.zones.len());

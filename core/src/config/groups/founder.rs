@@ -1,9 +1,10 @@
 //! What a founder of a move's target does. It keeps no state but its copy, and acts on the directory of
 //! any server that answers. An outdated directory is harmless: a founder starts or discards its copy only
-//! on a final outcome.
+//! on a final outcome, or on a later offer.
 
 use super::{Directory, GroupChange, MoveOutcome, MoveStage, MoveStep, SnapshotOffer, ZoneMove};
 use crate::base::ids::{ChangeId, ClusterId, NodeId, ServerGroupId, Slot};
+use crate::base::limits::GROUPS_MAX;
 use crate::base::time::ClusterTime;
 use crate::config::{Change, SharedConfig};
 
@@ -16,8 +17,40 @@ pub struct Founder {
     pub cluster: ClusterId,
     /// Its number there.
     pub node: NodeId,
-    /// The move whose zones it has stored, and the hash of that copy.
-    pub copy: Option<(ChangeId, u64)>,
+    /// The zones that it has stored.
+    pub copy: Option<StoredCopy>,
+}
+
+/// A founder's durable copy of moved zones.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct StoredCopy {
+    move_id: ChangeId,
+    /// The slot of the offer from which it was made.
+    slot: Slot,
+    hash: u64,
+    /// Whether the source may replace its offer.
+    is_upgraded: bool,
+}
+
+impl StoredCopy {
+    /// The copy with this configuration and this hash. `None` if no move has made that configuration.
+    pub fn new(shared: &SharedConfig, hash: u64) -> Option<Self> {
+        let directory = shared.directory();
+        Some(Self {
+            move_id: directory.last_move()?.id,
+            slot: directory.origins().last()?.1,
+            hash,
+            is_upgraded: directory.is_upgraded(),
+        })
+    }
+
+    const fn report(self, node: NodeId) -> FounderStep {
+        let step = match self.is_upgraded {
+            true => MoveStep::CopiedOffer(node, self.slot, self.hash),
+            false => MoveStep::Copied(node, self.hash),
+        };
+        FounderStep::Report(self.move_id, step)
+    }
 }
 
 /// The next step of a founder.
@@ -33,7 +66,7 @@ pub enum FounderStep {
     Copy(SnapshotOffer),
     /// Start as a server, from the copy.
     Start,
-    /// Remove the copy.
+    /// Remove the copy, because the move is aborted or has a later offer.
     Discard,
 }
 
@@ -48,11 +81,12 @@ impl Directory {
                 .copy
                 .map_or(FounderStep::Idle, |_| FounderStep::Discard);
         }
-        let Some((copied, hash)) = founder.copy else {
+        let Some(copy) = founder.copy else {
             let running = self.running_move().filter(|_| group.is_some());
             let running = running.filter(|it| it.plan.target == founder.group);
             return running.map_or(FounderStep::Idle, |it| it.step_without_copy(founder.node));
         };
+        let copied = copy.move_id;
         if group.is_some_and(|it| it.founded_by == Some(copied)) {
             return FounderStep::Start;
         }
@@ -63,9 +97,11 @@ impl Directory {
         if known.id > copied || known.outcome().is_some() {
             return FounderStep::Discard;
         }
-        match known.pause() {
-            Some(pause) if pause.copies.get(&founder.node) != Some(&hash) => {
-                FounderStep::Report(copied, MoveStep::Copied(founder.node, hash))
+        let reported = known.pause().and_then(|it| it.copies.get(&founder.node));
+        match known.offer().map(|it| it.id.slot) {
+            Some(slot) if slot > copy.slot => FounderStep::Discard,
+            Some(slot) if slot == copy.slot && reported != Some(&copy.hash) => {
+                copy.report(founder.node)
             }
             Some(_) | None => FounderStep::Ask(known.source),
         }
@@ -77,7 +113,7 @@ impl ZoneMove {
         if matches!(&self.stage, MoveStage::Preparing { ready, .. } if !ready.contains(&node)) {
             return FounderStep::Report(self.id, MoveStep::Ready(node));
         }
-        let offer = self.pause().and_then(|it| it.offer.clone());
+        let offer = self.offer().cloned();
         offer.map_or(FounderStep::Ask(self.source), FounderStep::Copy)
     }
 }
@@ -88,10 +124,11 @@ impl SharedConfig {
     pub(crate) fn for_move_target(
         &self,
         genesis: &Self,
-        (at, stamp): (Slot, ClusterTime),
+        at: Slot,
+        stamp: ClusterTime,
     ) -> Option<Self> {
-        let paused = self.directory.last_move().filter(|it| it.pause().is_some());
-        let (id, target) = paused.map(|it| (it.id, it.plan.target))?;
+        let paused = self.directory.paused_move()?;
+        let target = paused.plan.target;
         let listed = self.directory.groups.get(&target)?;
         if (target, listed.cluster) != (genesis.directory.own, genesis.cluster) {
             return None;
@@ -99,6 +136,9 @@ impl SharedConfig {
         let mut directory = self.directory_for_other_groups();
         directory.own = target;
         directory.origins = [self.directory.origins(), &[(self.directory.own, at)]].concat();
+        if directory.origins.len() > GROUPS_MAX {
+            directory.origins.remove(0);
+        }
         // Home takes the real length of the pause from the source, unless that is lost.
         let outcome = MoveOutcome::Committed { pause_ms: 0 };
         directory.end_move(outcome);
@@ -106,7 +146,7 @@ impl SharedConfig {
             directory,
             ..genesis.with_users_and_zones_of(self)
         };
-        let change = Change::Group(GroupChange::Move(id, MoveStep::End(outcome)));
+        let change = Change::Group(GroupChange::Move(paused.id, MoveStep::End(outcome)));
         Some(moved.with_change_recorded(genesis.version(), at, stamp, "move", change))
     }
 

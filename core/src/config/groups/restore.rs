@@ -58,7 +58,8 @@ impl Directory {
     pub(super) fn replace_cluster(
         &mut self,
         id: ServerGroupId,
-        (cluster, server): (ClusterId, &Member),
+        cluster: ClusterId,
+        server: &Member,
     ) -> Result<(), ChangeConflict> {
         if !matches!(
             self.stage_of(id),
@@ -164,6 +165,16 @@ impl HomeRestore {
             self.answers.insert(directory.own, answer);
         }
         fits
+    }
+
+    /// The ID by which the groups know home.
+    pub fn home_cluster(&self) -> ClusterId {
+        self.backup.0.home_cluster()
+    }
+
+    /// The names of the groups that are not asked.
+    pub fn forgotten(&self) -> &[String] {
+        &self.forgotten
     }
 
     /// The groups that must still answer, each with the servers that any group knows.
@@ -305,6 +316,11 @@ impl Directory {
         }
         for (zone, owner) in other.owners {
             self.raise_owner(zone, owner);
+        }
+        if let Some(mut newer) = other.extension {
+            let known = self.extension.map(|it| it.highest_removed);
+            newer.highest_removed = newer.highest_removed.max(known.unwrap_or_default());
+            self.extension = Some(newer);
         }
         let moves = self.last_move.take().into_iter().chain(other.last_move);
         self.last_move = moves.max_by_key(ZoneMove::progress);

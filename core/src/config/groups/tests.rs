@@ -94,7 +94,7 @@ fn founded() -> (SharedConfig, SharedConfig) {
 
 fn copy(group: &mut SharedConfig, home: &SharedConfig, steps: usize) {
     for _ in 0..steps {
-        let Some(change) = group.next_copy_change(home, time(home)) else {
+        let Some(change) = group.next_copy_change(time(group), home, time(home)) else {
             return;
         };
         let (before, change) = (group.rights.clone(), Change::Group(change));
@@ -195,16 +195,25 @@ fn other_founders_inherit_the_zones_of_a_group_that_never_started() {
     let mut second = home.group_genesis(PERTH).unwrap();
     copy(&mut second, &home, 100);
     assert!(second.directory.serves(SHOP));
-    assert_eq!(first.next_copy_change(&home, time(&home)), None);
+    assert_eq!(
+        first.next_copy_change(time(&first), &home, time(&home)),
+        None
+    );
 }
 
 #[test]
 fn a_zone_is_served_by_one_group_and_only_after_home_has_recorded_its_start() {
     let (mut home, mut perth) = founded();
     assert_eq!(perth.home_cluster(), home.cluster());
-    assert_eq!(perth.next_copy_change(&home, time(&home)), None);
+    assert_eq!(
+        perth.next_copy_change(time(&perth), &home, time(&home)),
+        None
+    );
     change_group(&mut home, GroupChange::Start(PERTH)).unwrap();
-    while perth.next_copy_change(&home, time(&home)).is_some() {
+    while perth
+        .next_copy_change(time(&perth), &home, time(&home))
+        .is_some()
+    {
         assert!(!perth.directory.serves(SHOP));
         copy(&mut perth, &home, 1);
     }
@@ -230,20 +239,27 @@ fn a_group_takes_users_and_zones_from_its_own_home_only() {
         Err(ChangeConflict::NotHome)
     );
     try_change(&mut home, &Change::Enforce(Enforcement::Off)).unwrap();
-    let change = perth.next_copy_change(&home, time(&home)).unwrap();
+    let change = perth
+        .next_copy_change(time(&perth), &home, time(&home))
+        .unwrap();
     assert_eq!(
         change_group(&mut home, change),
         Err(ChangeConflict::OutdatedCopy)
     );
     home.cluster = ClusterId([8; 16]);
-    assert_eq!(perth.next_copy_change(&home, time(&home)), None);
+    assert_eq!(
+        perth.next_copy_change(time(&perth), &home, time(&home)),
+        None
+    );
 }
 
 #[test]
 fn a_late_step_does_not_bring_back_a_removed_key() {
     let (mut home, mut perth) = started();
     try_change(&mut home, &users_or_zones_change(0, 1)).unwrap();
-    let late = perth.next_copy_change(&home, time(&home)).unwrap();
+    let late = perth
+        .next_copy_change(time(&perth), &home, time(&home))
+        .unwrap();
     try_change(&mut home, &Change::RemoveUser("user-1".into())).unwrap();
     try_change(&mut home, &Change::Enforce(Enforcement::Warn)).unwrap();
     copy(&mut perth, &home, 1);
@@ -333,3 +349,4 @@ proptest! {
 
 mod moves;
 mod restores;
+mod upgraded;

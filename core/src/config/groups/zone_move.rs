@@ -10,6 +10,9 @@
 //! an abort, and the target only after a commit, so a zone never has two owners. From the pause on, the
 //! source reveals nothing about the zones, so any snapshot after it has all that a client was told.
 //!
+//! If the offering server is lost, another one replaces the offer by a later one. The copies of the earlier
+//! offer never count again, so founders may discard them.
+//!
 //! A move has one pause. An operator repeats an aborted move as a new one, with a higher ID, so no report
 //! or copy of an earlier attempt can count.
 
@@ -110,6 +113,8 @@ pub enum MoveOutcome {
     CopiesDiffer,
     /// The source was restored or forgotten.
     SourceLost,
+    /// An operator has cancelled the move.
+    Cancelled,
 }
 
 // The order of the variants is their number in the log: add at the end only.
@@ -124,17 +129,25 @@ pub enum MoveStep {
     Ready(NodeId),
     /// A server has a snapshot of the pause.
     Offer(SnapshotOffer),
-    /// A founder has durably stored a copy with this hash.
+    /// Until all groups are upgraded: a founder has durably stored a copy with this hash.
     Copied(NodeId, u64),
+    /// A founder has durably stored a copy of the offer of this slot, with this hash.
+    CopiedOffer(NodeId, Slot, u64),
+    /// The founders cannot get the first snapshot, and copy the second one instead.
+    ReplaceOffer(SnapshotId, SnapshotOffer),
+    /// Abort the move, unless it is committed. Home does so before the beginning, and the source after it.
+    Cancel,
 }
 
 impl MovePlan {
+    /// Whether servers below the fourth level refuse this plan.
+    pub(super) fn needs_upgrade(&self) -> bool {
+        self.zones.contains(&ZoneId::default())
+    }
+
     pub(super) fn check(&self) -> Result<(), &'static str> {
         if !(1..=MOVE_ZONES_MAX).contains(&self.zones.len()) {
             return Err("a move has 1 to 256 zones");
-        }
-        if self.zones.contains(&ZoneId::default()) {
-            return Err("the zone default stays in the group home");
         }
         match (1..=MOVE_PAUSE_MS_MAX).contains(&self.max_pause_ms) {
             true => Ok(()),
@@ -146,13 +159,31 @@ impl MovePlan {
 impl MoveStep {
     pub(super) const fn check(&self) -> Result<(), &'static str> {
         match self {
-            Self::Offer(offer) if offer.http.len() > ADDRESS_BYTES_MAX => {
+            Self::Offer(offer) | Self::ReplaceOffer(_, offer)
+                if offer.http.len() > ADDRESS_BYTES_MAX =>
+            {
                 Err("an address is too long")
             }
-            Self::Begin | Self::End(_) | Self::Ready(_) | Self::Offer(_) | Self::Copied(..) => {
-                Ok(())
-            }
+            Self::Begin
+            | Self::End(_)
+            | Self::Ready(_)
+            | Self::Offer(_)
+            | Self::Copied(..)
+            | Self::CopiedOffer(..)
+            | Self::ReplaceOffer(..)
+            | Self::Cancel => Ok(()),
         }
+    }
+
+    /// Whether servers below the fourth level cannot read this.
+    pub(super) const fn needs_upgrade(&self) -> bool {
+        matches!(
+            self,
+            Self::CopiedOffer(..)
+                | Self::ReplaceOffer(..)
+                | Self::Cancel
+                | Self::End(MoveOutcome::Cancelled)
+        )
     }
 
     pub(super) fn summary(&self) -> String {
@@ -160,8 +191,13 @@ impl MoveStep {
             Self::Begin => "all groups have the plan".into(),
             Self::End(outcome) => outcome.describe().into(),
             Self::Ready(node) => format!("new server {node} is ready"),
-            Self::Offer(offer) => format!("the new servers copy snapshot {}", offer.id),
-            Self::Copied(node, _) => format!("new server {node} has its copy"),
+            Self::Offer(offer) | Self::ReplaceOffer(_, offer) => {
+                format!("the new servers copy snapshot {}", offer.id)
+            }
+            Self::Copied(node, _) | Self::CopiedOffer(node, ..) => {
+                format!("new server {node} has its copy")
+            }
+            Self::Cancel => MoveOutcome::Cancelled.describe().into(),
         }
     }
 }
@@ -183,7 +219,7 @@ impl MoveOutcome {
                 "a group could not be reached: start or forget it, and move again"
             }
             Self::FounderUnreachable => {
-                "a new server did not reach the owner's HTTP port: see its log, and move again"
+                "the new servers did not reach the owner or each other, or the owner did not reach them: see their logs, and move again"
             }
             Self::PauseTooLong => {
                 "the copy took too long: see the logs of the new servers, or allow a longer pause"
@@ -192,6 +228,7 @@ impl MoveOutcome {
                 "the new servers made different copies: run one version on all of them"
             }
             Self::SourceLost => "the owner was restored or forgotten",
+            Self::Cancelled => "an operator has cancelled it",
         }
     }
 }
@@ -238,6 +275,20 @@ impl ZoneMove {
             | MoveStage::Preparing { .. }
             | MoveStage::Paused(_) => None,
         }
+    }
+
+    /// Whether the source may have gone on.
+    pub const fn has_begun(&self) -> bool {
+        !matches!(self.stage, MoveStage::Planned { .. })
+    }
+
+    /// The snapshot that the founders copy. Only the source knows it.
+    pub fn offer(&self) -> Option<&SnapshotOffer> {
+        self.pause()?.offer.as_ref()
+    }
+
+    pub(super) fn needs_upgrade(&self) -> bool {
+        self.plan.needs_upgrade() || self.outcome() == Some(MoveOutcome::Cancelled)
     }
 
     pub(super) const fn pause(&self) -> Option<&Pause> {
@@ -315,21 +366,22 @@ impl Directory {
         }
     }
 
-    /// The move for whose founders a server must offer a snapshot, if there is one.
-    pub fn move_without_offer(&self) -> Option<ChangeId> {
-        let running = self.last_move()?;
-        running.pause()?.offer.is_none().then_some(running.id)
+    /// The move whose zones this group has paused, if there is one.
+    pub fn paused_move(&self) -> Option<&ZoneMove> {
+        self.last_move().filter(|it| it.pause().is_some())
     }
 
     /// Whether a step of the move `id` can be made, and would be news.
     pub fn awaits_move_step(&self, id: ChangeId, step: &MoveStep) -> bool {
-        let (mut next, never) = (self.clone(), (Slot::default(), ClusterTime::ZERO));
-        next.apply_move_step(never, id, step).is_ok() && next != *self
+        let mut next = self.clone();
+        let made = next.apply_move_step(Slot::default(), ClusterTime::ZERO, id, step);
+        made.is_ok() && next != *self
     }
 
     pub(super) fn plan_move(
         &mut self,
-        (id, stamp): (ChangeId, ClusterTime),
+        id: ChangeId,
+        stamp: ClusterTime,
         plan: &MovePlan,
     ) -> Result<(), ChangeConflict> {
         if self.running_move().is_some() {
@@ -371,7 +423,8 @@ impl Directory {
 
     pub(super) fn apply_move_step(
         &mut self,
-        (at, stamp): (Slot, ClusterTime),
+        at: Slot,
+        stamp: ClusterTime,
         id: ChangeId,
         step: &MoveStep,
     ) -> Result<(), ChangeConflict> {
@@ -403,9 +456,27 @@ impl Directory {
             {
                 pause.offer = Some(offer.clone());
             }
-            (MoveStage::Paused(pause), MoveStep::Copied(node, hash)) if founders.contains(node) => {
-                pause.copies.insert(*node, *hash);
-                outcome = pause.outcome(founders.len(), stamp);
+            (MoveStage::Paused(pause), MoveStep::ReplaceOffer(failed, offer))
+                if pause.offered_slot() == Some(failed.slot) && offer.id.slot > failed.slot =>
+            {
+                pause.offer = Some(offer.clone());
+                pause.copies.clear();
+            }
+            (MoveStage::Paused(pause), MoveStep::Copied(node, hash))
+                if founders.contains(node) && !self.is_upgraded() =>
+            {
+                outcome = pause.add_copy(*node, *hash, founders.len(), stamp);
+            }
+            (MoveStage::Paused(pause), MoveStep::CopiedOffer(node, slot, hash))
+                if founders.contains(node) && pause.offered_slot() == Some(*slot) =>
+            {
+                outcome = pause.add_copy(*node, *hash, founders.len(), stamp);
+            }
+            (MoveStage::Planned { .. }, MoveStep::Cancel) if self.is_home() => {
+                outcome = Some(MoveOutcome::Cancelled);
+            }
+            (MoveStage::Preparing { .. } | MoveStage::Paused(_), MoveStep::Cancel) => {
+                outcome = Some(MoveOutcome::Cancelled);
             }
             _ => return Err(ChangeConflict::OutdatedMoveStep),
         }
@@ -434,7 +505,19 @@ impl Directory {
 }
 
 impl Pause {
-    fn outcome(&self, founders: usize, now: ClusterTime) -> Option<MoveOutcome> {
+    fn offered_slot(&self) -> Option<Slot> {
+        self.offer.as_ref().map(|it| it.id.slot)
+    }
+
+    /// Returns the outcome of the move, if this copy decides it.
+    fn add_copy(
+        &mut self,
+        node: NodeId,
+        hash: u64,
+        founders: usize,
+        now: ClusterTime,
+    ) -> Option<MoveOutcome> {
+        self.copies.insert(node, hash);
         if BTreeSet::from_iter(self.copies.values()).len() > 1 {
             return Some(MoveOutcome::CopiesDiffer);
         }

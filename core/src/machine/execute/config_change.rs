@@ -76,6 +76,10 @@ impl Machine {
             let reason = "some servers run a version without groups: upgrade them first";
             return Err(Refusal::Invalid { what: reason });
         }
+        if matches!(change, Change::Group(it) if self.level < it.required_level()) {
+            let reason = "some servers run a version before 0.3: upgrade them first";
+            return Err(Refusal::Invalid { what: reason });
+        }
         let admission = match self.level >= Level::SENDER_TIME {
             true => AdmissionRules::Strict,
             false => AdmissionRules::Lenient,

@@ -133,7 +133,7 @@ impl Machine {
     pub fn into_moved_group(mut self, genesis: &SharedConfig) -> Option<Self> {
         self.shared = self
             .shared
-            .for_move_target(genesis, (self.applied, self.stamp))?;
+            .for_move_target(genesis, self.applied, self.stamp)?;
         self.remove_all_departed_zones();
         self.forget_servers();
         Some(self)

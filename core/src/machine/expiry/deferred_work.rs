@@ -37,6 +37,14 @@ impl DeferredWork {
         self.0.values().map(VecDeque::len).sum()
     }
 
+    pub(in crate::machine) fn iter_of_zones(
+        &self,
+        included: impl Fn(ZoneId) -> bool,
+    ) -> impl Iterator<Item = &DeferredTask> {
+        let lists = self.0.iter().filter(move |(zone, _)| included(**zone));
+        lists.flat_map(|(_, list)| list)
+    }
+
     pub(in crate::machine) fn iter(&self) -> impl Iterator<Item = &DeferredTask> {
         self.0.values().flatten()
     }

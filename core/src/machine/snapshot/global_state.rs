@@ -18,6 +18,7 @@ use crate::machine::store::records::{DeferredTask, FailoverGrace, Zone};
 use crate::machine::view::history::wall_clock::{ClockStep, WallClock};
 use crate::machine::{Machine, SLOT_MAX, len_to_u64};
 use alloc::collections::VecDeque;
+use alloc::vec::Vec;
 
 /// The version of the content, its first two bytes. Any change of the format gets a new version,
 /// and what a release wrote can still be read. Version 14 can dissolve the groups at one counter.
@@ -54,7 +55,12 @@ pub(super) fn format_version(machine: &Machine) -> u16 {
     }
 }
 
-pub(super) fn write_global_state(to: &mut StateWriter<'_>, machine: &Machine) {
+/// Leaves out the zones that are not `included`.
+pub(super) fn write_global_state(
+    to: &mut StateWriter<'_>,
+    machine: &Machine,
+    included: impl Fn(ZoneId) -> bool,
+) {
     let is_first = machine.level == Level::FIRST;
     to.u16(format_version(machine));
     to.u64(machine.applied.get());
@@ -72,8 +78,9 @@ pub(super) fn write_global_state(to: &mut StateWriter<'_>, machine: &Machine) {
     if machine.level >= Level::SENDER_TIME {
         write_wall_clock(to, &machine.wall_clock, machine.level);
     }
-    to.list_len(machine.zones.len());
-    for (id, zone) in &machine.zones {
+    let zones = machine.zones.iter().filter(|(id, _)| included(**id));
+    to.list_len(zones.clone().count());
+    for (id, zone) in zones {
         to.u32(id.get());
         to.u64(zone.fence.get());
         to.list_len(zone.killed.len());
@@ -84,12 +91,13 @@ pub(super) fn write_global_state(to: &mut StateWriter<'_>, machine: &Machine) {
         to.u64(node.get());
         write_applied_commands(to, window, !is_first);
     }
-    to.list_len(usize::from(machine.recheck.is_some()) + machine.deferred.len());
+    let deferred = Vec::from_iter(machine.deferred.iter_of_zones(&included));
+    to.list_len(usize::from(machine.recheck.is_some()) + deferred.len());
     machine
         .recheck
         .iter()
         .for_each(|it| write_recheck_pass(to, it));
-    for work in machine.deferred.iter() {
+    for work in deferred {
         write_deferred_task(to, machine, *work);
     }
 }

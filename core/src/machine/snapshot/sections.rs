@@ -2,7 +2,8 @@
 
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::validate::Restorable;
-use crate::base::collections::record_table::Ref;
+use super::zone_selection::{Selectable, Selection};
+use crate::base::collections::record_table::{GROUP, Ref, SweepKind};
 use crate::machine::limit::Limit;
 use crate::machine::store::holders_by_mode::HolderCounts;
 use crate::machine::store::records::{
@@ -39,7 +40,10 @@ pub(super) const TABLES: &[TableSection] = &[
 pub(super) struct TableSection {
     pub(super) since: u16,
     /// Starts a sweep, and returns the number of groups.
-    pub(super) begin_sweep: fn(&mut Machine) -> usize,
+    pub(super) begin_sweep: fn(&mut Machine, SweepKind) -> usize,
+    pub(super) end_sweep: fn(&mut Machine, SweepKind),
+    /// Writes the selected records of one group, without their mask. `None` at the end of the table.
+    pub(super) extract_group: fn(&mut Machine, &mut Selection, &mut Vec<u8>) -> Option<u64>,
     /// Writes one group and returns its number of records. `None` at the end of the table.
     pub(super) write_group: fn(&mut Machine, &mut Vec<u8>) -> Option<usize>,
     pub(super) write_table: fn(&Machine, &mut StateWriter<'_>),
@@ -48,10 +52,12 @@ pub(super) struct TableSection {
 }
 
 impl TableSection {
-    const fn new<T: Restorable>(since: u16) -> Self {
+    const fn new<T: Restorable + Selectable>(since: u16) -> Self {
         Self {
             since,
-            begin_sweep: |machine| T::table_mut(machine).begin_sweep(),
+            begin_sweep: |machine, kind| T::table_mut(machine).begin_sweep(kind),
+            end_sweep: |machine, kind| T::table_mut(machine).end_sweep(kind),
+            extract_group: extract_record_group::<T>,
             write_group: write_record_group::<T>,
             write_table: write_table::<T>,
             read_record: read_record::<T>,
@@ -63,8 +69,8 @@ fn write_record_group<T: Restorable>(machine: &mut Machine, out: &mut Vec<u8>) -
     let start = out.len();
     let mut to = StateWriter(out);
     to.u64(0);
-    let Some(used) = T::table_mut(machine).sweep_next_group(|record| record.write_to(&mut to))
-    else {
+    let write = |_, record: &T| record.write_to(&mut to);
+    let Some(used) = T::table_mut(machine).sweep_next_group(SweepKind::Snapshot, write) else {
         out.truncate(start);
         return None;
     };
@@ -72,6 +78,21 @@ fn write_record_group<T: Restorable>(machine: &mut Machine, out: &mut Vec<u8>) -
         *mask = used.to_le_bytes();
     }
     usize::try_from(used.count_ones()).ok()
+}
+
+fn extract_record_group<T: Restorable + Selectable>(
+    machine: &mut Machine,
+    selection: &mut Selection,
+    out: &mut Vec<u8>,
+) -> Option<u64> {
+    let mut mask = 0;
+    T::table_mut(machine).sweep_next_group(SweepKind::Extract, |at, record| {
+        if record.select(at, selection) {
+            record.write_to(&mut StateWriter(out));
+            mask |= 1 << (at.slot() % GROUP);
+        }
+    })?;
+    Some(mask)
 }
 
 fn write_table<T: Restorable>(machine: &Machine, to: &mut StateWriter<'_>) {

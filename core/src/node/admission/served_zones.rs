@@ -19,7 +19,8 @@ impl Node {
         }
     }
 
-    /// The same for a query. A server probes its own health in the zone `default`.
+    /// The same for a query. A server probes its own health in the zone `default`, also if that has
+    /// moved. It tells its clients nothing of the state that it finds there.
     pub(in crate::node) fn check_serves_reader(
         &self,
         principal: Principal,

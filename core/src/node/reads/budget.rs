@@ -28,6 +28,9 @@ impl Node {
         if matches!(query, Query::Snapshot) && self.queue_backup_request(tag) {
             return;
         }
+        if matches!(query, Query::PausedZones) && self.begin_extract(tag) {
+            return;
+        }
         let lane = QueryLane::for_query(&query, by.1, &self.machine);
         let by = (by.0.clone(), by.1);
         self.reads.backlog.add(tag, lane, by, query, stamp);

@@ -72,6 +72,7 @@ impl Node {
         Poll::Ready(match query {
             Query::Config => self.config_reply(stamp, budget),
             Query::Snapshot => self.backup_reply(),
+            Query::PausedZones => Reply::Failed(Failure::Busy), // there are none
             Query::Inspect { key } => {
                 let mut view = ready!(reader.poll_lock_view(key, progress, budget));
                 budget.charge_row(query::lock_text_bytes(&view));

@@ -116,7 +116,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(64);
 
 /// The pause between two slices of a sweep, so that it takes at most half of the time.
-const SWEEP_PAUSE: Duration = Duration::from_millis(1);
+pub(super) const SWEEP_PAUSE: Duration = Duration::from_millis(1);
 
 impl Snapshots {
     pub(in crate::node) fn new(found: Option<SnapshotId>) -> Self {

@@ -222,7 +222,7 @@ impl LargeServer {
             Query::Waiting(_) => (Query::Limits(LimitQuery { name: Some("per-repo".into()), pairs: None, paging: paging("") }), true),
             Query::Limits(_) => (Query::Items(ItemQuery { queue: Key::channel("jobs", None).unwrap(), state: None, paging: paging("-n") }), true),
             Query::Items(_) => (Query::Queues(paging("-_queue")), true),
-            Query::Queues(_) | Query::Snapshot => return None,
+            Query::Queues(_) | Query::Snapshot | Query::PausedZones => return None,
         };
         Some(next)
     }

@@ -141,12 +141,13 @@ fn event_query(lock: &str) -> EventQuery {
 }
 
 /// All queries.
-fn queries(lock: &str) -> [Query; 13] {
+fn queries(lock: &str) -> [Query; 14] {
     let key = || path(lock);
     let (fence, session, ticket) = (Fence::new(7), SessionId::new(7), TicketId::new(7));
     [
         Query::Config,
         Query::Snapshot,
+        Query::PausedZones,
         Query::Inspect { key: key() },
         Query::Verify(Verify::fence(key(), fence)),
         Query::OwnedGrant {
@@ -334,7 +335,9 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
         ClientRequest::Explain { ask: request, .. } => allowing_verbs(request),
         ClientRequest::Watch(watch) => (ANY, matches!(watch.what, WatchTarget::Locks(_))),
         ClientRequest::Read(query) | ClientRequest::Stale(query) => match query {
-            Query::Config | Query::Snapshot | Query::Explain(_) => (ADMIN, false),
+            Query::Config | Query::Snapshot | Query::PausedZones | Query::Explain(_) => {
+                (ADMIN, false)
+            }
             Query::OwnedGrant { .. } => (LOCK, true),
             Query::Inspect { .. } | Query::Verify(_) | Query::Events(_) | Query::History(_) => {
                 (ANY, true)

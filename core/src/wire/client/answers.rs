@@ -247,6 +247,7 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config,
         // Only HTTP asks for these.
         Reply::Config { .. }
         | Reply::Snapshot { .. }
+        | Reply::Extract(_)
         | Reply::Sessions { .. }
         | Reply::Waiting { .. }
         | Reply::History(_) => n::CONFIGURE,
@@ -317,6 +318,7 @@ fn put_query_result(out: &mut BytesMut, reply: &Reply) -> u16 {
         | Reply::Me { .. }
         | Reply::Config { .. }
         | Reply::Snapshot { .. }
+        | Reply::Extract(_)
         | Reply::Sessions { .. }
         | Reply::Waiting { .. }
         | Reply::History(_)

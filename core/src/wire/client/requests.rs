@@ -108,6 +108,7 @@ messages! {
         // Only HTTP asks the first six, and `EXPLAIN` is encoded as a request.
         Query::Config
         | Query::Snapshot
+        | Query::PausedZones
         | Query::Sessions(_)
         | Query::Waiting(_)
         | Query::History(_)

@@ -55,6 +55,11 @@ fn requests() -> Vec<(&'static str, GroupRequest)> {
         ("read_config", GroupMessage::ReadConfig),
         ("restore", GroupMessage::Restore { group: ServerGroupId::new(1), backup: encoded_config(), cluster, server: server(3, "b") }),
         ("history", GroupMessage::History(ZoneId::new(1), LogSpan { after: point(8), through: point(300) })),
+        ("founder_copied_offer", founder(MoveStep::CopiedOffer(node, SNAPSHOT.slot, 77))),
+        ("cancel", founder(MoveStep::Cancel)),
+        ("inquire", GroupMessage::Inquire(ServerGroupId::new(1))),
+        ("chunks", GroupMessage::Chunks(SNAPSHOT, 3)),
+        ("replace_offer", GroupMessage::ReplaceOffer(SNAPSHOT)),
     ];
     Vec::from(messages.map(|(name, it)| (name, GroupRequest::new(ClusterId([7; 16]), it))))
 }
@@ -77,6 +82,21 @@ fn replies() -> Vec<(&'static str, GroupReply)> {
         ("directory", GroupReply::Directory(directory)),
         ("config", GroupReply::Config(encoded_config())),
         ("done", GroupReply::Done),
+        (
+            "standing",
+            GroupReply::Standing {
+                cluster: source.cluster(),
+                level: 4,
+                standing: source.standing_of(ServerGroupId::new(2)),
+            },
+        ),
+        (
+            "last_chunks",
+            GroupReply::Chunks {
+                chunks: vec![vec![1, 2], vec![3]],
+                is_last: true,
+            },
+        ),
     ]
 }
 

@@ -3,14 +3,13 @@
 
 use super::{Client, lock_key};
 use crate::groups::checks::GrantValidity;
-use crate::groups::founder;
 use crate::groups::move_progress::{MovePhase, MoveProgress};
 use crate::groups::tasks::Simulation;
 use crate::hardware::clock::lease_validity_ns;
 use crate::run::coverage::Mark;
 use bytes::Bytes;
 use tenure_core::base::ids::{Slot, ZoneId};
-use tenure_core::config::{MoveStep, SnapshotOffer};
+use tenure_core::config::{Change, GroupChange, MoveStep, SnapshotOffer};
 use tenure_core::entry::Entry;
 use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::command::{Acquire, Lifetime, Mode, Operation};
@@ -53,10 +52,16 @@ async fn race_with_snapshot(sim: &Simulation, paused: &MoveProgress) -> Option<(
         .shared_config()?
         .version()
         .change;
-    let id = founder::make_snapshot(sim, server).await?;
+    let id = sim.make_snapshot(server).await?;
     let http = server.to_string();
     let offer = MoveStep::Offer(SnapshotOffer { id, http });
-    founder::report(sim, server, paused.id, offer).await;
+    let (shared, _) = sim.read_config(server).await?;
+    sim.change(
+        server,
+        &shared,
+        Change::Group(GroupChange::Move(paused.id, offer)),
+    )
+    .await;
     let mut world = sim.world();
     let next = world.servers[server].disk.entry(id.slot.next())?;
     let is_hit = id.slot == Slot::new(pause.get()) && has_claim_in(next, zone);

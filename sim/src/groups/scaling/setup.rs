@@ -32,7 +32,8 @@ pub(super) fn start_groups(world: &mut GroupWorld, groups: u8, zones: u16) -> Ve
     let mut all = vec![start_group(world, &genesis, home.clone())];
     for id in home.directory().groups().keys() {
         let genesis = home.group_genesis(*id).expect("its founders have joined");
-        let next_copy = |it: &SharedConfig| it.next_copy_change(&home, ClusterTime::ZERO);
+        let next_copy =
+            |it: &SharedConfig| it.next_copy_change(ClusterTime::ZERO, &home, ClusterTime::ZERO);
         let shared = apply_all(genesis.clone(), |it| next_copy(it).map(Change::Group));
         all.push(start_group(world, &genesis, shared));
     }

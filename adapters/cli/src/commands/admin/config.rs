@@ -1,22 +1,29 @@
 //! `config`: shows and changes the configuration that all servers share.
 
+use crate::args::time::format_time_start;
 use crate::args::{ConfigCommand, ServiceOutputArgs};
 use crate::commands::admin::config_change::{change_config_and_print, split_settings};
 use crate::commands::admin::history_deletion::confirm_deletion;
 use crate::commands::admin::member_table::{MEMBER_COLUMNS, member_row};
 use crate::commands::admin::zone::print_zones;
-use crate::connect::http;
+use crate::connect::http::{self, percent_encode};
 use crate::output::duration::format_optional_duration;
+use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::print::{self, OutputFormat};
 use crate::output::response_reader::{array_or_empty, safe_json_text, str_or_empty};
 use crate::output::table::TablePrinter;
 use serde_json::Value;
+use tenure_server::typed_time::TypedTime;
 
 pub(crate) async fn run(command: &ConfigCommand) -> Result<(), Exit> {
     match command {
         ConfigCommand::Show(view) => fetch_and_print_config(view, "/v1/config", print_config).await,
-        ConfigCommand::History(view) => {
+        ConfigCommand::History {
+            from: Some(from),
+            view,
+        } => print_config_events(*from, view).await,
+        ConfigCommand::History { from: None, view } => {
             fetch_and_print_config(view, "/v1/config/history", print_config_history).await
         }
         ConfigCommand::Set(edit) => {
@@ -67,6 +74,35 @@ fn print_config(config: &Value) -> Result<(), Exit> {
         .print_page(array_or_empty(&config["members"]).iter().map(member_row))?;
     print::print_line("")?;
     print_zones(config)
+}
+
+async fn print_config_events(from: TypedTime, view: &ServiceOutputArgs) -> Result<(), Exit> {
+    let first = format!(
+        "/v1/config/events?from={}",
+        percent_encode(&format_time_start(from))
+    );
+    let mut table = TablePrinter::new(["TIME", "USER", "BY", "WHAT"]);
+    let mut path = first.clone();
+    loop {
+        let page = http::get(&view.service, &path).await?;
+        let events = array_or_empty(&page["events"]);
+        let row = |event: &Value| {
+            ["time", "user", "by", "detail"].map(|it| terminal_safe_text(str_or_empty(&event[it])))
+        };
+        match view.output {
+            OutputFormat::Table => table.print_page(events.iter().map(row))?,
+            OutputFormat::Json => print::print_lines(events)?,
+        }
+        let Some(cursor) = page["cursor"].as_str() else {
+            if page["complete"] != true {
+                eprintln!(
+                    "tenure: warning: this server's history lacks a part of that period: ask another server too"
+                );
+            }
+            return Ok(());
+        };
+        path = format!("{first}&cursor={}", percent_encode(cursor));
+    }
 }
 
 fn print_config_history(history: &Value) -> Result<(), Exit> {

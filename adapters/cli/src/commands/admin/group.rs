@@ -5,9 +5,11 @@ use crate::commands::admin::config_change::{
     change_config_and_print, print_config_change, send_config_change, split_settings,
 };
 use crate::commands::admin::member::join_command::JoinCommand;
+use crate::connect::all_zones::get_when_served;
 use crate::connect::http::{self, percent_encode};
+use crate::output::duration::format_duration;
 use crate::output::escape::terminal_safe_text;
-use crate::output::exit::Exit;
+use crate::output::exit::{Code, Exit};
 use crate::output::print::{self, OutputFormat};
 use crate::output::response_reader::{array_or_empty, safe_json_text, str_or_empty};
 use crate::output::table::TablePrinter;
@@ -42,11 +44,14 @@ pub(crate) enum GroupCommand {
     /// Move zones with all their locks to a new group, and wait for the end. Ctrl-C only stops waiting.
     Move {
         /// Zones of one group.
-        #[arg(required = true, value_name = "ZONE")]
+        #[arg(required_unless_present = "cancel", value_name = "ZONE")]
         zones: Vec<String>,
         /// The new group. All its servers must have joined.
-        #[arg(long, value_name = "GROUP")]
-        to: String,
+        #[arg(long, value_name = "GROUP", required_unless_present = "cancel")]
+        to: Option<String>,
+        /// Abort the running move, unless it is committed.
+        #[arg(long, conflicts_with_all = ["zones", "to", "max_pause"])]
+        cancel: bool,
         /// Abort the move if the zones would be unavailable for longer [default: 10s]
         #[arg(long, value_name = "TIME", value_parser = parse_duration)]
         max_pause: Option<Duration>,
@@ -74,10 +79,12 @@ pub(crate) async fn run(verb: &GroupCommand) -> Result<(), Exit> {
         GroupCommand::Ls(view) => list_groups(view).await,
         GroupCommand::Move {
             zones,
-            to,
+            to: Some(to),
             max_pause,
             service,
+            cancel: false,
         } => move_zones(zones, to, *max_pause, service).await,
+        GroupCommand::Move { service, .. } => cancel_move(service).await,
         GroupCommand::Forget { name, service } => {
             let path = format!("/v1/groups/{}:forget", percent_encode(name));
             print_config_change(
@@ -108,10 +115,55 @@ async fn list_groups(view: &ServiceOutputArgs) -> Result<(), Exit> {
     if last.is_object() && last["state"] != "done" {
         eprintln!("tenure: {}", describe_move(last));
     }
+    for lag in groups.iter().filter_map(describe_lag) {
+        eprintln!("tenure: warning: {lag}");
+    }
     match view.output {
         OutputFormat::Json => print::print_lines(groups),
         OutputFormat::Table => TablePrinter::new(["GROUP", "STATE", "ZONES", "SERVERS"])
             .print_page(groups.iter().map(group_row)),
+    }
+}
+
+/// What to say of a group that has lacked a change of home for too long.
+pub(super) fn describe_lag(group: &Value) -> Option<String> {
+    let age = format_duration(group["lag_ms"].as_u64().filter(|_| group["lags"] == true)?);
+    let error = group["link_error"]
+        .as_str()
+        .map(|it| format!(" ({})", terminal_safe_text(it)));
+    Some(format!(
+        "group {} has lacked a change of users or zones for {age}{}",
+        safe_json_text(&group["name"]),
+        error.unwrap_or_default()
+    ))
+}
+
+async fn cancel_move(service: &ServiceArgs) -> Result<(), Exit> {
+    let answer = http::get(service, "/v1/groups").await?;
+    let mut groups = array_or_empty(&answer["groups"]).iter();
+    let target = groups.find(|it| it["state"] == "receiving");
+    let target =
+        target.ok_or_else(|| Exit::refused("no move is running: see `tenure group ls`"))?;
+    let path = format!(
+        "/v1/groups/{}:cancel-move",
+        percent_encode(str_or_empty(&target["name"]))
+    );
+    let answer = send_config_change("POST", &path, Vec::new(), None, service).await?;
+    print::print_line(describe_move(&answer["last_move"]))
+}
+
+/// Waits until a request for a moved zone gets an answer through the servers of this command.
+async fn wait_until_served(zone: &str, service: &ServiceArgs) -> Result<(), Exit> {
+    let path = format!("/v1/zones/{}/locks?limit=1", percent_encode(zone.trim()));
+    match get_when_served(service, &path).await {
+        Err(mut exit) if exit.code == Code::NoService => {
+            exit.message = format!(
+                "the move is committed, but the new group does not answer: see the logs of its servers ({})",
+                exit.message
+            );
+            Err(exit)
+        }
+        Ok(_) | Err(_) => Ok(()),
     }
 }
 
@@ -122,7 +174,7 @@ fn describe_move(last: &Value) -> String {
     );
     match last["state"] == "aborted" {
         true => format!(
-            "the move of {zones} was aborted, and changed nothing: {}",
+            "the move of {zones} was aborted: {}. The zones stay with their group; leases that ran out during a pause have ended",
             safe_json_text(&last["detail"])
         ),
         false => format!("the move of {zones} is {}", safe_json_text(&last["state"])),
@@ -167,7 +219,9 @@ async fn move_zones(
     if last["state"] != "done" {
         return Err(Exit::refused(describe_move(&last)));
     }
-    let (names, to) = (terminal_safe_text(&names), terminal_safe_text(to));
+    wait_until_served(names.split(',').next().unwrap_or_default(), service).await?;
+    let names = terminal_safe_text(&names);
+    let to = terminal_safe_text(to);
     print::print_line(format!(
         "Moved {names} to group {to} in {} ms",
         last["pause_ms"]

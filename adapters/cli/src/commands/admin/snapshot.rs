@@ -14,6 +14,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_server::backup::{Backup, OfflineBackupError, is_non_backup_file, save_from_data_dir};
 
+/// How many zones a message names.
+const ZONES_SHOWN_MAX: usize = 10;
+
 /// What an operator must keep beside a backup.
 const KEEP_THE_KEY: &str = "\
 The token key is not in the backup. Keep it separately: it is token.key in a server's data \
@@ -175,6 +178,20 @@ fn print_warning(warning: Option<String>) {
     }
 }
 
+fn missing_zones_warning(zones: &[&str]) -> Option<String> {
+    let shown = zones.get(..ZONES_SHOWN_MAX).unwrap_or(zones).join(", ");
+    let more = zones
+        .len()
+        .checked_sub(ZONES_SHOWN_MAX)
+        .filter(|it| *it > 0);
+    let more = more
+        .map(|count| format!(" and {count} more"))
+        .unwrap_or_default();
+    (!zones.is_empty()).then(|| {
+        format!("this backup lacks the zones of other groups ({shown}{more}): save a backup at a server of each group")
+    })
+}
+
 /// Adds advice to the error of servers that run, but can't serve.
 fn add_recovery_advice(mut exit: Exit) -> Exit {
     if exit.code == Code::NoService && exit.has_reason {
@@ -186,6 +203,7 @@ fn add_recovery_advice(mut exit: Exit) -> Exit {
 /// The lines that describe a backup. Warns of a date that would prevent its restore.
 fn describe_backup(backup: &Backup, output: OutputFormat) -> Vec<String> {
     print_warning(backup.clock_warning());
+    print_warning(missing_zones_warning(&backup.missing_zones()));
     let (cluster, index) = (backup.header().cluster, backup.header().id.slot);
     let (taken, fence, losses) = (
         backup.created_at(),

@@ -2,6 +2,7 @@
 
 use crate::args::{LsArgs, ShowReservedArgs};
 use crate::commands::tainted_prefixes;
+use crate::connect::all_zones::ALL_ZONES;
 use crate::connect::native_client::{await_with_slow_notice, connect_client};
 use crate::output::exit::Exit;
 use crate::output::lock_view;
@@ -16,7 +17,7 @@ use tenure_core::query::selector_including_reserved;
 mod all_zones;
 
 pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
-    if ls.view.service.zone() == "*" {
+    if ls.view.service.zone() == ALL_ZONES {
         return all_zones::list_locks(ls).await;
     }
     let client = connect_client(&ls.view.service)?;

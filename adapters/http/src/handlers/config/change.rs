@@ -6,11 +6,12 @@ use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use crate::transport::body::Response;
 use serde::Serialize;
 use tenure_core::base::ids::Slot;
+use tenure_core::base::limits::CHANGE_TRIES;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::config::{Change, ConfigVersion, SharedConfig};
 use tenure_core::node::input::{Admin, ClientRequest, Query};
 use tenure_core::node::output::Reply;
-use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::Configure;
 
 documents! {
@@ -62,12 +63,12 @@ impl Context {
     }
 
     /// Makes the change that `change` computes from the current configuration. If another change
-    /// comes first, or if `If-Match` names another version, nothing changes. `by` is the name of
-    /// the operator.
+    /// comes first, it is computed again. If `If-Match` names another version, nothing changes. `by` is the
+    /// name of the operator.
     pub(crate) async fn change_and_respond(
         &self,
         by: Option<String>,
-        change: impl FnOnce(&SharedConfig) -> Result<Change, Problem>,
+        change: impl FnMut(&SharedConfig) -> Result<Change, Problem>,
     ) -> HandlerResult {
         let (mark, slot) = self.change_config(by, change).await?;
         Ok(response_with_version_etag(mark, slot, &MarkBody::of(mark)))
@@ -77,21 +78,26 @@ impl Context {
     pub(crate) async fn change_config(
         &self,
         by: Option<String>,
-        change: impl FnOnce(&SharedConfig) -> Result<Change, Problem>,
+        mut change: impl FnMut(&SharedConfig) -> Result<Change, Problem>,
     ) -> Result<(ConfigVersion, Slot), Problem> {
         let client = self.idempotency_identity()?;
         let expected = self.if_match_change_id()?;
-        let (shared, ..) = self.read_config(false).await?;
-        let change = change(&shared)?;
-        let configure = Configure {
-            expect: expected.unwrap_or(shared.version().change),
-            by: by.unwrap_or_else(|| self.default_holder_name()),
-            change,
-        };
-        let request = ClientRequest::Admin(Admin::Configure(configure));
-        match self.submit_change(client, request).await? {
-            (Answer::Configured { mark }, slot) => Ok((mark, slot)),
-            (answer, slot) => Err(answer_to_problem(answer, slot)),
+        let by = by.unwrap_or_else(|| self.default_holder_name());
+        let mut tries_left = if expected.is_some() { 1 } else { CHANGE_TRIES };
+        loop {
+            tries_left -= 1;
+            let (shared, ..) = self.read_config(false).await?;
+            let configure = Configure {
+                expect: expected.unwrap_or(shared.version().change),
+                by: by.clone(),
+                change: change(&shared)?,
+            };
+            let request = ClientRequest::Admin(Admin::Configure(configure));
+            match self.submit_change(client, request).await? {
+                (Answer::Configured { mark }, slot) => return Ok((mark, slot)),
+                (Answer::Refused(Refusal::ConfigMoved { .. }), _) if tries_left > 0 => {}
+                (answer, slot) => return Err(answer_to_problem(answer, slot)),
+            }
         }
     }
 }

@@ -9,16 +9,17 @@ use crate::response::json_document::{
 use crate::response::problem::HandlerResult;
 use cursor::HistoryCursor;
 use reader::{CoverageBody, HistoryReader, format_time, non_empty_text};
-use selection::selection_fields;
+use selection::{Selection, selection_fields};
 use std::borrow::Cow;
 use tenure_core::base::ids::Slot;
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::protocol::history_record::{HistoryRecord, RecordedLockEvent};
 use tenure_core::protocol::key::Key;
 use tenure_core::query::LockEventKind;
-use tenure_history::{EventCursor, EventSearch, FoundEvents};
+use tenure_history::{EventCursor, EventSearch, Filter, FoundEvents};
 use tenure_rt::clock::millis;
 
+pub(crate) mod config_events;
 mod cursor;
 pub(crate) mod deletion;
 pub(crate) mod extract;
@@ -90,21 +91,43 @@ pub(crate) async fn list_events(context: Context, fields: Box<PastEventParams>) 
     let includes_changes =
         !asked.names_locks() && asked.queue.is_none() && asked.reserved == Some(true);
     let selection = asked.resolve(&context, cursor.now()).await?;
+    let paging = EventPaging {
+        cursor,
+        newest: fields.newest,
+        limit: fields.limit,
+    };
+    let narrow = |filter: Filter| filter.with_changes(includes_changes);
+    respond_with_events(&context, selection, paging, narrow).await
+}
+
+/// The fields that select a page of events.
+struct EventPaging {
+    cursor: HistoryCursor<EventCursor>,
+    newest: Option<bool>,
+    limit: Option<usize>,
+}
+
+async fn respond_with_events(
+    context: &Context,
+    selection: Selection,
+    paging: EventPaging,
+    narrow: impl FnOnce(Filter) -> Filter,
+) -> HandlerResult {
     let search = EventSearch {
         period: selection.period,
-        is_newest_first: fields.newest.unwrap_or_default(),
-        after: cursor.after(),
-        limit: fields.limit.unwrap_or(PAGE_DEFAULT),
+        is_newest_first: paging.newest.unwrap_or_default(),
+        after: paging.cursor.after(),
+        limit: paging.limit.unwrap_or(PAGE_DEFAULT),
     };
-    let reader = HistoryReader::begin(&context, selection, None).await?;
-    let filter = reader.filter().with_changes(includes_changes);
+    let reader = HistoryReader::begin(context, selection, None).await?;
+    let filter = narrow(reader.filter());
     let (found, coverage) = reader
         .search(move |view| view.find_events(&filter, search))
         .await?;
     let position = found
         .next_cursor()
         .map(|it| format!("{}.{}", it.slot, it.index));
-    let next = cursor.encode_next(&context, position.as_ref());
+    let next = paging.cursor.encode_next(context, position.as_ref());
     let coverage = reader.describe_events(&coverage);
     Ok(reader.respond(&PastEventsBody::of(&found, next, coverage, reader.now())))
 }

@@ -82,6 +82,6 @@ function MoveNote({ groups: { all, move } }) {
   // Only `home` lists a group that has no zone yet.
   const target = all.find(({ id }) => id === move.target);
   const subject = `The move of ${move.zones.join(", ")} to ${target ? `group ${target.name}` : "a new group"}`;
-  const text = move.state === "aborted" ? `was aborted, and changed nothing: ${move.detail}` : `is ${move.state}. Its zones pause while they are copied`;
+  const text = move.state === "aborted" ? `was aborted: ${move.detail}` : `is ${move.state}. Its zones pause while they are copied`;
   return html`<p class="notice" role="status">${subject} ${text}.</p>`;
 }

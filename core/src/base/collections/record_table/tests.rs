@@ -68,7 +68,10 @@ impl TableWithModel {
 
     fn sweep(&mut self) -> bool {
         let mut records = vec![];
-        let Some(used) = self.table.sweep_next_group(|record| records.push(*record)) else {
+        let Some(used) = self
+            .table
+            .sweep_next_group(SweepKind::Snapshot, |_, record| records.push(*record))
+        else {
             return false;
         };
         let slots = (0..GROUP).filter(|slot| used >> slot & 1 == 1);
@@ -98,7 +101,7 @@ proptest! {
         let image_before = image(&both.table);
         both.groups = 0;
         both.swept.clear();
-        let groups = both.table.begin_sweep();
+        let groups = both.table.begin_sweep(SweepKind::Snapshot);
         prop_assert_eq!(groups, image_before.last().map_or(0, |(slot, _)| slot / GROUP + 1));
         both.run(&during);
         while both.sweep() {}
@@ -132,7 +135,7 @@ fn a_sweep_ends_where_the_last_record_stands() {
     all[70..]
         .iter()
         .for_each(|at| assert!(table.remove(*at) >= 70));
-    assert_eq!(table.begin_sweep(), 2);
+    assert_eq!(table.begin_sweep(SweepKind::Snapshot), 2);
 }
 
 #[test]

@@ -4,9 +4,9 @@ use super::*;
 use crate::base::ids::SnapshotId;
 
 pub(super) const OSLO: ServerGroupId = ServerGroupId::new(2);
-const FOUNDERS: [NodeId; 2] = [NodeId::new(1), NodeId::new(2)];
+pub(super) const FOUNDERS: [NodeId; 2] = [NodeId::new(1), NodeId::new(2)];
 
-fn plan(zones: &[u32], target: ServerGroupId) -> GroupChange {
+pub(super) fn plan(zones: &[u32], target: ServerGroupId) -> GroupChange {
     GroupChange::PlanMove(MovePlan {
         zones: zones.iter().copied().map(ZoneId::new).collect(),
         target,
@@ -14,7 +14,7 @@ fn plan(zones: &[u32], target: ServerGroupId) -> GroupChange {
     })
 }
 
-fn step(shared: &mut SharedConfig, step: MoveStep) -> Result<(), ChangeConflict> {
+pub(super) fn step(shared: &mut SharedConfig, step: MoveStep) -> Result<(), ChangeConflict> {
     let id = shared.directory.last_move().unwrap().id;
     change_group(shared, GroupChange::Move(id, step))
 }
@@ -22,22 +22,26 @@ fn step(shared: &mut SharedConfig, step: MoveStep) -> Result<(), ChangeConflict>
 /// Home and perth, while `shop` is paused at perth for its move to oslo.
 pub(super) fn paused() -> (SharedConfig, SharedConfig) {
     let (mut home, mut perth) = started();
+    begin_pause(&mut home, &mut perth);
+    (home, perth)
+}
+
+pub(super) fn begin_pause(home: &mut SharedConfig, perth: &mut SharedConfig) {
     for change in [
         invite("oslo", 2, HOUR_MS),
         join(2, "c"),
         join(2, "d"),
         plan(&[1], OSLO),
     ] {
-        change_group(&mut home, change).unwrap();
+        change_group(home, change).unwrap();
     }
-    step(&mut home, MoveStep::Begin).unwrap();
-    copy(&mut perth, &home, 100);
+    step(home, MoveStep::Begin).unwrap();
+    copy(perth, home, 100);
     for node in FOUNDERS {
         assert!(perth.directory.serves(SHOP));
-        step(&mut perth, MoveStep::Ready(node)).unwrap();
+        step(perth, MoveStep::Ready(node)).unwrap();
     }
     assert!(!perth.directory.serves(SHOP));
-    (home, perth)
 }
 
 pub(super) fn commit(source: &mut SharedConfig) {
@@ -56,7 +60,7 @@ fn a_move_needs_zones_of_one_group_and_a_new_group_and_no_other_move() {
     for (change, result) in [
         (plan(&[1], OSLO), Err(ChangeConflict::GroupIncomplete)),
         (join(2, "d"), Ok(())),
-        (plan(&[0], OSLO), Err(ChangeConflict::Malformed)),
+        (plan(&[0], OSLO), Err(ChangeConflict::OldGroups)),
         (plan(&[], OSLO), Err(ChangeConflict::Malformed)),
         (plan(&[9], OSLO), Err(ChangeConflict::NoSuchZone)),
         (plan(&[1, 2], OSLO), Err(ChangeConflict::NoCommonOwner)),
@@ -137,6 +141,8 @@ fn the_source_of_an_undecided_move_is_given_up_only_after_its_target() {
 #[test]
 fn a_founder_of_a_forgotten_group_does_not_start() {
     let (mut home, mut perth) = paused();
+    let genesis = home.group_genesis(OSLO).unwrap();
+    let copy = perth.for_move_target(&genesis, Slot::new(900), time(&perth));
     commit(&mut perth);
     let end = home.move_end_in(&perth.group_status()).unwrap();
     change_group(&mut home, end).unwrap();
@@ -144,7 +150,7 @@ fn a_founder_of_a_forgotten_group_does_not_start() {
         group: OSLO,
         cluster: home.directory.groups[&OSLO].cluster,
         node: FOUNDERS[0],
-        copy: Some((home.directory.last_move().unwrap().id, 7)),
+        copy: StoredCopy::new(&copy.unwrap(), 7),
     };
     assert_eq!(
         home.directory.next_founder_step(founder),

@@ -38,7 +38,7 @@ fn unanswered_names(restore: &HomeRestore) -> Vec<String> {
 /// The configuration with which oslo starts after the pause.
 fn move_target(home: &SharedConfig, perth: &SharedConfig) -> SharedConfig {
     let genesis = home.group_genesis(OSLO).unwrap();
-    let target = perth.for_move_target(&genesis, (Slot::new(900), time(perth)));
+    let target = perth.for_move_target(&genesis, Slot::new(900), time(perth));
     target.unwrap()
 }
 

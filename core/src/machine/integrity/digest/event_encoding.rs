@@ -125,5 +125,6 @@ pub(in crate::machine) const fn conflict_code(conflict: ChangeConflict) -> u8 {
         ChangeConflict::NoCommonOwner => 28,
         ChangeConflict::OutdatedMoveStep => 29,
         ChangeConflict::MoveUndecided => 30,
+        ChangeConflict::OldGroups => 31,
     }
 }

@@ -34,7 +34,8 @@ impl Machine {
         self.record_change(command.zone, HistoryEvent::LimitChanged, names, &summary);
     }
 
-    /// Records the latest change of the configuration, in the history of the default zone.
+    /// Records the latest change of the configuration, in the history of the default zone. It stays in this
+    /// group when that zone moves.
     pub(in crate::machine) fn record_config_change(&mut self, user: &[u8]) {
         let Some(last) = self.shared.history().next_back() else {
             return;
@@ -60,7 +61,7 @@ impl Machine {
                     ..machine.new_history_record(event)?
                 })
             };
-            recorder.push(zone, machine, record);
+            recorder.push_unconditionally(zone, machine, record);
         });
     }
 }

@@ -45,9 +45,19 @@ impl HistoryRecorder {
         machine: &Machine,
         record: impl FnOnce() -> Option<HistoryRecord<'a>>,
     ) {
-        if machine.departed.contains(&zone) {
-            return; // its claims live on in another group
+        // The claims of a departed zone live on in another group.
+        if !machine.departed.contains(&zone) {
+            self.push_unconditionally(zone, machine, record);
         }
+    }
+
+    /// Like [`Self::push`], also for a zone that has moved.
+    pub(super) fn push_unconditionally<'a>(
+        &mut self,
+        zone: ZoneId,
+        machine: &Machine,
+        record: impl FnOnce() -> Option<HistoryRecord<'a>>,
+    ) {
         let is_wanted = self.is_enabled && machine.shared.retention().keeps_history();
         let Some(record) = is_wanted.then(record).flatten() else {
             self.has_skipped = true;

@@ -285,6 +285,7 @@ pub(super) fn expected_message(reply: Reply, is_stale: bool) -> ServerMessage {
         Reply::SessionContents { .. } => expected_on_resume(reply),
         Reply::Config { .. }
         | Reply::Snapshot { .. }
+        | Reply::Extract(_)
         | Reply::Sessions { .. }
         | Reply::Waiting { .. } => {
             panic!("only HTTP asks for it")

@@ -2,6 +2,7 @@
 
 use super::Check;
 use crate::args::ServiceArgs;
+use crate::commands::admin::group::describe_lag;
 use crate::connect::http;
 use crate::output::response_reader::{array_or_empty, safe_json_text, str_or_empty};
 use crate::output::text::join_with;
@@ -24,10 +25,20 @@ pub(super) async fn check_other_groups(service: &ServiceArgs) -> Vec<Check> {
         return Vec::new();
     }
     let mut problems = Vec::from_iter(check_move(&answer["last_move"]));
+    problems.extend(
+        array_or_empty(&answer["groups"])
+            .iter()
+            .filter_map(check_lag),
+    );
     for task in tasks {
         problems.extend(task.await.ok().flatten());
     }
     Check::good(GROUP, "the other groups serve their zones").or_problems(problems)
+}
+
+fn check_lag(group: &Value) -> Option<Check> {
+    let check = Check::error(GROUP, describe_lag(group)?);
+    Some(check.with_fix("let the HTTP ports of this group and of home reach each other. Until then, removed API keys work there"))
 }
 
 fn check_move(last: &Value) -> Option<Check> {
@@ -40,7 +51,7 @@ fn check_move(last: &Value) -> Option<Check> {
             GROUP,
             format!("these zones are being moved, and may be paused: {zones}"),
         )
-        .with_fix("wait for the move; if it does not end, start the servers of both groups")
+        .with_fix("wait for the move; if it does not end, start the servers of both groups, or run `tenure group move --cancel`")
     })
 }
 

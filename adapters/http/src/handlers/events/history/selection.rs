@@ -19,6 +19,7 @@ use tenure_history::Period;
 const CLOCK_SKEW_MAX: Duration = Duration::from_secs(5);
 
 /// The fields that all requests to the history have.
+#[derive(Default)]
 pub(super) struct SelectionFields {
     pub(super) lock: Option<Key>,
     pub(super) prefix: Option<String>,

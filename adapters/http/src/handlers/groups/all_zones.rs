@@ -1,49 +1,59 @@
-//! Lists the locks of all zones, of all groups, in one order.
+//! Lists the locks, limits or work queues of all zones, of all groups, in one order.
 //!
-//! The server gets a page of each of its own zones and one of each other group, and merges them. The rows of
-//! one lock stay on one page. So the cursor is that of any list of locks, and survives moves.
+//! The server makes a page of its own zones, gets one of each other group, and merges them. The rows with
+//! one name stay on one page. So the cursor is that of the list of one zone, and survives moves.
 
-use super::{LocksParams, read_listing};
-use crate::context::{Context, reply_to_problem};
-use crate::handlers::lock_bodies::LockBody;
-use crate::request::cursor::LockCursor;
-use crate::response::json_document::{add_header_if_stale, documents, json_ok_without_slot};
+use crate::context::Context;
+use crate::response::json_document::{add_header_if_stale, json_ok_without_slot};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
 use http_body_util::BodyExt as _;
 use hyper::body::Body as _;
+use own_zones::read_own_zones;
 use serde::{Deserialize, Serialize};
-use serde_json::value::{RawValue, to_raw_value};
-use std::collections::BTreeSet;
+use serde_json::value::RawValue;
+use std::collections::{BTreeMap, BTreeSet};
 use tenure_core::base::ids::{ServerGroupId, ZoneId};
 use tenure_core::config::{GroupStage, SharedConfig, User};
 use tenure_core::node::input::Query;
 use tenure_core::node::output::{Failure, Reply};
-use tenure_core::query::{Listing, LockView, Order};
+use tenure_core::query::RowPage;
 use tenure_core::wire::codes;
 use tenure_rt::backlog::Charge;
 use tenure_rt::spawn;
 
+pub(crate) mod lists;
+mod own_zones;
+
 /// A page ends after so many bytes, as that of one zone does.
 const PAGE_BYTES: usize = 512 << 10;
 
-/// A page of the locks of all zones.
-#[derive(schemars::JsonSchema, Serialize)]
-pub(crate) struct AllZonesBody<'a> {
-    #[schemars(with = "Vec<ZoneLockBody<'static>>")]
-    locks: Vec<&'a RawValue>,
-    /// The cursor of the next page, if there is one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    cursor: Option<String>,
+/// A list that each zone has, with the fields of a request.
+trait ZoneList {
+    type View;
+    /// The field of the answer that has the rows.
+    const FIELD: &str;
+
+    /// The query for the rows of one zone that follow `after`, or else the request's cursor.
+    fn query(&self, after: Option<&Self::View>, limit: usize) -> Query;
+
+    fn rows(reply: Reply) -> Result<RowPage<Self::View>, Problem>;
+
+    /// Bytes that sort as the row does. They do not depend on its zone.
+    fn sort_key(&self, view: &Self::View) -> Vec<u8>;
+
+    fn cursor(&self, view: &Self::View) -> String;
+
+    fn document<'a>(zone: &'a str, view: &'a Self::View) -> impl Serialize + 'a;
 }
 
-documents! {
-    /// The state of a lock, with its zone.
-    struct ZoneLockBody<'a> of(zone: &'a str, view: &'a LockView) {
-        zone: &'a str = zone,
-        #[serde(flatten)]
-        lock: LockBody<'a> = LockBody::of(view),
-    }
+/// An answer whose rows are JSON already. `lists.rs` describes it for each list.
+#[derive(Serialize)]
+struct PageBody<'a> {
+    #[serde(flatten)]
+    rows: BTreeMap<&'static str, Vec<&'a RawValue>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cursor: Option<String>,
 }
 
 /// The first rows of some zones. A group answers another one with this.
@@ -90,17 +100,6 @@ impl Zones {
     }
 }
 
-impl Row {
-    fn new(zone: &str, view: &LockView, order: &Order) -> Self {
-        Self {
-            sort_key: order.sort_key_of(view),
-            zone: zone.to_owned(),
-            cursor: LockCursor::from_view(view, order).to_string(),
-            document: to_raw_value(&ZoneLockBody::of(zone, view)).expect("a document is JSON"),
-        }
-    }
-}
-
 impl MergedPage {
     /// The sort key up to which the page has all rows of its zones. `None` if it has all.
     fn end(&self) -> Option<Vec<u8>> {
@@ -136,9 +135,13 @@ impl MergedPage {
     }
 }
 
-pub(crate) async fn list(context: Context, fields: Box<LocksParams>) -> HandlerResult {
+async fn read_page<L: ZoneList>(
+    context: &Context,
+    limit: usize,
+    list: &L,
+    is_stale: bool,
+) -> HandlerResult {
     let headers = context.headers();
-    let is_stale = fields.stale.unwrap_or_default();
     let has_body = headers.get(CONTENT_LENGTH).is_some_and(|it| it != "0")
         || headers.contains_key(TRANSFER_ENCODING);
     reject_field_if(
@@ -146,11 +149,10 @@ pub(crate) async fn list(context: Context, fields: Box<LocksParams>) -> HandlerR
         "body",
         "put the fields of this request into its address",
     )?;
-    let listing = read_listing(&context, *fields)?;
     context.acquire_list_permit().await?;
-    let zones = Zones::read(&context, is_stale).await?;
+    let zones = Zones::read(context, is_stale).await?;
     if context.is_forwarded() {
-        let page = read_own_zones(&context, &zones, &listing, is_stale).await?;
+        let page = read_own_zones(context, &zones, list, limit, is_stale).await?;
         return Ok(json_ok_without_slot(&page));
     }
     let directory = zones.shared.directory();
@@ -160,18 +162,26 @@ pub(crate) async fn list(context: Context, fields: Box<LocksParams>) -> HandlerR
     let others = wanted.iter().filter(|it| !directory.owns(**it));
     let others = BTreeSet::from_iter(others.map(|it| directory.owner_of(*it))).into_iter();
     let others = Vec::from_iter(others.map(|group| spawn(read_group(context.clone(), group))));
-    let mut page = read_own_zones(&context, &zones, &listing, is_stale).await?;
+    let mut page = MergedPage::default();
+    page.merge(
+        read_own_zones(context, &zones, list, limit, is_stale).await?,
+        limit,
+    );
     for task in others {
         let _waiting = context.head().source.charge(page.document_bytes());
         let (other, _charge) = task.await.map_err(|_| zones_are_moving())??;
-        page.merge(other, listing.limit);
+        page.merge(other, limit);
     }
     let listed = BTreeSet::from_iter(page.zones.iter().copied());
     if listed.len() != page.zones.len() || !listed.is_superset(&wanted) {
         return Err(zones_are_moving());
     }
-    let body = AllZonesBody {
-        locks: page.rows.iter().map(|row| &*row.document).collect(),
+    let body = PageBody {
+        rows: [(
+            L::FIELD,
+            page.rows.iter().map(|row| &*row.document).collect(),
+        )]
+        .into(),
         cursor: context
             .cursors()
             .encode_next_cursor(&page.rows, page.has_more, |row| row.cursor.clone()),
@@ -184,47 +194,6 @@ fn zones_are_moving() -> Problem {
         codes::NOT_READY,
         "a zone has just moved to another group: try again",
     )
-}
-
-/// The first rows of the zones of this group, as far as the client may read them.
-async fn read_own_zones(
-    context: &Context,
-    zones: &Zones,
-    listing: &Listing,
-    mut is_stale: bool,
-) -> Result<MergedPage, Problem> {
-    let mut merged = MergedPage::default();
-    let directory = zones.shared.directory();
-    for (id, zone) in zones
-        .shared
-        .zones()
-        .iter()
-        .filter(|(id, _)| directory.owns(**id))
-    {
-        merged.zones.push(*id);
-        if !zones.visible.contains(id) {
-            continue;
-        }
-        let mut page = MergedPage::default();
-        let request = Query::List(listing.clone()).into_request(is_stale);
-        match context.in_zone(*id).query_node(request).await {
-            Ok(Reply::Locks { page: found, .. }) => {
-                page.rows.extend(
-                    found
-                        .locks
-                        .iter()
-                        .map(|it| Row::new(&zone.name, it, &listing.order)),
-                );
-                // From here on, this server has all that was answered before the request.
-                (page.has_more, is_stale) = (found.more, true);
-            }
-            Ok(reply) => return Err(reply_to_problem(reply)),
-            Err(problem) if problem.has_code(codes::FORBIDDEN) => {}
-            Err(problem) => return Err(problem),
-        }
-        merged.merge(page, listing.limit);
-    }
-    Ok(merged)
 }
 
 /// The page of another group. It counts in the backlog until it is merged.

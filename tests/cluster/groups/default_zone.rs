@@ -1,0 +1,125 @@
+//! The zone `default` moves, while clients that know only home use it.
+
+use super::moves::client_programs;
+use super::*;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use tenure_tests::network::in_network_namespace;
+
+struct Load<'a> {
+    groups: &'a Groups,
+    api_key: &'a str,
+    is_over: AtomicBool,
+    pushed: AtomicUsize,
+}
+
+impl Load<'_> {
+    fn command(&self, program: &Path, words: &str) -> Command {
+        let mut command = self.groups.command(program, HOME, words);
+        command.env("TENURE_API_KEY", self.api_key);
+        command
+    }
+
+    /// Takes a lock and pushes an item in turn. Two holders would fail to make the folder.
+    fn run_client(&self, program: &Path) {
+        let folder = self.groups.folder.path().join("held");
+        let lock = format!(
+            "lock busy -- sh -c mkdir+$0+&&+rmdir+$0 {}",
+            folder.display()
+        );
+        while !self.is_over.load(Relaxed) {
+            let push = format!("push jobs n={}", self.pushed.fetch_add(1, Relaxed));
+            for words in [&lock, &push] {
+                let output = self.command(program, words).output().expect("it runs");
+                assert!(output.status.success(), "{program:?} {words}: {output:?}");
+            }
+        }
+    }
+
+    /// Starts a client that notes its turn in a file, and then holds the lock until the file `stop` exists.
+    fn start_in_line(&self, program: &Path, turn: usize) -> Process {
+        let mut command = self.command(program, "lock line --ttl 20s -- sh -c");
+        let script = format!("echo {turn} >>turns; until [ -e stop ]; do sleep 0.1; done");
+        let client = Process::start(command.arg(script).current_dir(self.groups.folder.path()));
+        wait_until("it is in line", || {
+            let bearer = format!("Bearer {}", self.api_key);
+            let lock = self
+                .groups
+                .send(HOME, "GET /v1/locks/line", &[("Authorization", &bearer)])
+                .json();
+            lock["state"] == "held" && lock["waiting"] == turn
+        });
+        client
+    }
+
+    fn wait_for_progress(&self) {
+        let goal = self.pushed.load(Relaxed) + 6;
+        wait_until("clients go on", || self.pushed.load(Relaxed) >= goal);
+    }
+}
+
+#[test]
+fn default_moves_twice_and_loses_no_lock_position_or_item() {
+    let name = "groups::default_zone::default_moves_twice_and_loses_no_lock_position_or_item";
+    in_network_namespace(name, || {
+        let mut groups = Groups::home_on(Machines::secure(), tenure(), &[]);
+        let api_key = groups.operate(HOME, "user add ci --admin").0;
+        groups.add_group("perth", 3);
+        groups.add_group("oslo", 1);
+        let load = Load {
+            groups: &groups,
+            api_key: api_key.trim(),
+            is_over: AtomicBool::default(),
+            pushed: AtomicUsize::default(),
+        };
+        let programs = client_programs();
+        let in_turn = programs.iter().cycle().take(4).enumerate();
+        let line = Vec::from_iter(in_turn.map(|(turn, it)| load.start_in_line(it, turn)));
+        std::thread::scope(|scope| {
+            let _end = faults::EndOnDrop(&load.is_over);
+            for program in &programs {
+                scope.spawn(|| load.run_client(program));
+            }
+            for group in ["perth", "oslo"] {
+                load.wait_for_progress();
+                groups.move_zones("default", group);
+            }
+            load.wait_for_progress();
+        });
+        std::fs::write(groups.folder.path().join("stop"), "").expect("there is room");
+        for mut client in line {
+            assert!(
+                client.wait_for_exit(PATIENCE).success(),
+                "{}",
+                client.output()
+            );
+        }
+        let turns = std::fs::read_to_string(groups.folder.path().join("turns"));
+        assert_eq!(turns.expect("it exists"), "0\n1\n2\n3\n");
+        let items = groups.operate(HOME, "items jobs -o json").0;
+        assert_eq!(items.lines().count(), load.pushed.load(Relaxed));
+        home_works_without_zones(&groups);
+    });
+}
+
+fn home_works_without_zones(groups: &Groups) {
+    groups.wait_until_ready(HOME);
+    groups.operate(HOME, "user add later");
+    let changes = groups.operate(HOME, "config history --from 1h").0;
+    assert!(
+        changes.contains("user ci") && changes.contains("user later"),
+        "{changes}"
+    );
+    let report = text(&groups.try_operate(HOME, "doctor").stdout);
+    assert!(
+        report.contains("the other groups serve their zones"),
+        "{report}"
+    );
+    let backup = groups.folder.path().join("home.backup");
+    let warning = groups
+        .operate(HOME, &format!("snapshot save {}", backup.display()))
+        .1;
+    assert!(
+        warning.contains("lacks the zones of other groups (default)"),
+        "{warning}"
+    );
+}
