@@ -26,7 +26,7 @@ use crate::node::output::Reply;
 use crate::wire::groups::{GroupReply, GroupRequest};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
-use alloc::sync::Arc;
+use core::ops::Deref;
 use core::time::Duration;
 
 mod follower;
@@ -125,7 +125,7 @@ pub trait Network {
 /// What a running server can do besides.
 pub trait OwnNode: Network {
     /// The configuration that the node has applied.
-    fn config(&self) -> Arc<Config>;
+    fn config(&self) -> impl Deref<Target = Config>;
 
     /// Waits until that has another last change than `seen`.
     fn wait_for_change(&self, seen: ChangeId) -> impl Future<Output = ()>;

@@ -1,7 +1,6 @@
 //! The operations of the API: their table, how a request finds one, and their description.
 
 pub(crate) mod csrf;
-pub(crate) mod field_warnings;
 pub(crate) mod openapi;
 pub(crate) mod openapi_viewer;
 pub(crate) mod operation;

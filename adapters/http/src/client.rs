@@ -19,6 +19,8 @@ use tenure_rt::spawn;
 
 pub mod groups;
 
+/// The type of a backup, and of the messages between groups.
+pub(crate) const BINARY: &str = "application/octet-stream";
 /// The maximum size of an answer. The largest one is a page of the history, with long names that
 /// consist of escapes.
 const ANSWER_BYTES_MAX: usize = 16 << 20;

@@ -143,9 +143,7 @@ impl Server {
             on_superseded: stop_when_superseded(sender.clone()),
         };
         let http = listening.http.serve(served, rotation);
-        check_token_key_with_peers(settings, config, (&secrets, &security)).await?;
-        first_start::check_group_standing(&settings.data, config.shared(), security.dialer())
-            .await?;
+        check_with_other_servers(settings, config, &secrets, &security).await?;
 
         let is_new = recovered.promised == Ballot::ZERO && recovered.decided == Slot::default();
         let (origin, now) = (initial_state(genesis), clock::now());
@@ -319,16 +317,19 @@ fn serve_native_clients(
     }
 }
 
-/// Compares the token keys with those of the other servers. They can ask this server for its own at
-/// the same time, because HTTP is served already, but no client gets an answer before the node runs.
-async fn check_token_key_with_peers(
+/// Fails if the other members have gone on to another token key, or if another group knows that this one was
+/// replaced or forgotten. They can ask this server at the same time, because HTTP is served already, but no
+/// client gets an answer before the node runs.
+async fn check_with_other_servers(
     settings: &Settings,
     config: &Config,
-    (secrets, security): (&Secrets, &ServerTls),
+    secrets: &Secrets,
+    security: &ServerTls,
 ) -> Result<(), StartError> {
     if peer_comparison::has_missed_rotation_steps(config, secrets, &security.dialer()).await {
         return Err(StartError::OldKey(settings.token_key.path().to_owned()));
     }
+    first_start::check_group_standing(&settings.data, config.shared(), security.dialer()).await?;
     Ok(())
 }
 

@@ -4,7 +4,7 @@
 //! ask for the status of each group, and step in when one stays behind.
 
 use super::lag::{record_attempt, record_progress};
-use super::link::Link;
+use super::link::{Link, PROBE_TIMEOUT};
 use super::own_node::{is_leader, read_config, try_change, wait_for_change};
 use super::supersession::inquire;
 use super::tasks::{TaskSet, race, timeout};
@@ -137,7 +137,7 @@ pub async fn copy_to_groups(
     Ok(failed)
 }
 
-/// One round of any server with one group. Returns whether that has all changes.
+/// One round of any server with one group. Returns whether both have the same changes.
 async fn check_group(
     node: &impl OwnNode,
     shared: &SharedConfig,
@@ -145,12 +145,8 @@ async fn check_group(
 ) -> Result<bool, SyncError> {
     if !is_leader(node).await {
         let (_, status) = fetch_status(node, shared, id).await?;
-        // This needs no majority, so that the last servers of an old home stop too.
-        if status.copied > shared.version().change
-            && let Ok(answer) = inquire(node, shared, id).await
-            && shared.is_superseded_by(answer.standing)
-        {
-            return Err(SyncError::HomeSuperseded);
+        if status.copied > shared.version().change {
+            return Ok(false);
         }
         let lag = record_progress(node, id, shared.version().change, status.copied);
         if lag.is_none_or(|it| it < CHECK_INTERVAL) {
@@ -187,7 +183,15 @@ async fn follow_group(
                 backoff
             }
         };
+        let is_in_sync = matches!(result, Ok(true));
         record_attempt(node, id, name, result.err().map(|it| it.to_string()));
+        // This needs no majority, so that the last servers of an old home stop too.
+        if !is_in_sync
+            && let Some(Ok(answer)) = timeout(node, PROBE_TIMEOUT, inquire(node, shared, id)).await
+            && shared.is_superseded_by(answer.standing)
+        {
+            return Some(Superseded::according_to(name));
+        }
         wait_for_change(node, shared.version().change, Some(pause)).await;
     }
 }

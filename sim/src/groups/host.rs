@@ -7,8 +7,8 @@ use crate::Nanos;
 use crate::run::coverage::Mark;
 use crate::scenario::{MS, SECOND};
 use std::cell::RefCell;
+use std::ops::Deref;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::time::Duration;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{ChangeId, ClusterId, ZoneId};
@@ -190,7 +190,7 @@ impl Network for Host {
 }
 
 impl OwnNode for Host {
-    fn config(&self) -> Arc<Config> {
+    fn config(&self) -> impl Deref<Target = Config> {
         let config = self.sim.world().servers[self.process.0].config.clone();
         config.expect("its node has started")
     }

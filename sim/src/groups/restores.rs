@@ -269,6 +269,9 @@ async fn restore_home(host: &Host, backup: &Machine) -> Option<SharedConfig> {
             groups::restore_home(host, &mut restore, &join),
         )
         .await;
+        let refusal = result.as_ref().and_then(|it| it.as_ref().err());
+        sim.world()
+            .record(host.process.0, || format!("restore of home: {refusal:?}"));
         match result {
             Some(Ok(restored)) if !flags.join_missed_groups(sim, &restored) => {
                 return Some(restored);
@@ -364,8 +367,12 @@ async fn restore_group(host: &Host, backup: &Machine, genesis: &SharedConfig) ->
         let home = sim.world().home;
         let join = sim.world().addresses_of(home);
         let register = groups::register_restored_group(host, &config, genesis, &join);
-        match groups::timeout(host, SILENCE_TIMEOUT, register).await {
+        let result = groups::timeout(host, SILENCE_TIMEOUT, register).await;
+        sim.world()
+            .record(host.process.0, || format!("restore: {result:?}"));
+        match result {
             Some(Ok(())) => return true,
+            Some(Err(reason)) if reason.contains("another cluster") => return false, // home is restored alone
             Some(Err(reason)) if reason.contains("before the group") => return false,
             Some(Err(reason)) if reason.contains("before the zone") => {
                 let stage = sim.read_home().await.1.0.directory().stage_of(id);

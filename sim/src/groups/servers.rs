@@ -168,7 +168,8 @@ impl GroupWorld {
         let clock = self.draw_clock();
         let server = &mut self.servers[index];
         let (genesis, me) = server.identity.clone().expect("it has a group");
-        let known = server.joined.as_ref().unwrap_or(&genesis).clone();
+        let last = server.config.as_deref().map(Config::shared);
+        let known = last.or(server.joined.as_ref()).unwrap_or(&genesis).clone();
         let config = Config::with_membership(me, known, genesis.membership());
         // Real hosts number their starts by the date, too.
         let boot = Boot::new(date.as_micros() as u64);

@@ -19,6 +19,17 @@ use tenure_core::query::{LockView, Verdict};
 /// How soon a client asks another server if one is not ready.
 const ELSEWHERE_AFTER: Nanos = 20 * MS;
 
+/// A claim that waits gets further replies.
+const fn is_last_reply(reply: &Reply) -> bool {
+    !matches!(
+        reply,
+        Reply::Decided {
+            answer: Answer::Queued { .. } | Answer::Offered { .. },
+            ..
+        }
+    )
+}
+
 impl Client {
     /// An answer arrived. The client reacts, and shows it to the checkers.
     pub fn on_reply(&mut self, tag: Tag, reply: &Reply, scene: &mut ClientContext<'_>) {
@@ -29,13 +40,7 @@ impl Client {
         if tag.conn != self.connection_id() {
             return;
         }
-        if !matches!(
-            reply,
-            Reply::Decided {
-                answer: Answer::Queued { .. } | Answer::Offered { .. },
-                ..
-            }
-        ) {
+        if is_last_reply(reply) {
             self.attempts.remove(&tag.request);
         }
         match reply {

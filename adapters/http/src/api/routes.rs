@@ -5,6 +5,7 @@ use crate::api::operation::ResponseFormat::{
     File, Json, JsonOrCreated, JsonOrEvents, JsonOrTicket, Text,
 };
 use crate::api::operation::{ApiOperation, operations, schema_for};
+use crate::client::BINARY;
 use crate::handlers::cluster::{self, ClusterBody};
 use crate::handlers::config::change::MarkBody;
 use crate::handlers::config::{self, ConfigBody, HistoryBody, MembersBody};
@@ -262,7 +263,7 @@ operations! {
         "Show statistics of a period",
         "Grants, failed waits, wait and hold times, expiries, forced ends and items of some locks, a limit or a work queue. The default period is the last hour.",
         in_example: &["prefix", "from", "steps"], error_codes: &[codes::NO_SUCH_LIMIT];
-    GET "/v1/history/extract" copyHistory, extract::send_extract => File(backup::BINARY),
+    GET "/v1/history/extract" copyHistory, extract::send_extract => File(BINARY),
         "Copy a part of the history",
         "Servers fill the gaps of their histories with it. The answer is empty if this server has nothing of these entries.",
         required: &["entries"];
@@ -323,7 +324,7 @@ operations! {
     POST "/v1/cluster:transfer-leader" transferLeader, cluster::transfer_leader => Json(schema_for::<ClusterBody>),
         "Transfer the lead",
         "Transfers the lead to the member `to`, or to the fittest one. The answer names the leader at that moment.";
-    GET "/v1/snapshot" saveSnapshot, backup::download_backup => File(backup::BINARY),
+    GET "/v1/snapshot" saveSnapshot, backup::download_backup => File(BINARY),
         "Save a backup", "The whole state, with everything that was answered before the request. The token key is not in it.",
         error_codes: &[codes::DISK_FULL];
     GET "/v1/config" showConfig, config::show => Json(schema_for::<ConfigBody>),
@@ -397,11 +398,11 @@ operations! {
         headers: CHANGES, required: &["zones"], in_example: &["max_pause"], error_codes: &[codes::NOT_FOUND];
     POST "/v1/groups/{group_name}:cancel-move" cancelMove, groups::cancel_move => Json(schema_for::<GroupsBody<'static>>),
         "Cancel a move", "Aborts the running move to this group, unless it is committed. The answer is the list of groups.",
-        error_codes: &[codes::NOT_FOUND, codes::CONFIG_UNFIT];
+        headers: CHANGES, error_codes: &[codes::NOT_FOUND];
     POST "/v1/groups/{group_name}:forget" forgetGroup, groups::forget => Json(schema_for::<MarkBody>),
         "Give up a group", "Its servers must be stopped for good. Its zones stay closed until it is restored, or they are created in a new group.",
         headers: CHANGES, error_codes: &[codes::NOT_FOUND];
-    POST "/v1/groups:sync" syncGroup, peer_requests::answer => File(backup::BINARY),
+    POST "/v1/groups:sync" syncGroup, peer_requests::answer => File(BINARY),
         "Answer a server of another group", "Only servers send this, for copies of users and zones, moves and restores.",
         required: &["message"], body_bytes_max: MESSAGE_BYTES_MAX, error_codes: &[codes::CONFIG_UNFIT];
     GET "/.well-known/jwks.json" listKeys, receipt_keys::show_receipt_keys => Json(schema_for::<KeySet>),

@@ -1,7 +1,6 @@
 //! Carries the requests of [`tenure_core::groups`] over HTTP/1.1 connections that stay open.
 
-use super::{ANSWER_BYTES_MAX, Download, HttpRequest, to_io_error};
-use crate::handlers::backup::BINARY;
+use super::{ANSWER_BYTES_MAX, BINARY, Download, HttpRequest, to_io_error};
 use crate::hex::to_hex;
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HOST};

@@ -1,5 +1,6 @@
 //! A backup of the cluster's state.
 
+use crate::client::BINARY;
 use crate::context::{Context, reply_to_problem};
 use crate::response::json_document::response_with_content_type;
 use crate::response::problem::{HandlerResult, Problem};
@@ -19,8 +20,6 @@ use tenure_core::node::output::{Failure, Reply};
 use tenure_core::wal::backup_header::{BackupHeader, TokenKeyFingerprint};
 use tenure_rt::clock;
 
-/// The type of a backup.
-pub(crate) const BINARY: &str = "application/octet-stream";
 /// How much of the file is read at once. The thread serves no other request meanwhile, which takes
 /// microseconds for a snapshot that was just written.
 const CHUNK_BYTES: u64 = 64 << 10;

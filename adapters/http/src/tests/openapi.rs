@@ -12,9 +12,14 @@ use crate::request::path::is_zone_scoped;
 use http::{Method, StatusCode, Uri};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::net::{SocketAddr, TcpListener};
 use std::sync::LazyLock;
 use tenure_core::base::ids::SnapshotId;
+use tenure_core::base::ids::ZoneId;
+use tenure_core::config::{Change, GroupChange};
+use tenure_core::node::input::{Admin, ClientRequest};
 use tenure_core::node::output::Reply;
+use tenure_core::protocol::command::Configure;
 
 pub(super) static DOCUMENT: LazyLock<Value> = LazyLock::new(document);
 
@@ -175,12 +180,15 @@ pub(super) async fn world_of_examples() -> (World, BTreeMap<&'static str, String
 pub(super) async fn prepare_group(world: &World, operation: &str) {
     let invited = world.post("/v1/groups/perth:invite?count=1").await;
     let secret = invited.str("secret");
+    let founder = silent_founder();
     let steps = [
         (Method::PUT, "/v1/zones/builds".to_owned()),
         (Method::PUT, "/v1/zones/ci".to_owned()),
         (
             Method::POST,
-            format!("/v1/members:join?secret={secret}&peer=127.0.0.1:7652&level=255"),
+            format!(
+                "/v1/members:join?secret={secret}&peer=127.0.0.1:7652&http={founder}&client={founder}&level=255"
+            ),
         ),
         (Method::POST, "/v1/groups/perth:forget".to_owned()),
         (
@@ -197,6 +205,30 @@ pub(super) async fn prepare_group(world: &World, operation: &str) {
         let got = world.request(method, &address, &[], "").await;
         assert!(got.status.is_success(), "{address}: {}", got.text);
     }
+    if operation == "cancelMove" {
+        record_upgrade_of_groups(world).await;
+        let planned = world.post("/v1/groups/perth:move?zones=ci").await;
+        assert!(planned.status.is_success(), "{}", planned.text);
+    }
+}
+
+/// The address of a founder that accepts connections and never answers, for as long as the tests run.
+pub(super) fn silent_founder() -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
+    let listener = Box::leak(Box::new(listener));
+    listener.local_addr().expect("it is bound")
+}
+
+/// Makes the change that the leader of home makes by itself once all groups are upgraded.
+pub(super) async fn record_upgrade_of_groups(world: &World) {
+    let upgrade = Configure {
+        expect: world.config.current().shared().version().change,
+        by: String::new(),
+        change: Change::Group(GroupChange::Upgrade),
+    };
+    let request = ClientRequest::Admin(Admin::Configure(upgrade));
+    let call = world.gateway.call_with_retry(request, ZoneId::default());
+    drop(call.await);
 }
 
 #[test]
@@ -218,7 +250,7 @@ fn every_example_does_what_it_says() {
                     values.insert("lock", percent_encode(&taken.str("lock")));
                     values.insert("Lock-Token", taken.str("token"));
                 }
-                "moveZones" | "forgetGroup" | "syncGroup" | "setGroupAddress" => {
+                "moveZones" | "cancelMove" | "forgetGroup" | "syncGroup" | "setGroupAddress" => {
                     values.insert("message", group_restore_message(1));
                     prepare_group(&world, operation.id).await;
                 }

@@ -2,8 +2,8 @@
 
 use super::openapi::assert_documented;
 use crate::api::router::Router;
+use crate::client::BINARY;
 use crate::context::{AppState, WAIT_MARGIN};
-use crate::handlers::backup::BINARY;
 use crate::hex::to_hex;
 use crate::metrics::HttpMetrics;
 use crate::request::trace_id::TraceIdGenerator;

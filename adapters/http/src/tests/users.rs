@@ -277,8 +277,8 @@ fn allowed(operation: &str) -> [bool; 4] {
         }
         "listLimits" | "showLimit" | "showOverride" | "listQueues" | "listItems" => [true; 4],
         "listHistory" | "listPastGrants" | "listPastWaits" | "showStatistics" => [true; 4],
-        "listLocksOfAllZones" => [true; 4],
-        "listGroups" | "setGroupAddress" | "moveZones" | "forgetGroup" => {
+        "listLocksOfAllZones" | "listLimitsOfAllZones" | "listQueuesOfAllZones" => [true; 4],
+        "listGroups" | "setGroupAddress" | "moveZones" | "cancelMove" | "forgetGroup" => {
             [false, false, false, true]
         }
         "pushItem" | "takeItem" | "withdrawClaim" => [false, true, false, true],
@@ -289,6 +289,7 @@ fn allowed(operation: &str) -> [bool; 4] {
         | "retryItems" | "dropItems" => [false, false, true, true],
         "showConfig"
         | "listChanges"
+        | "listConfigEvents"
         | "listMembers"
         | "listServers"
         | "showServer"

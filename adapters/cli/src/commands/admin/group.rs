@@ -152,18 +152,17 @@ async fn cancel_move(service: &ServiceArgs) -> Result<(), Exit> {
     print::print_line(describe_move(&answer["last_move"]))
 }
 
-/// Waits until a request for a moved zone gets an answer through the servers of this command.
-async fn wait_until_served(zone: &str, service: &ServiceArgs) -> Result<(), Exit> {
+/// Waits until a request for a moved zone gets an answer through the servers of this command. The move is
+/// committed in any case.
+async fn wait_until_served(zone: &str, service: &ServiceArgs) {
     let path = format!("/v1/zones/{}/locks?limit=1", percent_encode(zone.trim()));
-    match get_when_served(service, &path).await {
-        Err(mut exit) if exit.code == Code::NoService => {
-            exit.message = format!(
-                "the move is committed, but the new group does not answer: see the logs of its servers ({})",
-                exit.message
-            );
-            Err(exit)
-        }
-        Ok(_) | Err(_) => Ok(()),
+    if let Err(exit) = get_when_served(service, &path).await
+        && exit.code == Code::NoService
+    {
+        eprintln!(
+            "tenure: warning: the new group owns the zones, but does not answer: see the logs of its servers ({})",
+            exit.message
+        );
     }
 }
 
@@ -219,7 +218,7 @@ async fn move_zones(
     if last["state"] != "done" {
         return Err(Exit::refused(describe_move(&last)));
     }
-    wait_until_served(names.split(',').next().unwrap_or_default(), service).await?;
+    wait_until_served(names.split(',').next().unwrap_or_default(), service).await;
     let names = terminal_safe_text(&names);
     let to = terminal_safe_text(to);
     print::print_line(format!(

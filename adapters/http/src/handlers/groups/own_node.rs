@@ -2,7 +2,7 @@
 
 use crate::context::AppState;
 use crate::state::node_gateway::NoAnswer;
-use std::sync::Arc;
+use std::ops::Deref;
 use std::time::Duration;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{ChangeId, ClusterId, ZoneId};
@@ -49,7 +49,7 @@ impl Network for AppState {
 }
 
 impl OwnNode for AppState {
-    fn config(&self) -> Arc<Config> {
+    fn config(&self) -> impl Deref<Target = Config> {
         self.config.current()
     }
 

@@ -1,8 +1,9 @@
 //! Takes the requests of other groups' servers, and of the founders of new groups.
 
 use super::group_problem;
+use crate::client::BINARY;
 use crate::context::Context;
-use crate::handlers::backup::{BINARY, binary_response, snapshot_response};
+use crate::handlers::backup::{binary_response, snapshot_response};
 use crate::handlers::members::has_token_key;
 use crate::hex::from_hex;
 use crate::request::params::{FieldSpec, Params, requests};

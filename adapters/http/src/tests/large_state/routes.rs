@@ -6,6 +6,7 @@ use super::state::{LONG_MS, LargeState, claim, ticket};
 use crate::api::route_lookup::find_operation;
 use crate::api::routes::OPERATIONS;
 use crate::context::WAIT_MARGIN;
+use crate::tests::openapi::{record_upgrade_of_groups, silent_founder};
 use crate::tests::test_server::group_restore_message;
 use crate::tests::test_server::{World, config, test};
 use http::Method;
@@ -51,6 +52,8 @@ const CALLS: &[(Cost, &str)] = &[
     (Sliced, "GET /v1/locks?sort=waiting()&limit=1000"),
     (Sliced, "GET /v1/locks?search=no+such+words"),
     (Sliced, "GET /v1/all-zones/locks?limit=1000"),
+    (Sliced, "GET /v1/all-zones/limits?limit=1000"),
+    (Sliced, "GET /v1/all-zones/queues?limit=1000"),
     (Sliced, "GET /v1/limits?limit=1000"),
     (Sliced, "PUT /v1/limits/http?group=http&max=1"),
     (
@@ -116,6 +119,7 @@ const CALLS: &[(Cost, &str)] = &[
     (Point, "GET /v1/config"),
     (Point, "PATCH /v1/config?members_min=1"),
     (Point, "GET /v1/config/history"),
+    (Point, "GET /v1/config/events"),
     (Point, "PUT /v1/zones/default?locks=10000000"),
     (Point, "GET /v1/members"),
     (Point, "POST /v1/members?peer=127.0.0.1:7622&role=observer"),
@@ -141,14 +145,15 @@ const CALLS: &[(Cost, &str)] = &[
     (Point, "POST /v1/groups/perth:invite?count=1"),
     (
         Point,
-        "POST /v1/members:join?secret=<secret>&peer=127.0.0.1:7652&level=255",
+        "POST /v1/members:join?secret=<secret>&peer=127.0.0.1:7652&http=<founder>&client=<founder>&level=255",
     ),
-    (Point, "POST /v1/groups/perth:move?zones=shop"),
     (Point, "GET /v1/groups"),
     (Point, "POST /v1/groups/oslo:invite"),
     (Point, "POST /v1/groups/oslo:forget"),
     (Point, "POST /v1/groups:sync?message=<restore>"),
     (Point, "PATCH /v1/groups/oslo?http=127.0.0.1:7630"),
+    (Point, "POST /v1/groups/perth:move?zones=shop"),
+    (Point, "POST /v1/groups/perth:cancel-move"),
 ];
 
 /// Answers the requests of a host from the large state, and records them.
@@ -237,6 +242,9 @@ pub(super) fn send_all(large: &Arc<Mutex<LargeState>>) {
         .0
         .insert("last".into(), lock(large).ticket.to_string());
     known.0.insert("restore".into(), group_restore_message(2));
+    known
+        .0
+        .insert("founder".into(), silent_founder().to_string());
     test(async {
         let world = World::start(relay, config(1), WAIT_MARGIN).await;
         for &(cost, line) in CALLS {
@@ -244,6 +252,10 @@ pub(super) fn send_all(large: &Arc<Mutex<LargeState>>) {
                 let waits = |_| claim("http/given", Mode::Exclusive, LONG_MS);
                 let waiter = ticket(&lock(large).rig.fill(1, waits));
                 known.0.insert("waiter".into(), waiter.to_string());
+            }
+            if line.contains(":move") {
+                record_upgrade_of_groups(&world).await;
+                lock(&requests).clear();
             }
             let result = call(&world, &mut known, line).await;
             let rig = &mut lock(large).rig;
