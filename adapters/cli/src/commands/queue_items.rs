@@ -68,16 +68,8 @@ fn parse_item_selection(text: &str) -> Result<ItemSelection, String> {
 
 pub(crate) async fn run(items: &ItemsArgs) -> Result<(), Exit> {
     if items.queue.is_none() && items.view.service.zone() == ALL_ZONES {
-        let head = [
-            "ZONE",
-            "QUEUE",
-            "DEPTH",
-            "READY",
-            "TAKEN",
-            "FAILED",
-            "OLDEST",
-            "IDLE WORKERS",
-        ];
+        let head =
+            std::array::from_fn(|at| at.checked_sub(1).map_or("ZONE", |at| QueueView::HEAD[at]));
         return items
             .list
             .print_all_zones(&items.view, "queues", head, zone_queue_row)

@@ -79,7 +79,8 @@ async fn check_group(group: Value) -> Option<Check> {
                 .await
                 .err()?;
             let check = Check::error(GROUP, format!("group {name} does not answer"));
-            let fix = "run `tenure doctor` at one of its servers, or start them";
+            // Not a whole command, which would get this group's `--root` and `--endpoints`.
+            let fix = "run `doctor` at one of its servers, or start them";
             Some(check.with_cause(failure.message).with_fix(fix))
         }
         _ => None,
