@@ -11,10 +11,10 @@
 //! ```
 //!
 //! Version 1 ends with the history, version 2 with the rates, version 3 with the rights, version 4
-//! with the used invitations, version 5 with the retention, and version 6 with the directory. The hash of a configuration covers
-//! the body. If there are restrictions or rights, it also covers `closed` and `rates`. It covers the
-//! rights, the used invitations the directory and its extension, if there are any, and a retention that is not the
-//! default.
+//! with the used invitations, version 5 with the retention, and version 6 with the directory. The hash of
+//! a configuration covers the body. If there are restrictions or rights, it also covers `closed` and
+//! `rates`. It covers the rights, the used invitations, the directory and its extension, if there are any,
+//! and a retention that is not the default.
 //!
 //! The encoding is Postcard: numbers are varints, and texts and lists begin with a varint length.
 //! The fields have the order of their structs. `config/tests.rs` contains encoded examples.

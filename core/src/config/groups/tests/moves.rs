@@ -200,12 +200,13 @@ fn only_a_later_group_creates_the_zone_of_a_forgotten_one_anew() {
     assert_eq!(home.directory.owner_of(SHOP), lima);
 }
 
+pub(super) fn hex(shared: &SharedConfig) -> String {
+    String::from_iter(shared.encode().iter().map(|it| format!("{it:02x}")))
+}
+
 /// Stored configurations must stay readable.
 #[test]
 fn the_bytes_of_a_paused_move_are_the_golden_ones() {
-    let hex = |shared: &SharedConfig| {
-        String::from_iter(shared.encode().iter().map(|it| format!("{it:02x}")))
-    };
     let (home, perth) = paused();
     let golden = include_str!("../../../../../tests/vectors/config-6.hex");
     assert_eq!(format!("{}\n{}\n", hex(&home), hex(&perth)), golden);

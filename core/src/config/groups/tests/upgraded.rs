@@ -1,6 +1,6 @@
 //! What the directory can do when all groups are at the fourth level.
 
-use super::moves::{FOUNDERS, OSLO, begin_pause, commit, paused, plan, step};
+use super::moves::{FOUNDERS, OSLO, begin_pause, commit, hex, paused, plan, step};
 use super::*;
 use crate::base::ids::SnapshotId;
 
@@ -186,4 +186,13 @@ fn a_group_that_follows_a_restored_home_stops_the_old_one() {
     assert!(!is_stopped(&perth), "the copy is not complete");
     copy(&mut perth, &home, 100);
     assert!(is_stopped(&perth));
+}
+
+#[test]
+fn the_bytes_of_a_paused_move_are_the_golden_ones() {
+    let (mut home, mut perth) = upgraded();
+    begin_pause(&mut home, &mut perth);
+    let golden = include_str!("../../../../../tests/vectors/config-7.hex");
+    let lines = [&home, &perth].map(|it| hex(it) + "\n");
+    assert_eq!(lines.concat(), golden);
 }
