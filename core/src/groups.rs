@@ -46,7 +46,7 @@ pub use lag::GroupLag;
 pub use mover::{cancel_move, check_founders};
 pub use own_node::try_change;
 pub use responder::answer;
-pub use restorer::{register_restored_group, require_stopped, restore_home};
+pub use restorer::{check_restored_home, register_restored_group, require_stopped, restore_home};
 pub use supersession::{Superseded, check_standing};
 pub use sync::{CopyAudience, copy_to_groups};
 pub use tasks::{first_success, timeout};

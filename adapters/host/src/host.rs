@@ -93,7 +93,9 @@ pub enum HostError {
     )]
     Superseded(ClusterId),
     /// Another group knows that this server's group no longer counts.
-    #[error("stopped, because {0}: empty the data directory before you use this machine again")]
+    #[error(
+        "stopped, because {0}. If no other group has its zones, keep the data directory: see docs/GROUPS.md"
+    )]
     GroupSuperseded(tenure_core::groups::Superseded),
     /// The disk failed.
     #[error("stopped, because the log can't be {action}: {error}")]

@@ -1,6 +1,6 @@
 //! Each server of another group asks home whether its group lacks a change, or must stop.
 
-use super::lag::{record_attempt, record_progress};
+use super::lag::{record_answer_of_home, record_attempt, record_progress};
 use super::link::Link;
 use super::own_node::{is_leader, read_config, try_change, wait_for_change};
 use super::supersession::{check_standing, inquire};
@@ -21,6 +21,7 @@ async fn follow_home(node: &impl OwnNode) -> Superseded {
         let config = node.config();
         let shared = config.shared();
         let own = shared.directory().own_group();
+        let asked = node.now();
         let result = match inquire(node, shared, ServerGroupId::HOME).await {
             Ok(answer) if shared.is_superseded_by(answer.standing) => {
                 return Superseded::according_to(HOME_NAME);
@@ -33,6 +34,7 @@ async fn follow_home(node: &impl OwnNode) -> Superseded {
                 Err(superseded) => return superseded,
             },
         };
+        record_answer_of_home(node, own, asked, result.is_ok());
         let error = result.err().map(|it| it.to_string());
         record_attempt(node, own, shared.directory().name_of(own), error);
         node.sleep(CHECK_INTERVAL).await;

@@ -1,7 +1,8 @@
 //! How long each group has lacked a change of home, as far as this server knows.
 //!
 //! A server of home knows this of all groups, and any other server of its own group. A group whose status
-//! is unknown counts as lagging. The time begins anew when the server restarts.
+//! is unknown counts as lagging, and so does one that cannot reach home. The time begins anew when the
+//! server restarts.
 
 use super::{GroupState, Network};
 use crate::base::ids::{ChangeId, ServerGroupId};
@@ -20,6 +21,8 @@ pub(super) struct CopyProgress {
     copied: ChangeId,
     /// The oldest change that the group is known to lack, and since when.
     missing: Option<(ChangeId, HostTime)>,
+    /// Since when a server of the group itself cannot ask home for its newest change.
+    cut_off_since: Option<HostTime>,
     error: Option<String>,
     is_reported: bool,
 }
@@ -45,7 +48,7 @@ impl CopyProgress {
         self.wanted = self.wanted.max(wanted);
         self.copied = self.copied.max(copied);
         self.missing.take_if(|(change, _)| *change <= self.copied);
-        self.is_reported &= self.missing.is_some();
+        self.is_reported &= self.missing.is_some() || self.cut_off_since.is_some();
         if self.copied < self.wanted {
             self.missing.get_or_insert((self.wanted, now));
         }
@@ -56,7 +59,12 @@ impl GroupState {
     /// `None` if this server does not follow that group.
     pub fn lag_of(&self, id: ServerGroupId, now: HostTime) -> Option<GroupLag> {
         let progress = self.progress.get(&id)?;
-        let age = progress.missing.map(|(_, since)| now.since(since));
+        let missing_since = progress.missing.map(|(_, since)| since);
+        let since = missing_since
+            .into_iter()
+            .chain(progress.cut_off_since)
+            .min();
+        let age = since.map(|since| now.since(since));
         Some(GroupLag {
             age: age.unwrap_or_default(),
             error: progress.error.clone(),
@@ -78,6 +86,19 @@ pub(super) fn record_progress(
         progress.update(wanted, copied, now);
         progress.missing.map(|(_, since)| now.since(since))
     })
+}
+
+/// Notes whether home has answered a server of the group `own`, which has asked at `asked`.
+pub(super) fn record_answer_of_home(
+    network: &impl Network,
+    own: ServerGroupId,
+    asked: HostTime,
+    has_answered: bool,
+) {
+    network.with_state(|state| {
+        let since = &mut state.progress.entry(own).or_default().cut_off_since;
+        *since = (!has_answered).then(|| since.unwrap_or(asked));
+    });
 }
 
 /// Notes how an attempt to reach the other end has ended, and reports an excessive lag once.

@@ -70,6 +70,14 @@ pub async fn restore_home(
     }
 }
 
+/// Refuses a `restored` home that the groups would take for a replaced one.
+pub fn check_restored_home(restore: &HomeRestore, restored: &SharedConfig) -> Result<(), String> {
+    match restore.is_newer_than_all_copies(restored) {
+        true => Ok(()),
+        false => Err("the other groups follow a home that was restored by a later clock than this machine's: set this clock. If that one was ahead, wait until its time has come, or stop all groups and restore them all (docs/GROUPS.md)".into()),
+    }
+}
+
 /// Asks the servers of `--join`, and keeps the silent ones. Returns why the restore waits for one.
 ///
 /// Each must answer. No other group may know its group, and one that lists its address may be outdated.

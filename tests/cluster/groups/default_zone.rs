@@ -97,12 +97,16 @@ fn default_moves_twice_and_loses_no_lock_position_or_item() {
         assert_eq!(turns.expect("it exists"), "0\n1\n2\n3\n");
         let items = groups.operate(HOME, "items jobs -o json").0;
         assert_eq!(items.lines().count(), load.pushed.load(Relaxed));
-        home_works_without_zones(&groups);
+        home_works_without_zones(&groups, load.api_key);
     });
 }
 
-fn home_works_without_zones(groups: &Groups) {
+fn home_works_without_zones(groups: &Groups, api_key: &str) {
     groups.wait_until_ready(HOME);
+    let request = "GET /v1/server/history-deletion?history_age=1h";
+    let bearer = format!("Bearer {api_key}");
+    let estimate = groups.send(HOME, request, &[("Authorization", &bearer)]);
+    assert!(estimate.json()["events"].is_u64(), "{}", estimate.body);
     groups.operate(HOME, "user add later");
     let changes = groups.operate(HOME, "config history --from 1h").0;
     assert!(

@@ -165,6 +165,7 @@ fn a_lag_is_shown_and_a_group_fetches_what_home_cannot_send() {
         });
         let report = text(&groups.try_operate(HOME, "doctor").stdout);
         assert!(report.contains(lag), "{report}");
+        wait_until("perth knows that it is cut off", || metric(1) >= 5.0);
 
         groups.operate(HOME, "group set perth http=127.0.0.1:1");
         network.reconnect(machines::namespace_of(HOME));

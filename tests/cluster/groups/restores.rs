@@ -211,6 +211,8 @@ fn the_zone_of_a_forgotten_group_is_created_anew_with_higher_fences_or_restored_
     groups.add_group("oslo", 1);
     let warning = groups.operate(HOME, "zone shop group=oslo").1;
     assert!(warning.contains("zone shop is frozen"), "{warning}");
+    let report = text(&groups.try_operate(HOME, "doctor").stdout);
+    assert!(report.contains("created it anew"), "{report}");
     let refusal = groups.send(HOME, "POST /v1/zones/shop/locks/saved", &[]);
     assert!(refusal.body.contains("zone-closed"), "{refusal:?}");
     groups.operate(HOME, "zone shop state=open");

@@ -43,6 +43,8 @@ pub(super) async fn restore_from_backup(
         let shared = groups::restore_home(&network, &mut restore, &how.join).await;
         let shared = shared.map_err(StartError::RestoreAmongGroups)?;
         let state = backup.into_restored_machine(&genesis, Some(shared), &secrets)?;
+        groups::check_restored_home(&restore, state.shared_config())
+            .map_err(StartError::RestoreAmongGroups)?;
         return Ok((genesis, state));
     }
     if !how.forget.is_empty() {

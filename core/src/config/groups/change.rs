@@ -380,7 +380,7 @@ impl Directory {
     }
 
     /// At home: removes the forgotten groups that have no zone, and can get none.
-    fn remove_forgotten_groups(&mut self) {
+    pub(super) fn remove_forgotten_groups(&mut self) {
         let Some(mut extension) = self.extension.filter(|_| self.is_home()) else {
             return;
         };

@@ -226,8 +226,16 @@ impl HomeRestore {
             }
             Some(_) | None => {}
         }
+        directory.remove_forgotten_groups();
         restored.directory = directory;
         Ok(restored)
+    }
+
+    /// Whether the groups would copy the first configuration of the `restored` home. Its number comes from
+    /// the clock, and cannot be raised instead: an earlier home has named tickets and items after those slots.
+    pub fn is_newer_than_all_copies(&self, restored: &SharedConfig) -> bool {
+        let first = restored.version().change;
+        self.all().all(|(it, _)| it.knowledge_of_home().1 < first)
     }
 
     fn check_answers(&self) -> Result<(), HomeRestoreError> {

@@ -131,3 +131,27 @@ fn home_does_not_take_the_backup_of_a_group_for_that_of_another_with_its_number(
     change_group(&mut older_home, invite("oslo", 2, HOUR_MS)).unwrap();
     assert!(!older_home.has_group_of(&perth));
 }
+
+#[test]
+fn a_restored_home_must_be_newer_than_what_any_group_has_copied() {
+    let (backup, _) = started();
+    let (mut home, perth) = paused();
+    let mut restore = HomeRestore::new(config_at(&backup), Vec::new());
+    restore.add_answer(config_at(&perth));
+    assert!(!restore.is_newer_than_all_copies(&home));
+    try_change(&mut home, &users_or_zones_change(0, 1)).unwrap();
+    assert!(restore.is_newer_than_all_copies(&home));
+}
+
+#[test]
+fn a_group_without_zones_that_a_restore_forgets_leaves_the_list() {
+    let (mut home, perth) = started();
+    change_group(&mut home, GroupChange::Upgrade).unwrap();
+    change_group(&mut home, invite("oslo", 1, HOUR_MS)).unwrap();
+    let mut restore = HomeRestore::new(config_at(&home), alloc::vec!["oslo".into()]);
+    restore.add_answer(config_at(&perth));
+    assert_eq!(
+        restore.finish().unwrap().directory.group_named("oslo"),
+        None
+    );
+}

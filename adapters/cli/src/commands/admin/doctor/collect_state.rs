@@ -58,6 +58,8 @@ pub(super) struct ReportedZone {
     pub(super) sessions: Option<u64>,
     /// None if the zone is open.
     pub(super) state: Option<String>,
+    /// None if there is only one group.
+    pub(super) group: Option<String>,
     pub(super) used: ReportedUsage,
 }
 

@@ -26,12 +26,9 @@ pub(crate) async fn estimate_deletion(
     fields: Box<DeletionParams>,
 ) -> HandlerResult {
     context.require_global_read_right().await?;
-    // A query in any zone of this group makes the node pass on its latest records.
-    let config = context.config();
-    let mut zones = config.shared().zones().keys().copied();
-    let zone = zones.find(|zone| config.shared().directory().owns(*zone));
-    let in_zone = context.in_zone(zone.unwrap_or_default());
-    let reader = HistoryReader::begin(&in_zone, Selection::everything()?, None).await?;
+    // The query makes the node pass on its latest records. This group may own no zone.
+    let internal = context.for_internal_query();
+    let reader = HistoryReader::begin(&internal, Selection::everything()?, None).await?;
     // A limit that is not given deletes nothing more.
     let retention = Retention {
         age_ms: fields.history_age.map_or(u64::MAX, ParsedDuration::as_ms),

@@ -41,6 +41,9 @@ fn check_closed_zone(zone: &ReportedZone) -> Option<Check> {
         "draining" => {
             "an operator closed it: waiting clients are still served, new claims are refused"
         }
+        _ if zone.group.is_some() => {
+            "an operator closed it, or created it anew after the loss of its group. In that case, open it only when its old leases have ended (docs/GROUPS.md)"
+        }
         _ => "an operator closed it: no client gets a lock, not even a waiting one",
     };
     let summary = format!("zone {name} grants no new locks: it is {state}");
