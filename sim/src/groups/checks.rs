@@ -205,11 +205,16 @@ impl GroupWorld {
         let servers = Vec::from_iter(servers.map(|it| &self.servers[address_of(it)]));
         let is_distant = servers.iter().any(|it| it.distance > 0);
         let is_open = servers.iter().all(|it| it.closed_port.is_none());
+        let have_copies = servers
+            .iter()
+            .all(|it| it.copy.is_some() || it.is_stopped_for_good);
         self.marks.hit_if(is_distant, Mark::MoveToDistantGroup);
         self.marks
             .hit_if(plan.zones.contains(&ZoneId::default()), Mark::MoveOfDefault);
         let property = "zones move only to servers that can be reached";
         self.errors.check(is_open, property, || format!("{plan:?}"));
+        let property = "each founder has its copy at the commit";
+        self.check_unless_lost(have_copies, property, || format!("{plan:?}"));
     }
 
     fn mark_ended_move(&mut self, home: &SharedConfig) {

@@ -73,7 +73,7 @@ fn an_argument_that_only_the_server_refuses_is_a_usage_error_too() {
     let service = Service::start();
     let zone = service.run(&["lock", "a", "--zone", "missing", "--", "true"]);
     assert_fails(&zone, 2, &["there is no such zone"]);
-    let invalid = service.run(&["items", "--zone", "*"]);
+    let invalid = service.run(&["items", "jobs", "--zone", "*"]);
     assert_fails(&invalid, 2, &["name one of the zones"]);
 }
 
