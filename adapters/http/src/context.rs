@@ -46,6 +46,7 @@ use tenure_rt::net::Dialer;
 use tenure_rt::tls::{AuthenticatedUser, OperatorCerts};
 
 mod authentication;
+pub(crate) mod field_warnings;
 mod forwarded_answer;
 pub(crate) mod forwarding;
 mod grant_proof;

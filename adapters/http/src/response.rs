@@ -1,7 +1,6 @@
 //! Builds responses: documents, errors, receipts and streamed bodies.
 
 pub(crate) mod dry_run;
-pub(crate) mod field_warnings;
 pub(crate) mod json_document;
 pub(crate) mod limit_bodies;
 pub(crate) mod member_list;

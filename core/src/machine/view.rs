@@ -153,6 +153,12 @@ impl Machine {
         })
     }
 
+    /// Whether a claim was moved behind all others at the present time, to avoid a deadlock.
+    pub fn is_just_moved_back(&self, zone: ZoneId, id: TicketId) -> bool {
+        let ticket = self.tickets.get(zone, &id);
+        ticket.is_some_and(|it| it.queued_at > self.stamp)
+    }
+
     /// The number of locks that are held or waited for, in all zones.
     pub fn locks_len(&self) -> usize {
         self.locks.len()

@@ -40,12 +40,10 @@ impl Observation {
         for zone in &known.zones {
             for key in &known.keys {
                 let lock = query::inspect_lock(machine, *zone, key, now);
+                let waiters = lock.waiters.iter().map(|it| it.ticket);
+                let moved = waiters.filter(|id| machine.is_just_moved_back(*zone, *id));
+                seen.moved_last.extend(moved);
                 seen.locks.push((*zone, lock));
-                // Such a claim counts as if it came a nanosecond from now.
-                let later = now.plus(Duration::from_millis(1));
-                let waiters = query::inspect_lock(machine, *zone, key, later).waiters;
-                let moved = waiters.iter().filter(|it| it.waiting_ms == 0);
-                seen.moved_last.extend(moved.map(|it| it.ticket));
             }
             for (_, id) in known.tickets.iter().filter(|(of, _)| of == zone) {
                 if let Some(view) = machine.ticket_view(*zone, *id) {

@@ -2,12 +2,12 @@
 //! fields and headers is generated.
 
 use crate::context::Context;
+use crate::context::field_warnings;
 use crate::handlers::lock_bodies::TicketBody;
 use crate::request::authentication::is_public_path;
 use crate::request::body_reader::{BODY_TIMEOUT, read_body};
 use crate::request::params::{FieldSpec, IN_HEADER, Params, find_spec};
 use crate::request::path::is_zone_scoped;
-use crate::response::field_warnings;
 use crate::response::problem::{HandlerResult, Problem, ProblemBody, http_status, reject_field_if};
 use crate::transport::body::Body;
 use bytes::Bytes;

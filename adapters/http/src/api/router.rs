@@ -4,6 +4,7 @@
 use crate::api::operation::ApiOperation;
 use crate::api::route_lookup::find_operation;
 use crate::api::{csrf, openapi, openapi_viewer};
+use crate::context::field_warnings;
 use crate::context::forwarding::{
     add_group_header, add_owner_header, check_group_header, is_home_scoped, original_source,
     other_group_for,
@@ -15,7 +16,6 @@ use crate::request::authentication::require_authentication;
 use crate::request::head::{RequestHead, check_size_and_path};
 use crate::request::path::{is_zone_scoped, resolve_zone_prefix};
 use crate::request::trace_id::TracedRequest;
-use crate::response::field_warnings;
 use crate::response::json_document::response_with_headers;
 use crate::response::member_list::{add_member_list, changed_member_list};
 use crate::response::problem::{HandlerResult, Problem};

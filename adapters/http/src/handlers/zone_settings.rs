@@ -1,9 +1,9 @@
 //! Zones: their limits, and what their clients may begin.
 
 use crate::context::Context;
+use crate::context::field_warnings::add_warnings;
 use crate::handlers::config::change::reject_other_fields;
 use crate::request::params::requests;
-use crate::response::field_warnings::add_warnings;
 use crate::response::problem::{HandlerResult, Problem};
 use tenure_core::base::ids::ServerGroupId;
 use tenure_core::config::{Access, Change, GroupChange, GroupStage, Quota, SharedConfig};
