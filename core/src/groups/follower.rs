@@ -41,7 +41,7 @@ async fn follow_home(node: &impl OwnNode) -> Superseded {
     }
 }
 
-/// Ends the lag as soon as a copy is complete, whoever has brought it.
+/// Ends the lag as soon as a copy is complete, whether home has sent it or the leader has fetched it.
 async fn record_copies(node: &impl OwnNode) -> Superseded {
     loop {
         let config = node.config();
