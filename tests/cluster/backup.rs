@@ -15,6 +15,7 @@ use tenure_tests::http::{Http, Response};
 use tenure_tests::members::{Members, PATIENCE, wait_until};
 
 mod refused;
+mod scheduled;
 
 /// A change that the old cluster answered, and its position in the log.
 #[derive(Debug)]

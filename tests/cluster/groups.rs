@@ -23,6 +23,7 @@ mod faults;
 mod features;
 mod forwarded_headers;
 mod forwarding;
+mod health;
 mod links;
 mod machines;
 mod moves;
@@ -194,6 +195,7 @@ impl Groups {
             );
             command.env("SLOW_DISK", data.with_extension("ms"));
             command.env("HUNG_READS", data.with_extension("reads"));
+            command.env("CLOCK_SHIFT", data.with_extension("shift"));
             command.env("PAUSED_THREADS", data);
         }
         command

@@ -37,6 +37,8 @@ pub struct DiskUsage {
     pub snapshots: u64,
     /// Free bytes of the file system.
     pub free: u64,
+    /// How many more files the file system can have. None if it has no such limit.
+    pub free_inodes: Option<u64>,
 }
 
 impl DiskUsage {
@@ -51,6 +53,7 @@ impl DiskUsage {
             snapshots: used_bytes(&dir.join(snapshots::FOLDER))?
                 + used_bytes(&dir.join(snapshots::UNFINISHED))?,
             free: free_bytes(dir).map_err(DiskError::io("measured", dir))?,
+            free_inodes: free_inodes(dir).map_err(DiskError::io("measured", dir))?,
         })
     }
 }
@@ -59,6 +62,12 @@ impl DiskUsage {
 pub(crate) fn free_bytes(folder: &Path) -> io::Result<u64> {
     let found = statvfs(folder)?;
     Ok(found.f_bavail.saturating_mul(found.f_frsize))
+}
+
+/// File systems that create inodes as needed, such as Btrfs, report a total of zero.
+fn free_inodes(folder: &Path) -> io::Result<Option<u64>> {
+    let found = statvfs(folder)?;
+    Ok((found.f_files > 0).then_some(found.f_favail))
 }
 
 fn used_bytes(folder: &Path) -> Result<u64, DiskError> {

@@ -19,6 +19,11 @@ pub enum DiskError {
     /// Another process uses the directory.
     #[error("the data directory {0} is in use by another server")]
     InUse(PathBuf),
+    /// A snapshot could not be renamed from one folder into the other.
+    #[error(
+        "the folders `snap` and `tmp` of {0} are on different volumes: mount one volume for the whole data directory"
+    )]
+    SeparateVolumes(PathBuf),
     /// The directory has no log yet.
     #[error("{0} is not a data directory yet")]
     NotFormatted(PathBuf),
@@ -195,6 +200,7 @@ impl DiskError {
             Self::AlreadyFormatted(_) => ErrorKind::AlreadyExists,
             Self::OtherCluster { .. }
             | Self::OtherNode { .. }
+            | Self::SeparateVolumes(_)
             | Self::Append(_)
             | Self::NotSynced
             | Self::SuperblockBusy

@@ -88,6 +88,9 @@ impl SnapshotFiles {
     ) -> Result<Self, DiskError> {
         let keeper = Self::new(dir, cluster, files, shared, lock);
         keeper.create_folders()?;
+        if traced_fs::are_on_different_mounts(&keeper.folder, &keeper.unfinished) {
+            return Err(DiskError::SeparateVolumes(dir.to_owned()));
+        }
         for path in traced_fs::list_folder(&keeper.unfinished)? {
             keeper.files.remove(&path)?;
         }

@@ -3,7 +3,7 @@
 use crate::error::{DiskError, SYNCED};
 use crate::file_operation_trace::FileEvent;
 use bytes::Bytes;
-use rustix::fs::{Advice, fadvise};
+use rustix::fs::{Advice, AtFlags, CWD, StatxFlags, fadvise, statx};
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
@@ -160,6 +160,17 @@ pub(crate) fn advise_page_cache(
     advice: Advice,
 ) -> Result<(), DiskError> {
     fadvise(file, 0, None, advice).map_err(|error| DiskError::io("advised", path)(error.into()))
+}
+
+/// Whether a file can't be renamed from one folder into the other. That is so between two mounts, even
+/// of one file system (`rename(2)`, `EXDEV`). Kernels before 5.8 report only the device.
+pub(crate) fn are_on_different_mounts(one: &Path, other: &Path) -> bool {
+    let mount_of = |folder: &Path| {
+        let found = statx(CWD, folder, AtFlags::empty(), StatxFlags::MNT_ID).ok()?;
+        Some((found.stx_dev_major, found.stx_dev_minor, found.stx_mnt_id))
+    };
+    let both = mount_of(one).zip(mount_of(other));
+    both.is_some_and(|(one, other)| one != other)
 }
 
 /// The paths of the entries of a folder. A missing folder has none.

@@ -46,6 +46,8 @@ pub struct Store {
     /// Whether the last write has failed. Only the first failure is logged.
     is_failing: bool,
     space: DiskSpace,
+    /// The size of the events that were deleted early for lack of room, since the start.
+    evicted_bytes: u64,
 }
 
 impl Store {
@@ -71,6 +73,7 @@ impl Store {
             is_dirty: false,
             is_failing: false,
             space: DiskSpace::default(),
+            evicted_bytes: 0,
         };
         for (zone, log) in store.manifest.zones.clone() {
             for segment in log.all_segments() {
@@ -209,6 +212,11 @@ impl Store {
     /// Whether the disk has little or no room for the history to grow.
     pub const fn is_short_of_space(&self) -> bool {
         !self.space.has_room_to_fill()
+    }
+
+    /// The size of the events that were deleted early for lack of room, since the store was opened.
+    pub const fn evicted_bytes(&self) -> u64 {
+        self.evicted_bytes
     }
 
     /// The histories of all zones that have events.

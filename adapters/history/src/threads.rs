@@ -46,6 +46,7 @@ impl std::fmt::Debug for SearchJob {
 struct StoreSize {
     bytes: u64,
     is_short_of_space: bool,
+    evicted_bytes: u64,
 }
 
 impl StoreSize {
@@ -53,6 +54,7 @@ impl StoreSize {
         Self {
             bytes: store.bytes(),
             is_short_of_space: store.is_short_of_space(),
+            evicted_bytes: store.evicted_bytes(),
         }
     }
 }
@@ -190,6 +192,11 @@ impl History {
     /// The size of the history on the disk.
     pub fn bytes(&self) -> u64 {
         self.size.borrow().bytes
+    }
+
+    /// [`Store::evicted_bytes`].
+    pub fn evicted_bytes(&self) -> u64 {
+        self.size.borrow().evicted_bytes
     }
 
     /// [`Store::is_short_of_space`].

@@ -368,7 +368,11 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             for (mut count, reply_to) in age_queries {
                 match count.as_mut().map_or(Some(0), |it| it.resume(view.machine)) {
                     // The caller may be gone.
-                    Some(older) => drop(reply_to.send(AgeCounts { now, older })),
+                    Some(older) => drop(reply_to.send(AgeCounts {
+                        now,
+                        older,
+                        examples: count.map_or_else(Vec::new, OldTokenCount::into_examples),
+                    })),
                     None => self.age_queries.push((count, reply_to)),
                 }
             }

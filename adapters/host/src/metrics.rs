@@ -26,6 +26,7 @@ use tenure_core::wire::codes::{self, Code};
 mod contention;
 mod longest_round;
 mod queue_depth_sampler;
+mod quotas;
 mod refused_connections;
 mod syncs;
 mod work_queues;

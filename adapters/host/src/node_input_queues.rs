@@ -11,6 +11,7 @@ use tenure_core::base::time::ClusterTime;
 use tenure_core::node::Secrets;
 use tenure_core::node::input::Request;
 use tenure_core::node::output::Reply;
+use tenure_core::protocol::key::Key;
 use tenure_core::replica::message::Message;
 use tenure_rt::lock;
 use tenure_rt::sync::{mpsc, oneshot};
@@ -113,6 +114,8 @@ pub struct AgeCounts {
     /// The number of grants and sessions that began at or before the given moment, and have not
     /// ended.
     pub older: usize,
+    /// Some locks of those grants.
+    pub examples: Vec<Key>,
 }
 
 /// The receiving end of a [`NodeSender`], for the host.

@@ -84,9 +84,13 @@ impl PublishedConfig {
     ) -> bool {
         let config = self.current();
         let rights = config.shared().rights();
-        let now = ClusterTime::from_nanos(self.time_ns.load(Ordering::Relaxed));
-        let user = rights.authenticate(principal, now);
+        let user = rights.authenticate(principal, self.agreed_time());
         user.is_ok_and(|user| is_allowed(rights, user))
+    }
+
+    /// The latest agreed time that this server has heard.
+    pub fn agreed_time(&self) -> ClusterTime {
+        ClusterTime::from_nanos(self.time_ns.load(Ordering::Relaxed))
     }
 
     /// [`Self::accepts`], for a user who may know that `zone` exists.

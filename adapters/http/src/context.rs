@@ -16,6 +16,7 @@ use crate::response::memory_limit::{Reader, ResponseMemoryLimit};
 use crate::response::problem::Problem;
 use crate::state::any_of_rotation::RoundRobin;
 use crate::state::event_cache::EventPageCache;
+use crate::state::last_backup::LastBackup;
 use crate::state::node_gateway::{Call, Gateway, NoAnswer};
 use crate::state::node_watchdog::LivenessProbe;
 use crate::state::server_status_cache::StatusCache;
@@ -83,6 +84,7 @@ pub(crate) struct AppState {
     /// The certificates that an operator provided.
     pub(crate) operator_certs: OperatorCerts,
     pub(crate) snapshot_path: SnapshotPath,
+    pub(crate) last_backup: LastBackup,
     /// `None` if this server's history can't be opened.
     pub(crate) history: Option<History>,
     pub(crate) metrics: HttpMetrics,

@@ -2,7 +2,7 @@
 //! server in trouble is the one to look at.
 
 use http::StatusCode;
-use prometheus::{GaugeVec, IntCounterVec, Opts, Registry};
+use prometheus::{IntCounterVec, Opts, Registry};
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
 use tenure_host::LogRateLimiter;
@@ -14,7 +14,6 @@ pub(crate) struct HttpMetrics {
     pub(crate) registry: Registry,
     started_at: HostTime,
     responses: IntCounterVec,
-    group_lag: GaugeVec,
     /// Limits how often failures are logged.
     pub(crate) failures: LogRateLimiter,
 }
@@ -22,10 +21,7 @@ pub(crate) struct HttpMetrics {
 impl HttpMetrics {
     pub(crate) fn new(registry: Registry) -> Self {
         let responses = Opts::new("tenure_http_responses_total", "HTTP answers, by status.");
-        let help = "The age of the oldest change of users and zones that a group lacks.";
-        let group_lag = GaugeVec::new(Opts::new("tenure_group_lag_seconds", help), &["group"]);
         Self {
-            group_lag: register(&registry, group_lag),
             responses: register(&registry, IntCounterVec::new(responses, &["status"])),
             registry,
             started_at: clock::now(),
@@ -35,16 +31,6 @@ impl HttpMetrics {
 
     pub(crate) fn count_response(&self, status: StatusCode) {
         self.responses.with_label_values(&[status.as_str()]).inc();
-    }
-
-    /// Replaces the lags of all groups.
-    pub(crate) fn set_group_lags<'a>(&self, lags: impl Iterator<Item = (&'a str, Duration)>) {
-        self.group_lag.reset();
-        for (name, lag) in lags {
-            self.group_lag
-                .with_label_values(&[name])
-                .set(lag.as_secs_f64());
-        }
     }
 
     /// How long this server has been running.

@@ -10,6 +10,7 @@ use crate::response::memory_limit::ResponseMemoryLimit;
 use crate::serve::connection::{IDLE_TIMEOUT, connection_builder, serve_connection};
 use crate::state::any_of_rotation::RoundRobin;
 use crate::state::event_cache::EventPageCache;
+use crate::state::last_backup::LastBackup;
 use crate::state::node_gateway::Gateway;
 use crate::state::node_watchdog::{HANGS_AFTER, LivenessProbe};
 use crate::state::server_status_cache::StatusCache;
@@ -108,6 +109,8 @@ pub struct HttpServerConfig {
     pub registry: Registry,
     /// Finds the snapshots for backups.
     pub snapshot_path: SnapshotPath,
+    /// When a client last confirmed a backup.
+    pub last_backup: LastBackup,
     /// The history on this server's disk, if it has one.
     pub history: Option<History>,
     /// Gets the result of `/readyz` several times a second.
@@ -142,6 +145,7 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
         keyring: served.keyring,
         operator_certs: served.operator_certs,
         snapshot_path: served.snapshot_path,
+        last_backup: served.last_backup,
         history: served.history,
         metrics: HttpMetrics::new(served.registry),
         trace_ids: TraceIdGenerator::default(),

@@ -2,6 +2,7 @@
 
 pub(crate) mod any_of_rotation;
 pub(crate) mod event_cache;
+pub(crate) mod last_backup;
 pub(crate) mod node_gateway;
 pub(crate) mod node_watchdog;
 pub(crate) mod server_status_cache;

@@ -224,6 +224,16 @@ pub async fn resolve_all(name: &str) -> io::Result<Vec<SocketAddr>> {
     resolve_address(&address).await
 }
 
+/// Whether two addresses have the same text, or resolve to a common one.
+pub async fn is_same_address(one: &str, other: &str) -> bool {
+    if one == other {
+        return true;
+    }
+    let first = resolve_all(one).await.unwrap_or_default();
+    let second = resolve_all(other).await.unwrap_or_default();
+    first.iter().any(|address| second.contains(address))
+}
+
 #[cfg(not(madsim))]
 async fn resolve_address(address: &Address) -> io::Result<Vec<SocketAddr>> {
     let host = address.host().trim_matches(['[', ']']);

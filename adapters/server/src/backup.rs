@@ -46,10 +46,28 @@ enum BackupProblem {
     Damaged(#[from] SnapshotDamage),
     #[error(transparent)]
     Content(#[from] RestoreError),
+    #[error(
+        "the backup has format {found}, and this program reads formats up to {supported}: upgrade the program"
+    )]
+    NewerFormat {
+        header: Box<BackupHeader>,
+        found: u16,
+        supported: u16,
+    },
     #[error(transparent)]
     Clock(RestoreClockError),
     #[error("{0}")]
     FromFuture(String),
+}
+
+impl BackupError {
+    /// The header of the backup, if all its checksums are right, and only its format is too new.
+    pub fn intact_header(&self) -> Option<&BackupHeader> {
+        match &self.problem {
+            BackupProblem::NewerFormat { header, .. } => Some(header),
+            _ => None,
+        }
+    }
 }
 
 /// A backup that was read to its end and checked.
@@ -210,8 +228,18 @@ fn read_backup(mut file: &File) -> Result<(BackupHeader, Machine), BackupProblem
         file.read_exact(&mut bytes)?;
         progress.add_bytes(bytes.len());
         if let Some(chunk) = reader.feed(&bytes)? {
-            restore.read_chunk(chunk)?;
+            // `finish` returns the error. The remaining checksums tell damage from a newer format.
+            drop(restore.read_chunk(chunk));
         }
     }
-    Ok((header, restore.finish()?))
+    match restore.finish() {
+        Err(RestoreError::Version { found, expected }) if found > expected => {
+            Err(BackupProblem::NewerFormat {
+                header: Box::new(header),
+                found,
+                supported: expected,
+            })
+        }
+        restored => Ok((header, restored?)),
+    }
 }

@@ -2,7 +2,7 @@
 
 use crate::console::stderr_writer;
 use crate::data_dir::wal_adapter::FileLog;
-use crate::data_dir::{disk_usage, history, members_file, open, peers_file};
+use crate::data_dir::{disk_usage, history, last_backup_file, members_file, open, peers_file};
 use crate::first_start::{self, BootstrapListeners};
 use crate::http_thread::{HttpListener, HttpThread};
 use crate::notify::{self, Reporter};
@@ -125,7 +125,7 @@ impl Server {
         let (registry, metrics) = build_metrics(&sender, &listening.operator_certs);
         disk_usage::register_metrics(&registry, settings.data.clone(), history.clone());
         let mesh = TimedMesh::new(mesh, published.clone(), &registry);
-        let (rotation, keyrings) =
+        let (rotation, keyring) =
             KeyRotation::new(settings, (&secrets, &security), &published, &sender);
         let served = HttpServerConfig {
             config: published,
@@ -133,11 +133,12 @@ impl Server {
             sender: sender.clone(),
             connection_limit: for_http,
             peer: settings.member.peer.clone(),
-            keyring: keyrings,
+            keyring,
             dialer: security.dialer(),
             operator_certs: listening.operator_certs.clone(),
             registry,
             snapshot_path: snapshot_path_resolver(settings.data.clone()),
+            last_backup: last_backup_file::open(&settings.data),
             history,
             on_readiness: report.readiness_callback(),
             on_superseded: stop_when_superseded(sender.clone()),
@@ -148,8 +149,7 @@ impl Server {
         let is_new = recovered.promised == Ballot::ZERO && recovered.decided == Slot::default();
         let (origin, now) = (initial_state(genesis), clock::now());
         let node = Node::boot(config, origin, recovered, restored, &secrets, seed, now);
-        let node = node.with_stored_level(level).with_history();
-        let node = node.with_accepted_ca_ids(security.authority_ids());
+        let node = configure_node(node, level, &security);
         let (disk_counters, log) = (disk.counter_reader(), FileLog::new(disk, keeper));
         let host = Host::new(node, log, mesh, inbox, host_options(config, metrics));
         let host = host.with_publisher(publisher).with_history(history_thread);
@@ -245,6 +245,11 @@ fn host_options(config: &Config, metrics: Metrics) -> HostOptions {
         sync: SyncMode::Adaptive,
         metrics,
     }
+}
+
+fn configure_node(node: Node, stored_level: Level, security: &ServerTls) -> Node {
+    let node = node.with_stored_level(stored_level).with_history();
+    node.with_accepted_ca_ids(security.authority_ids())
 }
 
 fn snapshot_path_resolver(data: PathBuf) -> SnapshotPath {

@@ -2,7 +2,7 @@
 
 use super::{
     Access, AdmissionRules, ConfigVersion, Enforcement, GroupChange, KeyHash, Member, Membership,
-    PlannedRole, Policy, Quota, Retention, Right, Role, Rule, SharedConfig, Zone, codec,
+    PlannedRole, Policy, Quota, Retention, Right, Role, Rule, SharedConfig, Verb, Zone, codec,
 };
 use crate::base::ids::{ChangeId, NodeId, Slot, ZoneId};
 use crate::base::limits::{
@@ -135,6 +135,13 @@ pub enum Change {
 }
 
 impl Change {
+    /// Whether this names the permission `backup`, which servers below the fourth level cannot read.
+    pub fn names_backup_right(&self) -> bool {
+        let is_backup = |right: &Right| right.verb == Verb::Backup;
+        matches!(self, Self::Allow(rule) | Self::Disallow(rule) if is_backup(&rule.right))
+            || matches!(self, Self::ApiKey { right: Some(right), .. } if is_backup(right))
+    }
+
     /// Whether this changes users or rights. Servers of the first release cannot read such a
     /// change.
     pub const fn is_of_rights(&self) -> bool {
@@ -482,6 +489,9 @@ impl SharedConfig {
             self.require_home()?;
         }
         self.invites.retain(|invite| invite.until > stamp);
+        if change.names_backup_right() && self.directory.awaits_upgrade() {
+            return Err(ChangeConflict::OldGroups);
+        }
         match change {
             Change::Member(member) => self.update_member(member),
             Change::Zone { name, quota } => self.create_or_update_zone(name, *quota),

@@ -201,6 +201,11 @@ impl Directory {
         self.extension.is_some()
     }
 
+    /// Whether there are groups, and some of them may be below the fourth level.
+    pub fn awaits_upgrade(&self) -> bool {
+        !self.is_empty() && !self.is_upgraded()
+    }
+
     /// The newest change of home that this group has copied completely. Zero at home.
     pub const fn copied(&self) -> ChangeId {
         self.copied

@@ -54,11 +54,19 @@ pub enum Verb {
     Force,
     /// Do everything, in all zones.
     Admin,
+    /// Save backups, and nothing else.
+    Backup,
 }
 
 impl Verb {
     /// All verbs.
-    pub const ALL: [Self; 4] = [Self::Read, Self::Lock, Self::Force, Self::Admin];
+    pub const ALL: [Self; 5] = [
+        Self::Read,
+        Self::Lock,
+        Self::Force,
+        Self::Admin,
+        Self::Backup,
+    ];
 
     /// The name in rules and documents.
     pub const fn name(self) -> &'static str {
@@ -67,6 +75,7 @@ impl Verb {
             Self::Lock => "lock",
             Self::Force => "force",
             Self::Admin => "admin",
+            Self::Backup => "backup",
         }
     }
 
@@ -76,10 +85,16 @@ impl Verb {
         all.find(|verb| verb.name() == normalize_keyword(name))
     }
 
+    /// Whether a rule with this verb applies to the whole cluster, and so names no locks and no zone.
+    pub const fn is_cluster_wide(self) -> bool {
+        matches!(self, Self::Admin | Self::Backup)
+    }
+
     /// Whether a rule with this verb also allows `required`.
-    const fn implies(self, required: Self) -> bool {
+    pub const fn implies(self, required: Self) -> bool {
         match self {
             Self::Admin => true,
+            Self::Backup => matches!(required, Self::Backup),
             Self::Read => matches!(required, Self::Read),
             Self::Lock => matches!(required, Self::Read | Self::Lock),
             Self::Force => matches!(required, Self::Read | Self::Force),
@@ -182,20 +197,25 @@ pub struct Right {
 
 impl Right {
     /// The right to do everything, in all zones.
-    pub const ADMIN: Self = Self {
-        verb: Verb::Admin,
-        locks: Locks::All,
-        zone: None,
-        quota: UserQuota::NONE,
-    };
+    pub const ADMIN: Self = Self::unrestricted(Verb::Admin);
+
+    /// The right to do `verb` with all locks of all zones, without limits.
+    pub const fn unrestricted(verb: Verb) -> Self {
+        Self {
+            verb,
+            locks: Locks::All,
+            zone: None,
+            quota: UserQuota::NONE,
+        }
+    }
 
     fn eq_ignoring_quota(&self, other: &Self) -> bool {
         (self.verb, &self.locks, self.zone) == (other.verb, &other.locks, other.zone)
     }
 
     pub(super) fn check(&self) -> Result<(), &'static str> {
-        if self.verb == Verb::Admin && *self != Self::ADMIN {
-            return Err("the right admin covers all locks and zones: name none");
+        if self.verb.is_cluster_wide() && *self != Self::unrestricted(self.verb) {
+            return Err("the rights admin and backup cover all locks and zones: name none");
         }
         if self.verb != Verb::Lock && self.quota != UserQuota::NONE {
             return Err("only a right to lock can have limits");
@@ -310,6 +330,13 @@ impl Rights {
     /// All API keys, the oldest first.
     pub fn keys(&self) -> &[ApiKeyRecord] {
         &self.keys
+    }
+
+    /// Whether a user has the permission `backup`. That tells the cluster to expect regular backups,
+    /// which a backup that an admin saves by hand does not.
+    pub fn expects_backups(&self) -> bool {
+        let mut verbs = self.rules.iter().map(|rule| rule.right.verb);
+        verbs.any(|verb| verb == Verb::Backup)
     }
 
     /// The rule that gives the same right to the same user, whatever its limits are.

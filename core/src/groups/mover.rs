@@ -185,7 +185,7 @@ pub(super) async fn run_at_home(node: &impl OwnNode) -> Superseded {
         let shared = config.shared();
         let directory = shared.directory();
         let running = directory.running_move();
-        let awaits_upgrade = !directory.is_empty() && !directory.is_upgraded();
+        let awaits_upgrade = directory.awaits_upgrade();
         if (running.is_some() || awaits_upgrade) && is_leader(node).await {
             // The next round tries again.
             if let Some(change) = next_change_at_home(node, shared).await {

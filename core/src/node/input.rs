@@ -500,6 +500,8 @@ impl ClientRequest {
                 | Self::Read(Query::Config | Query::Sessions(_) | Query::Waiting(_))
                 // Other servers copy the history of one that is drained before it is removed.
                 | Self::Stale(Query::History(_))
+                // It checks the permission for the status and the metrics, which answer in every state.
+                | Self::Stale(Query::Config)
         )
     }
 

@@ -112,7 +112,8 @@ fn right_for_request(request: &ClientRequest) -> RequiredRight<'_> {
 fn right_for_query(query: &Query) -> RequiredRight<'_> {
     match query {
         Query::Config => RequiredRight::Everything(Verb::Read),
-        Query::Snapshot | Query::PausedZones => RequiredRight::Everything(Verb::Admin),
+        Query::Snapshot => RequiredRight::Everything(Verb::Backup),
+        Query::PausedZones => RequiredRight::Everything(Verb::Admin),
         Query::Inspect { key } => right_for_locks(Verb::Read, [key]),
         Query::Verify(verify) => right_for_locks(Verb::Read, [&verify.key]),
         Query::OwnedGrant { key, .. } => right_for_locks(Verb::Lock, [key]),

@@ -331,6 +331,7 @@ impl Operation {
             return Level::IN_TIME;
         }
         schema!(since [match self] {
+            Self::Configure(configure) if configure.change.names_backup_right() => Level::VERSION_0_3,
             Self::Configure(configure) if configure.change.is_of_rights() => Level::IN_TIME,
             Self::Configure(Configure { change: Change::Retention(_), .. }) => Level::SENDER_TIME,
             Self::CallerLeft { .. } | Self::Unheard(_) => Level::IN_TIME,

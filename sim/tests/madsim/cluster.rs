@@ -189,6 +189,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
         dialer: Dialer::PLAIN,
         operator_certs: Default::default(),
         registry: Default::default(),
+        last_backup: Default::default(),
         snapshot_path: Box::new(|id| id.to_string().into()),
         on_readiness: None,
         on_superseded: tenure_rt::sync::oneshot::channel().0,

@@ -6,7 +6,7 @@ use tenure_tests::release::GROUPS_LEVEL;
 
 impl Groups {
     /// Restarts a server with this version.
-    fn upgrade(&mut self, server: usize) {
+    pub(super) fn upgrade(&mut self, server: usize) {
         let program = std::mem::replace(&mut self.program, tenure().to_owned());
         self.restart(server);
         self.program = program;

@@ -61,6 +61,9 @@ pub(crate) struct ReportedStatus {
     pub(crate) history_gaps: u64,
     pub(crate) history_failed: bool,
     pub(crate) history_short_of_space: bool,
+    pub(crate) history_evicted_bytes: u64,
+    /// When a client last confirmed a backup at this server, by its clock.
+    pub(crate) last_backup_ms: Option<u64>,
     sync_ms: f64,
     recent_sync_ms: f64,
     /// The longest recent round of its loop. Version 0.1 does not report it.
@@ -72,6 +75,8 @@ pub(crate) struct ReportedStatus {
     /// The number of grants and sessions that may need the old token key. None if there is only one
     /// key, or if the server does not know.
     pub(crate) older_tokens: Option<u64>,
+    /// Some of the locks among them.
+    pub(crate) older_locks: Vec<String>,
     /// How long its certificate in `tls.crt` is still valid. None if it need not be renewed yet.
     pub(crate) certificate_remaining_ms: Option<u64>,
     pub(crate) connections_max: u64,
@@ -102,6 +107,7 @@ pub(crate) struct FaultCounts {
 #[serde(default)]
 pub(crate) struct ReportedDisk {
     pub(crate) free_bytes: u64,
+    pub(crate) free_inodes: Option<u64>,
     pub(crate) full: bool,
 }
 

@@ -398,8 +398,8 @@ async fn send_with_failover(
 
 /// Whether a request may be sent again although a server may have executed it.
 fn is_safe_to_retry(request: &HttpRequest<'_>) -> bool {
-    let is_harmless =
-        request.path.ends_with(":verify") || request.path.ends_with(":transfer-leader");
+    let harmless = [":verify", ":transfer-leader", ":confirm"];
+    let is_harmless = harmless.iter().any(|verb| request.path.ends_with(verb));
     request.method == "GET" || is_harmless || request.expect.is_some()
 }
 

@@ -38,6 +38,7 @@ impl Store {
         if let Ok(room) = self.files.room() {
             self.space.update(room, self.bytes());
         }
+        let within_limits = self.bytes().min(self.manifest.retention.bytes);
         while self.space.is_needed_by_log() && self.evict_oldest_segment() {}
         let mut trimmed = 0;
         while self.bytes() > self.manifest.retention.bytes.min(self.space.size_max())
@@ -45,6 +46,9 @@ impl Store {
             && let Some(zone) = self.largest_zone()
         {
             trimmed += self.trim_oldest_segment(zone).max(1);
+        }
+        if self.space.size_max() < self.manifest.retention.bytes || self.space.is_needed_by_log() {
+            self.evicted_bytes += within_limits.saturating_sub(self.bytes());
         }
         if self.bytes() < before || trimmed > 0 {
             self.commit();

@@ -119,6 +119,7 @@ fn the_history_leaves_a_quarter_of_a_small_disk_free() {
         store.bytes()
     );
     assert!(store.is_short_of_space());
+    assert!(store.evicted_bytes() > 0);
     assert_eq!(
         log.ask_holders_at(&store, 5900, 1000),
         Some(log.holders_at(5900))
@@ -134,6 +135,7 @@ fn a_disk_that_fills_up_stops_the_growth_and_deletes_nothing() {
     leave_free(&files, MIB * 3 / 2);
     store.enforce_retention(point(log.len()).time);
     assert!(store.is_short_of_space());
+    assert_eq!(store.evicted_bytes(), 0);
     assert!(all_records(&store) == log.entries.concat());
 }
 

@@ -3,7 +3,7 @@
 use crate::log_rate_limit::LogRateLimiter;
 use tenure_core::base::ids::{ChangeId, TraceId};
 use tenure_core::base::time::HostTime;
-use tenure_core::config::{AppliedChange, Change, GroupChange, Right, SharedConfig};
+use tenure_core::config::{AppliedChange, Change, GroupChange, Right, SharedConfig, Verb};
 use tenure_core::node::output::{AuditReason, AuditRecord, DeniedTarget, Forbidden};
 use tenure_core::protocol::key::{Key, format_pattern};
 use tracing::field::display;
@@ -123,6 +123,9 @@ const fn refused_lock_key(forbidden: &Forbidden) -> Option<&Key> {
 /// Logs a change of users. Every server does so.
 fn log_user_change(shared: &SharedConfig, past: &AppliedChange) {
     let may = |right: &Right| {
+        if right.verb == Verb::Backup {
+            return "save backups".to_owned();
+        }
         let zone = right.zone.and_then(|zone| shared.zones().get(&zone));
         let zone = zone.map_or("all zones", |zone| &zone.name);
         let (verb, locks) = (right.verb.name(), format_pattern(&right.locks));

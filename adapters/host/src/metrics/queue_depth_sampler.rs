@@ -1,12 +1,13 @@
-//! Metrics whose labels clients choose: those of contended locks and of work queues.
+//! Metrics that need a look at the lock machine: those of contended locks, work queues and quotas.
 //!
 //! The leader collects them every few seconds while the metrics are scraped. So a scrape never
 //! waits for the node, and a server that is not scraped does no work for them.
 
 use super::contention::{self, ContentionGauge};
-use super::register_on_scrape;
+use super::quotas::{QuotaGauge, QuotaUse};
 use super::work_queues::{self, QueueGauges};
-use prometheus::Registry;
+use super::{VALID, register_on_scrape};
+use prometheus::{Gauge, Registry};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -35,18 +36,32 @@ pub(crate) struct SampledMetrics {
 struct Sample {
     locks: Vec<(String, ContendedLock)>,
     queues: Vec<(String, QueueView)>,
+    quotas: Vec<QuotaUse>,
+    /// The longest time for which one of `locks` has had a holder without a ttl and a session.
+    longest_static_hold: Duration,
 }
 
 impl SampledMetrics {
     pub(super) fn new(registry: &Registry) -> Arc<Self> {
-        let (locks, queues) = (ContentionGauge::new(), QueueGauges::new());
-        let metrics = queues.collectors().chain([locks.collector()]).collect();
+        let locks = ContentionGauge::new();
+        let queues = QueueGauges::new();
+        let quotas = QuotaGauge::new();
+        let help = "Longest time for which a contended lock has been held without a ttl.";
+        let static_hold = Gauge::new("tenure_contended_static_hold_seconds", help).expect(VALID);
+        let others = [
+            locks.collector(),
+            quotas.collector(),
+            Box::new(static_hold.clone()),
+        ];
+        let metrics = queues.collectors().chain(others).collect();
         let sampled = Arc::<Self>::default();
         let source = Arc::clone(&sampled);
         register_on_scrape(registry, metrics, move || {
             let sample = source.sample_for_scrape();
             locks.set(&sample.locks);
             queues.set(&sample.queues);
+            quotas.set(&sample.quotas);
+            static_hold.set(sample.longest_static_hold.as_secs_f64());
         });
         sampled
     }
@@ -92,7 +107,10 @@ impl Sample {
         let locks = view.machine.most_contended(contention::SHOWN).into_iter();
         let queues = view.machine.largest_queues(work_queues::SHOWN, view.time);
         let queues = queues.into_iter();
+        let oldest = locks.clone().filter_map(|lock| lock.static_since).min();
         Self {
+            quotas: QuotaUse::measure_all(view.machine),
+            longest_static_hold: oldest.map_or(Duration::ZERO, |since| view.time.since(since)),
             locks: locks.map(|lock| (name(lock.zone), lock)).collect(),
             queues: queues.map(|(zone, queue)| (name(zone), queue)).collect(),
         }

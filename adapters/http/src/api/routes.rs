@@ -327,6 +327,8 @@ operations! {
     GET "/v1/snapshot" saveSnapshot, backup::download_backup => File(BINARY),
         "Save a backup", "The whole state, with everything that was answered before the request. The token key is not in it.",
         error_codes: &[codes::DISK_FULL];
+    POST "/v1/snapshot:confirm" confirmSnapshot, backup::confirm_backup => Json(schema_for::<backup::ConfirmedBody>),
+        "Confirm a backup", "Tells this server that a backup is stored, for the metric and the alert about its age.";
     GET "/v1/config" showConfig, config::show => Json(schema_for::<ConfigBody>),
         "Show the shared configuration",
         "Members, zones with their quotas, and settings of the cluster: the same at every server. The `ETag` is the last change.";

@@ -2,7 +2,7 @@
 
 use crate::client::BINARY;
 use crate::context::{Context, reply_to_problem};
-use crate::response::json_document::response_with_content_type;
+use crate::response::json_document::{documents, json_ok_without_slot, response_with_content_type};
 use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::{Body, Response};
 use bytes::Bytes;
@@ -15,14 +15,43 @@ use std::pin::Pin;
 use std::task::{self, Poll};
 use std::time::Duration;
 use tenure_core::base::ids::SnapshotId;
+use tenure_core::config::Verb;
 use tenure_core::node::input::{ClientRequest, Query};
-use tenure_core::node::output::{Failure, Reply};
+use tenure_core::node::output::{DeniedTarget, Failure, Forbidden, Reply};
 use tenure_core::wal::backup_header::{BackupHeader, TokenKeyFingerprint};
-use tenure_rt::clock;
+use tenure_rt::clock::{self, millis};
 
 /// How much of the file is read at once. The thread serves no other request meanwhile, which takes
 /// microseconds for a snapshot that was just written.
 const CHUNK_BYTES: u64 = 64 << 10;
+
+documents! {
+    /// A confirmed backup.
+    struct ConfirmedBody of(time: Duration) {
+        /// The time of the confirmation, by this server's clock, since 1970.
+        last_backup_ms: u64 = millis(time),
+    }
+}
+
+/// Records that the client has stored a backup. A download does not prove that.
+pub(crate) async fn confirm_backup(context: Context, _: Box<()>) -> HandlerResult {
+    match context.query_node(ClientRequest::Me).await? {
+        Reply::Me { rights, .. } if rights.iter().any(|it| it.verb.implies(Verb::Backup)) => {
+            let time = context.state().last_backup.record().await;
+            Ok(json_ok_without_slot(&ConfirmedBody::of(time)))
+        }
+        Reply::Me { user, .. } => {
+            let forbidden = Forbidden {
+                user,
+                verb: Verb::Backup,
+                target: DeniedTarget::Cluster,
+                zone: String::new(),
+            };
+            Err(Problem::from_failure(&Failure::Forbidden(forbidden.into())))
+        }
+        reply => Err(reply_to_problem(reply)),
+    }
+}
 
 pub(crate) async fn download_backup(context: Context, _: Box<()>) -> HandlerResult {
     // Before the request, so that the backup has all that was answered until then.

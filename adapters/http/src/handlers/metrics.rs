@@ -6,25 +6,17 @@ use crate::response::json_document::response_with_content_type;
 use crate::response::problem::{HandlerResult, Problem};
 use http::{HeaderValue, StatusCode};
 use prometheus::{TEXT_FORMAT, TextEncoder};
-use tenure_core::groups::Network as _;
 use tenure_core::node::output::Failure;
+
+mod current_state;
 
 /// Metrics for Prometheus.
 pub(crate) async fn metrics(context: Context, _: Box<IgnoredParams>) -> HandlerResult {
     context.require_global_read_right().await?;
     let state = context.state();
-    let config = context.config();
-    let lags = config
-        .shared()
-        .directory()
-        .groups()
-        .iter()
-        .filter_map(|(id, group)| {
-            let lag = state.with_state(|it| it.lag_of(*id, state.now()))?;
-            Some((group.name(), lag.age))
-        });
-    state.metrics.set_group_lags(lags);
-    let text = TextEncoder::new().encode_to_string(&state.metrics.registry.gather());
+    let mut families = current_state::measure(state).await;
+    families.extend(state.metrics.registry.gather());
+    let text = TextEncoder::new().encode_to_string(&families);
     let text = text.map_err(|error| {
         tracing::error!(%error, "the metrics can't be encoded");
         Problem::from_failure(&Failure::Unknown)

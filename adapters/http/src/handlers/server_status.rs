@@ -83,6 +83,10 @@ documents! {
         history_failed?: bool = state.history.is_none(),
         /// The disk has little or no room for the history to grow.
         history_short_of_space?: bool = state.history.as_ref().is_some_and(|it| it.is_short_of_space()),
+        /// The size of the events that its history has deleted early for lack of room, since the server started.
+        history_evicted_bytes?: u64 = state.history.as_ref().map_or(0, |it| it.evicted_bytes()),
+        /// When a client last confirmed a backup at this server, by its clock, since 1970.
+        last_backup_ms?: Option<u64> = state.last_backup.time().map(millis),
         /// The gaps in its history that it may still copy from other servers.
         history_gaps?: u64 = numbers.labeled_value("tenure_history_gaps", "copying"),
         /// The ID of its token key. Servers with the same key have the same ID.
@@ -93,6 +97,9 @@ documents! {
         /// The number of grants and sessions that may have tokens of the old token key. Present only
         /// during a rotation, when all servers sign with the new key.
         older_tokens?: Option<usize> = keyring.old_token_count,
+        /// Up to five of the locks among them.
+        older_locks?: Option<Vec<String>> = keyring.old_token_count
+            .map(|_| keyring.old_token_locks.iter().map(ToString::to_string).collect()),
         /// How long the operator's certificate for this server is still valid. Present only if it is to be
         /// renewed.
         certificate_remaining_ms?: Option<u64> = state.operator_certs.time_left_if_expiring().map(millis),
@@ -118,6 +125,8 @@ documents! {
         snapshots_bytes: u64 = numbers.labeled_value("tenure_disk_used_bytes", "snapshots"),
         history_bytes: u64 = numbers.labeled_value("tenure_disk_used_bytes", "history"),
         free_bytes: u64 = numbers.integer_value("tenure_disk_free_bytes"),
+        /// Absent if the file system does not limit the number of files.
+        free_inodes?: Option<u64> = numbers.optional_integer("tenure_disk_free_inodes"),
         full: bool = numbers.integer_value("tenure_disk_full") == 1,
     }
 
@@ -242,6 +251,10 @@ impl MetricValues {
 
     fn integer_value(&self, name: &str) -> u64 {
         self.first_value(name) as u64
+    }
+
+    fn optional_integer(&self, name: &str) -> Option<u64> {
+        Some(metric_value(self.series(name).first()?) as u64)
     }
 
     fn labeled_value(&self, name: &str, label: &str) -> u64 {

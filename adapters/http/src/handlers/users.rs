@@ -35,11 +35,11 @@ const KEY_MS: u64 = 365 * 24 * 3_600_000;
 
 documents! {
     /// All users with their rights.
-    struct UsersBody<'a> of(shared: &'a SharedConfig, now: ClusterTime, signer: &str) {
+    struct UsersBody<'a> of(shared: &'a SharedConfig, now: ClusterTime, keyring: &Keyring) {
         /// How requests are handled that no rule allows. `on`: they are refused. `warn`: they are done,
         /// and logged. `off`: they are done.
         rights: &'static str = shared.rights().enforcement().name(),
-        users: Vec<UserBody<'a>> = user_bodies(shared, now, signer),
+        users: Vec<UserBody<'a>> = user_bodies(shared, now, keyring),
     }
 
     /// A user. A name with `*` at the end stands for all users whose names begin like this.
@@ -50,7 +50,7 @@ documents! {
     }
 
     /// An API key. The servers store only its hash.
-    struct KeyBody of(key: &ApiKeyRecord, ends_soon: bool, now: ClusterTime, signer: &str) {
+    struct KeyBody of(key: &ApiKeyRecord, ends_soon: bool, now: ClusterTime, keyring: &Keyring) {
         /// The first digits of its SHA-256.
         hash: String = to_hex(&key.hash.0[..4]),
         /// The time until the key expires. 0 if it has expired.
@@ -58,7 +58,9 @@ documents! {
         /// The key expires in less than 30 days, and its user has no newer one that lasts longer.
         ends_soon?: bool,
         /// The key names another authority than the one that signs. It ends with the old token key.
-        old?: bool = !key.hash.names(signer),
+        old?: bool = !key.hash.names(&keyring.signer),
+        /// The key does not work, because the servers no longer have its token key.
+        revoked?: bool = keyring.has_revoked(key),
     }
 
     /// A right that a rule gives.
@@ -112,7 +114,11 @@ documents! {
 }
 
 /// The users that have an API key or a rule, sorted by name.
-fn user_bodies<'a>(shared: &'a SharedConfig, now: ClusterTime, signer: &str) -> Vec<UserBody<'a>> {
+fn user_bodies<'a>(
+    shared: &'a SharedConfig,
+    now: ClusterTime,
+    keyring: &Keyring,
+) -> Vec<UserBody<'a>> {
     let ending = shared.rights().keys_in_use(now).into_iter();
     let ending = ending
         .filter(|key| key.is_expiring_soon(now))
@@ -122,7 +128,8 @@ fn user_bodies<'a>(shared: &'a SharedConfig, now: ClusterTime, signer: &str) -> 
     for key in shared.rights().keys() {
         let user = users.entry(&*key.user).or_insert(UserBody::of(&key.user));
         let ends_soon = ending.contains(&key.hash);
-        user.api_keys.push(KeyBody::of(key, ends_soon, now, signer));
+        user.api_keys
+            .push(KeyBody::of(key, ends_soon, now, keyring));
     }
     for rule in shared.rights().rules() {
         let user = users.entry(&*rule.user).or_insert(UserBody::of(&rule.user));
@@ -134,8 +141,7 @@ fn user_bodies<'a>(shared: &'a SharedConfig, now: ClusterTime, signer: &str) -> 
 pub(crate) async fn list(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let (shared, slot, now) = context.read_config(is_stale).await?;
-    let signer = context.state().keyring.current().signer;
-    let body = UsersBody::of(&shared, now, &signer);
+    let body = UsersBody::of(&shared, now, &context.state().keyring.current());
     Ok(add_header_if_stale(
         response_with_version_etag(shared.version(), slot, &body),
         is_stale,
@@ -270,7 +276,7 @@ fn require_known_user(shared: &SharedConfig, user: &str) -> Result<(), Problem> 
 }
 
 /// What a right can be.
-const RIGHTS: &str = "expected read, lock or force with the locks, such as `lock deploy/*` or `lock {_queue=\"deploys\", *}`; or admin";
+const RIGHTS: &str = "expected read, lock or force with the locks, such as `lock deploy/*` or `lock {_queue=\"deploys\", *}`; or backup, or admin";
 
 /// The maximum number of locks and the rate, as a request names them.
 type UserQuotaFields = [Option<Option<NonZeroU32>>; 2];
@@ -287,11 +293,14 @@ fn parse_right(
     let text = text.trim();
     let (verb, locks) = text.split_once(' ').unwrap_or((text, ""));
     let verb = Verb::named(verb).ok_or_else(|| Problem::bad_value("right", RIGHTS))?;
-    if verb == Verb::Admin {
-        let detail = "an admin has all rights in all zones, without limits: send `admin` alone";
+    if verb.is_cluster_wide() {
+        let detail = match verb {
+            Verb::Backup => "a backup has all locks of all zones: send `backup` alone",
+            _ => "an admin has all rights in all zones, without limits: send `admin` alone",
+        };
         let is_alone = locks.is_empty() && zone.is_none() && limits == [None; 2];
         reject_field_if(!is_alone, "right", detail)?;
-        return Ok(Right::ADMIN);
+        return Ok(Right::unrestricted(verb));
     }
     let locks = parse_pattern(locks.trim());
     let locks = locks.map_err(|error| Problem::bad_value("right", error.to_string()))?;

@@ -2,7 +2,9 @@
 
 use crate::response::receipt::ReceiptSigner;
 use std::sync::Arc;
+use tenure_core::config::ApiKeyRecord;
 use tenure_core::node::{SecondKeyRole, Secrets};
+use tenure_core::protocol::key::Key;
 use tenure_rt::sync::watch;
 
 /// Data of a cluster with TLS.
@@ -33,6 +35,8 @@ pub struct Keyring {
     /// The number of grants and sessions that may have tokens of the old key. None until all servers
     /// compute tokens from the new one.
     pub old_token_count: Option<usize>,
+    /// Some of the locks among them.
+    pub old_token_locks: Arc<[Key]>,
     /// The role of the second token key, if there is one.
     second_key_role: Option<SecondKeyRole>,
     /// The keys of receipts, one for each token key. The first one signs.
@@ -47,6 +51,7 @@ impl Keyring {
             authority,
             cluster,
             old_token_count: None,
+            old_token_locks: Arc::default(),
             second_key_role: secrets.second_key_role(),
             receipt_signers: receipt_signers(secrets),
         }
@@ -64,6 +69,12 @@ impl Keyring {
             SecondKeyRole::New => "added",
             SecondKeyRole::Old => "swapped",
         })
+    }
+
+    /// Whether an API key belongs to a token key that this server has dropped, or never had. During a
+    /// rotation this counts no key.
+    pub(crate) fn has_revoked(&self, key: &ApiKeyRecord) -> bool {
+        self.second_key_role.is_none() && !key.hash.names(&self.signer)
     }
 
     pub(crate) fn receipt_signer(&self) -> Option<&ReceiptSigner> {

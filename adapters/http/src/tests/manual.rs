@@ -284,6 +284,7 @@ fn every_route_has_its_example() {
         "POST /v1/members:uninvite",
         "POST /v1/members:join",
         "POST /v1/cluster:transfer-leader",
+        "POST /v1/snapshot:confirm",
         "GET /healthz",
         "GET /readyz",
         "GET /openapi.json",

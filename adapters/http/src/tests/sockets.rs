@@ -31,6 +31,7 @@ pub(super) fn served(world: &World) -> HttpServerConfig {
         keyring: keyring(&Secrets::new([7; 32]), None),
         dialer: Dialer::PLAIN,
         operator_certs: OperatorCerts::default(),
+        last_backup: crate::LastBackup::default(),
         snapshot_path: Box::new(|id| id.to_string().into()),
         on_readiness: None,
         on_superseded: tenure_rt::sync::oneshot::channel().0,

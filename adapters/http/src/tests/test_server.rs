@@ -241,6 +241,7 @@ impl World {
             .await
             .expect("the host runs");
         let state = AppState {
+            last_backup: crate::LastBackup::default(),
             snapshot_path: Box::new(|_| SNAPSHOT.into()),
             history,
             gateway: Arc::clone(&gateway),

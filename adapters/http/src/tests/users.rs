@@ -296,6 +296,7 @@ fn allowed(operation: &str) -> [bool; 4] {
         | "showMetrics"
         | "listUsers"
         | "saveSnapshot"
+        | "confirmSnapshot"
         | "copyHistory"
         | "estimateHistoryDeletion" => [false, false, false, true],
         "transferLeader" | "changePolicy" | "putZone" | "moveMember" | "removeMember"

@@ -13,10 +13,22 @@ pub(crate) fn register_metrics(registry: &Registry, data: PathBuf, history: Opti
     let parts = IntGaugeVec::new(parts, &["part"]).expect(VALID);
     let help = "Free space on the disk of the data directory.";
     let free = IntGauge::new("tenure_disk_free_bytes", help).expect(VALID);
-    let metrics = vec![Box::new(parts.clone()) as _, Box::new(free.clone()) as _];
+    let help = "Free inodes on that disk, if its file system limits them.";
+    // A vector without labels has no series until one is set.
+    let inodes = IntGaugeVec::new(Opts::new("tenure_disk_free_inodes", help), &[]).expect(VALID);
+    let metrics = vec![
+        Box::new(parts.clone()) as _,
+        Box::new(free.clone()) as _,
+        Box::new(inodes.clone()) as _,
+    ];
     register_on_scrape(registry, metrics, move || match DiskUsage::measure(&data) {
         Ok(used) => {
             free.set(to_gauge_value(used.free));
+            if let Some(count) = used.free_inodes {
+                inodes
+                    .with_label_values::<&str>(&[])
+                    .set(to_gauge_value(count));
+            }
             let history = history.as_ref().map_or(0, History::bytes);
             for (part, bytes) in [
                 ("log", used.log),

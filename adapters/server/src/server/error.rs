@@ -51,7 +51,7 @@ pub enum StartError {
     /// Another process uses the data directory.
     #[error("{0}")]
     DataInUse(DiskError),
-    /// The data directory belongs to another server.
+    /// The data directory belongs to another server, or is mounted wrongly.
     #[error("{0}")]
     WrongData(DiskError),
     /// The data directory belongs to another cluster than the operator means.
@@ -143,7 +143,9 @@ impl From<DiskError> for StartError {
     fn from(error: DiskError) -> Self {
         match error {
             DiskError::InUse { .. } => Self::DataInUse(error),
-            DiskError::OtherCluster { .. } | DiskError::OtherNode { .. } => Self::WrongData(error),
+            DiskError::OtherCluster { .. }
+            | DiskError::OtherNode { .. }
+            | DiskError::SeparateVolumes(_) => Self::WrongData(error),
             DiskError::NotFormatted { .. }
             | DiskError::AlreadyFormatted { .. }
             | DiskError::SuperblockMissing { .. }

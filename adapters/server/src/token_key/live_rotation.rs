@@ -176,13 +176,11 @@ impl KeyRotation {
             self.all_sign_since = Some(self.sender.count_older_grants_sessions(None).await?.now);
         }
         if let Some(since) = self.all_sign_since {
-            let older = self
-                .sender
-                .count_older_grants_sessions(Some(since))
-                .await?
-                .older;
-            self.keyring
-                .send_modify(|keyring| keyring.old_token_count = Some(older));
+            let found = self.sender.count_older_grants_sessions(Some(since)).await?;
+            self.keyring.send_modify(|keyring| {
+                keyring.old_token_count = Some(found.older);
+                keyring.old_token_locks = found.examples.into();
+            });
         }
         Ok(())
     }

@@ -23,6 +23,21 @@ impl Rights {
         ends.filter(|until| *until > now).min()
     }
 
+    /// The users who have API keys, but none that works. `is_accepted` tells whether a key belongs to a
+    /// token key that the servers still have.
+    pub fn users_without_working_key(
+        &self,
+        now: ClusterTime,
+        is_accepted: impl Fn(&ApiKeyRecord) -> bool,
+    ) -> Vec<&str> {
+        let mut has_working_key = BTreeMap::<&str, bool>::new();
+        for key in &self.keys {
+            *has_working_key.entry(&key.user).or_default() |= key.until > now && is_accepted(key);
+        }
+        has_working_key.retain(|_, works| !*works);
+        has_working_key.into_keys().collect()
+    }
+
     /// The API keys that are valid and in use. It omits keys whose user has a newer one that lasts
     /// longer, since clients are to use that.
     pub fn keys_in_use(&self, now: ClusterTime) -> Vec<&ApiKeyRecord> {

@@ -9,7 +9,7 @@ use alloc::string::String;
 pub(crate) fn grant_command_hint(user: &str, right: &str, zone: &str) -> String {
     let user = shell_quote(&rule_user_pattern(user));
     let right = match right {
-        "admin" => right.into(),
+        "admin" | "backup" => right.into(),
         _ => shell_quote(right),
     };
     let of_zone = match zone {

@@ -83,6 +83,7 @@ fn a_rule_allows_what_its_verb_says_and_no_more() {
         (Verb::Lock, vec![Verb::Read, Verb::Lock]),
         (Verb::Force, vec![Verb::Read, Verb::Force]),
         (Verb::Admin, Verb::ALL.to_vec()),
+        (Verb::Backup, vec![Verb::Backup]),
     ];
     for (verb, allowed) in allowed {
         let rights = with_rules(&[rule("ci", verb, under("deploy/"), Some(1))]);

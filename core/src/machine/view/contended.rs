@@ -23,6 +23,9 @@ pub struct ContendedLock {
     pub holder: Bytes,
     /// The number of waiting claims.
     pub waiting: u64,
+    /// When the first holder got the lock, if it has neither a ttl nor a session, and so keeps the lock
+    /// after its death.
+    pub static_since: Option<ClusterTime>,
 }
 
 impl Machine {
@@ -63,6 +66,8 @@ impl Machine {
         let lock = self.locks.at(queue.lock);
         let grants = || self.grants.holders(lock).map(|(grant, _)| grant);
         let holder = grants().find(|grant| !grant.is_lost() && self.is_grant_alive(grant));
+        let is_static = |grant: &&_| self.grant_end_time(grant).is_none();
+        let static_holder = holder.filter(is_static).filter(|it| it.session().is_none());
         let is_delayed = |grant: &&_| self.lock_delay_left(grant, self.stamp).is_some();
         let holder = holder.or_else(|| grants().find(is_delayed));
         let name = holder.map_or(&[][..], |grant| self.holder_name(grant));
@@ -71,6 +76,7 @@ impl Machine {
             key: Key::copied(&lock.key),
             holder: Bytes::copy_from_slice(name),
             waiting,
+            static_since: static_holder.map(|grant| grant.since),
         }
     }
 }

@@ -3,7 +3,11 @@
 use crate::base::ids::Slot;
 use crate::base::time::ClusterTime;
 use crate::machine::{LogPosition, Machine};
+use crate::protocol::key::Key;
+use alloc::vec::Vec;
 
+/// How many of the locks are named.
+const EXAMPLES_MAX: usize = 5;
 /// The slots of each table that one slice visits.
 const SLICE_SLOTS: usize = if cfg!(test) { 1 } else { 8 << 10 };
 
@@ -15,22 +19,29 @@ pub struct OldTokenCount {
     /// The first slot that was not visited. A record keeps its slot.
     next: usize,
     count: usize,
+    examples: Vec<Key>,
 }
 
 impl OldTokenCount {
     /// Begins to count.
     pub const fn new(than: (Slot, ClusterTime)) -> Self {
-        let (next, count) = (0, 0);
         Self {
             cutoff: than,
-            next,
-            count,
+            next: 0,
+            count: 0,
+            examples: Vec::new(),
         }
+    }
+
+    /// The locks of the first grants that were counted.
+    pub fn into_examples(self) -> Vec<Key> {
+        self.examples
     }
 
     /// Does one slice. After the last one it returns the count.
     pub fn resume(&mut self, machine: &Machine) -> Option<usize> {
-        let ((slot, stamp), slots) = (self.cutoff, self.next..self.next + SLICE_SLOTS);
+        let (slot, stamp) = self.cutoff;
+        let slots = self.next..self.next + SLICE_SLOTS;
         self.next = slots.end;
         let first_newer = machine.session_id_for_position(LogPosition::first_after(slot));
         let sessions = machine.sessions.iter_slot_range(slots.clone());
@@ -38,7 +49,14 @@ impl OldTokenCount {
             sessions.filter(|(at, it)| it.id < first_newer && machine.is_session_alive(*at));
         let grants = machine.grants.iter_slot_range(slots);
         let grants = grants.filter(|(_, it)| it.since <= stamp && machine.is_grant_alive(it));
-        self.count += sessions.count() + grants.count();
+        self.count += sessions.count();
+        for (_, grant) in grants {
+            self.count += 1;
+            if self.examples.len() < EXAMPLES_MAX {
+                let first = machine.visible_grant_lock_keys(grant).next();
+                self.examples.extend(first.map(Key::copied));
+            }
+        }
         let end = machine
             .sessions
             .slot_count()

@@ -1,6 +1,6 @@
 //! Finds the user that a client is, for the checks of rights and for the answer to `whoami`.
 
-use crate::config::{Identity, Locks, Principal, Right, Unauthenticated, User, UserQuota, Verb};
+use crate::config::{Identity, Principal, Right, Unauthenticated, User, Verb};
 use crate::node::Node;
 use crate::node::output::{Failure, Reply};
 use alloc::vec::Vec;
@@ -28,16 +28,7 @@ impl Node {
             Ok(user) => user,
             Err(reason) => return Reply::Failed(Failure::Unauthenticated(reason)),
         };
-        let all = |verb| {
-            let (locks, zone) = (Locks::All, None);
-            let quota = UserQuota::NONE;
-            Vec::from([Right {
-                verb,
-                locks,
-                zone,
-                quota,
-            }])
-        };
+        let all = |verb| Vec::from([Right::unrestricted(verb)]);
         let name = identity.effective_name(user.name());
         let user_rights = match (identity.principal, user) {
             (Principal::Server, _) => all(Verb::Read),

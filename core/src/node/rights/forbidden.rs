@@ -70,6 +70,9 @@ impl fmt::Display for Forbidden {
             DeniedTarget::Cluster if *verb == Verb::Admin => {
                 ("is not an admin".into(), "admin".into(), "default")
             }
+            DeniedTarget::Cluster if *verb == Verb::Backup => {
+                ("may not save backups".into(), "backup".into(), "default")
+            }
             DeniedTarget::Cluster => {
                 let problem = format!("may not {name} what all zones share");
                 (problem, format!("{name} *"), "*")

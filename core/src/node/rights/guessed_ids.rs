@@ -37,7 +37,7 @@ impl Node {
         let is_numbered = |found: &ClaimRef| match verb {
             Verb::Read => false, // the answer itself omits hidden locks
             Verb::Lock => matches!(found, ClaimRef::Ticket(_)),
-            Verb::Force | Verb::Admin => true,
+            Verb::Force | Verb::Admin | Verb::Backup => true,
         };
         let mut numbered = found.into_iter().filter(is_numbered);
         let found = numbered.find(|found| self.machine.can_claim_appear_later(zone, *found))?;

@@ -89,7 +89,7 @@ fn world() -> World {
     configure(&mut world, Change::Zone { name, quota });
     for verb in Verb::ALL {
         let granted_right = match verb {
-            Verb::Admin => Right::ADMIN,
+            Verb::Admin | Verb::Backup => Right::unrestricted(verb),
             Verb::Read | Verb::Lock | Verb::Force => right(verb, "deploy/*", Some(0)),
         };
         add_user(&mut world, verb.name(), granted_right);
@@ -297,6 +297,7 @@ pub(super) fn samples(lock: &str) -> Vec<ClientRequest> {
 /// lock.
 fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
     const ANY: &[Verb] = &Verb::ALL;
+    const READ: &[Verb] = &[Verb::Read, Verb::Lock, Verb::Force, Verb::Admin];
     const LOCK: &[Verb] = &[Verb::Lock, Verb::Admin];
     const FORCE: &[Verb] = &[Verb::Force, Verb::Admin];
     const ADMIN: &[Verb] = &[Verb::Admin];
@@ -333,14 +334,14 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
         ClientRequest::Kill(_) => (FORCE, false),
         ClientRequest::Admin(_) | ClientRequest::Elsewhere { .. } => (ADMIN, false),
         ClientRequest::Explain { ask: request, .. } => allowing_verbs(request),
-        ClientRequest::Watch(watch) => (ANY, matches!(watch.what, WatchTarget::Locks(_))),
+        ClientRequest::Watch(watch) => (READ, matches!(watch.what, WatchTarget::Locks(_))),
         ClientRequest::Read(query) | ClientRequest::Stale(query) => match query {
-            Query::Config | Query::Snapshot | Query::PausedZones | Query::Explain(_) => {
-                (ADMIN, false)
-            }
+            Query::Config | Query::PausedZones | Query::Explain(_) => (ADMIN, false),
+            Query::Snapshot => (&[Verb::Backup, Verb::Admin], false),
+            Query::SessionContents { .. } => (ANY, false),
             Query::OwnedGrant { .. } => (LOCK, true),
             Query::Inspect { .. } | Query::Verify(_) | Query::Events(_) | Query::History(_) => {
-                (ANY, true)
+                (READ, true)
             }
             Query::List(_)
             | Query::Search(_)
@@ -349,8 +350,7 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
             | Query::Queues(_)
             | Query::Position { .. }
             | Query::Sessions(_)
-            | Query::SessionContents { .. }
-            | Query::Waiting(_) => (ANY, false),
+            | Query::Waiting(_) => (READ, false),
         },
     }
 }

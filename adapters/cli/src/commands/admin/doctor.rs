@@ -16,6 +16,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use std::path::PathBuf;
 
+mod alerts;
 mod checks;
 mod collect_state;
 mod other_groups;
@@ -50,6 +51,9 @@ struct Check {
     /// What to do. Empty if there is no problem.
     #[serde(rename = "do")]
     act: String,
+    /// The rule for Prometheus that reports the same problem.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    alert: Option<&'static str>,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize)]
@@ -71,6 +75,7 @@ impl Check {
             what: summary.into(),
             why: String::new(),
             act: String::new(),
+            alert: None,
         }
     }
 
@@ -105,9 +110,9 @@ impl Check {
     }
 }
 
-/// The warning for a disk whose syncs take longer than [`SYNC_MS_MAX`].
-fn slow_disk_warning(group: &'static str, summary: String) -> Check {
-    Check::warning(group, summary)
+/// Completes the warning for a disk whose syncs take longer than [`SYNC_MS_MAX`].
+fn explain_slow_disk(warning: Check) -> Check {
+    warning
         .with_cause("every change waits for the disks of a majority")
         .with_fix("check which other programs write to that disk (iostat -x 1); a local SSD takes less than 10 ms")
 }

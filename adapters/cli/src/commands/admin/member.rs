@@ -109,6 +109,16 @@ async fn recommend_token_key_rotation(gone: u64, service: &ServiceArgs) {
     }
 }
 
+/// The HTTP addresses of the members that run and can admit a server. If they don't tell, all known
+/// addresses.
+async fn join_addresses(service: &ServiceArgs) -> Result<Vec<String>, Exit> {
+    let known = http::discover_addresses(service).await?;
+    let state = ClusterState::fetch(&known).await.unwrap_or_default();
+    let running = state.servers.into_iter().filter(|it| it.status.is_some());
+    let running = Vec::from_iter(running.map(|it| it.http));
+    Ok(if running.is_empty() { known } else { running })
+}
+
 /// Prints invitations. With TLS one is all that a new machine needs, so this prints the command that
 /// joins it.
 async fn issue_invitations(
@@ -117,8 +127,8 @@ async fn issue_invitations(
     service: &ServiceArgs,
 ) -> Result<(), Exit> {
     warn_of_unitless_ttl(&form);
-    let addresses = http::discover_addresses(service).await?;
-    let at = [addresses.first().map_or("HOST:7600", String::as_str)];
+    let addresses = join_addresses(service).await?;
+    let at = Vec::from_iter(addresses.iter().map(String::as_str));
     let mut has_tls = true;
     for _ in 0..count {
         let invited =

@@ -1,7 +1,8 @@
 //! `tenure snapshot`: saves a backup of the cluster, and checks one.
 
-use crate::args::{ServiceOutputArgs, parse_duration, path_parser};
+use crate::args::{ServiceArgs, ServiceOutputArgs, parse_duration, path_parser};
 use crate::connect::http;
+use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{OutputFormat, print_line, print_lines};
 use crate::output::text::join_with;
@@ -12,7 +13,12 @@ use std::fs::File;
 use std::io::{self, IsTerminal as _, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tenure_server::backup::{Backup, OfflineBackupError, is_non_backup_file, save_from_data_dir};
+use tenure_core::wal::backup_header::BackupHeader;
+use tenure_server::backup::{
+    Backup, BackupError, OfflineBackupError, is_non_backup_file, save_from_data_dir,
+};
+
+mod unfinished_file;
 
 /// How many zones a message names.
 const ZONES_SHOWN_MAX: usize = 10;
@@ -81,15 +87,17 @@ pub(crate) struct SetAgeArgs {
 pub(crate) async fn run(command: &SnapshotCommand) -> Result<(), Exit> {
     match command {
         SnapshotCommand::Save(args) if args.file == Path::new("-") => {
-            let backup = save_to_stdout(args).await?;
-            let report = describe_backup(&backup, args.view.output);
+            let saved = save_to_stdout(args).await?;
+            confirm_backup(args).await;
+            let report = saved.describe(args.view.output);
             report.iter().for_each(|text| eprintln!("{text}"));
             Ok(())
         }
         SnapshotCommand::Save(args) => {
-            let backup =
-                write_backup_file(&args.file, async |to| download_backup(args, to).await).await?;
-            print_lines(describe_backup(&backup, args.view.output))
+            let download = async |to: &mut File| download_backup(args, to).await;
+            let saved = write_backup_file(&args.file, download, SavedBackup::check).await?;
+            confirm_backup(args).await;
+            print_lines(saved.describe(args.view.output))
         }
         SnapshotCommand::Status(args) => {
             let backup = Backup::read(&args.file).map_err(Exit::refused)?;
@@ -97,11 +105,63 @@ pub(crate) async fn run(command: &SnapshotCommand) -> Result<(), Exit> {
         }
         SnapshotCommand::SetAge(SetAgeArgs { file, age }) => {
             let old = Backup::read(file).map_err(Exit::refused)?;
-            let backup =
-                write_backup_file(file, async |to| Ok(old.copy_backdated(*age, to))).await?;
+            let copy = async |to: &mut File| Ok(old.copy_backdated(*age, to));
+            let backup = write_backup_file(file, copy, Backup::read_from_file).await?;
             print_line(format!("taken {}", backup.created_at()))
         }
     }
+}
+
+/// A backup that is worth keeping.
+enum SavedBackup {
+    Checked(Box<Backup>),
+    /// Its checksums are right, but only a newer program can read its state.
+    NewerFormat(BackupHeader),
+}
+
+impl SavedBackup {
+    fn check(file: &File, name: &Path) -> Result<Self, BackupError> {
+        let error = match Backup::read_from_file(file, name) {
+            Ok(backup) => return Ok(Self::Checked(Box::new(backup))),
+            Err(error) => error,
+        };
+        let Some(header) = error.intact_header() else {
+            return Err(error);
+        };
+        print_warning(Some(format!("only the checksums were checked. {error}")));
+        Ok(Self::NewerFormat(*header))
+    }
+
+    fn describe(&self, output: OutputFormat) -> Vec<String> {
+        let header = match self {
+            Self::Checked(backup) => return describe_backup(backup, output),
+            Self::NewerFormat(header) => header,
+        };
+        let cluster = header.cluster.to_string();
+        let index = header.id.slot.get();
+        vec![match output {
+            OutputFormat::Json => json!({ "cluster": cluster, "index": index }).to_string(),
+            OutputFormat::Table => format!("cluster {cluster}   index {index}"),
+        }]
+    }
+}
+
+/// Tells the cluster that its backup is stored.
+async fn confirm_backup(args: &SaveArgs) {
+    if args.data.is_none() {
+        print_warning(send_confirmation(&args.view.service).await);
+    }
+}
+
+/// Returns a warning if the request fails. Servers of earlier versions do not know it.
+async fn send_confirmation(service: &ServiceArgs) -> Option<String> {
+    let failure = http::post(service, "/v1/snapshot:confirm", &[])
+        .await
+        .err()?;
+    (failure.code != Code::Usage).then(|| {
+        let cause = terminal_safe_text(&failure.message);
+        format!("the backup is saved, but the cluster was not told, and may report an old backup: {cause}")
+    })
 }
 
 /// Writes a backup into the empty file `to`. The inner error is that of the file.
@@ -126,10 +186,11 @@ async fn download_backup(args: &SaveArgs, to: &mut File) -> Result<io::Result<()
 
 /// Makes `file` the backup that `write` writes. It gets its name when it is checked and durable, so a
 /// failure leaves the last backup whole.
-async fn write_backup_file(
+async fn write_backup_file<T>(
     file: &Path,
     write: impl AsyncFnOnce(&mut File) -> Result<io::Result<()>, Exit>,
-) -> Result<Backup, Exit> {
+    check: impl FnOnce(&File, &Path) -> Result<T, BackupError>,
+) -> Result<T, Exit> {
     let failed = Exit::with_subject(Code::System, file.display());
     // A rename would replace a device such as /dev/null, a pipe, or a link such as /dev/stdout.
     let old = file.symlink_metadata().ok();
@@ -143,10 +204,10 @@ async fn write_backup_file(
     }
     let folder = file.parent().filter(|folder| *folder != Path::new(""));
     let folder = folder.unwrap_or(Path::new("."));
-    let mut unfinished = tempfile::NamedTempFile::new_in(folder).map_err(&failed)?;
+    let mut unfinished = unfinished_file::create_in(folder).map_err(&failed)?;
     write(unfinished.as_file_mut()).await?.map_err(&failed)?;
     unfinished.as_file().sync_all().map_err(&failed)?;
-    let backup = Backup::read_from_file(unfinished.as_file(), file).map_err(Exit::refused)?;
+    let backup = check(unfinished.as_file(), file).map_err(Exit::refused)?;
     unfinished
         .persist(file)
         .map_err(|failure| failed(failure.error))?;
@@ -156,7 +217,7 @@ async fn write_backup_file(
 
 /// Writes a backup to standard output once it is checked. Until then it is in memory, since a
 /// container may have no folder to write to.
-async fn save_to_stdout(args: &SaveArgs) -> Result<Backup, Exit> {
+async fn save_to_stdout(args: &SaveArgs) -> Result<SavedBackup, Exit> {
     let mut out = io::stdout();
     if out.is_terminal() {
         let message = "standard output is a terminal: redirect it to a file, and leave out -t of `kubectl exec`";
@@ -165,7 +226,7 @@ async fn save_to_stdout(args: &SaveArgs) -> Result<Backup, Exit> {
     let memory = memfd_create("backup", MemfdFlags::CLOEXEC).map_err(io::Error::from)?;
     let mut memory = File::from(memory);
     download_backup(args, &mut memory).await??;
-    let backup = Backup::read_from_file(&memory, &args.file).map_err(Exit::refused)?;
+    let backup = SavedBackup::check(&memory, &args.file).map_err(Exit::refused)?;
     memory.rewind()?;
     let written = io::copy(&mut memory, &mut out).and_then(|_| out.flush());
     written.map_err(Exit::with_subject(Code::System, "standard output"))?;

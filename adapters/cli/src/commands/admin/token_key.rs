@@ -45,7 +45,7 @@ pub(crate) struct TokenKeyArgs {
     /// Remove the old key. No lock or session may need it, and each user needs a new API key.
     #[arg(long, group = "step")]
     drop: bool,
-    /// Skip the checks before a step. Clients may lose their locks, and need new API keys.
+    /// Do the step although servers are not ready, or locks need the old key. Clients may lose their locks.
     #[arg(long, requires = "step")]
     lose_locks: bool,
     #[command(flatten)]
@@ -60,8 +60,8 @@ pub(crate) async fn run(words: &TokenKeyArgs) -> Result<(), Exit> {
         _ => return create_token_key_file(&words.file),
     };
     let next = step.check_is_next(&words.file).map_err(Exit::config)?;
-    if let Some(name) = next.as_ref().filter(|_| !words.lose_locks) {
-        check_ready_for_rotation(step, name, &words.service).await?;
+    if let Some(name) = &next {
+        check_ready_for_rotation(step, name, words).await?;
     }
     step.apply(&words.file).map_err(Exit::config)?;
     print::print_line(suggested_commands::complete_commands_in_message(
@@ -104,46 +104,81 @@ const fn rotation_step_message(step: RotationStep, has_changed: bool) -> &'stati
     }
 }
 
-/// Checks that no client would lose a lock by this step. `name` is the ID of the keys in the file.
+/// Checks that no client would lose a lock or its access by this step, and names all obstacles. `name`
+/// is the ID of the keys in the file.
 async fn check_ready_for_rotation(
     step: RotationStep,
     name: &str,
-    service: &ServiceArgs,
+    args: &TokenKeyArgs,
 ) -> Result<(), Exit> {
-    let refused = |reason: String| {
-        let risk = "--lose-locks skips this check, and clients may lose their locks";
-        Exit::refused(format!("the key was not changed: {reason}. {risk}"))
-    };
-    let unasked = |exit: Exit| refused(format!("the servers can't be reached ({})", exit.message));
+    let mut obstacles = Vec::new();
+    if !args.lose_locks {
+        let risks = risks_to_locks(step, name, &args.service).await;
+        let risks = risks.unwrap_or_else(|exit| {
+            vec![format!("the servers can't be reached ({})", exit.message)]
+        });
+        if !risks.is_empty() {
+            let risks = risks.join("; ");
+            obstacles.push(format!(
+                "{risks}. --lose-locks skips this check, and clients may lose their locks"
+            ));
+        }
+    }
+    if step == RotationStep::Drop {
+        match http::get(&args.service, "/v1/users").await {
+            Ok(users) => obstacles.extend(locked_out_users_message(&users)),
+            Err(exit) if args.lose_locks => eprintln!(
+                "tenure: warning: the users can't be checked ({}). `tenure doctor` names those who need a new API key",
+                terminal_safe_text(&exit.message)
+            ),
+            Err(exit) if obstacles.is_empty() => {
+                obstacles.push(format!("the users can't be checked ({})", exit.message));
+            }
+            Err(_) => {}
+        }
+    }
+    match obstacles.is_empty() {
+        true => Ok(()),
+        false => Err(Exit::refused(format!(
+            "the key was not changed: {}",
+            obstacles.join(". Also, ")
+        ))),
+    }
+}
+
+/// For each group that is not ready for this step, the reason.
+async fn risks_to_locks(
+    step: RotationStep,
+    name: &str,
+    service: &ServiceArgs,
+) -> Result<Vec<String>, Exit> {
     let fetching = async { ClusterState::fetch(&http::discover_addresses(service).await?).await };
     let servers = match fetching.await {
-        Ok(servers) => servers,
         // A further key does no harm, and the next step asks again.
-        Err(_) if step == RotationStep::Add => return Ok(()),
-        Err(exit) => return Err(unasked(exit)),
+        Err(_) if step == RotationStep::Add => return Ok(Vec::new()),
+        fetched => fetched?,
     };
-    if let Some(reason) = cluster_rotation_blocker(step, name, &servers) {
-        return Err(refused(reason));
-    }
-    for (group, addresses) in other_groups(service).await.map_err(unasked)? {
+    let mut risks = Vec::from_iter(cluster_rotation_blocker(step, name, &servers));
+    let groups = match other_groups(service).await {
+        Err(_) if !risks.is_empty() => return Ok(risks),
+        listed => listed?,
+    };
+    for (group, addresses) in groups {
         let reason = match ClusterState::fetch(&addresses).await {
             Ok(servers) => cluster_rotation_blocker(step, name, &servers),
             Err(_) if step == RotationStep::Add => None,
             Err(exit) => Some(format!("its servers can't be reached ({})", exit.message)),
         };
-        if let Some(reason) = reason {
-            return Err(refused(format!("in group {group}, {reason}")));
-        }
+        risks.extend(reason.map(|reason| format!("in group {group}, {reason}")));
     }
-    if step == RotationStep::Drop {
-        let users = http::get(service, "/v1/users").await.map_err(unasked)?;
-        let users = users_with_old_api_keys(&users);
-        if !users.is_empty() {
-            let reason = format!("these users need new API keys: {}", users.join(", "));
-            return Err(refused(reason));
-        }
-    }
-    Ok(())
+    Ok(risks)
+}
+
+fn locked_out_users_message(users: &Value) -> Option<String> {
+    let names = users_with_old_api_keys(users).join(", ");
+    (!names.is_empty()).then(|| {
+        format!("these users need new API keys: {names}. Run `tenure user key USER`, or remove a user who is not needed")
+    })
 }
 
 /// The other started groups, which share the token key, with the HTTP addresses of their servers.
@@ -202,9 +237,15 @@ fn rotation_blocker(
     match status.older_tokens {
         _ if step != RotationStep::Drop => None,
         Some(0) => None,
-        Some(count) => Some(format!(
-            "server {id} has locks and sessions from before the new key: {count}"
-        )),
+        Some(count) => {
+            let examples = match status.older_locks.join(", ").as_str() {
+                "" => String::new(),
+                names => format!(", such as {names}"),
+            };
+            Some(format!(
+                "server {id} has locks and sessions from before the new key: {count}{examples}"
+            ))
+        }
         None => Some(format!(
             "server {id} does not know yet that all servers sign with the new key: try again in 20 seconds"
         )),

@@ -17,6 +17,7 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use tenure_core::config::Verb;
 use tenure_server::console::shell_quote;
 
 pub(crate) use explain_rights::explain;
@@ -32,6 +33,7 @@ Permissions:
   read LOCKS    see these locks
   lock LOCKS    also take them
   force LOCKS   see them, and take them from their holders
+  backup        save backups, and nothing else
   admin         everything, in all zones
 LOCKS is a name, or a prefix followed by `*`. A permission applies in the zone of --zone; '*' means all zones.
 
@@ -173,10 +175,10 @@ fn user_url_path(name: &str) -> String {
     format!("/v1/users/{}", percent_encode(name))
 }
 
-/// The fields for a right and its zone. The right of an admin applies to all zones.
+/// The fields for a right and its zone. Some rights apply to all zones.
 fn right_form_fields<'a>(right: &'a str, service: &'a ServiceArgs) -> Vec<(&'static str, &'a str)> {
-    let is_admin = right.trim().eq_ignore_ascii_case("admin");
-    let zone = (!is_admin).then_some(("zone", service.zone()));
+    let is_cluster_wide = Verb::named(right).is_some_and(Verb::is_cluster_wide);
+    let zone = (!is_cluster_wide).then_some(("zone", service.zone()));
     [("right", right)].into_iter().chain(zone).collect()
 }
 

@@ -51,7 +51,7 @@ fn a_short_cron_job_runs_once_a_turn_and_is_recorded_as_released() {
 
 #[test]
 fn one_candidate_leads_and_the_next_follows_it() {
-    let [setup, candidate, unit, observer, look] = blocks("leader-election.md");
+    let [setup, candidate, observer, look] = blocks("leader-election.md");
     let site = Site::new(&setup);
     site.install("scheduler.sh", WAITS);
     let candidate = format!("ADDRESS=$WHO:8080\n{candidate}");
@@ -71,18 +71,39 @@ fn one_candidate_leads_and_the_next_follows_it() {
     site.wait_until_started(3);
     site.end("a", 0);
     first.expect_exit(0);
+}
 
-    let [variables, command] = ["Environment", "ExecStart"].map(|it| unit_setting(&unit, it));
-    let service = format!("export {variables}; exec {command}");
-    let active = site.start("c", &service);
-    site.wait_until_started(4);
-    let standby = site.start("d", &service);
+#[test]
+fn the_units_hand_their_work_to_another_machine_when_they_stop() {
+    let [setup, leader, worker, look] = blocks("systemd.md");
+    let site = Site::new(&setup);
+    let start = |user, who, unit: &str| {
+        let variables = unit_setting(unit, "Environment");
+        let command = unit_setting(unit, "ExecStart");
+        site.start_as(user, who, &format!("export {variables}; exec {command}"))
+    };
+    site.install("scheduler.sh", WAITS);
+    site.install("send-mail.sh", WAITS);
+    let active = start(0, "a", &leader);
+    site.wait_until_started(1);
+    let standby = start(0, "b", &leader);
     site.wait_for_waiters("leader/scheduler", 1);
     standby.reload();
     active.signal(Signal::TERM);
-    observer.wait_for_line("d:8080");
-    site.wait_until_started(5);
-    assert_eq!(site.started(), ["a", "b", "a", "c", "d"]);
+    site.wait_until_started(2);
+
+    site.run_as_operator("tenure push mails --data welcome --attempts 1");
+    let first = start(1, "c", &worker);
+    site.wait_until_started(3);
+    first.signal(Signal::TERM);
+    let _second = start(1, "d", &worker);
+    site.wait_until_started(4);
+    assert_eq!(site.started(), ["a", "b", "c", "d"]);
+    let shown = site.run_as_operator(&look);
+    assert!(
+        shown.contains("scheduler.sh") && shown.contains("send-mail.sh"),
+        "{shown}"
+    );
 }
 
 #[test]

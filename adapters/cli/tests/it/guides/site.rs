@@ -21,7 +21,8 @@ code=$(cat "end-$WHO"); rm "end-$WHO"; exit "$code""#;
 pub(super) const SHORT: &str = r#"echo "$WHO" >>started"#;
 
 /// The files in which the guides keep an API key.
-const KEY_FILES: [&str; 3] = [
+const KEY_FILES: [&str; 4] = [
+    "@/etc/mailer/tenure.key",
     "@/etc/tenure/cron.key",
     "@/etc/tenure/reboot.key",
     "@/etc/scheduler/tenure.key",

@@ -255,7 +255,7 @@ fields! {
     user: String = PLAIN, Text(PRINCIPAL_BYTES_MAX), "ci",
         "The name of a user. For rights, also a prefix and `*`, or a service and all of its users: `dfs+*`.";
     right: String = PLAIN, Text(NAME_BYTES_MAX), "lock deploy/*",
-        "A right: `read`, `lock` or `force` with the locks, where `*` at the end stands for the rest of a name, and `{_queue=\"deploys\", *}` for all locks with these pairs; or `admin`, for everything.";
+        "A right: `read`, `lock` or `force` with the locks, where `*` at the end stands for the rest of a name, and `{_queue=\"deploys\", *}` for all locks with these pairs; `backup`, for saving backups; or `admin`, for everything.";
     max_locks: Option<NonZeroU32> = Parsed(parsers::parse_number_or_none, "expected a number from 1, or none"), NumberOrNone, "100",
         "The most locks that the user can hold and wait for, in each zone. Only for a right to `lock`.";
     only: bool = FLAG, Flag, "true", "Invalidate the user's other API keys.";

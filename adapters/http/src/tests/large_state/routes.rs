@@ -111,6 +111,7 @@ const CALLS: &[(Cost, &str)] = &[
     (Point, "GET /v1/cluster"),
     (Point, "GET /v1/servers"),
     (Point, "GET /v1/server"),
+    (Point, "POST /v1/snapshot:confirm"),
     (Point, "POST /v1/cluster:transfer-leader"),
     (Point, "GET /.well-known/jwks.json"),
     (Point, "GET /healthz"),

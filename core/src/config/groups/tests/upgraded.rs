@@ -3,6 +3,7 @@
 use super::moves::{FOUNDERS, OSLO, begin_pause, commit, hex, paused, plan, step};
 use super::*;
 use crate::base::ids::SnapshotId;
+use crate::config::{Right, Rule, Verb};
 
 fn upgraded() -> (SharedConfig, SharedConfig) {
     let (mut home, mut perth) = started();
@@ -42,6 +43,22 @@ fn nothing_that_an_old_group_cannot_read_is_logged_before_the_upgrade() {
     assert_eq!(home.encode()[0], 6);
     change_group(&mut home, GroupChange::Upgrade).unwrap();
     assert_eq!(home.encode()[0], 7);
+}
+
+#[test]
+fn the_permission_backup_waits_until_all_groups_can_read_it() {
+    let allow = Change::Allow(Rule {
+        user: "nightly".into(),
+        right: Right::unrestricted(Verb::Backup),
+    });
+    assert_eq!(
+        try_change(&mut started().0, &allow),
+        Err(ChangeConflict::OldGroups)
+    );
+    let (mut home, mut perth) = upgraded();
+    try_change(&mut home, &allow).unwrap();
+    copy(&mut perth, &home, 100);
+    assert!(perth.rights().expects_backups());
 }
 
 #[test]

@@ -145,3 +145,28 @@ fn too_little_company_ends_nothing_that_was_begun() {
         "operators ask"
     );
 }
+
+/// The status and the metrics ask this question to check a user's permission.
+#[test]
+fn no_state_refuses_the_local_copy_of_the_configuration() {
+    let version = genesis().version();
+    let request = ClientRequest::Stale(crate::node::input::Query::Config);
+    for state in [
+        NotReady::Draining,
+        NotReady::Drained {
+            node: NodeId::new(1),
+        },
+        NotReady::OnlyVotes,
+        NotReady::Behind { newer: version },
+        NotReady::Forked { other: version },
+        NotReady::Alone {
+            members: 1,
+            wanted: 2,
+        },
+        NotReady::OtherGroup,
+        NotReady::NewZone,
+        NotReady::ZoneMoving,
+    ] {
+        assert!(!state.refuses(&request), "{state:?}");
+    }
+}

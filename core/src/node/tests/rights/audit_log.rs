@@ -52,7 +52,7 @@ fn the_audit_log_hears_of_refusals_and_of_what_the_token_key_and_admins_do() {
         allowed("admin", Verb::Admin, None)
     );
     let backup = audit_events(key_of("admin"), ClientRequest::Read(Query::Snapshot));
-    assert_eq!(backup, allowed("admin", Verb::Admin, None));
+    assert_eq!(backup, allowed("admin", Verb::Backup, None));
     // Each refusal is reported. The log itself limits the number of lines.
     for _ in 0..3 {
         let refused = audit_events(key_of("read"), force());

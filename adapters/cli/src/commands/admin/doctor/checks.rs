@@ -1,13 +1,15 @@
 //! Finds the problems of a cluster in the state that its servers reported.
 
 use super::collect_state::{ReportedConfig, ReportedLock, ReportedUser};
-use super::{Check, Severity};
+use super::{Check, Severity, alerts};
 use crate::connect::cluster_status::{ClusterState, ReportedStatus};
+use crate::output::duration::format_duration;
 use crate::output::text::join_with;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 mod api_keys;
+mod backups;
 mod clocks;
 mod config;
 mod disks;
@@ -46,6 +48,7 @@ pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
         clocks::run_checks,
         disks::run_checks,
         history::run_checks,
+        backups::run_checks,
     ];
     parts.iter().flat_map(|check| check(found)).collect()
 }
@@ -70,6 +73,13 @@ fn format_server_groups<T: Ord>(
     let all = groups.iter();
     let all = all.map(|(value, ids)| format!("{}: server {}", name(value), ids.join(", ")));
     join_with(all, "; ")
+}
+
+fn format_days(millis: u64) -> String {
+    match millis / 86_400_000 {
+        0 | 1 => format_duration(millis),
+        days => format!("{days} days"),
+    }
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Collects the state of a running cluster.
 
 use super::checks::{ClusterFindings, QUORUM_ONLY, run_checks};
-use super::{Check, other_groups};
+use super::{Check, alerts, other_groups};
 use crate::args::ServiceArgs;
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::credentials;
@@ -17,7 +17,7 @@ use tenure_client::settings::{DEFAULT_ENDPOINTS, Origin};
 use tenure_core::base::ids::ClusterId;
 use tenure_core::base::value_parsers::Address;
 use tenure_rt::clock;
-use tenure_rt::net::resolve_all;
+use tenure_rt::net::{is_same_address, resolve_all};
 use tenure_server::client::fetch_text;
 
 /// How long a query for the configuration or the locks may take.
@@ -95,7 +95,14 @@ pub(super) struct ReportedHolder {
 #[serde(default)]
 pub(super) struct ReportedUser {
     pub(super) user: String,
+    pub(super) rights: Vec<ReportedRight>,
     pub(super) api_keys: Vec<ReportedApiKey>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct ReportedRight {
+    pub(super) verb: String,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -103,6 +110,7 @@ pub(super) struct ReportedUser {
 pub(super) struct ReportedApiKey {
     pub(super) remaining_ms: u64,
     pub(super) ends_soon: bool,
+    pub(super) revoked: bool,
 }
 
 pub(super) async fn check_cluster(service: &ServiceArgs) -> Vec<Check> {
@@ -195,8 +203,7 @@ async fn check_unauthenticated_servers(servers: &ClusterState) -> Vec<Check> {
         }
     }
     let check = |id: u64| {
-        Check::error(
-            GROUP,
+        alerts::KEYS_NOT_REQUIRED.error(
             format!("server {id} serves clients without an API key"),
         )
         .with_cause(
@@ -322,14 +329,7 @@ async fn find_changed_peer_addresses(
     for member in &config.members {
         let status = servers.up_servers().find(|(id, _)| *id == member.id);
         let own = status.map_or("", |(_, status)| &status.peer);
-        if own.is_empty() || own == member.peer {
-            continue;
-        }
-        let (there, here) = (
-            resolve_host_name(&member.peer).await,
-            resolve_host_name(own).await,
-        );
-        if !there.iter().any(|address| here.contains(address)) {
+        if !own.is_empty() && !is_same_address(&member.peer, own).await {
             moved.push((member.id, member.peer.clone(), own.to_owned()));
         }
     }

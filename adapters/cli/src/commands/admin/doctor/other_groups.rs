@@ -1,6 +1,6 @@
 //! Checks that the other groups serve their zones. A cluster without groups gets no line.
 
-use super::Check;
+use super::{Check, alerts};
 use crate::args::ServiceArgs;
 use crate::commands::admin::group::describe_lag;
 use crate::connect::http;
@@ -37,7 +37,7 @@ pub(super) async fn check_other_groups(service: &ServiceArgs) -> Vec<Check> {
 }
 
 fn check_lag(group: &Value) -> Option<Check> {
-    let check = Check::error(GROUP, describe_lag(group)?);
+    let check = alerts::GROUP_LAGS.error(describe_lag(group)?);
     Some(check.with_fix("let the HTTP ports of this group and of home reach each other. Until then, removed API keys work there"))
 }
 
@@ -47,9 +47,7 @@ fn check_move(last: &Value) -> Option<Check> {
             array_or_empty(&last["zones"]).iter().map(safe_json_text),
             ", ",
         );
-        Check::warning(
-            GROUP,
-            format!("these zones are being moved, and may be paused: {zones}"),
+        alerts::MOVE_STUCK.warning(format!("these zones are being moved, and may be paused: {zones}"),
         )
         .with_fix("wait for the move; if it does not end, start the servers of both groups, or run `tenure group move --cancel`")
     })
@@ -63,7 +61,8 @@ async fn check_group(group: Value) -> Option<Check> {
     );
     match str_or_empty(&group["state"]) {
         "forgotten" if !zones.is_empty() => {
-            let check = Check::error(GROUP, format!("no group serves these zones: {zones}"));
+            let check =
+                alerts::ZONE_WITHOUT_GROUP.error(format!("no group serves these zones: {zones}"));
             let fix = "restore its backup, or create the zones in a new group (docs/GROUPS.md)";
             Some(
                 check
@@ -78,7 +77,7 @@ async fn check_group(group: Value) -> Option<Check> {
             let failure = http::get_from_any(&servers, TIMEOUT, "/v1/groups")
                 .await
                 .err()?;
-            let check = Check::error(GROUP, format!("group {name} does not answer"));
+            let check = alerts::GROUP_DOWN.error(format!("group {name} does not answer"));
             // Not a whole command, which would get this group's `--root` and `--endpoints`.
             let fix = "run `doctor` at one of its servers, or start them";
             Some(check.with_cause(failure.message).with_fix(fix))

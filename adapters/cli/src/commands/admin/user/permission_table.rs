@@ -11,6 +11,7 @@ use crate::output::text::join_with;
 use serde_json::Value;
 use tenure_client::Key;
 use tenure_core::base::value_parsers::has_invisible_char;
+use tenure_core::config::Verb;
 
 pub(crate) async fn whoami(view: &ServiceOutputArgs) -> Result<(), Exit> {
     let me = http::get(&view.service, "/v1/me").await?;
@@ -49,6 +50,9 @@ pub(super) fn print_users(users: &Value) -> Result<(), Exit> {
 }
 
 fn format_api_key(key: &Value) -> String {
+    if key["revoked"] == true {
+        return "revoked (old)".to_owned();
+    }
     let old = if key["old"] == true { " (old)" } else { "" };
     format!(
         "{}{old}",
@@ -80,7 +84,7 @@ fn format_lock_pattern(locks: &Value) -> String {
 
 fn format_permission(right: &Value) -> String {
     let named = match safe_json_text(&right["verb"]) {
-        verb if verb == "admin" => verb,
+        verb if Verb::named(&verb).is_some_and(Verb::is_cluster_wide) => verb,
         verb => format!("{verb} {}", format_lock_pattern(&right["locks"])),
     };
     let limits = [("max_locks", " locks"), ("rate", "/s")].into_iter();

@@ -1,20 +1,49 @@
-//! Finds API keys that expire soon.
+//! Finds API keys that expire soon, and users whose keys do not work.
 
-use super::{Check, ClusterFindings};
+use super::{Check, ClusterFindings, alerts, format_days};
 use crate::commands::admin::doctor::collect_state::ReportedUser;
-use crate::output::duration::format_duration;
 use tenure_core::base::value_parsers::shell_quote;
 
 pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
-    check_api_key_expiry(&found.users)
+    let mut checks = Vec::from_iter(found.users.iter().filter_map(check_working_key));
+    checks.extend(check_api_key_expiry(&found.users));
+    let has_keys = found.users.iter().any(|user| !user.api_keys.is_empty());
+    if checks.is_empty() && has_keys {
+        checks.push(Check::good("users", "no API key expires soon"));
+    }
+    checks
+}
+
+/// Users without any key are patterns, or have certificates of another authority.
+fn check_working_key(user: &ReportedUser) -> Option<Check> {
+    let newest = user.api_keys.last()?;
+    let mut keys = user.api_keys.iter();
+    if keys.any(|key| key.remaining_ms > 0 && !key.revoked) {
+        return None;
+    }
+    let cause = match newest.revoked {
+        true => "the newest one belongs to a token key that the servers no longer have",
+        false => "the newest one has expired",
+    };
+    let summary = format!("user {} has no working API key", user.user);
+    let name = shell_quote(&user.user);
+    let fix = format!(
+        "run `tenure user key {name}`, and give the new key to its clients; or `tenure user rm {name}`"
+    );
+    Some(
+        alerts::USER_WITHOUT_KEY
+            .warning(summary)
+            .with_cause(cause)
+            .with_fix(fix),
+    )
 }
 
 /// Results for API keys that expire soon. A client whose key has expired gets no more locks, and
 /// loses those that it has.
 fn check_api_key_expiry(users: &[ReportedUser]) -> Vec<Check> {
     let mut checks = Vec::new();
-    for ReportedUser { user, api_keys } in users {
-        let ending = api_keys.iter().filter(|key| key.ends_soon);
+    for ReportedUser { user, api_keys, .. } in users {
+        let ending = api_keys.iter().filter(|key| key.ends_soon && !key.revoked);
         for key in ending {
             let summary = format!(
                 "an API key of {user} expires in {}",
@@ -25,22 +54,12 @@ fn check_api_key_expiry(users: &[ReportedUser]) -> Vec<Check> {
             let fix =
                 format!("run `tenure user key {user}`, and give the new key to those clients");
             checks.push(
-                Check::warning("users", summary)
+                alerts::API_KEY_ENDS
+                    .warning(summary)
                     .with_cause(cause)
                     .with_fix(fix),
             );
         }
     }
-    let mut keys = users.iter().flat_map(|user| &user.api_keys);
-    if checks.is_empty() && keys.any(|key| key.remaining_ms > 0) {
-        checks.push(Check::good("users", "no API key expires soon"));
-    }
     checks
-}
-
-fn format_days(millis: u64) -> String {
-    match millis / 86_400_000 {
-        0 | 1 => format_duration(millis),
-        days => format!("{days} days"),
-    }
 }

@@ -1,6 +1,6 @@
 //! Checks that the clocks of the servers agree.
 
-use super::{Check, ClusterFindings};
+use super::{Check, ClusterFindings, alerts};
 use crate::output::duration::{format_duration, format_duration_rounded_up, to_millis};
 
 /// The largest clock difference without a warning. A larger one misleads people who compare the
@@ -45,7 +45,8 @@ fn check_clock_skew(found: &ClusterFindings) -> Option<Check> {
         "no lock expires early because of this, but the times in their logs can't be compared";
     let fix = "check chrony or ntpd on that machine: `chronyc tracking`, `timedatectl`";
     Some(
-        Check::warning("clocks", summary)
+        alerts::CLOCKS_DIFFER
+            .warning(summary)
             .with_cause(cause)
             .with_fix(fix),
     )

@@ -1,6 +1,6 @@
 //! Checks that the servers have the same configuration, and that its addresses are right.
 
-use super::{Check, ClusterFindings, format_server_groups, group_servers_by};
+use super::{Check, ClusterFindings, alerts, format_server_groups, group_servers_by};
 use crate::commands::admin::doctor::collect_state::ReportedMember;
 use crate::connect::cluster_status::ClusterState;
 use tenure_core::base::value_parsers::Address;
@@ -24,12 +24,12 @@ fn check_config_versions(servers: &ClusterState) -> Check {
     if groups.len() <= 1 {
         Check::good(GROUP, format!("all servers have the same: {all}"))
     } else if groups.len() > changes.len() {
-        Check::error(GROUP, "the servers have different histories of one cluster")
+        alerts::CONFIG_DIFFERS.error("the servers have different histories of one cluster")
             .with_cause(all)
             .with_fix("a data directory was copied or restored: remove the server that differs from the others, and its data \
                   (docs/OPERATING.md, Disk images)")
     } else {
-        Check::warning(GROUP, "some servers have an older configuration")
+        alerts::CONFIG_DIFFERS.warning("some servers have an older configuration")
             .with_cause(all)
             .with_fix("run this again in a few seconds; if it persists, check the network of the servers that stay behind")
     }
@@ -49,7 +49,12 @@ fn check_member_addresses(member: &ReportedMember) -> impl Iterator<Item = Check
         let error = Address::parse(address).err()?.to_string();
         let summary = format!("the {kind} address of server {id} is invalid: {address:?}");
         let fix = format!("tenure member set {id} {kind}=HOST:PORT");
-        Some(Check::error(GROUP, summary).with_cause(error).with_fix(fix))
+        Some(
+            alerts::WRONG_ADDRESS
+                .error(summary)
+                .with_cause(error)
+                .with_fix(fix),
+        )
     })
 }
 
@@ -57,7 +62,7 @@ fn changed_address_check(id: u64, configured: &str, own: &str) -> Check {
     let summary = format!(
         "server {id} listens for other servers at {own}, but is configured as {configured}"
     );
-    Check::warning(GROUP, summary)
+    alerts::WRONG_ADDRESS.warning(summary)
         .with_cause("it has moved, or its address is wrong: unless that address is forwarded, a server that starts does not find it")
         .with_fix(format!("tenure member set {id} peer={own}"))
 }

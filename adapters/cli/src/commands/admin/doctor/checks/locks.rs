@@ -1,6 +1,6 @@
 //! Finds locks without a ttl that keep other clients waiting.
 
-use super::{Check, ClusterFindings};
+use super::{Check, ClusterFindings, alerts};
 use crate::commands::admin::doctor::collect_state::ReportedLock;
 use crate::output::duration::format_duration;
 use tenure_server::console::shell_quote;
@@ -22,7 +22,7 @@ fn check_stuck_lock(lock: &ReportedLock) -> Option<Check> {
     is_stuck.then(|| {
         let word = shell_quote::quote(name);
         let summary = format!("{waiting} clients wait for {name}, which {holder_name} has held for {since}");
-        Check::warning("locks", summary)
+        alerts::STUCK_LOCK.warning(summary)
             .with_cause("it has no ttl: if its holder is dead, the lock is never released")
             .with_fix(format!("check whether the holder still runs; if not: tenure force-unlock {word} --fence {fence} --reason 'the holder is gone'"))
     })

@@ -1,7 +1,7 @@
 //! Checks whether the servers have a majority, and whether they would still have one if another
 //! server failed.
 
-use super::{Check, ClusterFindings, QUORUM_ONLY, group_servers_by};
+use super::{Check, ClusterFindings, QUORUM_ONLY, alerts, group_servers_by};
 use crate::connect::cluster_status::{ClusterState, ReportedServer, ReportedStatus};
 use crate::output::duration::format_duration;
 use crate::output::text::join_with;
@@ -31,13 +31,13 @@ fn check_leader(found: &ClusterFindings) -> Check {
         Some(leader) if lost.is_empty() => {
             Check::good(GROUP, format!("server {leader} leads, and all servers follow it"))
         }
-        Some(leader) => Check::error(GROUP, format!("server {lost} knows no leader, but server {leader} leads"))
+        Some(leader) => alerts::CUT_OFF.error(format!("server {lost} knows no leader, but server {leader} leads"))
             .with_cause("it is disconnected from a majority of the servers")
             .with_fix("check the network between their peer addresses, which `tenure member ls` shows"),
-        None if groups.len() <= 1 => Check::error(GROUP, "no server leads")
+        None if groups.len() <= 1 => alerts::NO_LEADER.error("no server leads")
             .with_cause("no majority of the servers is connected, or an election is running")
             .with_fix("start and connect a majority of the servers; an election takes less than a second"),
-        None => Check::error(GROUP, "the servers report different leaders")
+        None => alerts::NO_LEADER.error("the servers report different leaders")
             .with_cause("an election is running, or the network between them is cut")
             .with_fix("run this again in a few seconds; if it persists, check the network between their peer addresses"),
     }
@@ -57,14 +57,15 @@ fn check_majority(found: &ClusterFindings) -> Check {
     let answering = found.servers.up_servers().count();
     if up < needed {
         let summary = format!("{up} of {all} voters answer, and {needed} are needed");
-        return Check::error(GROUP, summary)
+        return alerts::NO_LEADER.error(summary)
             .with_cause("without a majority no client can take, renew or release a lock")
             .with_fix("start the servers that are down; they need only their data directories. If those are lost: tenure snapshot save --help");
     }
     if found.has_too_few_members() {
         let required = found.config.members_min;
         let summary = format!("{answering} servers answer, and new locks need {required}");
-        return Check::error(GROUP, summary)
+        return alerts::GIVES_NO_LOCKS
+            .error(summary)
             .with_cause("the setting members_min requires them; renewals and releases still work")
             .with_fix("start the servers that are down, or run `tenure config set members_min=0`");
     }
@@ -76,7 +77,8 @@ fn check_majority(found: &ClusterFindings) -> Check {
     if up == all {
         return Check::good(GROUP, summary);
     }
-    Check::warning(GROUP, summary)
+    alerts::MEMBER_SILENT
+        .warning(summary)
         .with_cause("some voters do not answer")
         .with_fix("start the servers that are down before another one fails")
 }
@@ -90,7 +92,7 @@ fn check_election_rate(servers: &ClusterState) -> Option<Check> {
     if won <= ELECTIONS_MAX || longest / won > ELECTION_EVERY_MS {
         return None;
     }
-    Some(Check::warning(GROUP, format!("{won} elections in {}", format_duration(longest)))
+    Some(alerts::ELECTIONS.warning(format!("{won} elections in {}", format_duration(longest)))
         .with_cause("the cluster often loses its leader: a disk or the network is slow, or a machine is paused")
         .with_fix("check the sync times below, and the logs of the former leaders; after planned restarts there is nothing to do"))
 }
@@ -100,7 +102,7 @@ fn check_lagging_servers(servers: &ClusterState) -> Vec<Check> {
     let lags = |(id, status): (u64, &ReportedStatus)| {
         let lag = newest.saturating_sub(status.applied);
         (lag > BEHIND_MAX).then(|| {
-            Check::warning("log", format!("server {id} is {lag} entries behind"))
+            alerts::BEHIND.warning(format!("server {id} is {lag} entries behind"))
                 .with_cause("it is catching up, or is too slow to keep up")
                 .with_fix("run this again: if the number grows, check the disk and the CPU load of that machine")
         })

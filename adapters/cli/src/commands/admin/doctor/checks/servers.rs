@@ -1,6 +1,9 @@
 //! Checks each server.
 
-use super::{Check, ClusterFindings, format_server_groups, group_servers_by, quorum, token_keys};
+use super::{
+    Check, ClusterFindings, alerts, format_days, format_server_groups, group_servers_by, quorum,
+    token_keys,
+};
 use crate::connect::cluster_status::{ClusterState, ReportedServer, ReportedStatus};
 use tenure_core::base::limits::ELECTION_TIMEOUT;
 
@@ -39,7 +42,8 @@ fn diagnose_down_server((server, error): (&ReportedServer, &str), has_majority: 
     let id = server.id;
     let error_has = |words: &[&str]| words.iter().any(|word| error.contains(word));
     let down = |cause: &str| {
-        Check::error(GROUP, format!("server {id} does not answer"))
+        alerts::SERVER_DOWN
+            .error(format!("server {id} does not answer"))
             .with_cause(format!("{cause} ({}: {error})", server.http))
     };
     let (if_lost, when) = match has_majority {
@@ -91,11 +95,12 @@ fn check_program_versions(servers: &ClusterState) -> Option<Check> {
     };
     let version = groups.keys().next()?;
     Some(if groups.len() > 1 {
-        Check::warning(GROUP, "the servers run different versions")
+        alerts::UPGRADE_UNFINISHED
+            .warning("the servers run different versions")
             .with_cause(format_server_groups(&groups, Clone::clone) + &in_use)
             .with_fix("finish the upgrade, one server after the other")
     } else if (1..known).contains(&used) {
-        Check::warning(GROUP, format!("the cluster still uses level {used}"))
+        alerts::UPGRADE_UNFINISHED.warning(format!("the cluster still uses level {used}"))
             .with_cause(format!("the servers that answer run {version}, but the level rises only when all members do"))
             .with_fix("start and upgrade the other members, or remove them; if there are none, run this again in a few seconds")
     } else {
@@ -114,7 +119,7 @@ fn check_slow_event_loops(servers: &ClusterState) -> Vec<Check> {
     };
     let too_long = all().filter(|(_, ms)| ms / 1000.0 >= ELECTION_TIMEOUT.as_secs_f64());
     let too_long = too_long.map(|(id, ms)| {
-        Check::warning(GROUP, format!("server {id} answered nothing for {ms:.0} ms in the last two minutes"))
+        alerts::STALLS.warning(format!("server {id} answered nothing for {ms:.0} ms in the last two minutes"))
             .with_cause("one iteration of its main loop took that long; on the leader, this causes an election")
             .with_fix("check that its machine has a free core, does not swap, and has no CPU limit that throttles it")
     });
@@ -123,7 +128,8 @@ fn check_slow_event_loops(servers: &ClusterState) -> Vec<Check> {
 }
 
 fn drained_server_warning(id: u64) -> Check {
-    Check::warning(GROUP, format!("server {id} is draining"))
+    alerts::DRAINED
+        .warning(format!("server {id} is draining"))
         .with_cause(
             "an operator ran `tenure member drain`: it serves no clients, and does not lead",
         )
@@ -132,7 +138,7 @@ fn drained_server_warning(id: u64) -> Check {
 
 fn awaiting_approval_warning(id: u64) -> Check {
     let summary = format!("server {id} waits for an operator's approval");
-    Check::warning(GROUP, summary)
+    alerts::AWAITS_APPROVAL.warning(summary)
         .with_cause("its invitation requires it (approve=true); until then the other servers do not connect to it")
         .with_fix(format!("run `tenure member approve {id}`, or `tenure member remove {id}` if you do not know this server"))
 }
@@ -147,37 +153,51 @@ fn check_running_server(found: &ClusterFindings, id: u64, status: &ReportedStatu
     if let Some(cause) = status.refuses.as_ref().filter(|_| !is_known) {
         let summary = format!("server {id} grants no new locks");
         let fix = "run this again in a few seconds; if it persists, check the server's log";
-        checks.push(Check::error(GROUP, summary).with_cause(cause).with_fix(fix));
+        checks.push(
+            alerts::SERVER_REFUSES
+                .error(summary)
+                .with_cause(cause)
+                .with_fix(fix),
+        );
     }
     if let max @ 1..CONNECTIONS_MIN = status.connections_max {
         let summary = format!("server {id} accepts only {max} connections of each kind");
         let cause = "its limit for open files is low";
         let fix = "raise the limit (systemd: LimitNOFILE=65536, shell: `ulimit -Hn`), and restart the server";
         checks.push(
-            Check::warning(GROUP, summary)
+            alerts::FEW_CONNECTIONS
+                .warning(summary)
                 .with_cause(cause)
                 .with_fix(fix),
         );
     }
-    if let Some(remaining_ms) = status.certificate_remaining_ms {
-        let days = remaining_ms / (24 * 3_600_000);
-        let summary = format!("the certificate of server {id} expires in {days} days");
-        let cause = "browsers and other clients that check it will refuse the server";
-        let fix = "renew tls.crt and tls.key in the folder that `tls` names in the server's configuration";
-        checks.push(
-            Check::warning(GROUP, summary)
-                .with_cause(cause)
-                .with_fix(fix),
-        );
-    }
+    let expiring = status.certificate_remaining_ms;
+    checks.extend(expiring.map(|remaining_ms| certificate_problem(id, remaining_ms)));
     checks
+}
+
+fn certificate_problem(id: u64, remaining_ms: u64) -> Check {
+    let problem = if remaining_ms == 0 {
+        alerts::CERTIFICATE_ENDS
+            .error(format!("the certificate of server {id} has expired"))
+            .with_cause("browsers and other clients that check it refuse the server")
+    } else {
+        let left = format_days(remaining_ms);
+        alerts::CERTIFICATE_ENDS
+            .warning(format!("the certificate of server {id} expires in {left}"))
+            .with_cause("browsers and other clients that check it will refuse the server")
+    };
+    problem.with_fix(
+        "renew tls.crt and tls.key in the folder that `tls` names in the server's configuration",
+    )
 }
 
 fn check_fault_counters(id: u64, status: &ReportedStatus) -> Vec<Check> {
     let fault = |count: u64, summary: &str, cause: &str, fix: &str| {
         let summary = format!("server {id} {summary}, {count} times since its start");
         (count > 0).then(|| {
-            Check::warning(GROUP, summary)
+            alerts::FAULT
+                .warning(summary)
                 .with_cause(cause)
                 .with_fix(fix)
         })

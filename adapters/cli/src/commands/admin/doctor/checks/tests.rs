@@ -112,6 +112,13 @@ fn faults() -> Vec<Fault> {
         ("/servers/1/status/refuses", json!("it is about to stop"), Wrong, "server 2 grants no new locks", "about to stop", "log"),
         ("/servers/1/status/connections_max", json!(300), Warning, "server 2 accepts only 300 connections", "open files", "LimitNOFILE"),
         ("/servers/1/status/certificate_remaining_ms", json!(950_400_000), Warning, "the certificate of server 2 expires in 11 days", "refuse", "renew tls.crt"),
+        ("/servers/1/status/certificate_remaining_ms", json!(0), Wrong, "the certificate of server 2 has expired", "refuse", "renew tls.crt"),
+        ("/users/0/api_keys/0/revoked", json!(true), Warning, "user ci has no working API key", "token key", "tenure user key 'ci'"),
+        ("/users/0/api_keys/0/remaining_ms", json!(0), Warning, "user ci has no working API key", "expired", "tenure user rm 'ci'"),
+        ("/users/0/rights", json!([{ "verb": "backup" }]), Warning, "no backup has been saved", "permission", "snapshot save"),
+        ("/servers/1/status/disk/free_inodes", json!(7), Warning, "the disk of server 2 is short of inodes: 7 free", "each file", "df -i"),
+        ("/servers/1/status/disk", json!({ "free_inodes": 0, "full": true }), Wrong, "the disk of server 2 is short of inodes: 0 free", "refuses", "df -i"),
+        ("/servers/1/status/history_evicted_bytes", json!(8192), Warning, "the history of server 2 was cut short by 8 KiB", "nearly full", "filled"),
         ("/servers/1/status/faults", json!({ "clock": 2 }), Warning, "server 2 found a wrong clock, 2 times", "leases", "clock"),
         ("/servers/1/status/faults", json!({ "lost_data": 1 }), Warning, "server 2 found that another server lost data", "older state", "member replace"),
         ("/servers/1/status/faults", json!({ "snapshot": 1 }), Warning, "server 2 failed to store a snapshot", "disk", "log"),
@@ -159,6 +166,19 @@ fn each_fault_is_named_with_its_cause_and_what_to_do() {
         assert!(first.why.contains(cause), "{cause}: {first:?}");
         assert!(first.act.contains(act), "{act}: {first:?}");
     }
+}
+
+#[test]
+fn the_latest_backup_of_any_server_counts() {
+    let mut reports = healthy_reports();
+    reports["users"][0]["rights"] = json!([{ "verb": "backup" }]);
+    reports["servers"][0]["status"]["last_backup_ms"] = json!(1_000_000_001 - 27 * 3_600_000);
+    let old = &problems(&reports)[0].what;
+    assert!(old.starts_with("the last backup was saved 27 h"), "{old}");
+    reports["servers"][2]["status"]["last_backup_ms"] = json!(999_000_000);
+    assert_eq!(problems(&reports), []);
+    reports["servers"][2]["status"].take();
+    assert!(!problems(&reports).iter().any(|it| it.group == "backups"));
 }
 
 #[test]

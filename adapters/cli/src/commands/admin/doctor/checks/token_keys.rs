@@ -1,10 +1,9 @@
 //! Checks whether all servers have the same token key, and how far its rotation is.
 
-use super::{Check, group_servers_by};
+use super::{Check, alerts, group_servers_by};
 use crate::connect::cluster_status::{ClusterState, ReportedStatus};
 use std::cmp::Reverse;
 
-const GROUP: &str = "servers";
 /// The step after which the new key signs, as an index of [`key_ids_by_rotation_step`].
 const SWAPPED: usize = 2;
 
@@ -43,7 +42,8 @@ pub(super) fn run_checks(servers: &ClusterState) -> Vec<Check> {
     let cause = "the old key is still used for signing, and gives full access";
     let fix = "run `tenure token-key --swap FILE`, and copy the file to every server";
     vec![
-        Check::warning(GROUP, summary)
+        alerts::ROTATION_UNFINISHED
+            .warning(summary)
             .with_cause(cause)
             .with_fix(fix),
     ]
@@ -66,7 +66,10 @@ fn missing_token_key_error(id: u64, has_it: u64) -> Check {
     let summary = format!("server {id} lacks the newest token key file");
     let cause = format!("server {has_it} is at a later step of the rotation");
     let fix = format!("copy the file from server {has_it} to server {id}, and wait 20 seconds");
-    Check::error(GROUP, summary).with_cause(cause).with_fix(fix)
+    alerts::TOKEN_KEYS_DIFFER
+        .error(summary)
+        .with_cause(cause)
+        .with_fix(fix)
 }
 
 /// The result while all servers sign with the new key. `older` has the numbers of locks and sessions
@@ -85,7 +88,8 @@ fn unfinished_rotation_warning(older: Option<Vec<u64>>) -> Check {
         }
     };
     let summary = "the token key is being rotated: all servers sign with the new key";
-    Check::warning(GROUP, summary)
+    alerts::ROTATION_UNFINISHED
+        .warning(summary)
         .with_cause(cause)
         .with_fix(act)
 }
@@ -99,7 +103,8 @@ fn check_differing_token_keys(servers: &ClusterState) -> Vec<Check> {
         groups.remove(usual);
     }
     let check = |id| {
-        Check::error(GROUP, format!("server {id} has another token key"))
+        alerts::TOKEN_KEYS_DIFFER
+            .error(format!("server {id} has another token key"))
             .with_cause("one server refuses the tokens that another one issued")
             .with_fix("copy the token_key file of the other servers to this one")
     };

@@ -1,6 +1,6 @@
 //! Checks that the zones are open and below their quotas.
 
-use super::{Check, ClusterFindings, Severity};
+use super::{Check, ClusterFindings, Severity, alerts};
 use crate::commands::admin::doctor::collect_state::ReportedZone;
 
 /// How much of a quota may be used without a warning, in percent.
@@ -49,7 +49,8 @@ fn check_closed_zone(zone: &ReportedZone) -> Option<Check> {
     let summary = format!("zone {name} grants no new locks: it is {state}");
     let fix = format!("tenure zone {name} state=open");
     Some(
-        Check::error("zones", summary)
+        alerts::ZONE_CLOSED
+            .error(summary)
             .with_cause(cause)
             .with_fix(fix),
     )
@@ -69,7 +70,7 @@ fn check_quota(name: &str, kind: &str, used: u64, max: Option<u64>) -> Option<Ch
         "check which clients use it (`tenure ls --zone {name}`, `tenure sessions --zone {name}`), or raise it: \
          tenure zone {name} {kind}=N"
     );
-    let check = Check::new(state, "zones", summary);
+    let check = alerts::QUOTA.problem(state, summary);
     Some(
         check
             .with_cause("requests beyond the quota are refused")

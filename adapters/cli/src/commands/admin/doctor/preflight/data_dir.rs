@@ -1,6 +1,6 @@
 //! Checks the data directory, which need not exist yet, and its volume.
 
-use crate::commands::admin::doctor::{Check, FREE_BYTES_MIN, SYNC_MS_MAX, slow_disk_warning};
+use crate::commands::admin::doctor::{Check, FREE_BYTES_MIN, SYNC_MS_MAX, explain_slow_disk};
 use rustix::fs::{Access, access};
 use std::fs::{File, TryLockError};
 use std::io::{self, Seek as _, Write as _};
@@ -58,9 +58,10 @@ fn check_writable_and_sync_time(name: &str, there: &Path) -> Check {
         Err(error) => Check::error("data", format!("{name} can't be written"))
             .with_cause(format!("{}: {error}", there.display()))
             .with_fix("create the directory, and give it to the user that runs the server"),
-        Ok(ms) if ms > SYNC_MS_MAX => {
-            slow_disk_warning("data", format!("{name}: a sync takes {ms:.1} ms"))
-        }
+        Ok(ms) if ms > SYNC_MS_MAX => explain_slow_disk(Check::warning(
+            "data",
+            format!("{name}: a sync takes {ms:.1} ms"),
+        )),
         Ok(ms) => {
             let summary = format!("{name} is writable; a sync takes {ms:.1} ms");
             Check::good("data", summary)

@@ -1,0 +1,166 @@
+//! Metrics that follow from the configuration and the state of this server. Each scrape makes them
+//! anew, so a zone or group that is gone leaves no series behind.
+
+use crate::context::AppState;
+use prometheus::proto::MetricFamily;
+use prometheus::{Counter, GaugeVec, Opts, Registry};
+use std::time::Duration;
+use tenure_core::base::feature_level::Level;
+use tenure_core::base::value_parsers::Address;
+use tenure_core::config::{Access, Config, GroupStage, PlannedRole, SharedConfig};
+use tenure_core::groups::Network as _;
+use tenure_history::History;
+use tenure_host::metrics::register;
+use tenure_rt::clock;
+use tenure_rt::net::is_same_address;
+
+/// How long a scrape waits for the names of this server to resolve.
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);
+
+pub(super) async fn measure(state: &AppState) -> Vec<MetricFamily> {
+    let scrape = Scrape::default();
+    let config = state.config.current();
+    scrape.add_server(state, &config);
+    scrape.add_keys(state, config.shared());
+    scrape.add_storage(state, config.shared());
+    scrape.add_zones(config.shared());
+    scrape.add_groups(state, config.shared());
+    scrape.add_members(config.shared(), has_moved(state, &config).await);
+    scrape.0.gather()
+}
+
+/// Whether this server listens for its peers at another address than the configuration says.
+async fn has_moved(state: &AppState, config: &Config) -> bool {
+    let Some(member) = config.shared().member(config.me()) else {
+        return false;
+    };
+    let comparing = is_same_address(&member.peer, &state.peer);
+    clock::timeout(RESOLVE_TIMEOUT, comparing).await == Some(false)
+}
+
+#[derive(Default)]
+struct Scrape(Registry);
+
+impl Scrape {
+    fn gauges(&self, name: &str, help: &str, labels: &[&str]) -> GaugeVec {
+        register(&self.0, GaugeVec::new(Opts::new(name, help), labels))
+    }
+
+    fn gauge(&self, name: &str, help: &str, value: impl Into<f64>) {
+        let gauges = self.gauges(name, help, &[]);
+        gauges.with_label_values::<&str>(&[]).set(value.into());
+    }
+
+    fn add_server(&self, state: &AppState, config: &Config) {
+        let help = "Unix time by this server's clock.";
+        self.gauge(
+            "tenure_time_seconds",
+            help,
+            clock::since_1970().as_secs_f64(),
+        );
+        let help = "Highest level that this program knows.";
+        self.gauge("tenure_program_level", help, Level::LATEST.get());
+        let help = "Whether an operator has drained this server.";
+        self.gauge(
+            "tenure_drained",
+            help,
+            config.shared().is_draining(config.me()),
+        );
+        let help = "Whether the role of this server is to serve clients.";
+        self.gauge("tenure_serves_clients", help, config.takes_clients());
+        let help = "Most connections of each protocol that this server accepts.";
+        self.gauge("tenure_connections_max", help, state.connections_max as f64);
+        let help = "The low 32 bits of the hash of this server's configuration.";
+        self.gauge(
+            "tenure_config_hash",
+            help,
+            config.shared().version().hash as u32,
+        );
+    }
+
+    fn add_members(&self, shared: &SharedConfig, has_moved: bool) {
+        let members = || shared.members().iter();
+        let unapproved = members().filter(|it| matches!(it.next, Some(PlannedRole::Ask(_))));
+        let help = "Servers that wait for an operator's approval.";
+        self.gauge("tenure_members_unapproved", help, unapproved.count() as f64);
+        let addresses = members().flat_map(|it| [&it.peer, &it.client, &it.http]);
+        let invalid = addresses.filter(|it| !it.is_empty() && Address::parse(it).is_err());
+        let wrong = invalid.count() + usize::from(has_moved);
+        let help =
+            "Configured addresses that are invalid, or at which this server does not listen.";
+        self.gauge("tenure_wrong_addresses", help, wrong as f64);
+    }
+
+    fn add_keys(&self, state: &AppState, shared: &SharedConfig) {
+        let keyring = state.keyring.current();
+        let help = "Always 1. The labels are the ID of the token keys, and the last step of their rotation.";
+        let info = self.gauges("tenure_token_key_info", help, &["id", "rotation"]);
+        let step = keyring.last_rotation_step().unwrap_or("none");
+        info.with_label_values(&[keyring.key_ids().as_str(), step])
+            .set(1.0);
+        let help = "Whether this server uses TLS, and requires API keys.";
+        self.gauge("tenure_requires_keys", help, keyring.cluster.is_some());
+        let now = state.config.agreed_time();
+        let rights = shared.rights();
+        let users = rights.users_without_working_key(now, |key| !keyring.has_revoked(key));
+        let help = "Users whose API keys have all expired, or belong to a dropped token key.";
+        self.gauge("tenure_users_without_key", help, users.len() as f64);
+    }
+
+    fn add_storage(&self, state: &AppState, shared: &SharedConfig) {
+        let help = "Whether a user has the permission to save backups.";
+        self.gauge(
+            "tenure_backup_expected",
+            help,
+            shared.rights().expects_backups(),
+        );
+        let help = "Unix time at which a backup was last confirmed at this server; 0 if none was.";
+        let last_backup = state.last_backup.time().unwrap_or_default();
+        self.gauge("tenure_backup_end_seconds", help, last_backup.as_secs_f64());
+        let history = state.history.as_ref();
+        let help = "Whether this server could not open its history.";
+        self.gauge("tenure_history_failed", help, history.is_none());
+        let help = "Whether the disk has no room for the history to grow.";
+        let is_short = history.is_some_and(History::is_short_of_space);
+        self.gauge("tenure_history_short_of_space", help, is_short);
+        let help = "Size of the events that the history deleted early for lack of room.";
+        let evicted = register(
+            &self.0,
+            Counter::new("tenure_history_evicted_bytes_total", help),
+        );
+        evicted.inc_by(history.map_or(0, History::evicted_bytes) as f64);
+    }
+
+    fn add_zones(&self, shared: &SharedConfig) {
+        let help = "Whether a zone is draining or frozen.";
+        let closed = self.gauges("tenure_zone_closed", help, &["zone"]);
+        for (id, zone) in shared.zones() {
+            let is_closed = shared.access(*id) != Access::Open;
+            closed
+                .with_label_values(&[&zone.name])
+                .set(is_closed.into());
+        }
+    }
+
+    fn add_groups(&self, state: &AppState, shared: &SharedConfig) {
+        let directory = shared.directory();
+        let help = "Whether zones are being moved to another group.";
+        self.gauge(
+            "tenure_move_running",
+            help,
+            directory.running_move().is_some(),
+        );
+        let owners = shared.zones().keys().map(|zone| directory.owner_of(*zone));
+        let forgotten = owners.filter(|group| directory.stage_of(*group) == GroupStage::Forgotten);
+        let help = "Zones whose group is forgotten.";
+        self.gauge("tenure_zones_without_group", help, forgotten.count() as f64);
+        let help = "The age of the oldest change of users and zones that a group lacks.";
+        let lags = self.gauges("tenure_group_lag_seconds", help, &["group"]);
+        for (id, group) in directory.groups() {
+            if let Some(lag) = state.with_state(|it| it.lag_of(*id, state.now())) {
+                lags.with_label_values(&[group.name()])
+                    .set(lag.age.as_secs_f64());
+            }
+        }
+    }
+}
