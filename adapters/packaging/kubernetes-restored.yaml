@@ -1,10 +1,13 @@
-# The files of a cluster that was restored from a backup on `tenure-0`: see docs/INSTALLING.md.
-# It has no list of members, since the other two servers join the first.
+# The files of a cluster that was restored from a backup.
+# Generated from the chart: see docs/KUBERNETES.md.
+---
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: restored
-  namespace: tenure
+  namespace: "tenure"
+# Each pod has its own file, since a pod that has lost its volume returns under a new id.
+# `bind` lets a server listen before its own name resolves. In a cluster with only IPv6, write "::".
 data:
   tenure-0.toml: |
     data = "/var/lib/tenure/data"

@@ -1,9 +1,71 @@
-# Three servers with TLS in the namespace `tenure`. They need the secret `token-key`: see docs/INSTALLING.md.
+# Three servers with TLS in the namespace "tenure".
+# Generated from the chart: see docs/KUBERNETES.md.
+---
+# A rolling update ignores the disruption budget, and with Parallel also a pod that is down already. So this
+# policy makes the controller of StatefulSets obey the budget. The controller repeats a refused deletion.
+# Do not delete it. After the last such binding is gone, an API server stops reading disruption budgets for policies
+# until its restart: https://github.com/kubernetes/kubernetes/issues/130887
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: tenure-rollout-tenure
+  labels:
+    app.kubernetes.io/component: rollout-policy
+  annotations:
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
+spec:
+  failurePolicy: Fail
+  paramKind: { apiVersion: policy/v1, kind: PodDisruptionBudget }
+  matchConstraints:
+    namespaceSelector:
+      matchLabels:
+        kubernetes.io/metadata.name: "tenure"
+    objectSelector:
+      matchLabels:
+        app.kubernetes.io/name: tenure
+    resourceRules:
+      - { apiGroups: [""], apiVersions: [v1], operations: [DELETE], resources: [pods] }
+  matchConditions:
+    - name: is-controller
+      expression: request.userInfo.username == 'system:serviceaccount:kube-system:statefulset-controller'
+    # The controller also deletes pods that have failed, to start them again.
+    - name: is-running
+      expression: oldObject.status.phase == 'Running'
+  variables:
+    - name: isReady
+      expression: oldObject.status.?conditions.orValue([]).exists(it, it.type == 'Ready' && it.status == 'True')
+    - name: isScaledAway
+      expression: int(oldObject.metadata.name.split('-')[1]) >= params.status.expectedPods
+    - name: areOthersReady
+      expression: >-
+        variables.isReady ? params.status.disruptionsAllowed > 0 : params.status.currentHealthy >= params.status.desiredHealthy
+  validations:
+    - expression: has(params.status.observedGeneration) && (variables.areOthersReady || variables.isScaledAway)
+      message: another pod of Tenure is not ready, so the update waits until it is
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: tenure-rollout-tenure
+  labels:
+    app.kubernetes.io/component: rollout-policy
+  annotations:
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
+spec:
+  policyName: tenure-rollout-tenure
+  validationActions: [Deny]
+  paramRef:
+    name: tenure
+    namespace: "tenure"
+    parameterNotFoundAction: Deny
+---
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: tenure
-  namespace: tenure
+  namespace: "tenure"
 # Each pod has its own file, since a pod that has lost its volume returns under a new id.
 # `bind` lets a server listen before its own name resolves. In a cluster with only IPv6, write "::".
 data:
@@ -46,7 +108,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: members
-  namespace: tenure
+  namespace: "tenure"
+  labels:
+    app.kubernetes.io/name: tenure
+    app.kubernetes.io/component: members
 spec:
   clusterIP: None
   # A server is ready only after it has reached others.
@@ -63,7 +128,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: tenure
-  namespace: tenure
+  namespace: "tenure"
 spec:
   selector:
     app.kubernetes.io/name: tenure
@@ -75,7 +140,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: tenure
-  namespace: tenure
+  namespace: "tenure"
 spec:
   maxUnavailable: 1
   selector:
@@ -86,18 +151,18 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: tenure
-  namespace: tenure
+  namespace: "tenure"
 spec:
   serviceName: members
-  # The number of members in the files above. Scaling adds and removes no member.
+  # The number of servers in the ConfigMap. Scaling adds and removes no member.
   replicas: 3
   # No server becomes ready alone.
   podManagementPolicy: Parallel
-  # A rolling update ignores the disruption budget, and with Parallel also a pod that is down already.
-  # So a change replaces no pod by itself: run `kubernetes-rollout`.
   updateStrategy:
-    type: OnDelete
-    rollingUpdate: null
+    # Safe only with the ValidatingAdmissionPolicy.
+    type: RollingUpdate
+    # Server-side apply removes only what it has set, and OnDelete is refused beside this field.
+    rollingUpdate: { partition: 0 }
   minReadySeconds: 5
   selector:
     matchLabels:
@@ -106,16 +171,12 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: tenure
+      annotations:
+        # A change of the servers' files replaces the pods.
+        checksum/config: "405fb89b1a2a941a4bb8c1452b9dc93619c214291e96e1988a2680f8ae9d17f5"
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  app.kubernetes.io/name: tenure
       securityContext:
         runAsNonRoot: true
         runAsUser: 7600
@@ -125,20 +186,25 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: tenure
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: tenure
       containers:
         - name: tenure
           image: tenure
           command: ["tenure"]
           args: ["serve", "--config", "/etc/tenure/config/$(POD).toml"]
-          env:
-            - name: POD
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.name
-          ports:
-            - { name: https, containerPort: 7600 }
-            - { name: native, containerPort: 7601 }
-            - { name: peer, containerPort: 7602 }
           # A server may read a long log before it answers.
           startupProbe:
             httpGet: { path: /healthz, port: https, scheme: HTTPS }
@@ -153,15 +219,25 @@ spec:
             httpGet: { path: /readyz, port: https, scheme: HTTPS }
             periodSeconds: 2
             timeoutSeconds: 2
+          env:
+            - name: POD
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+          ports:
+            - { name: https, containerPort: 7600 }
+            - { name: native, containerPort: 7601 }
+            - { name: peer, containerPort: 7602 }
           # Kubernetes removes a pod from the service while it stops the pod, not before.
           # The pause keeps the server running until new clients go elsewhere.
           lifecycle:
             preStop:
               exec:
                 command: ["sleep", "5"]
-          # No limit of CPU: a throttled leader loses its lead.
           resources:
-            requests: { cpu: 250m, memory: 256Mi }
+            requests:
+              cpu: 250m
+              memory: 256Mi
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
             allowPrivilegeEscalation: false
@@ -175,10 +251,10 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: tenure # after a restore: restored
+            name: tenure
         - name: key
           secret:
-            secretName: token-key
+            secretName: "token-key"
             defaultMode: 288 # 0440, in a form that YAML 1.1 and 1.2 read alike
   volumeClaimTemplates:
     - metadata:

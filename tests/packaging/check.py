@@ -1,7 +1,9 @@
 """The tests that `run` starts. Arguments choose tests by a part of their names."""
 
+import base64
 import contextlib
 import functools
+import json
 import os
 import platform
 import re
@@ -21,7 +23,7 @@ import yaml
 from containers import PATIENCE_S, Container, Image, Kubernetes, Network, folder, run, until
 from hosts import Host, outcome
 
-MANUAL = Path("docs/INSTALLING.md").read_text()
+MANUAL = Path("docs/INSTALLING.md").read_text() + Path("docs/KUBERNETES.md").read_text()
 [CRONTAB] = re.findall(r"```crontab\n(.*?)```", Path("docs/guides/cron.md").read_text(), re.DOTALL)
 PODS = ["tenure-0", "tenure-1", "tenure-2"]
 ROOT = "--root /etc/tenure/config/tenure-0.toml"
@@ -58,9 +60,22 @@ def manifests():
 
 
 def group_manifests() -> list[dict]:
-    """What the manual applies for a further group."""
-    command = in_manual(r"^\$ (sed .*) \| kubectl apply -f -$").replace("target/dist", str(results()))
-    return list(yaml.safe_load_all(run("sh", "-c", command)))
+    """What the manual applies for a further group, without Helm."""
+    command = in_manual(r"`(sed .*) \\\| kubectl apply -f -`")
+    return list(yaml.safe_load_all(run("sh", "-c", command, cwd=results())))
+
+
+def rendered(*lines: str) -> list[dict]:
+    """The objects of a release after these `helm` commands of the manual, of which each keeps the earlier values."""
+    [namespace] = {line.split()[2] for line in lines}
+    [chart] = {word.replace("target/dist", str(results())) for line in lines for word in line.split() if ".tgz" in word}
+    values = [f"--set={it}" for line in lines for it in re.findall(r"--set (\S+)", line)]
+    text = run("helm", "template", "tenure", chart, "--namespace", namespace, "--kube-version=1.30.0", *values)
+    return [each for each in yaml.safe_load_all(text) if each]
+
+
+def install_line() -> str:
+    return manual_steps("Install")[0][2]
 
 
 def in_manual(pattern):
@@ -133,7 +148,7 @@ def test_host_gets_the_program_from_the_archive() -> None:
 def test_host_with_the_client_package_gets_no_server_and_no_user() -> None:
     host = new_host("tenure-client")
     assert host.execute("dpkg-query --control-list tenure-client").split() == ["md5sums"], "it runs no script"
-    assert not re.findall(r"^/(?:etc/tenure/|var|usr/lib).*", host.execute("dpkg -L tenure-client"), re.MULTILINE)
+    assert not re.findall(r"^/(?:etc/tenure/|var|.*/tenure\.service).*", host.execute("dpkg -L tenure-client"), re.MULTILINE)
     assert host.execute("stat -c %a /etc/tenure") == "755\n"
 
 
@@ -263,11 +278,40 @@ def test_the_manifests_fit_the_schemas_of_kubernetes():
         kubernetes_validate.validate(each, kubernetes_validate.latest_version(), strict=True)
 
 
-def test_kubernetes_replaces_no_pod_beyond_the_disruption_budget():
-    objects = {each["kind"]: each["spec"] for each in manifests() if "spec" in each}
-    assert objects["StatefulSet"]["updateStrategy"]["type"] == "OnDelete"
-    assert objects["PodDisruptionBudget"]["maxUnavailable"] == 1
-    assert objects["PodDisruptionBudget"]["selector"] == objects["StatefulSet"]["selector"]
+def test_chart_is_the_source_of_the_manifests() -> None:
+    out = folder()
+    run("adapters/packaging/generate-manifests", out)
+    files = [file.relative_to(out) for file in out.rglob("*.y*ml")]
+    assert len(files) == 4
+    for file in files:
+        is_current = (out / file).read_text() == Path("adapters/packaging", file).read_text()
+        assert is_current, f"{file}: run adapters/packaging/generate-manifests"
+    chart = yaml.safe_load(Path("adapters/packaging/chart/Chart.yaml").read_text())
+    assert chart["version"] == chart["appVersion"] == run(os.environ["TENURE"], "--version").split()[1]
+
+
+def test_chart_replaces_pods_by_itself_only_with_its_policy() -> None:
+    for values, strategy in (("size=5", "RollingUpdate"), ("rollout.automatic=false", "OnDelete")):
+        objects = {each["kind"]: each.get("spec") for each in rendered(f"{install_line()} --set {values}")}
+        assert objects["StatefulSet"]["updateStrategy"]["type"] == strategy
+        assert ("ValidatingAdmissionPolicyBinding" in objects) == (strategy == "RollingUpdate")
+        assert objects["PodDisruptionBudget"]["maxUnavailable"] == 1
+        assert objects["PodDisruptionBudget"]["selector"] == objects["StatefulSet"]["selector"]
+
+
+def test_chart_refuses_wrong_values() -> None:
+    for value in ("size=4", "replicas=5", "backup.enabled=true"):
+        done = subprocess.run(["helm", "template", "adapters/packaging/chart", "--set", value], capture_output=True, text=True)
+        assert done.returncode == 1 and "schema" in done.stderr, done
+
+
+def test_chart_has_the_alerts_and_scrapes_the_pods_that_are_not_ready() -> None:
+    [[_, _, upgrade]] = manual_steps("Monitoring")
+    objects = {(each["kind"], each["metadata"]["name"]): each for each in rendered(install_line(), upgrade)}
+    assert objects["PrometheusRule", "tenure"]["spec"] == yaml.safe_load(Path("docs/prometheus/alerts.yml").read_text())
+    members = objects["Service", "members"]
+    assert objects["ServiceMonitor", "tenure"]["spec"]["selector"]["matchLabels"] == members["metadata"]["labels"]
+    assert members["spec"]["publishNotReadyAddresses"]
 
 
 def roll_out(unready, **variables):
@@ -316,11 +360,11 @@ def test_container_ends_cleanly_as_pid_1_and_keeps_its_locks():
 
 
 def new_cluster():
-    """The manifests' cluster. Its pods start one by one, each before its name resolves."""
+    """The chart's cluster. Its pods start one by one, each before its name resolves."""
     key = folder() / "token.key"
     run(os.environ["TENURE"], "token-key", key)
     secret, file = in_manual(r"create secret generic (\S+) --from-file=(\S+)")
-    made = Kubernetes(image(), network(), manifests(), {secret: {file: key.read_text()}})
+    made = Kubernetes(image(), network(), rendered(install_line()), {secret: {file: key.read_text()}})
     assert made.set["spec"]["replicas"] == len(PODS)
     for name in PODS:
         made.start(name)
@@ -346,14 +390,14 @@ def settle(pods):
 
 def test_pods_form_a_cluster_that_users_reach_by_its_service():
     client = cluster().pods[PODS[0]]
-    key = client.ask(in_manual(r"exec tenure-0 -- (tenure user add .*)$"))
+    key = client.ask(in_manual(r"exec tenure-0 -- (tenure user add ci .*)$"))
     endpoints = in_manual(r"`(TENURE_ENDPOINTS=\S+)`")
     client.ask(f"{endpoints} TENURE_API_KEY={key} tenure acquire deploy/prod")
 
 
 def test_pods_of_another_namespace_get_a_zone_and_keep_it_through_a_rollout() -> None:
     home, here = new_cluster(), folder()
-    [[_, invite, create_secret, _], [move]] = manual_steps("Add a group")
+    [[_, invite, create_secret, install], [move]] = manual_steps("Add a group")
     home.pods[PODS[0]].ask(f"tenure zone shop locks=none {ROOT}")
     key = home.pods[PODS[0]].ask(f"tenure user add ci --admin {ROOT}")
 
@@ -364,7 +408,7 @@ def test_pods_of_another_namespace_get_a_zone_and_keep_it_through_a_rollout() ->
     run(*with_kubectl(home, invite), cwd=here)
     (here / "token.key").write_text(home.secret("token-key")["token.key"])
     files = {name: (here / name).read_text() for name in re.findall(r"--from-file[= ](\S+)", create_secret)}
-    group = Kubernetes(image(), network(), group_manifests(), {"token-key": files}, beside=home)
+    group = Kubernetes(image(), network(), rendered(install), {"token-key": files}, beside=home)
     for name in PODS:
         group.start(name)
         group.await_probe(name, "startupProbe")
@@ -420,10 +464,9 @@ def test_pod_without_its_volume_is_refused_until_it_is_replaced():
     pods.pods[lost].stop(signal.SIGKILL)
     shutil.rmtree(pods.claims.pop(lost))
     assert pods.start(lost).wait() == 70, pods.pods[lost].log()
-    [patch, _], [undo], [replace], [join], _ = manual_steps("Replace a lost volume")
-    pods.patch(*in_results(patch))
+    [begin, _], [replace], [join], [end, _] = manual_steps("Replace a lost volume")
+    pods.apply(rendered(install_line(), begin))
     pods.start(lost)
-    pods.apply(in_results(undo))
     pods.publish()
     until("the pod runs", lambda: pods.pods[lost].runs("sleep"))
     [invitation] = re.findall(r"--invite (\S+)", run(*with_kubectl(pods, replace)))
@@ -432,6 +475,7 @@ def test_pod_without_its_volume_is_refused_until_it_is_replaced():
             until("it is ready", lambda: pods.pods[lost].status(f"https://{pods.pods[lost].address}:7600/readyz") == 200)
         finally:
             os.killpg(server.pid, signal.SIGINT)
+    pods.apply(rendered(install_line(), begin, end))
     pods.pods[lost].stop(signal.SIGTERM)
     pods.start(lost)
     pods.await_probe(lost, "startupProbe")
@@ -448,7 +492,7 @@ def test_pod_without_its_volume_is_refused_until_it_is_replaced():
 
 def manual_steps(heading):
     """The commands of each block in a section of the manual."""
-    section = MANUAL.split(f"### {heading}\n")[1].split("\n#")[0]
+    section = MANUAL.split(f"\n## {heading}\n")[1].split("\n#")[0]
     blocks = re.findall(r"```console\n(.*?)```", section, re.DOTALL)
     return [[line.strip() for line in re.split(r"^ *\$ ", block, flags=re.MULTILINE)[1:]] for block in blocks]
 
@@ -481,14 +525,14 @@ def test_pods_are_backed_up_and_recovered_from_one_volume_as_the_manual_says():
         for line in lines:
             run(*with_kubectl(pods, line), cwd=here)
 
-    key = pods.pods[PODS[0]].ask(in_manual(r"exec tenure-0 -- (tenure user add .*)$"))
+    key = pods.pods[PODS[0]].ask(in_manual(r"exec tenure-0 -- (tenure user add ci .*)$"))
     client = in_manual(r"`(TENURE_ENDPOINTS=\S+)`") + f" TENURE_API_KEY={key} tenure"
-    [back_up] = manual_steps("Back up")
+    _, back_up = manual_steps("Back up")
     follow(*back_up)
     token = pods.pods[PODS[1]].ask(f"tenure acquire deploy/prod --ttl 10m {ROOT.replace('-0', '-1')}")
 
-    [patch, _], save, [*upload, restore, clean], [apply, _, add] = manual_steps("Restore, or recover from one volume")
-    pods.patch(*in_results(patch))
+    [begin, _], save, [*upload, restore, clean], [end, _, add] = manual_steps("Restore, or recover from one volume")
+    pods.apply(rendered(install_line(), begin))
     for lost in (PODS[0], PODS[2]):
         del pods.claims[lost]
     replace_all(pods)
@@ -501,10 +545,7 @@ def test_pods_are_backed_up_and_recovered_from_one_volume_as_the_manual_says():
     assert has_restored
     follow(clean)
 
-    restored = in_results(apply)
-    [config] = [each for each in restored[-1]["spec"]["template"]["spec"]["volumes"] if "configMap" in each]
-    config["configMap"]["name"] = in_manual(r"under `configMap:` to `(\w+)`")
-    pods.apply(restored)
+    pods.apply(rendered(install_line(), begin, end))
     replace_all(pods)
     pods.await_probe(PODS[0], "readinessProbe")
     pods.publish()
@@ -522,6 +563,61 @@ def test_pods_are_backed_up_and_recovered_from_one_volume_as_the_manual_says():
     pods.pods[PODS[2]].ask(f"{client} release deploy/prod --token {token}")
 
 
+def test_pods_are_backed_up_by_the_cron_job() -> None:
+    pods = new_cluster()
+    here = folder()
+    [add_user, create_secret, upgrade, _], _ = manual_steps("Back up")
+    run(*with_kubectl(pods, add_user), cwd=here)
+    secret, file = create_secret.split()[-3::2]
+    pods.set_secret(secret, {file: (here / file).read_text()})
+    [cron_job] = [each for each in rendered(install_line(), upgrade) if each["kind"] == "CronJob"]
+    job = pods.start_job(cron_job["spec"]["jobTemplate"]["spec"]["template"]["spec"])
+    assert job.wait() == 0, job.log()
+    [backup] = pods.claims["backups"].glob("*day.backup")
+    run(os.environ["TENURE"], "snapshot", "status", backup)
+    assert "the last backup was saved" in pods.pods[PODS[0]].execute(f"tenure doctor {ROOT} || true")
+    for pod in pods.pods.values():
+        pod.stop(signal.SIGKILL)
+
+
+def test_pods_get_a_new_token_key_from_the_script() -> None:
+    pods = new_cluster()
+    here = folder()
+    first = pods.secret("token-key")["token.key"]
+    token = pods.pods[PODS[0]].ask(f"tenure acquire kept --ttl 10m {ROOT}")
+
+    def take_step(line: str) -> subprocess.CompletedProcess[str]:
+        """Runs a line with a `kubectl` whose secret is a file. Then the pods get that, as from the kubelet."""
+        (here / "secret").write_bytes(base64.b64encode(pods.secret("token-key")["token.key"].encode()))
+        (here / "kubectl").write_text(f"""#!/bin/sh
+case $3 in
+get) cat secret ;;
+patch) cat >patch ;;
+exec) shift 6; exec {shlex.join(pods.pods[PODS[0]].inside())} "$@" ;;
+esac""")
+        (here / "kubectl").chmod(0o755)
+        env = dict(os.environ, PATH=f"{here}:{os.environ['PATH']}")
+        words = line.replace("target/dist", str(results())).split()
+        done = subprocess.run(words, cwd=here, env=env, capture_output=True, text=True)
+        assert (here / "patch").exists() == (done.returncode == 0), done
+        if done.returncode == 0:
+            key = json.loads((here / "patch").read_text())["data"]["token.key"]
+            (here / "patch").unlink()
+            pods.set_secret("token-key", {"token.key": base64.b64decode(key).decode()})
+        return done
+
+    [add, swap, drop], _ = manual_steps("Rotate the token key")
+    assert take_step(add).returncode == 0
+    until("the key is swapped", lambda: take_step(swap).returncode == 0)
+    until("the lock is named", lambda: "such as kept" in take_step(drop).stderr)
+    pods.pods[PODS[0]].ask(f"tenure release kept --token {token} {ROOT}")
+    until("the key is dropped", lambda: take_step(drop).returncode == 0)
+    assert first.strip() not in pods.secret("token-key")["token.key"]
+    restart(pods, [PODS[2]], signal.SIGTERM)
+    for pod in pods.pods.values():
+        pod.stop(signal.SIGKILL)
+
+
 def has_three_voters(printed):
     return printed.count('"role":"voter"') == 3 and '"next":{' not in printed
 
@@ -535,6 +631,8 @@ def in_results(line):
 def needs(name):
     """The words of TENURE_SKIP for what a test needs, each with what that means and whether it is there."""
     yield "dpkg", "dpkg and binutils", all(map(shutil.which, ("dpkg-deb", "readelf", "strip")))
+    if name.startswith(("test_chart", "test_pod")):
+        yield "helm", "Helm", bool(shutil.which("helm"))
     if name.startswith(("test_container", "test_host", "test_pod")):
         what = "root, iproute2, procps, and a kernel that allows namespaces, bridges and overlays"
         yield "namespaces", what, bool(os.environ["NAMESPACES"])

@@ -118,7 +118,9 @@ class Container:
         self._as_user = ["setpriv", f"--reuid={uid}", f"--regid={gid}", f"--groups={','.join([gid, *groups])}"]
         self._as_user += ["--bounding-set=-all", "--no-new-privs", "env", "-i", f"PATH={PATH}"]
         steps = [["mount", "--rbind", image.root, image.root], ["mount", "-t", "proc", "proc", image.root / "proc"]]
-        for source, target, mode in [(Path("/dev/null"), "/dev/null", "rw"), *mounts]:
+        shared_memory = folder()
+        shared_memory.chmod(0o1777)
+        for source, target, mode in [(Path("/dev/null"), "/dev/null", "rw"), (shared_memory, "/dev/shm", "rw"), *mounts]:
             point = image.root / target[1:]
             point.mkdir(parents=True, exist_ok=True) if source.is_dir() else point.touch()
             steps.append(["mount", "--bind", "-o", mode, source, point])
@@ -171,6 +173,7 @@ class Kubernetes:
         """With `beside`, the pods of both namespaces resolve each other's names."""
         self._image, self._network, self._secrets = image, network, secrets
         self.objects = {}
+        self._secret_mounts: list[tuple[str, Path]] = []
         self.apply(manifests)
         self.pods, self.claims, self._ready = {}, {}, set()
         self._hosts = beside._hosts if beside else folder() / "hosts"
@@ -183,12 +186,6 @@ class Kubernetes:
         [self.set] = [each for each in manifests if each["kind"] == "StatefulSet"]
         self._pod = self.set["spec"]["template"]["spec"]
         [self._container] = self._pod["containers"]
-
-    def patch(self, patch):
-        """Applies a strategic merge patch that sets or removes fields of the container."""
-        [fields] = patch["spec"]["template"]["spec"]["containers"]
-        assert fields.keys() <= self._container.keys(), "applying the manifests again would not undo it"
-        self._container = {name: value for name, value in (self._container | fields).items() if value is not None}
 
     def start(self, name):
         """Starts a pod at a new address. Its name does not resolve to that before `publish`."""
@@ -211,22 +208,53 @@ class Kubernetes:
         """The files of a secret."""
         return self._secrets[name]
 
+    def set_secret(self, name: str, files: dict[str, str]) -> None:
+        """Creates or changes a secret, also in the pods that have mounted it."""
+        self._secrets[name] = files
+        for mounted in (path for secret, path in self._secret_mounts if secret == name):
+            for file, text in files.items():
+                shutil.copy(mounted / file, mounted / "next")
+                os.chown(mounted / "next", 0, (mounted / file).stat().st_gid)
+                (mounted / "next").write_text(text)
+                (mounted / "next").rename(mounted / file)
+
+    def start_job(self, pod: dict[str, Any]) -> Container:
+        """Starts the pod of a job. Its claims are in `claims`, by their names."""
+        [container] = pod["containers"]
+        mounts = [(self._hosts, "/etc/hosts", "ro")]
+        for mount in container["volumeMounts"]:
+            [volume] = [each for each in pod["volumes"] if each["name"] == mount["name"]]
+            claim = volume.get("persistentVolumeClaim")
+            source = self._claim(claim["claimName"]) if claim else self._projection(volume)
+            mounts.append((source, mount["mountPath"], "ro" if mount.get("readOnly") else "rw"))
+        command = ["env", *("{name}={value}".format(**each) for each in container["env"]), *container["command"]]
+        user = "{runAsUser}:{runAsGroup}:{fsGroup}".format(**pod["securityContext"])
+        return Container(self._image, self._network.attach(), [], mounts, user, command)
+
     def _volume(self, pod, name):
-        group = self._pod["securityContext"]["fsGroup"]
         if name in (claim["metadata"]["name"] for claim in self.set["spec"]["volumeClaimTemplates"]):
-            if pod not in self.claims:
-                self.claims[pod] = folder()
-                (self.claims[pod] / "lost+found").mkdir()
-                os.chown(self.claims[pod], 0, group)
-                self.claims[pod].chmod(0o2775)
-            return self.claims[pod]
+            return self._claim(pod)
         [volume] = [each for each in self._pod["volumes"] if each["name"] == name]
+        return self._projection(volume)
+
+    def _claim(self, name: str) -> Path:
+        if name not in self.claims:
+            self.claims[name] = folder()
+            (self.claims[name] / "lost+found").mkdir()
+            os.chown(self.claims[name], 0, self._pod["securityContext"]["fsGroup"])
+            self.claims[name].chmod(0o2775)
+        return self.claims[name]
+
+    def _projection(self, volume: dict[str, Any]) -> Path:
+        """A folder with the files of a secret or a ConfigMap."""
+        group = self._pod["securityContext"]["fsGroup"]
+        made = folder()
         if source := volume.get("secret"):
             files = self._secrets[source["secretName"]]
+            self._secret_mounts.append((source["secretName"], made))
         else:
             source = volume["configMap"]
             files = self.objects["ConfigMap", source["name"]]["data"]
-        made = folder()
         for file, text in files.items():
             (made / file).write_text(text)
             os.chown(made / file, 0, group)

@@ -1,0 +1,43 @@
+{{- if .Values.backup.claim -}}
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: tenure-backup
+  namespace: {{ quote .Release.Namespace }}
+spec:
+  schedule: {{ quote .Values.backup.schedule }}
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      # A job that can't start would otherwise prevent all later ones.
+      activeDeadlineSeconds: 3600
+      template:
+        metadata:
+          labels:
+            app.kubernetes.io/name: tenure-backup
+        spec:
+          restartPolicy: Never
+          {{- include "tenure.podSecurity" . | nindent 10 }}
+          containers:
+            - name: backup
+              image: {{ .Values.image }}
+              command: ["sh", "-c", "exec tenure snapshot save /backups/`date +%A`.backup"]
+              env:
+                - { name: TENURE_ENDPOINTS, value: "tenure.{{ .Release.Namespace }}.svc:7601" }
+                - { name: TENURE_API_KEY, value: "@/etc/tenure/key/api-key" }
+              # The check of a backup needs as much memory as a server.
+              resources:
+                {{- toYaml .Values.resources | nindent 16 }}
+              {{- include "tenure.containerSecurity" . | nindent 14 }}
+              volumeMounts:
+                - { name: backups, mountPath: /backups }
+                - { name: key, mountPath: /etc/tenure/key, readOnly: true }
+          volumes:
+            - name: backups
+              persistentVolumeClaim:
+                claimName: {{ quote .Values.backup.claim }}
+            - name: key
+              secret:
+                secretName: {{ quote .Values.backup.secret }}
+                defaultMode: 288
+{{- end }}

@@ -1,0 +1,26 @@
+{{- if .Values.networkPolicy.enabled -}}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: tenure
+  namespace: {{ quote .Release.Namespace }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "tenure.selector" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{ port: 7600 }, { port: 7601 }, { port: 7602 }]
+      from:
+        - podSelector:
+            matchLabels:
+              {{- include "tenure.selector" . | nindent 14 }}
+    - ports: [{ port: 7600 }, { port: 7601 }]
+      {{- with .Values.networkPolicy.clients }}
+      from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: tenure-backup
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+{{- end }}
