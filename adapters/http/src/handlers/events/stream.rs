@@ -126,7 +126,8 @@ async fn await_next_events(
     // The listener whose request this one shares may have disconnected meanwhile.
     let fetch = async {
         let wait = HEARTBEAT_INTERVAL.saturating_sub(clock::now().since(since));
-        poll_events(context, query, wait).await.ok()
+        // Boxed, since only one of the listeners asks. The others would keep room for it.
+        Box::pin(poll_events(context, query, wait)).await.ok()
     };
     let page = context
         .state()
