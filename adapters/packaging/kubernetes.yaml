@@ -59,7 +59,8 @@ spec:
   paramRef:
     name: tenure
     namespace: "tenure"
-    parameterNotFoundAction: Deny
+    # Deny would also stop all other users, so the pods could not be deleted after their budget.
+    parameterNotFoundAction: Allow
 ---
 apiVersion: v1
 kind: ConfigMap

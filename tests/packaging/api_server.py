@@ -1,6 +1,7 @@
-"""The chart and the manifests, with the real API server and controllers of Kubernetes. Arguments choose tests.
+"""The chart and the manifests, with the real API server and controllers of Kubernetes.
 
-There is no kubelet: the tests mark pods as ready in its place. `check.py` runs the servers of the pods.
+There is no kubelet: the tests mark pods as ready in its place. `check.py` runs the servers of
+the pods. Arguments choose tests by a part of their names.
 """
 
 import json
@@ -41,7 +42,9 @@ def start_kubernetes() -> None:
     run("openssl", "genrsa", "-out", here / "account.key", 2048)
     (here / "tokens.csv").write_text("secret,admin,1,system:masters\n")
     config = {
-        "clusters": [{"name": "test", "cluster": {"server": SERVER, "insecure-skip-tls-verify": True}}],
+        "clusters": [
+            {"name": "test", "cluster": {"server": SERVER, "insecure-skip-tls-verify": True}}
+        ],
         "users": [{"name": "admin", "user": {"token": "secret"}}],
         "contexts": [{"name": "test", "context": {"cluster": "test", "user": "admin"}}],
         "current-context": "test",
@@ -56,12 +59,16 @@ def start_kubernetes() -> None:
 
     start("etcd --data-dir etcd")
     start(
-        "kube-apiserver --etcd-servers http://127.0.0.1:2379 --cert-dir certs --bind-address 127.0.0.1"
-        " --advertise-address 10.42.0.1 --service-cluster-ip-range 10.96.0.0/16 --authorization-mode RBAC"
+        "kube-apiserver --etcd-servers http://127.0.0.1:2379 --cert-dir certs"
+        " --bind-address 127.0.0.1 --advertise-address 10.42.0.1"
+        " --service-cluster-ip-range 10.96.0.0/16 --authorization-mode RBAC"
         " --token-auth-file tokens.csv --service-account-key-file account.key"
         f" --service-account-signing-key-file account.key --service-account-issuer {SERVER}"
     )
-    until("the API server is ready", lambda: attempt("kubectl", "get", "--raw", "/readyz").returncode == 0)
+    until(
+        "the API server is ready",
+        lambda: attempt("kubectl", "get", "--raw", "/readyz").returncode == 0,
+    )
     start(
         "kube-controller-manager --kubeconfig config --leader-elect=false --secure-port 0"
         " --use-service-account-credentials --service-account-private-key-file account.key"
@@ -84,8 +91,10 @@ class Namespace:
         return done.stdout
 
     def try_helm(self, *values: str) -> subprocess.CompletedProcess[str]:
-        words = ["upgrade", "--install", "--reuse-values", "--take-ownership", "--force-conflicts", "--server-side=true"]
-        return attempt("helm", *words, "tenure", CHART, "--namespace", self.name, *(f"--set={it}" for it in values))
+        """Each of `values` is an option of Helm, or else the argument of `--set`."""
+        options = [it if it.startswith("--") else f"--set={it}" for it in values]
+        release = ["tenure", CHART, "--namespace", self.name]
+        return attempt("helm", "upgrade", "--install", "--reuse-values", *release, *options)
 
     def helm(self, *values: str) -> None:
         done = self.try_helm(*values)
@@ -102,18 +111,29 @@ class Namespace:
         return items
 
     def pods(self) -> dict[str, Object]:
-        return {pod["metadata"]["name"]: pod for pod in self.objects("pods", "-l", "app.kubernetes.io/name=tenure")}
+        return {
+            pod["metadata"]["name"]: pod
+            for pod in self.objects("pods", "-l", "app.kubernetes.io/name=tenure")
+        }
 
     def ids(self) -> set[str]:
         return {pod["metadata"]["uid"] for pod in self.pods().values()}
 
     def set_status(self, pod: str, phase: str, ready: str) -> None:
         since = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() - 3))
-        status = {"phase": phase, "conditions": [{"type": "Ready", "status": ready, "lastTransitionTime": since}]}
-        self.kubectl("patch", "pod", pod, "--subresource=status", "--patch", json.dumps({"status": status}))
+        status = {
+            "phase": phase,
+            "conditions": [{"type": "Ready", "status": ready, "lastTransitionTime": since}],
+        }
+        self.kubectl(
+            "patch", "pod", pod, "--subresource=status", "--patch", json.dumps({"status": status})
+        )
 
     def await_healthy(self, count: int) -> None:
-        until("the budget has counted", lambda: self.objects("pdb")[0]["status"]["currentHealthy"] == count)
+        until(
+            "the budget has counted",
+            lambda: self.objects("pdb")[0]["status"]["currentHealthy"] == count,
+        )
 
     def start_pods(self, size: int = 3) -> None:
         until("all pods exist", lambda: len(self.pods()) == size)
@@ -124,17 +144,31 @@ class Namespace:
     def stop_server(self, pod: str) -> None:
         self.set_status(pod, "Running", "False")
         self.await_healthy(2)
+        until("the set has counted", lambda: self.statefulset()["status"]["readyReplicas"] == 2)
 
     def await_policy(self) -> None:
-        """The API server reads new policies once a second. It needs a pod that is down, other than the last."""
+        """The API server reads new policies once a second. `tenure-0` must be down."""
         account = "--as=system:serviceaccount:kube-system:statefulset-controller"
-        trial = ["kubectl", "-n", self.name, "delete", "pod", "tenure-2", "--dry-run=server", account]
+        trial = [
+            "kubectl",
+            "-n",
+            self.name,
+            "delete",
+            "pod",
+            "tenure-2",
+            "--dry-run=server",
+            account,
+        ]
         until("the policy applies", lambda: "another pod of Tenure" in attempt(*trial).stderr)
 
     def assert_update_waits(self, before: set[str]) -> None:
         def refusals() -> list[Object]:
             events = self.objects("events", "--field-selector=reason=FailedDelete")
-            return [event for event in events if "another pod of Tenure is not ready" in event["message"]]
+            return [
+                event
+                for event in events
+                if "another pod of Tenure is not ready" in event["message"]
+            ]
 
         until("the controller is refused", refusals)
         assert self.ids() == before
@@ -148,14 +182,23 @@ class Namespace:
             assert len(pods) - len(new) >= 2, f"two pods are down: {new}"
             for name in new:
                 self.set_status(name, "Running", "True")
-            return not new and [pod["spec"]["containers"][0]["image"] for pod in pods.values()] == 3 * [image]
+            return not new and [
+                pod["spec"]["containers"][0]["image"] for pod in pods.values()
+            ] == 3 * [image]
 
         until("all pods are replaced", step)
         self.kubectl("rollout", "status", "statefulset/tenure", f"--timeout={PATIENCE_S}s")
 
-    def server_spec(self) -> Object:
+    def statefulset(self) -> Object:
         [found] = self.objects("statefulsets")
-        return {"strategy": found["spec"]["updateStrategy"], "containers": found["spec"]["template"]["spec"]["containers"]}
+        return found
+
+    def server_spec(self) -> Object:
+        found = self.statefulset()
+        return {
+            "strategy": found["spec"]["updateStrategy"],
+            "containers": found["spec"]["template"]["spec"]["containers"],
+        }
 
 
 def test_an_upgrade_waits_for_a_pod_that_is_down_and_leaves_another_release_alone() -> None:
@@ -175,6 +218,9 @@ def test_an_upgrade_waits_for_a_pod_that_is_down_and_leaves_another_release_alon
     shop.finish_update("tenure:next")
     assert other.ids() == others
     assert "set size=5" in other.try_helm("size=3").stderr
+    smaller = run("helm", "template", CHART, "--namespace=staging", "--kube-version=1.30.0")
+    refused = attempt("kubectl", "apply", "--dry-run=server", "-f", "-", text=smaller)
+    assert "updates to statefulset spec" in refused.stderr, refused
 
 
 def test_without_the_policy_an_upgrade_would_take_the_majority_away() -> None:
@@ -192,7 +238,10 @@ def test_a_broken_image_stops_at_one_pod_and_the_next_upgrade_repairs_it() -> No
     shop.helm()
     shop.start_pods()
     shop.helm("image=tenure:broken")
-    until("a pod is new", lambda: shop.pods().get("tenure-2", {}).get("status", {}).get("phase") == "Pending")
+    until(
+        "a pod is new",
+        lambda: shop.pods().get("tenure-2", {}).get("status", {}).get("phase") == "Pending",
+    )
     shop.stop_server("tenure-2")
     shop.helm("image=tenure:repaired")
     shop.finish_update("tenure:repaired")
@@ -234,8 +283,15 @@ def test_helm_takes_over_the_released_manifests() -> None:
     shop = Namespace("adopted")
     shop.apply(run("git", "show", f"{RELEASES[-1]}:{MANIFESTS}"))
     shop.start_pods()
-    shop.helm("image=tenure:next")
+    options = ["--take-ownership", "--server-side=false", "image=tenure:next"]
+    shop.stop_server("tenure-0")
+    assert "wait until all pods are ready" in shop.try_helm(*options).stderr
+    shop.start_pods()
+    until("all count as ready", lambda: shop.statefulset()["status"]["readyReplicas"] == 3)
+    shop.helm(*options)
     shop.finish_update("tenure:next")
+    shop.helm("maintenance=true")
+    assert "livenessProbe" not in shop.server_spec()["containers"][0]
 
 
 def test_maintenance_replaces_no_pod_and_is_the_same_as_a_value_and_as_a_patch() -> None:
@@ -245,7 +301,12 @@ def test_maintenance_replaces_no_pod_and_is_the_same_as_a_value_and_as_a_patch()
     by_patch.apply(MANIFESTS.read_text(), "--server-side")
     usual = by_value.server_spec()
     by_value.helm("maintenance=true")
-    by_patch.kubectl("patch", "statefulset/tenure", "--patch-file", "adapters/packaging/kubernetes-maintenance.yaml")
+    by_patch.kubectl(
+        "patch",
+        "statefulset/tenure",
+        "--patch-file",
+        "adapters/packaging/kubernetes-maintenance.yaml",
+    )
     assert by_value.server_spec() == by_patch.server_spec()
     assert by_value.server_spec()["strategy"] == {"type": "OnDelete"}
     by_value.helm("maintenance=false")
@@ -254,32 +315,62 @@ def test_maintenance_replaces_no_pod_and_is_the_same_as_a_value_and_as_a_patch()
 
 
 def test_all_options_are_accepted_and_the_pod_of_a_backup_is_admitted() -> None:
-    for kind, plural in (("ServiceMonitor", "servicemonitors"), ("PrometheusRule", "prometheusrules")):
-        schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    for kind, plural in (
+        ("ServiceMonitor", "servicemonitors"),
+        ("PrometheusRule", "prometheusrules"),
+    ):
+        schema = {
+            "openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+        }
         version = {"name": "v1", "served": True, "storage": True, "schema": schema}
-        spec = {"group": "monitoring.coreos.com", "scope": "Namespaced", "names": {"kind": kind, "plural": plural}}
+        spec = {
+            "group": "monitoring.coreos.com",
+            "scope": "Namespaced",
+            "names": {"kind": kind, "plural": plural},
+        }
         head = {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition"}
         names = {"metadata": {"name": f"{plural}.monitoring.coreos.com"}}
-        run("kubectl", "apply", "-f", "-", input=json.dumps({**head, **names, "spec": {**spec, "versions": [version]}}))
+        run(
+            "kubectl",
+            "apply",
+            "-f",
+            "-",
+            input=json.dumps({**head, **names, "spec": {**spec, "versions": [version]}}),
+        )
     run("kubectl", "wait", "--for=condition=Established", "crd", "--all")
     perth = Namespace("perth")
     switches = ["monitoring.serviceMonitor", "monitoring.prometheusRule", "networkPolicy.enabled"]
     perth.helm(
         *(f"{name}=true" for name in switches),
-        "home=shop,backup.claim=backups,storage.className=fast,zoneSpread=DoNotSchedule,imagePullSecrets={registry}",
-        "networkPolicy.clients[0].namespaceSelector.matchLabels.team=ci,nodeSelector.disk=ssd,tolerations[0].operator=Exists",
+        "home=shop,backup.claim=backups,storage.className=fast,zoneSpread=DoNotSchedule",
+        "networkPolicy.clients[0].namespaceSelector.matchLabels.team=ci",
+        "imagePullSecrets={registry},nodeSelector.disk=ssd,tolerations[0].operator=Exists",
     )
     perth.start_pods()
     perth.kubectl("create", "job", "first", "--from=cronjob/tenure-backup")
-    until("the job has a pod", lambda: perth.objects("pods", "-l", "app.kubernetes.io/name=tenure-backup"))
+    until(
+        "the job has a pod",
+        lambda: perth.objects("pods", "-l", "app.kubernetes.io/name=tenure-backup"),
+    )
     assert len(perth.objects("servicemonitors,prometheusrules,networkpolicies")) == 3
 
 
 def test_the_policy_outlasts_its_release_and_serves_the_next_one() -> None:
     shop = Namespace("again")
     shop.helm()
+    shop.start_pods()
+    # A pod on a node stays until its kubelet deletes it again.
+    binding = {"metadata": {"name": "tenure-0"}, "target": {"name": "node"}}
+    path = "/api/v1/namespaces/again/pods/tenure-0/binding"
+    shop.kubectl("create", "--raw", path, "-f", "-", text=json.dumps(binding))
     run("helm", "uninstall", "tenure", "--namespace", shop.name)
-    run("kubectl", "get", "validatingadmissionpolicy,validatingadmissionpolicybinding", "tenure-rollout-again")
+    shop.kubectl("delete", "pod", "tenure-0", "--force", "--grace-period=0", "--ignore-not-found")
+    run(
+        "kubectl",
+        "get",
+        "validatingadmissionpolicy,validatingadmissionpolicybinding",
+        "tenure-rollout-again",
+    )
     until("the pods are gone", lambda: not shop.pods())
     shop.helm()
     shop.start_pods()
@@ -302,7 +393,8 @@ def main() -> bool:
                 results.append("FAILED")
             print(f"test {name[5:]} ... {results[-1]}", flush=True)
     is_ok = set(results) == {"ok"}
-    print(f"test result: {'ok' if is_ok else 'FAILED'}. {results.count('ok')} passed; {results.count('FAILED')} failed")
+    counts = f"{results.count('ok')} passed; {results.count('FAILED')} failed"
+    print(f"test result: {'ok' if is_ok else 'FAILED'}. {counts}")
     return is_ok
 
 

@@ -50,7 +50,7 @@ monitoring:
   serviceMonitor: false
   # The rules cover all releases, so one of them is enough for each Prometheus.
   prometheusRule: false
-  # The secret with the files `api-key` and `ca.crt`.
+  # The secret with the files `ca.crt` and `api-key`. The key must have no line end.
   secret: tenure-metrics
   # The labels by which your Prometheus selects the two objects.
   labels: {}

@@ -75,6 +75,9 @@ pub(crate) fn unknown_zone_advice() -> String {
     let zone = flag.map(|(_, zone)| zone.clone());
     let zone = zone.or_else(|| DEFAULT_ZONE.get().cloned());
     let zone = zone.unwrap_or_default();
+    if zone == "*" {
+        return "only lists of all locks, limits or queues cover all zones: name one of the zones that `tenure zone ls` lists".to_owned();
+    }
     if check_zone_name(&zone).is_err() {
         return "name one of the zones that `tenure zone ls` lists".to_owned();
     }

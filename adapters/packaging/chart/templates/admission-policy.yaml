@@ -57,5 +57,6 @@ spec:
   paramRef:
     name: tenure
     namespace: {{ quote .Release.Namespace }}
-    parameterNotFoundAction: Deny
+    # Deny would also stop all other users, so the pods could not be deleted after their budget.
+    parameterNotFoundAction: Allow
 {{- end }}

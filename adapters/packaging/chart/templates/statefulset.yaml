@@ -1,6 +1,13 @@
 {{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "tenure.configName" .) }}
 {{- if and $installed (ne (len $installed.data) (int .Values.size)) }}
-{{- fail (printf "this cluster has %d servers, and `size` adds and removes no member: set size=%[1]d, or restore a backup with the new size" (len $installed.data)) }}
+{{- fail (printf "this cluster has %d servers, and `size` adds and removes no member: set size=%[1]d, or restore a backup into a new installation" (len $installed.data)) }}
+{{- end }}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace "tenure" }}
+{{- $isRolling := and .Values.rollout.automatic (not .Values.maintenance) }}
+{{- if and $set $isRolling (lt (int $set.status.readyReplicas) (int .Values.size)) }}
+{{- if not (lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicyBinding" "" (print "tenure-rollout-" .Release.Namespace)) }}
+{{- fail "a pod is not ready, and Helm would begin the update before it creates the policy that protects the majority: wait until all pods are ready, or set rollout.automatic=false" }}
+{{- end }}
 {{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -14,7 +21,7 @@ spec:
   # No server becomes ready alone.
   podManagementPolicy: Parallel
   updateStrategy:
-    {{- if and .Values.rollout.automatic (not .Values.maintenance) }}
+    {{- if $isRolling }}
     # Safe only with the ValidatingAdmissionPolicy.
     type: RollingUpdate
     # Server-side apply removes only what it has set, and OnDelete is refused beside this field.
@@ -106,6 +113,11 @@ spec:
   volumeClaimTemplates:
     - metadata:
         name: data
+        {{- if ne (int .Values.size) 3 }}
+        # Kubernetes refuses a change of this, and so of the size. The manifests with three servers never had it.
+        annotations:
+          tenure-size: {{ quote .Values.size }}
+        {{- end }}
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.storage.className }}
