@@ -103,6 +103,7 @@ groups:
           description: "A client leaks connections, or the server may open too few files."
       - alert: TenureElections
         expr: sum by (job) (increase(tenure_elections_won_total[15m])) > 4
+          or sum by (job) (increase(tenure_elections_won_total[6h])) > 12
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.job }} changes its leader repeatedly"
@@ -252,12 +253,12 @@ groups:
           summary: "Zone {{ $labels.zone }} uses {{ $value | humanizePercentage }} of its quota of {{ $labels.quota }}"
           description: "Requests beyond it are refused. Find the clients that use it, or raise it."
       - alert: TenureStuckLock
-        expr: max by (job) (tenure_contended_static_hold_seconds) > 600
+        expr: max by (job, zone) (tenure_contended_static_hold_seconds) > 600
         for: 1m
         labels: {severity: ticket}
         annotations:
           summary: "Clients of {{ $labels.job }} wait for a lock that has been held without a ttl for {{ $value | humanizeDuration }}"
-          description: "If its holder is dead, it is never released. `tenure doctor` names the lock."
+          description: "If its holder is dead, it is never released. `tenure doctor --zone {{ $labels.zone }}` names the lock, unless 20 others have longer queues."
       - alert: TenureNoHistory
         expr: tenure_history_failed == 1
         for: 5m

@@ -210,7 +210,7 @@ fn a_rotation_under_load_ends_no_connection_and_no_lock() {
     assert!(output.status.success(), "{}", output_text(&output));
 
     cluster.expect_drop_refused("has locks and sessions from before the new key");
-    cluster.expect_drop_refused(", such as first. --lose-locks skips this check, and clients may lose their locks. Also, these users");
+    cluster.expect_drop_refused(", such as first in zone default. --lose-locks skips this check, and clients may lose their locks. Also, these users");
     let forced = cluster.run_as_operator(&["token-key", "--drop", "--lose-locks", &cluster.key()]);
     assert!(output_text(&forced).contains("not changed: these users need new API keys: ann"));
     cluster.release("first", holder);

@@ -88,8 +88,12 @@ fn every_metric_has_its_row_and_no_rule_names_another() {
     let mut exported = metric_names(&text);
     // It has a series for each group, so `groups::links` reads it.
     assert!(exported.insert("tenure_group_lag_seconds"));
-    // These need a quota, and a file system that limits inodes. `groups::health` reads them.
-    exported.extend(["tenure_quota_used_ratio", "tenure_disk_free_inodes"]);
+    // These need a quota, a static lock, or a file system that limits inodes. `groups::health` reads them.
+    exported.extend([
+        "tenure_quota_used_ratio",
+        "tenure_contended_static_hold_seconds",
+        "tenure_disk_free_inodes",
+    ]);
     let page = read_page("METRICS.md");
     let rows: BTreeSet<_> = page
         .lines()

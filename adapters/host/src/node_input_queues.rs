@@ -11,7 +11,6 @@ use tenure_core::base::time::ClusterTime;
 use tenure_core::node::Secrets;
 use tenure_core::node::input::Request;
 use tenure_core::node::output::Reply;
-use tenure_core::protocol::key::Key;
 use tenure_core::replica::message::Message;
 use tenure_rt::lock;
 use tenure_rt::sync::{mpsc, oneshot};
@@ -115,7 +114,7 @@ pub struct AgeCounts {
     /// ended.
     pub older: usize,
     /// Some locks of those grants.
-    pub examples: Vec<Key>,
+    pub examples: Vec<String>,
 }
 
 /// The receiving end of a [`NodeSender`], for the host.

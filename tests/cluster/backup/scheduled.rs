@@ -58,7 +58,9 @@ fn the_permission_backup_allows_backups_and_nothing_else() {
         "{refused:?}"
     );
     assert_eq!(send(&reader, "POST", "/v1/snapshot:confirm").status, 403);
-    assert!(text(&run(&members, None, &["doctor"]).stdout).contains("no backup has been saved"));
+    let piped = run(&members, Some(text(&backup)), &["snapshot", "save", "-"]);
+    assert!(piped.status.success(), "{piped:?}");
+    assert!(text(&run(&members, None, &["doctor"]).stdout).contains("no server knows of a backup"));
 
     let saved = run(&members, Some(text(&backup)), &["snapshot", "save", "a"]);
     assert!(

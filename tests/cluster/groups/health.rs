@@ -136,3 +136,23 @@ fn an_invitation_names_only_servers_that_run() {
     let line = text(&invite().stdout);
     assert!(line.contains(&expected), "{line}");
 }
+
+#[test]
+fn the_old_token_key_stays_while_the_server_cannot_tell_who_needs_it() {
+    let groups = Groups::home_only(&[]);
+    groups.operate(HOME, "user add ci");
+    let copy = groups.folder.path().join("next.key");
+    std::fs::copy(groups.data(HOME).join("token.key"), &copy).expect("there is room");
+    let step = |step| {
+        groups.try_operate(
+            HOME,
+            &format!("token-key {step} --lose-locks {}", copy.display()),
+        )
+    };
+    assert!(step("--add").status.success() && step("--swap").status.success());
+    let refusal = text(&step("--drop").stderr);
+    assert!(
+        refusal.contains("server 1 has not read this file"),
+        "{refusal}"
+    );
+}

@@ -7,7 +7,7 @@ use super::contention::{self, ContentionGauge};
 use super::quotas::{QuotaGauge, QuotaUse};
 use super::work_queues::{self, QueueGauges};
 use super::{VALID, register_on_scrape};
-use prometheus::{Gauge, Registry};
+use prometheus::{GaugeVec, Opts, Registry};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -37,8 +37,8 @@ struct Sample {
     locks: Vec<(String, ContendedLock)>,
     queues: Vec<(String, QueueView)>,
     quotas: Vec<QuotaUse>,
-    /// The longest time for which one of `locks` has had a holder without a ttl and a session.
-    longest_static_hold: Duration,
+    /// The zone and the age of the oldest grant without a ttl and a session for which claims wait.
+    static_hold: Option<(String, Duration)>,
 }
 
 impl SampledMetrics {
@@ -47,7 +47,8 @@ impl SampledMetrics {
         let queues = QueueGauges::new();
         let quotas = QuotaGauge::new();
         let help = "Longest time for which a contended lock has been held without a ttl.";
-        let static_hold = Gauge::new("tenure_contended_static_hold_seconds", help).expect(VALID);
+        let options = Opts::new("tenure_contended_static_hold_seconds", help);
+        let static_hold = GaugeVec::new(options, &["zone"]).expect(VALID);
         let others = [
             locks.collector(),
             quotas.collector(),
@@ -61,7 +62,12 @@ impl SampledMetrics {
             locks.set(&sample.locks);
             queues.set(&sample.queues);
             quotas.set(&sample.quotas);
-            static_hold.set(sample.longest_static_hold.as_secs_f64());
+            static_hold.reset();
+            if let Some((zone, age)) = &sample.static_hold {
+                static_hold
+                    .with_label_values(&[zone])
+                    .set(age.as_secs_f64());
+            }
         });
         sampled
     }
@@ -107,10 +113,10 @@ impl Sample {
         let locks = view.machine.most_contended(contention::SHOWN).into_iter();
         let queues = view.machine.largest_queues(work_queues::SHOWN, view.time);
         let queues = queues.into_iter();
-        let oldest = locks.clone().filter_map(|lock| lock.static_since).min();
+        let oldest = view.machine.oldest_contended_static_grant();
         Self {
             quotas: QuotaUse::measure_all(view.machine),
-            longest_static_hold: oldest.map_or(Duration::ZERO, |since| view.time.since(since)),
+            static_hold: oldest.map(|(zone, since)| (name(zone), view.time.since(since))),
             locks: locks.map(|lock| (name(lock.zone), lock)).collect(),
             queues: queues.map(|(zone, queue)| (name(zone), queue)).collect(),
         }

@@ -97,9 +97,9 @@ documents! {
         /// The number of grants and sessions that may have tokens of the old token key. Present only
         /// during a rotation, when all servers sign with the new key.
         older_tokens?: Option<usize> = keyring.old_token_count,
-        /// Up to five of the locks among them.
+        /// Up to five of the locks among them, as `LOCK in zone ZONE`.
         older_locks?: Option<Vec<String>> = keyring.old_token_count
-            .map(|_| keyring.old_token_locks.iter().map(ToString::to_string).collect()),
+            .map(|_| keyring.old_token_locks.to_vec()),
         /// How long the operator's certificate for this server is still valid. Present only if it is to be
         /// renewed.
         certificate_remaining_ms?: Option<u64> = state.operator_certs.time_left_if_expiring().map(millis),

@@ -9,6 +9,9 @@ use std::time::Duration;
 use tenure_rt::sync::Mutex as AsyncMutex;
 use tenure_rt::{clock, lock, run_blocking};
 
+/// How far the clock may be set back without the loss of a time.
+const CLOCK_STEP_MAX: Duration = Duration::from_hours(1);
+
 type StoreTime = dyn Fn(Duration) -> io::Result<()> + Send + Sync;
 
 /// The time of the last backup, since 1970.
@@ -30,8 +33,9 @@ impl LastBackup {
         }
     }
 
+    /// A time in the future comes from a wrong clock, and would silence the alert until then.
     pub(crate) fn time(&self) -> Option<Duration> {
-        *lock(&self.time)
+        lock(&self.time).filter(|time| *time <= clock::since_1970() + CLOCK_STEP_MAX)
     }
 
     /// Records a backup at the present time, and returns that time.

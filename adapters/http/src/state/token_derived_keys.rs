@@ -4,7 +4,6 @@ use crate::response::receipt::ReceiptSigner;
 use std::sync::Arc;
 use tenure_core::config::ApiKeyRecord;
 use tenure_core::node::{SecondKeyRole, Secrets};
-use tenure_core::protocol::key::Key;
 use tenure_rt::sync::watch;
 
 /// Data of a cluster with TLS.
@@ -36,7 +35,7 @@ pub struct Keyring {
     /// compute tokens from the new one.
     pub old_token_count: Option<usize>,
     /// Some of the locks among them.
-    pub old_token_locks: Arc<[Key]>,
+    pub old_token_locks: Arc<[String]>,
     /// The role of the second token key, if there is one.
     second_key_role: Option<SecondKeyRole>,
     /// The keys of receipts, one for each token key. The first one signs.

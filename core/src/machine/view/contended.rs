@@ -23,9 +23,6 @@ pub struct ContendedLock {
     pub holder: Bytes,
     /// The number of waiting claims.
     pub waiting: u64,
-    /// When the first holder got the lock, if it has neither a ttl nor a session, and so keeps the lock
-    /// after its death.
-    pub static_since: Option<ClusterTime>,
 }
 
 impl Machine {
@@ -44,6 +41,19 @@ impl Machine {
         let longest = longest.into_iter();
         let contended = longest.map(|(waiting, queue)| self.contended_view(queue, waiting.into()));
         contended.collect()
+    }
+
+    /// The zone and the beginning of the oldest grant for which claims wait, among those without a ttl and
+    /// a session, which outlast their holder. If there are very many queues, only a part of them is checked.
+    pub fn oldest_contended_static_grant(&self) -> Option<(ZoneId, ClusterTime)> {
+        let queues = self.queues.iter_slot_range(0..QUEUES_SCANNED_MAX);
+        let static_grants = queues.filter_map(|(_, queue)| {
+            let lock = self.locks.at(queue.lock);
+            let (grant, _) = self.grants.holders(lock).next()?;
+            let is_static = grant.session().is_none() && self.grant_end_time(grant).is_none();
+            (is_static && !grant.is_lost()).then_some((lock.zone, grant.since))
+        });
+        static_grants.min_by_key(|(_, since)| *since)
     }
 
     /// The `count` work queues with the most items, the largest first, with times counted from `now`.
@@ -66,8 +76,6 @@ impl Machine {
         let lock = self.locks.at(queue.lock);
         let grants = || self.grants.holders(lock).map(|(grant, _)| grant);
         let holder = grants().find(|grant| !grant.is_lost() && self.is_grant_alive(grant));
-        let is_static = |grant: &&_| self.grant_end_time(grant).is_none();
-        let static_holder = holder.filter(is_static).filter(|it| it.session().is_none());
         let is_delayed = |grant: &&_| self.lock_delay_left(grant, self.stamp).is_some();
         let holder = holder.or_else(|| grants().find(is_delayed));
         let name = holder.map_or(&[][..], |grant| self.holder_name(grant));
@@ -76,7 +84,6 @@ impl Machine {
             key: Key::copied(&lock.key),
             holder: Bytes::copy_from_slice(name),
             waiting,
-            static_since: static_holder.map(|grant| grant.since),
         }
     }
 }

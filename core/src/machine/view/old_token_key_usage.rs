@@ -2,8 +2,11 @@
 
 use crate::base::ids::Slot;
 use crate::base::time::ClusterTime;
+use crate::config::Zone;
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::key::Key;
+use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 /// How many of the locks are named.
@@ -19,7 +22,7 @@ pub struct OldTokenCount {
     /// The first slot that was not visited. A record keeps its slot.
     next: usize,
     count: usize,
-    examples: Vec<Key>,
+    examples: Vec<String>,
 }
 
 impl OldTokenCount {
@@ -33,8 +36,8 @@ impl OldTokenCount {
         }
     }
 
-    /// The locks of the first grants that were counted.
-    pub fn into_examples(self) -> Vec<Key> {
+    /// The locks of the first grants that were counted, each with its zone.
+    pub fn into_examples(self) -> Vec<String> {
         self.examples
     }
 
@@ -54,7 +57,10 @@ impl OldTokenCount {
             self.count += 1;
             if self.examples.len() < EXAMPLES_MAX {
                 let first = machine.visible_grant_lock_keys(grant).next();
-                self.examples.extend(first.map(Key::copied));
+                let zone = machine.shared.zones().get(&grant.zone);
+                let example =
+                    |(key, zone): (_, &Zone)| format!("{} in zone {}", Key::copied(key), zone.name);
+                self.examples.extend(first.zip(zone).map(example));
             }
         }
         let end = machine

@@ -233,6 +233,11 @@ fn awaits_approval(alert: Alert) {
     let mut groups = Groups::home_only(&[]);
     groups.start_invited("member invite approve=true", "");
     alert.assert_reported(&groups, 0..1);
+    let problems = groups.lasting_problems();
+    assert!(
+        problems.iter().all(|it| it["alert"] != "TenureServerDown"),
+        "{problems:?}"
+    );
 }
 
 fn wrong_address(alert: Alert) {
@@ -358,6 +363,10 @@ fn backup_old(alert: Alert) {
     let control = groups.data(HOME).with_extension("shift");
     std::os::unix::fs::symlink((27 * 3_600_000).to_string(), control).expect("there is room");
     alert.assert_reported(&groups, 0..1);
+    // A backup with that time lies in the future when the clock is corrected.
+    groups.save_backup(HOME);
+    fs::remove_file(groups.data(HOME).with_extension("shift")).expect("it is there");
+    alert.assert_reported(&groups, 0..1);
 }
 
 fn zone_closed(alert: Alert) {
@@ -376,14 +385,23 @@ fn quota(alert: Alert) {
 /// `doctor` reports it after ten minutes, so its own tests check that.
 fn stuck_lock(alert: Alert) {
     let groups = Groups::home_only(&[]);
-    groups.operate(HOME, "acquire a --ttl none");
-    let waits = "POST /v1/locks/a?wait=1h&async=true";
-    assert_eq!(
-        groups
-            .send(HOME, waits, &[("Idempotency-Key", "bob")])
-            .status,
-        202
-    );
+    let contend = |lock: &str, ttl: &str, waiters: usize| {
+        groups.operate(HOME, &format!("acquire {lock} --ttl {ttl}"));
+        for waiter in 0..waiters {
+            let waits = format!("POST /v1/locks/{lock}?wait=1h&async=true");
+            let key = format!("{lock}-{waiter}");
+            assert_eq!(
+                groups
+                    .send(HOME, &waits, &[("Idempotency-Key", &key)])
+                    .status,
+                202
+            );
+        }
+    };
+    for busy in 0..10 {
+        contend(&format!("busy-{busy}"), "1h", 2);
+    }
+    contend("stuck", "none", 1);
     alert.assert_fires(&Scrapes::default(), || Scrapes::take(&groups, 0..1, None));
 }
 

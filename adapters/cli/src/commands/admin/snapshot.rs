@@ -7,7 +7,7 @@ use crate::output::exit::{Code, Exit};
 use crate::output::print::{OutputFormat, print_line, print_lines};
 use crate::output::text::join_with;
 use clap::{Args, Subcommand};
-use rustix::fs::{MemfdFlags, memfd_create};
+use rustix::fs::{FileType, MemfdFlags, Stat, fstat, fsync, memfd_create};
 use serde_json::json;
 use std::fs::File;
 use std::io::{self, IsTerminal as _, Seek as _, Write as _};
@@ -88,7 +88,9 @@ pub(crate) async fn run(command: &SnapshotCommand) -> Result<(), Exit> {
     match command {
         SnapshotCommand::Save(args) if args.file == Path::new("-") => {
             let saved = save_to_stdout(args).await?;
-            confirm_backup(args).await;
+            if is_stdout_stored() {
+                confirm_backup(args).await;
+            }
             let report = saved.describe(args.view.output);
             report.iter().for_each(|text| eprintln!("{text}"));
             Ok(())
@@ -144,6 +146,12 @@ impl SavedBackup {
             OutputFormat::Table => format!("cluster {cluster}   index {index}"),
         }]
     }
+}
+
+/// Whether standard output is a file, and is durable. The reader of a pipe may still fail.
+fn is_stdout_stored() -> bool {
+    let is_file = |it: Stat| FileType::from_raw_mode(it.st_mode) == FileType::RegularFile;
+    fstat(io::stdout()).is_ok_and(is_file) && fsync(io::stdout()).is_ok()
 }
 
 /// Tells the cluster that its backup is stored.

@@ -126,6 +126,10 @@ async fn check_ready_for_rotation(
     }
     if step == RotationStep::Drop {
         match http::get(&args.service, "/v1/users").await {
+            Ok(users) if args.lose_locks && has_api_keys(&users) => {
+                let outdated = outdated_server_message(name, &args.service).await;
+                obstacles.extend(outdated.or_else(|| locked_out_users_message(&users)));
+            }
             Ok(users) => obstacles.extend(locked_out_users_message(&users)),
             Err(exit) if args.lose_locks => eprintln!(
                 "tenure: warning: the users can't be checked ({}). `tenure doctor` names those who need a new API key",
@@ -174,6 +178,21 @@ async fn risks_to_locks(
     Ok(risks)
 }
 
+fn has_api_keys(users: &Value) -> bool {
+    let mut users = array_or_empty(&users["users"]).iter();
+    users.any(|user| !array_or_empty(&user["api_keys"]).is_empty())
+}
+
+/// A server that lacks the keys `name` takes old API keys for current ones, and issues no others.
+async fn outdated_server_message(name: &str, service: &ServiceArgs) -> Option<String> {
+    let addresses = http::discover_addresses(service).await.ok()?;
+    let servers = ClusterState::fetch(&addresses).await.ok()?;
+    let (id, _) = servers.up_servers().find(|(_, it)| it.token_key != name)?;
+    Some(format!(
+        "server {id} has not read this file, so users may lack new API keys: copy it there, and wait 20 seconds"
+    ))
+}
+
 fn locked_out_users_message(users: &Value) -> Option<String> {
     let names = users_with_old_api_keys(users).join(", ");
     (!names.is_empty()).then(|| {
@@ -214,11 +233,10 @@ fn cluster_rotation_blocker(
         .filter(|_| step != RotationStep::Add);
     let down =
         down.map(|(server, reason)| format!("server {} can't be reached ({reason})", server.id));
-    down.or_else(|| {
-        servers
-            .up_servers()
-            .find_map(|(id, status)| rotation_blocker(step, name, id, status))
-    })
+    let mut up = servers.up_servers();
+    let blocked = up.find_map(|(id, status)| rotation_blocker(step, name, id, status));
+    let reasons = Vec::from_iter(down.into_iter().chain(blocked));
+    (!reasons.is_empty()).then(|| reasons.join("; "))
 }
 
 /// Why a server is not ready for this step.

@@ -21,7 +21,7 @@ fn check_backup_age(found: &ClusterFindings) -> Option<Check> {
     let age = ages.min();
     let summary = match age {
         Some(age) => format!("the last backup was saved {} ago", format_duration(age)),
-        None => "no backup has been saved".to_owned(),
+        None => "no server knows of a backup".to_owned(),
     };
     if age.is_some_and(|age| age <= AGE_MS_MAX) {
         return Some(Check::good("backups", summary));

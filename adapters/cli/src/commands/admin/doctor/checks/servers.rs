@@ -19,6 +19,7 @@ pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
     let mut checks = all_answer.or_problems(
         servers
             .down_servers()
+            .filter(|(server, _)| !found.joining_servers().any(|id| id == server.id))
             .map(|down| diagnose_down_server(down, up >= needed)),
     );
     checks.extend(check_program_versions(servers));
@@ -140,7 +141,7 @@ fn awaiting_approval_warning(id: u64) -> Check {
     let summary = format!("server {id} waits for an operator's approval");
     alerts::AWAITS_APPROVAL.warning(summary)
         .with_cause("its invitation requires it (approve=true); until then the other servers do not connect to it")
-        .with_fix(format!("run `tenure member approve {id}`, or `tenure member remove {id}` if you do not know this server"))
+        .with_fix(format!("run `tenure member approve {id}`, and start the server again if it has ended; or run `tenure member remove {id}` if you do not know this server"))
 }
 
 /// The problems of a server that answers.

@@ -115,7 +115,7 @@ fn faults() -> Vec<Fault> {
         ("/servers/1/status/certificate_remaining_ms", json!(0), Wrong, "the certificate of server 2 has expired", "refuse", "renew tls.crt"),
         ("/users/0/api_keys/0/revoked", json!(true), Warning, "user ci has no working API key", "token key", "tenure user key 'ci'"),
         ("/users/0/api_keys/0/remaining_ms", json!(0), Warning, "user ci has no working API key", "expired", "tenure user rm 'ci'"),
-        ("/users/0/rights", json!([{ "verb": "backup" }]), Warning, "no backup has been saved", "permission", "snapshot save"),
+        ("/users/0/rights", json!([{ "verb": "backup" }]), Warning, "no server knows of a backup", "permission", "snapshot save"),
         ("/servers/1/status/disk/free_inodes", json!(7), Warning, "the disk of server 2 is short of inodes: 7 free", "each file", "df -i"),
         ("/servers/1/status/disk", json!({ "free_inodes": 0, "full": true }), Wrong, "the disk of server 2 is short of inodes: 0 free", "refuses", "df -i"),
         ("/servers/1/status/history_evicted_bytes", json!(8192), Warning, "the history of server 2 was cut short by 8 KiB", "nearly full", "filled"),
