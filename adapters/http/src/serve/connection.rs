@@ -127,7 +127,8 @@ impl Connection {
         let failed = is_http2.then(|| Arc::clone(&self.failed));
         async move {
             drop(unstarted);
-            let mut answer = router.serve(request.map(Body::new), source).await;
+            // Boxed, since the task of an HTTP/2 stream would keep this room until its body ends.
+            let mut answer = Box::pin(router.serve(request.map(Body::new), source)).await;
             // A balancer chooses another server only for a new connection.
             if CANNOT_SERVE.contains(&answer.status()) {
                 match failed {
