@@ -195,6 +195,7 @@ impl Groups {
             );
             command.env("SLOW_DISK", data.with_extension("ms"));
             command.env("HUNG_READS", data.with_extension("reads"));
+            command.env("SLOW_MEMORY", data.with_extension("memory"));
             command.env("CLOCK_SHIFT", data.with_extension("shift"));
             command.env("PAUSED_THREADS", data);
         }

@@ -294,10 +294,10 @@ fn rotation(shell: &mut Shell) -> Vec<String> {
     shell.serve("tenure serve --bootstrap --listen 10.0.0.1:7600 --data data");
     shell.run("tenure user add ci --allow 'lock deploy/*' --root data", "");
     let steps = [
-        "token-key --add",
-        "token-key --swap",
+        "tenure token-key --add",
+        "tenure token-key --swap",
         "tenure user key ci",
-        "token-key --drop",
+        "tenure token-key --drop",
     ];
     steps.map(|with| shell.run_block(with)).into()
 }

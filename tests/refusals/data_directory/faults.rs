@@ -45,11 +45,12 @@ enum Outcome {
 
 /// The outcomes for each file, in the order of [`FAULTS`].
 #[rustfmt::skip]
-const ROWS: [(&str, &[Outcome]); 19] = [
+const ROWS: [(&str, &[Outcome]); 20] = [
     ("LOCK",             &[Whole; 6]),
     ("history",          &[Whole; 3]),
     ("history/manifest", &[Whole; 6]),
     ("history/zone-0-0000000000", &[Whole; 6]),
+    ("last-backup",      &[Whole; 6]),
     ("log-end",          &[Damage, Damage, Damage,   Damage, Whole,  Damage]),
     ("members",          &[Whole; 6]),
     ("peers",            &[Damage; 6]),

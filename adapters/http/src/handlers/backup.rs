@@ -15,9 +15,9 @@ use std::pin::Pin;
 use std::task::{self, Poll};
 use std::time::Duration;
 use tenure_core::base::ids::SnapshotId;
-use tenure_core::config::Verb;
+use tenure_core::config::{Right, Verb};
 use tenure_core::node::input::{ClientRequest, Query};
-use tenure_core::node::output::{DeniedTarget, Failure, Forbidden, Reply};
+use tenure_core::node::output::{Failure, Reply};
 use tenure_core::wal::backup_header::{BackupHeader, TokenKeyFingerprint};
 use tenure_rt::clock::{self, millis};
 
@@ -35,22 +35,16 @@ documents! {
 
 /// Records that the client has stored a backup. A download does not prove that.
 pub(crate) async fn confirm_backup(context: Context, _: Box<()>) -> HandlerResult {
-    match context.query_node(ClientRequest::Me).await? {
-        Reply::Me { rights, .. } if rights.iter().any(|it| it.verb.implies(Verb::Backup)) => {
-            let time = context.state().last_backup.record().await;
-            Ok(json_ok_without_slot(&ConfirmedBody::of(time)))
-        }
-        Reply::Me { user, .. } => {
-            let forbidden = Forbidden {
-                user,
-                verb: Verb::Backup,
-                target: DeniedTarget::Cluster,
-                zone: String::new(),
-            };
-            Err(Problem::from_failure(&Failure::Forbidden(forbidden.into())))
-        }
-        reply => Err(reply_to_problem(reply)),
+    let me = context.query_node(ClientRequest::Me).await?;
+    let may_save = |right: &Right| right.verb.implies(Verb::Backup);
+    // These rights may be outdated, so they only save the request that makes a snapshot.
+    if !matches!(me, Reply::Me { rights, .. } if rights.iter().any(may_save)) {
+        context
+            .query_node(ClientRequest::Read(Query::Snapshot))
+            .await?;
     }
+    let time = context.state().last_backup.record().await;
+    Ok(json_ok_without_slot(&ConfirmedBody::of(time)))
 }
 
 pub(crate) async fn download_backup(context: Context, _: Box<()>) -> HandlerResult {

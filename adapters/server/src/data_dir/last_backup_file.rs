@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 use tenure_http::LastBackup;
 
-const NAME: &str = "last-backup";
+pub(crate) const NAME: &str = "last-backup";
 
 /// Reads the time. A missing or damaged file counts as no backup, which errs towards an alert.
 pub(crate) fn open(dir: &Path) -> LastBackup {

@@ -199,19 +199,13 @@ fn slow_disk(alert: Alert) {
     alert.assert_reported(&groups, 0..1);
 }
 
-/// A busy server is paused until a pause falls into a round.
 fn stalls(alert: Alert) {
-    let groups = Groups::with_preloads(&["slow_disk.c"]);
-    let _load =
-        Process::start(&mut groups.command(tenure(), HOME, "bench --clients 16 --duration 1m"));
-    wait_until("a round is long", || {
-        groups.servers[HOME].signal(Signal::STOP);
-        std::thread::park_timeout(Duration::from_millis(200));
-        groups.servers[HOME].signal(Signal::CONT);
-        write_entries(&groups, 3);
-        let status = groups.send(HOME, "GET /v1/server", &[]).json();
-        status["longest_round_ms"].as_f64() > Some(150.0)
-    });
+    let groups = Groups::with_preloads(&["slow_memory.c"]);
+    let control = groups.data(HOME).with_extension("memory");
+    File::create(&control).expect("there is room");
+    // The request may be too late to succeed.
+    drop(groups.try_send(HOME, "POST /v1/locks/a", &[]));
+    fs::remove_file(control).expect("it is there");
     alert.assert_reported(&groups, 0..1);
 }
 
