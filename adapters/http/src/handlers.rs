@@ -11,7 +11,6 @@ pub(crate) mod limits;
 pub(crate) mod lock_bodies;
 pub(crate) mod locks;
 pub(crate) mod members;
-pub(crate) mod metrics;
 pub(crate) mod receipt_keys;
 pub(crate) mod server_status;
 pub(crate) mod sessions;

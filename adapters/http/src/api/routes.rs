@@ -21,7 +21,7 @@ use crate::handlers::groups::all_zones::lists::{
 };
 use crate::handlers::groups::peer_requests::{self, MESSAGE_BYTES_MAX};
 use crate::handlers::groups::{self, GroupsBody};
-use crate::handlers::health::{self, HealthBody};
+use crate::handlers::health::{self, HealthBody, metrics};
 use crate::handlers::limits::{self, LimitsBody, OneLimitBody, RemovedLimitBody};
 use crate::handlers::lock_bodies::{
     ConvertedBody, GrantBody, LockBody, LocksBody, ReleasedBody, RenewedBody, WrittenBody,
@@ -42,7 +42,7 @@ use crate::handlers::users::{self, MeBody, NewKeyBody, UsersBody};
 use crate::handlers::work_queues::{
     self, ChangedItemBody, ChangedItemsBody, FailedAttemptBody, ItemsBody, PushedBody, QueuesBody,
 };
-use crate::handlers::{backup, locks, metrics, receipt_keys, zone_settings};
+use crate::handlers::{backup, locks, receipt_keys, zone_settings};
 use crate::request::field_reader::ITEM_BODY_BYTES_MAX;
 use crate::response::receipt::KeySet;
 use schemars::{Schema, SchemaGenerator, json_schema};

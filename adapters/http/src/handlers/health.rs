@@ -16,7 +16,9 @@ use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::wire::codes;
 use tenure_rt::clock;
 
+pub(crate) mod metrics;
 pub(crate) mod readiness_monitor;
+mod state_metrics;
 
 /// How long a readiness check may take.
 const READY_TIMEOUT: Duration = Duration::from_secs(1);

@@ -48,7 +48,8 @@ const CASES: &[&str] = &[
 ];
 
 /// Operations that change nothing for good, or that only servers call with a proof of their own.
-const WITHOUT_KEY: [&str; 5] = [
+const WITHOUT_KEY: [&str; 6] = [
+    "confirmSnapshot",
     "verifyLock",
     "keepSessionAlive",
     "transferLeader",
