@@ -70,6 +70,7 @@ fn a_restored_cluster_continues_a_copied_history() {
 }
 
 #[test]
+#[cfg(feature = "threads")]
 fn the_thread_commits_on_request_and_at_its_end_into_private_files() {
     let (data, log) = (tempfile::tempdir().unwrap(), Log::random(1, 100, 3, 5));
     let open = || Store::open(Arc::new(DiskFiles::in_data_dir(data.path())), CLUSTER).unwrap();
