@@ -130,11 +130,11 @@ fn a_rolling_upgrade_fires_no_alert() {
 fn an_invitation_names_only_servers_that_run() {
     let mut groups = Groups::three(&["--require-keys"]);
     groups.servers[HOME].kill();
-    let expected = format!("--join {},{} ", groups.http(1), groups.http(2));
     let invite = || groups.try_operate(1, "member invite");
     wait_until("another server leads", || invite().status.success());
     let line = text(&invite().stdout);
-    assert!(line.contains(&expected), "{line}");
+    let is_named = [HOME, 1, 2].map(|server| line.contains(&groups.http(server).to_string()));
+    assert_eq!(is_named, [false, true, true], "{line}");
 }
 
 #[test]
