@@ -2,7 +2,6 @@
 
 use crate::base::ids::Slot;
 use crate::base::time::ClusterTime;
-use crate::config::Zone;
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::key::Key;
 use alloc::format;
@@ -55,12 +54,12 @@ impl OldTokenCount {
         self.count += sessions.count();
         for (_, grant) in grants {
             self.count += 1;
-            if self.examples.len() < EXAMPLES_MAX {
-                let first = machine.visible_grant_lock_keys(grant).next();
-                let zone = machine.shared.zones().get(&grant.zone);
-                let example =
-                    |(key, zone): (_, &Zone)| format!("{} in zone {}", Key::copied(key), zone.name);
-                self.examples.extend(first.zip(zone).map(example));
+            if self.examples.len() < EXAMPLES_MAX
+                && let Some(key) = machine.visible_grant_lock_keys(grant).next()
+                && let Some(zone) = machine.shared.zones().get(&grant.zone)
+            {
+                let example = format!("{} in zone {}", Key::copied(key), zone.name);
+                self.examples.push(example);
             }
         }
         let end = machine
