@@ -16,6 +16,7 @@ fn etcd_and_redis_get_their_turns() {
         ("--native --etcd etcd --redis redis-server", "etcd redis"),
         ("--native --etcd etcd --contend", "etcd"),
         ("--etcd etcd", "etcd"),
+        ("--redis redis-server --pipeline 2", "redis"),
     ] {
         let mut bench = Command::new(tenure());
         bench.args(small.split(' ')).args(options.split(' '));

@@ -13,6 +13,7 @@ mod http_client;
 mod local_cluster;
 mod native_client;
 mod paired_runs;
+mod pipeline;
 mod redis;
 mod report;
 mod resource_usage;
@@ -26,6 +27,9 @@ use crate::output::exit::{Code, Exit};
 use clap::builder::RangedU64ValueParser;
 use clap::{ArgGroup, Args};
 use local_cluster::LocalCluster;
+use native_client::NativeClient;
+use pipeline::{Pipeline as _, run_pipeline};
+use redis::RedisClient;
 use report::{RunReport, Samples};
 use resource_usage::ResourceUsage;
 use rustix::process::Signal;
@@ -37,6 +41,7 @@ use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
 use tenure_core::base::token::ApiKey;
+use tenure_core::wire::client::SESSIONS_MAX;
 use tenure_rt::net::Dialer;
 use tenure_rt::signal::Signals;
 use tenure_rt::sync::mpsc;
@@ -49,6 +54,13 @@ struct Target {
     endpoints: Vec<SocketAddr>,
     dialer: Dialer,
     api_key: ApiKey,
+}
+
+impl Target {
+    /// Connections are spread over the servers.
+    fn endpoint(&self, connection: usize) -> SocketAddr {
+        self.endpoints[connection % self.endpoints.len()]
+    }
 }
 
 /// Servers that the bench has started.
@@ -81,6 +93,32 @@ struct RunState {
     has_counted: AtomicBool,
 }
 
+/// When a cycle began, and in which phase.
+#[derive(Clone, Copy)]
+struct CycleStart {
+    at: HostTime,
+    phase: u8,
+}
+
+impl RunState {
+    /// `None` at the end of the run.
+    fn begin_cycle(&self) -> Option<CycleStart> {
+        let phase = self.phase.load(Ordering::Relaxed);
+        (phase != STOP).then(|| CycleStart {
+            at: clock::now(),
+            phase,
+        })
+    }
+
+    /// Counts only cycles that lie completely in the counting phase.
+    fn end_cycle(&self, start: CycleStart, held_at: HostTime, samples: &mut Samples) {
+        if start.phase == COUNT && self.phase.load(Ordering::Relaxed) == COUNT {
+            samples.record(held_at.since(start.at), clock::now().since(start.at));
+            self.has_counted.store(true, Ordering::Relaxed);
+        }
+    }
+}
+
 /// The arguments of `bench`.
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("compared")
@@ -95,10 +133,15 @@ pub(crate) struct BenchArgs {
     /// Use these running servers: their addresses for native clients, or with --http for HTTP.
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', conflicts_with_all = ["servers", "data"], value_parser = parse_endpoint)]
     pub(crate) endpoints: Vec<String>,
-    /// Number of clients, each with one connection and one request at a time.
+    /// Number of clients, each with one request at a time.
     #[arg(long, value_name = "N", default_value_t = 64,
           value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub(crate) clients: u32,
+    /// Number of clients that share a connection, up to 64, as the tasks of a program do with the Rust client. Also applies to --redis.
+    #[arg(long, value_name = "N", default_value_t = 1,
+          conflicts_with_all = ["http", "against_http", "etcd", "failover", "catch_up"],
+          value_parser = RangedU64ValueParser::<usize>::new().range(1..=SESSIONS_MAX as u64))]
+    pub(crate) pipeline: usize,
     /// Duration of the measurement, or of each turn of a comparison. It lasts until at least one cycle is complete.
     #[arg(long, value_name = "SECONDS", default_value_t = 5.0, value_parser = parse_seconds)]
     pub(crate) seconds: f64,
@@ -244,6 +287,12 @@ struct Measurement {
     usage: ResourceUsage,
 }
 
+impl Measurement {
+    fn micros_per_cycle(&self, time: Duration) -> f64 {
+        time.as_secs_f64() * 1e6 / f64::from(self.samples.count().max(1))
+    }
+}
+
 /// Runs the clients against servers of this bench.
 async fn measure_own_servers(
     bench: &BenchArgs,
@@ -274,12 +323,18 @@ async fn measure_target(
     });
     let (sender, mut errors) = mpsc::channel(1);
     let mut clients = Vec::new();
-    for number in 0..bench.clients {
-        let key = match bench.contend {
-            true => "bench/one".to_owned(),
-            false => format!("bench/{number}"),
-        };
-        let ran = run_client(Arc::clone(&target), Arc::clone(&state), number, key);
+    let key = |client| match bench.contend {
+        true => "bench/one".to_owned(),
+        false => format!("bench/{client}"),
+    };
+    let keys: Vec<String> = (0..bench.clients).map(key).collect();
+    for (number, keys) in keys.chunks(bench.pipeline).enumerate() {
+        let ran = run_connection(
+            Arc::clone(&target),
+            Arc::clone(&state),
+            number,
+            keys.to_vec(),
+        );
         let sender = sender.clone();
         // One error is enough.
         let report = move |error: &io::Error| drop(sender.try_send(no_service_error(error)));
@@ -341,35 +396,37 @@ impl ClientProtocol {
     }
 }
 
-/// A client of the bench.
+/// A connection of the bench. Only those of the native protocol and of Redis can have several clients.
 enum BenchClient {
-    Native(Box<native_client::NativeClient>),
+    Native(Box<NativeClient>),
     Http(http_client::HttpClient),
     EtcdGateway(etcd::GatewayClient),
     EtcdGrpc(etcd::GrpcClient),
-    Redis(redis::RedisClient),
+    Redis(RedisClient),
 }
 
 impl BenchClient {
-    async fn connect(target: &Target, key: &str, number: u32) -> io::Result<Self> {
-        let at = target.endpoints[number as usize % target.endpoints.len()];
-        let by = (&target.dialer, &target.api_key);
+    /// `keys` has the lock of each client.
+    async fn connect(target: &Target, keys: &[String], number: usize) -> io::Result<Self> {
+        let at = target.endpoint(number);
+        let key = &keys[0];
+        let Target {
+            dialer, api_key, ..
+        } = target;
         Ok(match target.protocol {
             ClientProtocol::Native => Self::Native(
-                native_client::NativeClient::connect_with(by, at, key)
+                NativeClient::connect_with(dialer, api_key, at, keys)
                     .await?
                     .into(),
             ),
-            ClientProtocol::Http => {
-                Self::Http(http_client::HttpClient::connect(by, at, key, number).await?)
-            }
+            ClientProtocol::Http => Self::Http(
+                http_client::HttpClient::connect(dialer, api_key, at, key, number).await?,
+            ),
             ClientProtocol::EtcdGateway => {
                 Self::EtcdGateway(etcd::GatewayClient::connect(at, key).await?)
             }
             ClientProtocol::EtcdGrpc => Self::EtcdGrpc(etcd::GrpcClient::connect(at, key).await?),
-            ClientProtocol::Redis => {
-                Self::Redis(redis::RedisClient::connect(at, key, number).await?)
-            }
+            ClientProtocol::Redis => Self::Redis(RedisClient::connect(at, keys, number).await?),
         })
     }
 
@@ -385,26 +442,25 @@ impl BenchClient {
     }
 }
 
-/// Runs a client until the end of the run. Counts only cycles that lie completely in the counting
-/// phase.
-async fn run_client(
+/// Runs the clients of a connection until the end of the run.
+async fn run_connection(
     target: Arc<Target>,
     state: Arc<RunState>,
-    number: u32,
-    key: String,
+    number: usize,
+    keys: Vec<String>,
 ) -> io::Result<Samples> {
-    let phase = || state.phase.load(Ordering::Relaxed);
-    let mut samples = Samples::default();
-    let mut client = BenchClient::connect(&target, &key, number).await?;
-    while phase() != STOP {
-        let (before, begin) = (phase(), clock::now());
-        let held = client.lock_and_release().await?;
-        if before == COUNT && phase() == COUNT {
-            samples.record(held.since(begin), clock::now().since(begin));
-            state.has_counted.store(true, Ordering::Relaxed);
+    match BenchClient::connect(&target, &keys, number).await? {
+        BenchClient::Native(mut native) => run_pipeline(&mut *native, keys.len(), &state).await,
+        BenchClient::Redis(mut redis) => run_pipeline(&mut redis, keys.len(), &state).await,
+        mut client => {
+            let mut samples = Samples::default();
+            while let Some(start) = state.begin_cycle() {
+                let held_at = client.lock_and_release().await?;
+                state.end_cycle(start, held_at, &mut samples);
+            }
+            Ok(samples)
         }
     }
-    Ok(samples)
 }
 
 /// Waits for these clients to end. The first error ends the wait.

@@ -35,14 +35,42 @@ fn each_mode_gives_figures_however_short_its_time() {
     let against = concat!("--against=", env!("CARGO_BIN_EXE_tenure"));
     for mode in ["--tls", "--waiters=1", "--against-http", against] {
         let measured = measure("0", &[mode]);
-        for figure in ["cycles_per_s", "p50_ms", "p99_ms", "cpu_us"] {
+        for figure in ["cycles_per_s", "p50_ms", "p99_ms", "cpu_us", "busiest_us"] {
             let ratio = measured[figure]["ratio"].as_f64();
             assert!(ratio.is_some(), "{mode}: {measured}");
         }
     }
+    clients_share_connections();
     a_program_that_is_no_server_is_named();
     the_leader_and_a_follower_fail();
     a_stop_signal_leaves_no_files();
+}
+
+/// The first connection has the most clients that fit, and the second has the rest. With one lock,
+/// answers do not come in the order of the requests.
+fn clients_share_connections() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let data = folder.path().to_str().expect("it is text");
+    let words = [
+        "bench",
+        "--json",
+        "--data",
+        data,
+        "--servers=1",
+        "--warm-up=0",
+        "--seconds=0",
+    ];
+    for mode in ["--native", "--contend"] {
+        let ended = output(&[&words[..], &["--clients=66", "--pipeline=64", mode]].concat());
+        assert!(ended.status.success(), "{ended:?}");
+        let measured: Value = serde_json::from_slice(&ended.stdout).expect("it prints JSON");
+        assert!(measured["cycles"].as_u64() > Some(0), "{mode}: {measured}");
+    }
+    for wrong in [["--pipeline=65", "--native"], ["--pipeline=2", "--http"]] {
+        let ended = output(&[&words[..], &wrong].concat());
+        assert_eq!(ended.status.code(), Some(2), "{ended:?}");
+        assert!(String::from_utf8_lossy(&ended.stderr).contains("--pipeline"));
+    }
 }
 
 fn a_stop_signal_leaves_no_files() {

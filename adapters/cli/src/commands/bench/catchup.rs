@@ -8,6 +8,7 @@
 
 use super::local_cluster::LocalCluster;
 use super::native_client::{self, NativeClient};
+use super::pipeline::Pipeline as _;
 use super::report::Samples;
 use super::{BenchArgs, BenchResult, ClientProtocol, join_clients, no_service_error};
 use crate::output::exit::Exit;

@@ -9,6 +9,7 @@
 
 use super::local_cluster::LocalCluster;
 use super::native_client::NativeClient;
+use super::pipeline::Pipeline as _;
 use super::{BenchArgs, BenchResult, ClientProtocol, no_service_error};
 use crate::output::exit::Exit;
 use rustix::process::Signal;

@@ -73,9 +73,9 @@ impl ForeignCluster {
     pub(super) async fn wait_until_serving(&mut self, speaks: ClientProtocol) -> Result<(), Exit> {
         let (target, until) = (self.target(speaks), clock::now().plus(TIMEOUT));
         for number in 0..self.count.into() {
-            let key = format!("first/{number}");
+            let keys = [format!("first/{number}")];
             let cycle = async || {
-                BenchClient::connect(&target, &key, number)
+                BenchClient::connect(&target, &keys, number)
                     .await?
                     .lock_and_release()
                     .await

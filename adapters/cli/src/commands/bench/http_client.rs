@@ -86,10 +86,11 @@ pub(super) struct HttpClient {
 
 impl HttpClient {
     pub(super) async fn connect(
-        (dialer, api_key): (&Dialer, &ApiKey),
+        dialer: &Dialer,
+        api_key: &ApiKey,
         endpoint: SocketAddr,
         key: &str,
-        number: u32,
+        number: usize,
     ) -> io::Result<Self> {
         let mut headers = "Content-Length: 0\r\n".to_owned();
         if !api_key.0.is_empty() {

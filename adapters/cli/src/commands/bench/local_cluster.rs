@@ -1,6 +1,7 @@
 //! The servers that a bench starts: processes on loopback, with files in a temporary folder.
 
 use super::native_client::NativeClient;
+use super::pipeline::Pipeline as _;
 use super::resource_usage::{ResourceUsage, ServerCounters};
 use super::warm_up::WarmUp;
 use super::{BenchArgs, BenchServers, ClientProtocol, Target};
@@ -116,9 +117,9 @@ impl LocalCluster {
             server.wait_for_status_line(|line| knows(line).then_some(()))?;
         }
         let at = own.endpoints(ClientProtocol::Native)[0];
-        let by = (&own.dialer, &ApiKey::default());
+        let paths = ["bench/first".to_owned()];
         let silent = |error| Exit::new(Code::NoService, error);
-        let first = NativeClient::connect_with(by, at, "bench/first").await;
+        let first = NativeClient::connect_with(&own.dialer, &ApiKey::default(), at, &paths).await;
         let held = first
             .map_err(silent)?
             .lock_and_release()

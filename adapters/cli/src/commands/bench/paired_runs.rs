@@ -57,19 +57,28 @@ pub(super) async fn measure_in_turns(
 }
 
 /// Cycles per second, the median and the 99th percentile of the acquires in milliseconds, and the
-/// CPU time of all servers for a cycle in microseconds.
-const FIGURES: [&str; 4] = ["cycles_per_s", "p50_ms", "p99_ms", "cpu_us"];
+/// CPU time for a cycle in microseconds: of all servers, of the busiest, and of the busiest main thread.
+const FIGURES: [&str; 6] = [
+    "cycles_per_s",
+    "p50_ms",
+    "p99_ms",
+    "cpu_us",
+    "busiest_us",
+    "main_thread_us",
+];
 type RunMetrics = [f64; FIGURES.len()];
 
 fn compute_run_metrics(counted: &Measurement) -> RunMetrics {
     let ms = |permille| counted.samples.acquire_quantile_ms(permille);
     let cycles = f64::from(counted.samples.count());
-    let cpu_us = counted.usage.cpu.as_secs_f64() * 1e6 / cycles;
+    let busiest = counted.usage.busiest_cpu();
     [
         cycles / counted.elapsed.as_secs_f64(),
         ms(500),
         ms(990),
-        cpu_us,
+        counted.micros_per_cycle(counted.usage.total_cpu()),
+        counted.micros_per_cycle(busiest.all_threads),
+        counted.micros_per_cycle(busiest.main_thread),
     ]
 }
 
@@ -144,7 +153,7 @@ impl BenchResult for Comparison {
     /// The result as a table: each round, the medians, their ratios, and further results.
     fn to_table(&self) -> String {
         let row = |name: &str, cells: &[String]| {
-            let cells = cells.iter().map(|cell| format!("{cell:>14}"));
+            let cells = cells.iter().map(|cell| format!(" {cell:>13}"));
             format!("{name:<34}{}\n", join_with(cells, ""))
         };
         let mut text = row("", &FIGURES.map(str::to_owned));
@@ -218,7 +227,7 @@ mod tests {
             .lines()
             .find(|line| line.starts_with("second / first"));
         let words: Vec<&str> = last.unwrap().split_whitespace().skip(4).collect();
-        assert_eq!(words, ["1.00", "1.00", "1.00", "-"]);
+        assert_eq!(words, ["1.00", "1.00", "1.00", "-", "-", "-"]);
     }
 
     /// The kernel counts the CPU time of other programs in hundredths of a second.

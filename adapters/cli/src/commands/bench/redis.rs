@@ -2,16 +2,16 @@
 //! `SET NX PX` with a token, and a script that deletes the key if it has that token.
 
 use super::foreign_cluster::ForeignCluster;
+use super::pipeline::Pipeline;
 use super::{BenchArgs, ClientProtocol};
 use crate::output::exit::Exit;
 use bytes::BytesMut;
+use std::collections::VecDeque;
 use std::fmt::Write as _;
 use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
-use tenure_core::base::time::HostTime;
-use tenure_rt::clock;
 use tenure_rt::net::Stream;
 
 const RELEASE_SCRIPT: &str =
@@ -45,47 +45,76 @@ pub(super) async fn start_server(
 
 pub(super) struct RedisClient {
     conn: RedisConnection,
-    key: String,
+    locks: Vec<RedisLock>,
+    /// The clients with open commands. Redis answers in the order of the commands.
+    waiting: VecDeque<usize>,
     /// The name by which the server knows the script.
     script: String,
-    number: u32,
+    number: usize,
     cycles: u64,
 }
 
+struct RedisLock {
+    key: String,
+    /// Present from the acquire until the release.
+    token: Option<String>,
+}
+
 impl RedisClient {
-    pub(super) async fn connect(endpoint: SocketAddr, key: &str, number: u32) -> io::Result<Self> {
+    pub(super) async fn connect(
+        endpoint: SocketAddr,
+        keys: &[String],
+        number: usize,
+    ) -> io::Result<Self> {
         let mut conn = RedisConnection {
             stream: Stream::connect(endpoint).await?,
             input: BytesMut::new(),
             output: BytesMut::new(),
         };
         // The answer is a line with the length of the name, and a line with the name.
-        conn.call(&["SCRIPT", "LOAD", RELEASE_SCRIPT], "$40")
-            .await?;
+        conn.queue_command(&["SCRIPT", "LOAD", RELEASE_SCRIPT]);
+        conn.expect_line("$40").await?;
         let script = conn.read_line().await?;
+        let locks = keys
+            .iter()
+            .cloned()
+            .map(|key| RedisLock { key, token: None });
         Ok(Self {
             conn,
-            key: key.to_owned(),
+            locks: locks.collect(),
+            waiting: VecDeque::new(),
             script,
             number,
             cycles: 0,
         })
     }
+}
 
-    /// Takes and releases the client's lock. Returns the time at which it held the lock.
-    pub(super) async fn lock_and_release(&mut self) -> io::Result<HostTime> {
-        self.cycles += 1;
-        let token = format!("{}-{}", self.number, self.cycles);
-        let acquire = ["SET", &self.key, &token, "NX", "PX", TTL_MS];
-        self.conn.call(&acquire, "+OK").await?;
-        let held = clock::now();
-        let release = ["EVALSHA", &self.script, "1", &self.key, &token];
-        self.conn.call(&release, ":1").await?;
-        Ok(held)
+impl Pipeline for RedisClient {
+    fn queue_request(&mut self, client: usize) {
+        let RedisLock { key, token } = &mut self.locks[client];
+        if let Some(token) = token.take() {
+            self.conn
+                .queue_command(&["EVALSHA", &self.script, "1", key, &token]);
+        } else {
+            self.cycles += 1;
+            let token = token.insert(format!("{}-{}", self.number, self.cycles));
+            self.conn
+                .queue_command(&["SET", key, token, "NX", "PX", TTL_MS]);
+        }
+        self.waiting.push_back(client);
+    }
+
+    async fn read_answer(&mut self) -> io::Result<usize> {
+        let client = self.waiting.pop_front().expect("a command is open");
+        let is_acquire = self.locks[client].token.is_some();
+        self.conn
+            .expect_line(if is_acquire { "+OK" } else { ":1" })
+            .await?;
+        Ok(client)
     }
 }
 
-/// A connection with one command at a time.
 struct RedisConnection {
     stream: Stream,
     input: BytesMut,
@@ -93,13 +122,14 @@ struct RedisConnection {
 }
 
 impl RedisConnection {
-    /// Sends a command. The first line of its answer must be `expected`.
-    async fn call(&mut self, words: &[&str], expected: &str) -> io::Result<()> {
-        write!(self.output, "*{}\r\n", words.len()).map_err(io::Error::other)?;
+    fn queue_command(&mut self, words: &[&str]) {
+        write!(self.output, "*{}\r\n", words.len()).expect("the buffer grows");
         for word in words {
-            write!(self.output, "${}\r\n{word}\r\n", word.len()).map_err(io::Error::other)?;
+            write!(self.output, "${}\r\n{word}\r\n", word.len()).expect("the buffer grows");
         }
-        self.stream.write_all(&mut self.output).await?;
+    }
+
+    async fn expect_line(&mut self, expected: &str) -> io::Result<()> {
         match self.read_line().await? {
             line if line == expected => Ok(()),
             line => Err(io::Error::other(format!("unexpected answer: {line}"))),
@@ -112,6 +142,7 @@ impl RedisConnection {
                 let line = self.input.split_to(end + 1);
                 return Ok(String::from_utf8_lossy(line.trim_ascii_end()).into_owned());
             }
+            self.stream.write_all(&mut self.output).await?;
             if self.stream.read(&mut self.input).await? == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }

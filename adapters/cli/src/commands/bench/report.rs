@@ -59,12 +59,13 @@ pub(super) struct RunReport {
 
 impl RunReport {
     fn fields(&self) -> Vec<(&'static str, String)> {
-        let (samples, usage) = (&self.measurement.samples, &self.measurement.usage);
+        let samples = &self.measurement.samples;
+        let usage = &self.measurement.usage;
         let seconds = self.measurement.elapsed.as_secs_f64();
-        let (acquires, cycles) = (&samples.acquires, &samples.cycles);
+        let Samples { acquires, cycles } = samples;
         let count = f64::from(samples.count().max(1));
         let rate = f64::from(samples.count()) / seconds;
-        let cpu = usage.cpu.as_secs_f64() * 1000.0 / count;
+        let cpu = usage.total_cpu().as_secs_f64() * 1000.0 / count;
         let disk_bytes = usage.disk_bytes as f64 / count;
         let ops_per_sync = match usage.syncs {
             0 => 0.0,
@@ -95,6 +96,10 @@ impl RunReport {
             let ms = cold_start.as_secs_f64() * 1000.0;
             fields.push(("cold_start_ms", format!("{ms:.1}")));
         }
+        let busiest = usage.busiest_cpu();
+        let per_cycle = |cpu| format!("{:.1}", self.measurement.micros_per_cycle(cpu));
+        fields.push(("busiest_us", per_cycle(busiest.all_threads)));
+        fields.push(("main_thread_us", per_cycle(busiest.main_thread)));
         fields
     }
 }
@@ -117,7 +122,7 @@ impl BenchResult for RunReport {
 mod tests {
     use super::{Measurement, RunReport, Samples, quantile};
     use crate::commands::bench::BenchResult as _;
-    use crate::commands::bench::resource_usage::ResourceUsage;
+    use crate::commands::bench::resource_usage::{CpuTime, ResourceUsage};
     use std::time::Duration;
 
     #[test]
@@ -144,7 +149,13 @@ mod tests {
                 elapsed: Duration::from_secs(1),
                 samples,
                 usage: ResourceUsage {
-                    cpu: Duration::from_micros(20),
+                    cpu_by_server: vec![
+                        CpuTime {
+                            all_threads: Duration::from_micros(10),
+                            main_thread: Duration::from_micros(7)
+                        };
+                        2
+                    ],
                     disk_bytes: 4096,
                     syncs: 6,
                     rss_bytes: 1 << 20,
@@ -152,7 +163,7 @@ mod tests {
             },
             cold_start: None,
         };
-        let expected = r#"{"servers":3,"clients":2,"protocol":"native","mode":"cycle","seconds":1.000,"cycles":2,"cycles_per_s":2.0,"p50_us":200,"p99_us":300,"p999_us":300,"cycle_p50_us":400,"cycle_p99_us":500,"server_cpu_s_per_1000":0.01000,"syncs":6,"ops_per_sync":2.00,"disk_bytes_per_cycle":2048,"rss_bytes":1048576}"#;
+        let expected = r#"{"servers":3,"clients":2,"protocol":"native","mode":"cycle","seconds":1.000,"cycles":2,"cycles_per_s":2.0,"p50_us":200,"p99_us":300,"p999_us":300,"cycle_p50_us":400,"cycle_p99_us":500,"server_cpu_s_per_1000":0.01000,"syncs":6,"ops_per_sync":2.00,"disk_bytes_per_cycle":2048,"rss_bytes":1048576,"busiest_us":5.0,"main_thread_us":3.5}"#;
         assert_eq!(report.to_json(), format!("{expected}\n"));
     }
 }

@@ -30,11 +30,18 @@ impl ServerCounters {
     }
 }
 
-/// The usage of all servers together. The memory is that of the largest.
+/// The CPU time of one server.
 #[derive(Clone, Copy, Debug, Default)]
+pub(super) struct CpuTime {
+    /// Includes threads that have ended.
+    pub(super) all_threads: Duration,
+    pub(super) main_thread: Duration,
+}
+
+/// The usage of all servers together. The memory is that of the largest.
+#[derive(Clone, Debug, Default)]
 pub(super) struct ResourceUsage {
-    /// CPU time, also that of threads that have ended.
-    pub(super) cpu: Duration,
+    pub(super) cpu_by_server: Vec<CpuTime>,
     /// Bytes that were sent to the disk.
     pub(super) disk_bytes: u64,
     /// The number of synced groups.
@@ -47,21 +54,38 @@ impl ResourceUsage {
     /// The usage of the process with this number. `counters` are those that it reports, if any.
     pub(super) fn from_process(pid: u32, counters: &ServerCounters) -> io::Result<Self> {
         let read = |file: &str| fs::read_to_string(format!("/proc/{pid}/{file}"));
-        let cpu = match counters.cpu {
+        let all_threads = match counters.cpu {
             Some(exact) => exact,
             None => parse_cpu_time(&read("stat")?),
         };
+        let main_thread = parse_cpu_time(&read(&format!("task/{pid}/stat"))?);
         Ok(Self {
-            cpu,
+            cpu_by_server: vec![CpuTime {
+                all_threads,
+                main_thread,
+            }],
             disk_bytes: number_after(&read("io")?, "write_bytes:").unwrap_or(0),
             syncs: counters.syncs,
             rss_bytes: number_after(&read("status")?, "RssAnon:").unwrap_or(0) * 1024,
         })
     }
 
+    pub(super) fn total_cpu(&self) -> Duration {
+        self.cpu_by_server.iter().map(|cpu| cpu.all_threads).sum()
+    }
+
+    /// The most that any server has used. It limits a cluster with a machine for each server.
+    pub(super) fn busiest_cpu(&self) -> CpuTime {
+        let max = |most: CpuTime, cpu: &CpuTime| CpuTime {
+            all_threads: most.all_threads.max(cpu.all_threads),
+            main_thread: most.main_thread.max(cpu.main_thread),
+        };
+        self.cpu_by_server.iter().fold(CpuTime::default(), max)
+    }
+
     pub(super) fn plus(&self, other: &Self) -> Self {
         Self {
-            cpu: self.cpu + other.cpu,
+            cpu_by_server: [&self.cpu_by_server[..], &other.cpu_by_server].concat(),
             disk_bytes: self.disk_bytes + other.disk_bytes,
             syncs: self.syncs + other.syncs,
             rss_bytes: self.rss_bytes.max(other.rss_bytes),
@@ -69,8 +93,13 @@ impl ResourceUsage {
     }
 
     pub(super) fn since(&self, before: &Self) -> Self {
+        let mut cpu_by_server = self.cpu_by_server.clone();
+        for (cpu, earlier) in cpu_by_server.iter_mut().zip(&before.cpu_by_server) {
+            cpu.all_threads = cpu.all_threads.saturating_sub(earlier.all_threads);
+            cpu.main_thread = cpu.main_thread.saturating_sub(earlier.main_thread);
+        }
         Self {
-            cpu: self.cpu.saturating_sub(before.cpu),
+            cpu_by_server,
             disk_bytes: self.disk_bytes.saturating_sub(before.disk_bytes),
             syncs: self.syncs.saturating_sub(before.syncs),
             rss_bytes: self.rss_bytes,
@@ -97,12 +126,12 @@ fn number_after(text: &str, name: &str) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{CLOCK_TICK, Duration, ResourceUsage, ServerCounters};
+    use super::{CLOCK_TICK, CpuTime, Duration, ResourceUsage, ServerCounters};
     use rustix::time::{ClockId, clock_gettime};
 
     fn own_cpu_time(counters: &ServerCounters) -> Duration {
         let usage = ResourceUsage::from_process(std::process::id(), counters);
-        usage.expect("the kernel knows this process").cpu
+        usage.expect("the kernel knows this process").total_cpu()
     }
 
     #[test]
@@ -113,6 +142,21 @@ mod tests {
         worker.join().unwrap();
         // The kernel rounds both of its times down.
         assert!(own_cpu_time(&ServerCounters::default()) >= before + work - 2 * CLOCK_TICK);
+    }
+
+    #[test]
+    fn the_busiest_server_is_that_of_the_measured_time() {
+        let usage = |seconds: [u64; 2]| ResourceUsage {
+            cpu_by_server: Vec::from(seconds.map(|seconds| CpuTime {
+                all_threads: Duration::from_secs(2 * seconds),
+                main_thread: Duration::from_secs(seconds),
+            })),
+            ..ResourceUsage::default()
+        };
+        let measured = usage([11, 5]).since(&usage([10, 2]));
+        assert_eq!(measured.total_cpu().as_secs(), 8);
+        assert_eq!(measured.busiest_cpu().all_threads.as_secs(), 6);
+        assert_eq!(measured.busiest_cpu().main_thread.as_secs(), 3);
     }
 
     #[test]

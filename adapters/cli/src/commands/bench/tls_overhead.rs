@@ -39,7 +39,7 @@ pub(super) async fn measure(bench: &BenchArgs) -> Result<Comparison, Exit> {
 /// The CPU time that the servers spent on a cycle.
 fn cpu_ns_per_cycle(counted: &Measurement) -> u64 {
     let cycles = u128::from(counted.samples.count().max(1));
-    u64::try_from(counted.usage.cpu.as_nanos() / cycles).unwrap_or(u64::MAX)
+    u64::try_from(counted.usage.total_cpu().as_nanos() / cycles).unwrap_or(u64::MAX)
 }
 
 async fn measure_handshake_ns(own: &LocalCluster, seconds: f64) -> Result<u64, Exit> {
@@ -49,6 +49,6 @@ async fn measure_handshake_ns(own: &LocalCluster, seconds: f64) -> Result<u64, E
     for _ in 0..handshakes {
         drop(own.dialer.connect(at).await.map_err(no_service_error)?);
     }
-    let took = own.resource_usage()?.since(&before).cpu / handshakes;
+    let took = own.resource_usage()?.since(&before).total_cpu() / handshakes;
     u64::try_from(took.as_nanos()).map_err(Exit::system)
 }
