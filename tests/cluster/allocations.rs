@@ -6,9 +6,10 @@ mod counts;
 
 use crate::preload;
 use clap::Parser as _;
+use counts::Options;
+use counts::callgrind::record_samples;
 use counts::client::{Client, Protocol};
 use counts::profile::Counts;
-use counts::{Options, record_profiles};
 use std::fs;
 use tenure_tests::binary::can_run_program;
 use tenure_tests::members::{Members, PATIENCE};
@@ -40,7 +41,7 @@ fn assert_at_most(protocol: Protocol, bound: u64) {
     assert!(counted > 0, "the server does not use the preloaded library");
     assert!(
         counted <= bound,
-        "{counted} is above {bound}: find the new allocation with `cargo counts --clients 1`"
+        "{counted} is above {bound}: find the new allocation with `cargo counts --servers 1 --clients 1`"
     );
 }
 
@@ -77,8 +78,11 @@ fn cargo_counts_accounts_for_each_instruction_of_a_profile() {
     if !can_run_program("valgrind") {
         return;
     }
-    let options = Options::parse_from("counts --clients 2 --cycles 1 --samples 1".split(' '));
-    let profile = record_profiles(&options, Protocol::Native).concat();
+    let options =
+        Options::parse_from("counts --servers 1 --clients 2 --cycles 1 --samples 1".split(' '));
+    let profile = record_samples(&options, Protocol::Native)[0]
+        .profiles
+        .concat();
     let counts = Counts::parse(&profile);
     let total = counts.instructions + counts.sha_instructions;
     let totals = format!("totals: {total}");

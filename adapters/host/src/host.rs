@@ -385,7 +385,10 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         let now = clock::now();
         for output in outputs.drain(..) {
             match output {
-                Output::Send { to, message } => self.peers.send(to, &message),
+                Output::Send { to, message } => {
+                    self.metrics.peer_messages.inc();
+                    self.peers.send(to, &message);
+                }
                 Output::Reply { tag, reply } => self.callers.deliver_reply(tag, reply, now),
                 Output::Append { number, record } => self.to_append.push_back((number, record)),
                 Output::Promise { ballot, membership } => self.promise = Some((ballot, membership)),

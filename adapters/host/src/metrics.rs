@@ -90,6 +90,7 @@ impl Default for Metrics {
 #[derive(Debug)]
 pub(crate) struct NodeMetrics {
     pub(crate) records: IntCounter,
+    pub(crate) peer_messages: IntCounter,
     pub(crate) longest_round: LongestRound,
     leads: IntGauge,
     knows_leader: IntGauge,
@@ -132,6 +133,7 @@ impl NodeMetrics {
         let faults = register_counters(registry, "tenure_faults_total", help, "kind");
         Self {
             records: counter("tenure_log_records_total", "Records written to the log."),
+            peer_messages: counter("tenure_peer_messages_total", "Messages to peers."),
             longest_round: LongestRound::new(registry),
             leads: gauge("tenure_is_leader", "Whether this server leads."),
             knows_leader: gauge(

@@ -1,104 +1,135 @@
-//! One server under valgrind's callgrind.
+//! Counts instructions and allocations with valgrind's callgrind.
 
-use rustix::process::{Pid, Signal, WaitOptions, waitpid};
+use super::Options;
+use super::client::{Client, Protocol};
+use super::cluster::{Cluster, TIMEOUT};
+use super::profile::Counts;
+use super::table::{Table, role};
+use rustix::process::Signal;
 use std::fs;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
-use tempfile::TempDir;
-use tenure_tests::binary::tenure;
-use tenure_tests::http::Http;
-use tenure_tests::loopback::free_ports;
-use tenure_tests::members::wait_until;
 use tenure_tests::process::Process;
 
-/// How long the server may take to start or to answer. Valgrind slows it some fifty times.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
-
-pub(super) struct Server {
-    process: Process,
-    /// Holds the server's data, the profiles, and the pipes to valgrind.
-    folder: TempDir,
-    port: u16,
-    /// The number of profiles that callgrind has written.
-    profiles: u32,
+pub(crate) struct Sample {
+    /// The profile of each server, the leader's first.
+    pub(crate) profiles: Vec<String>,
+    entries: u64,
 }
 
-impl Server {
-    /// Starts a server, and waits until it uses its highest level. Nothing is counted yet.
-    pub(super) fn start() -> Self {
-        let (folder, port) = (tempfile::tempdir().expect("there is room"), free_ports());
-        let path = folder.path().display();
-        let mut command = Command::new("valgrind");
-        command
-            .args(["--tool=callgrind", "--quiet", "--instr-atstart=no"])
-            .args(["--compress-strings=no", "--separate-recs=1"])
-            .arg(format!("--callgrind-out-file={path}/profile"))
-            .arg(format!("--vgdb-prefix={path}/vgdb"))
-            .arg(tenure())
-            .args(["serve", "--dev", "--port", &port.to_string()])
-            .args(["--data", &format!("{path}/data")]);
-        let server = Self {
-            process: Process::start(&mut command),
-            folder,
-            port,
-            profiles: 0,
+/// Also writes the profiles of the result.
+pub(super) fn measure(options: &Options, protocol: Protocol) -> Table {
+    let instructions = |sample: &Sample| -> u64 {
+        let profiles = sample.profiles.iter();
+        profiles.map(|it| Counts::parse(it).instructions).sum()
+    };
+    let samples = record_samples(options, protocol).into_iter();
+    let best = samples.min_by_key(instructions).expect("there is a sample");
+    fs::create_dir_all(&options.profiles).expect("--profiles names a folder");
+    let mut rows = Vec::new();
+    for (row, profile) in best.profiles.iter().enumerate() {
+        let name = format!("callgrind.{}.{}", protocol.name(), role(row));
+        fs::write(options.profiles.join(name), profile).expect("the folder is writable");
+        let it = Counts::parse(profile);
+        let counts = [
+            it.instructions,
+            it.sha_instructions,
+            it.allocations,
+            it.reallocations,
+            it.syncs,
+        ];
+        rows.push(counts.map(|count| count as f64).into());
+    }
+    Table {
+        columns: vec![
+            "instructions",
+            "SHA-256",
+            "allocations",
+            "reallocations",
+            "syncs",
+        ],
+        rows,
+        entries: best.entries,
+        cycles: (options.clients * options.cycles).into(),
+    }
+}
+
+/// Runs new servers under load.
+pub(crate) fn record_samples(options: &Options, protocol: Protocol) -> Vec<Sample> {
+    let mut cluster = Cluster::start(options.servers.into(), |serve, folder| {
+        under_callgrind(&serve, folder)
+    });
+    send_to_callgrind(&mut cluster, &["instrumentation", "on"]);
+    cluster.members.leader(TIMEOUT);
+    let mut clients = Vec::new();
+    for (number, server) in (0..options.clients).zip(cluster.servers().cycle()) {
+        let members = &cluster.members;
+        clients.push(Client::connect(
+            protocol,
+            members.client(server),
+            members.http(server),
+            number,
+        ));
+    }
+    run_cycles(&mut cluster, &mut clients, options.cycles);
+    let sample = |number| {
+        // A server pauses while it writes a profile, so each sample may have another leader.
+        run_cycles(&mut cluster, &mut clients, 1);
+        let servers = cluster.servers_by_role();
+        let entries_before = cluster.applied_entries(servers[0]);
+        send_to_callgrind(&mut cluster, &["zero"]);
+        run_cycles(&mut cluster, &mut clients, options.cycles);
+        let entries = cluster.applied_entries(servers[0]) - entries_before;
+        send_to_callgrind(&mut cluster, &["dump"]);
+        let read = |server| {
+            let name = format!("profile.{}.{number}", cluster.members.process(server).id());
+            fs::read_to_string(cluster.members.path().join(name)).expect("callgrind has written it")
         };
-        let is_banner = |line: &str| line.starts_with("Tenure ").then_some(());
-        server
-            .process
-            .wait_for_line(TIMEOUT, "the banner", is_banner);
-        wait_until("the highest level", || {
-            let mut http = Http::connect(server.http(), TIMEOUT).expect("it listens");
-            let answer = http.request("GET", "/v1/server", &[], TIMEOUT);
-            let status = answer.expect("it answers").json();
-            status["level"].is_u64() && status["level"] == status["program_level"]
-        });
-        server
-    }
+        let profiles = servers.into_iter().map(read).collect();
+        Sample { profiles, entries }
+    };
+    (1..=options.samples).map(sample).collect()
+}
 
-    pub(super) fn http(&self) -> SocketAddr {
-        (Ipv4Addr::LOCALHOST, self.port).into()
-    }
+fn under_callgrind(serve: &Command, folder: &Path) -> Command {
+    let folder = folder.display();
+    let mut command = Command::new("valgrind");
+    command
+        .args(["--tool=callgrind", "--quiet", "--instr-atstart=no"])
+        .args(["--compress-strings=no", "--separate-recs=1"])
+        .arg(format!("--callgrind-out-file={folder}/profile.%p"))
+        .arg(format!("--vgdb-prefix={folder}/vgdb"))
+        .arg(serve.get_program())
+        .args(serve.get_args());
+    command
+}
 
-    pub(super) fn native(&self) -> SocketAddr {
-        (Ipv4Addr::LOCALHOST, self.port + 1).into()
+/// Each server finds all its requests at once, whatever the speed of the processes.
+fn run_cycles(cluster: &mut Cluster, clients: &mut [Client], cycles: u32) {
+    let mut signal_all = |signal| {
+        for server in cluster.servers() {
+            cluster.members.signal(server, signal);
+        }
+    };
+    for _ in 0..2 * cycles {
+        signal_all(Signal::STOP);
+        clients.iter_mut().for_each(Client::send);
+        signal_all(Signal::CONT);
+        clients.iter_mut().for_each(Client::receive);
     }
+}
 
-    /// Runs `action` while no thread of the server runs.
-    pub(super) fn while_stopped(&self, action: impl FnOnce()) {
-        self.process.signal(Signal::STOP);
-        let pid = Pid::from_raw(self.process.id().cast_signed());
-        let waited = waitpid(pid, WaitOptions::UNTRACED).expect("it is a child");
-        let is_stopped = waited.is_some_and(|(_, status)| status.stopped());
-        assert!(is_stopped, "the server ended: {}", self.process.output());
-        action();
-        self.process.signal(Signal::CONT);
+/// Returns when all servers have executed the command.
+fn send_to_callgrind(cluster: &mut Cluster, words: &[&str]) {
+    let prefix = format!("--vgdb-prefix={}/vgdb", cluster.members.path().display());
+    let mut senders = Vec::new();
+    for server in cluster.servers() {
+        let pid = format!("--pid={}", cluster.members.process(server).id());
+        senders.push(Process::start(
+            Command::new("vgdb").args([&prefix, &pid]).args(words),
+        ));
     }
-
-    pub(super) fn begin_counting(&self) {
-        self.send_to_callgrind(&["instrumentation", "on"]);
-    }
-
-    /// The profile of all threads since the last profile, or since counting began.
-    pub(super) fn take_profile(&mut self) -> String {
-        self.send_to_callgrind(&["dump"]);
-        self.profiles += 1;
-        let name = format!("profile.{}", self.profiles);
-        fs::read_to_string(self.folder.path().join(name)).expect("callgrind has written it")
-    }
-
-    /// Returns when callgrind has executed the command.
-    fn send_to_callgrind(&self, words: &[&str]) {
-        let mut vgdb = Process::start(
-            Command::new("vgdb")
-                .arg(format!(
-                    "--vgdb-prefix={}/vgdb",
-                    self.folder.path().display()
-                ))
-                .arg(format!("--pid={}", self.process.id()))
-                .args(words),
-        );
+    for mut vgdb in senders {
         assert!(vgdb.wait_for_exit(TIMEOUT).success(), "{}", vgdb.output());
     }
 }

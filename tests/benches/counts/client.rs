@@ -1,6 +1,6 @@
 //! Clients that send the requests of `tenure bench`, and read each answer in a separate step.
 
-use super::server::TIMEOUT;
+use super::cluster::TIMEOUT;
 use bytes::Bytes;
 use clap::ValueEnum;
 use std::net::SocketAddr;
