@@ -144,6 +144,10 @@ impl Connections {
         }
     }
 
+    pub(crate) const fn has_unreported_congestion(&self) -> bool {
+        !self.congested.is_empty()
+    }
+
     /// The inputs that tell the node which connections have become congested.
     pub(crate) fn take_congestion_inputs(&mut self) -> impl Iterator<Item = Input> {
         let (conns, is_congested) = (self.congested.drain(..), true);

@@ -25,9 +25,9 @@ use tenure_core::node::output::{HaltReason, Output};
 use tenure_core::node::{Node, NodeView};
 use tenure_core::replica::durable_state::Record;
 use tenure_history::HistoryThread;
+use tenure_rt::blocking_calls;
 use tenure_rt::clock::{self, Alarm};
 use tenure_rt::sync::{oneshot, watch};
-use tenure_rt::{blocking_calls, select, yield_now};
 
 use api_key_expiry_warnings::KeyExpiryWarnings;
 use audit::AuditLog;
@@ -40,6 +40,7 @@ mod round_inputs;
 mod snapshots;
 #[cfg(test)]
 mod tests;
+mod waiting;
 mod wal;
 
 /// How long a stopping server waits for another leader, if it leads, and for outstanding replies.
@@ -180,6 +181,8 @@ pub struct Host<N, L: Log, P> {
     snapshot_result: Option<JobResult<L::Truncation>>,
     /// The space on the disk, as last reported to the node.
     space: DiskSpace,
+    /// When the node needs a tick, as of its last step.
+    tick_at: Option<HostTime>,
     /// Wakes the loop at the earliest of its deadlines.
     alarm: Alarm,
     status: watch::Sender<Status>,
@@ -238,6 +241,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             next_truncation: None,
             snapshot_result: None,
             space: DiskSpace::Enough,
+            tick_at: None,
             alarm: Alarm::default(),
             status: watch::Sender::default(),
             stopping: false,
@@ -308,25 +312,24 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         self.inputs.push(Input::Tick);
         while !self.stopping {
             let began = clock::now();
-            self.run_round()?;
+            self.read_wall_clock(began);
+            self.run_round(began)?;
             // The sync of a fast disk is part of the round.
             if blocking_calls::has_submitted_call() {
                 blocking_calls::run_submitted_call().await;
                 self.take_sync_result()?;
-                self.run_round()?;
+                self.run_round(began)?;
                 // Each sync may cause another, as when a single server ends many leases. So the
                 // result of this one waits until other tasks and inputs have had their turn.
                 blocking_calls::run_submitted_call().await;
             }
-            self.metrics.longest_round.observe(began, clock::now());
+            let ended = clock::now();
+            self.metrics.longest_round.observe(began, ended);
             if self.can_stop() {
                 clock::sleep(FLUSH_PAUSE).await;
                 break;
             }
-            // Lets other tasks run, so that every ready connection passes its input. The more
-            // connections share a round, the fewer writes and syncs there are.
-            yield_now().await;
-            self.gather_inputs().await?;
+            self.gather_inputs(ended).await?;
         }
         let Some(error) = self.failed.take() else {
             return Ok(());
@@ -336,13 +339,16 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         Err(error)
     }
 
-    /// Passes the gathered inputs to the node and handles its outputs, until there are no further
-    /// inputs.
-    fn run_round(&mut self) -> Result<(), HostError> {
+    fn read_wall_clock(&mut self, before: HostTime) {
         if let Some(reader) = &mut self.wall_clock {
-            let reading = reader.on_reading(clock::now(), clock::time_of_day(), clock::now());
+            let reading = reader.on_reading(before, clock::time_of_day(), clock::now);
             self.inputs.extend(reading);
         }
+    }
+
+    /// Passes the gathered inputs to the node and handles its outputs, until there are no further
+    /// inputs.
+    fn run_round(&mut self, began: HostTime) -> Result<(), HostError> {
         while !self.inputs.is_empty() {
             // After the last of these inputs was received (rule 23), and anew for each group of
             // them.
@@ -353,7 +359,13 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             self.node.step(now, Input::Flush, &mut self.outputs);
             self.handle_outputs()?;
         }
-        let now = clock::now();
+        self.tick_at = self.node.wake_at();
+        self.publish_node_state(began);
+        Ok(())
+    }
+
+    /// Updates what others see of the node, and continues the questions about age.
+    fn publish_node_state(&mut self, now: HostTime) {
         self.audit.flush_suppressed_count(now);
         let age_queries = std::mem::take(&mut self.age_queries);
         if let Some(view) = self.node.view() {
@@ -377,7 +389,6 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                 }
             }
         }
-        Ok(())
     }
 
     fn handle_outputs(&mut self) -> Result<(), HostError> {
@@ -447,64 +458,6 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             | HaltReason::StateDiverged { .. }
             | HaltReason::UnknownLevel { .. }
             | HaltReason::Unreadable { .. } => Err(reason.into()),
-        }
-    }
-
-    /// Takes everything that is ready. Waits if nothing is, unless the host may stop already.
-    async fn gather_inputs(&mut self) -> Result<(), HostError> {
-        self.take_ready_inputs()?;
-        let is_idle = self.inputs.is_empty() && self.age_queries.is_empty();
-        if is_idle && !self.stopping && !self.can_stop() {
-            self.wait_for_input().await;
-            self.take_ready_inputs()?;
-        }
-        Ok(())
-    }
-
-    /// Takes everything that is ready, without waiting.
-    fn take_ready_inputs(&mut self) -> Result<(), HostError> {
-        self.take_sync_result()?;
-        self.take_superblock_result()?;
-        self.take_load_result()?;
-        self.take_snapshot_results()?;
-        self.check_disk_space()?;
-        self.take_peer_events();
-        self.take_caller_events();
-        self.callers.flush_replies();
-        self.handle_deadlines()
-    }
-
-    fn handle_deadlines(&mut self) -> Result<(), HostError> {
-        let now = clock::now();
-        if self.node.wake_at().is_some_and(|when| when <= now) {
-            self.inputs.push(Input::Tick);
-        }
-        self.retry_appends_and_seal(now)
-    }
-
-    /// Waits for a peer, a caller, the disk or the next deadline, and keeps what arrived.
-    async fn wait_for_input(&mut self) {
-        let trailing = self.trailing_seal_at.filter(|_| self.syncer.is_idle());
-        let wakes = [
-            self.node.wake_at(),
-            trailing,
-            self.append_again_at,
-            self.handover_until,
-        ];
-        let wake_at = wakes.into_iter().flatten().min();
-        let wake_at = wake_at.unwrap_or(HostTime::MAX);
-        select! { biased;
-            () = self.syncer.wait_done() => {}
-            () = self.superblock.wait_done() => {}
-            () = self.loader.wait_done() => {}
-            event = self.snapshots.wait_result() => self.snapshot_result = Some(event),
-            event = self.inbox.peers.recv() => match event {
-                Some(event) => self.from_peer = Some(event),
-                // All senders were dropped, so no further input can arrive.
-                None => self.stopping = true,
-            },
-            event = self.inbox.callers.recv() => self.from_caller = event,
-            () = self.alarm.wait_until(wake_at) => {}
         }
     }
 

@@ -12,20 +12,21 @@ const PRECISION: Duration = Duration::from_millis(10);
 pub(crate) struct WallClockReader(Option<(HostTime, TimeOfDay)>);
 
 impl WallClockReader {
-    /// The input for the node, if the wall clock showed another `time` than expected between the
-    /// host times `before` and `after`.
+    /// The input for the node, if the wall clock showed another `time` than expected. It was read right
+    /// after the host time `before`. Only an unexpected time needs a second reading of `now`.
     pub(crate) fn on_reading(
         &mut self,
         before: HostTime,
         time: TimeOfDay,
-        after: HostTime,
+        now: impl FnOnce() -> HostTime,
     ) -> Option<Input> {
-        let is_news = |(at, last): (HostTime, TimeOfDay)| {
-            // A thread that was interrupted between the clocks has seen no step.
-            after.since(before) < PRECISION
-                && last.plus(after.since(at)).distance_to(time) > PRECISION
-        };
-        self.0.is_none_or(is_news).then(|| {
+        let expected = self.0.map(|(at, last)| last.plus(before.since(at)));
+        if expected.is_some_and(|expected| expected.distance_to(time) <= PRECISION) {
+            return None;
+        }
+        let after = now();
+        // A thread that was interrupted between the clocks has seen no step.
+        (expected.is_none() || after.since(before) < PRECISION).then(|| {
             self.0 = Some((after, time));
             Input::WallClock { at: after, time }
         })
@@ -42,7 +43,9 @@ mod tests {
         let host = |ms| HostTime::ZERO.plus(Duration::from_millis(ms));
         let mut reports = |before, time, after| {
             let time = TimeOfDay::from_millis(time);
-            reader.on_reading(host(before), time, host(after)).is_some()
+            reader
+                .on_reading(host(before), time, || host(after))
+                .is_some()
         };
         assert!(reports(0, 5000, 0));
         assert!(!reports(1000, 6003, 1000));

@@ -223,10 +223,16 @@ impl Replica {
     pub(super) fn election_wake_at(&self) -> HostTime {
         match &self.role {
             Role::Leading(_) => HostTime::MAX,
+            Role::Following if self.is_leader_trusted_until_next_ping() => HostTime::MAX,
             Role::Following if self.can_start_election() => self.election_start_at(),
             Role::Polling(polling) => polling.wake_at(),
             Role::Following | Role::Preparing(_) => HostTime::MAX, // the next ping checks again
         }
+    }
+
+    /// If so, no election starts before the next tick, and a round need not rank the candidates.
+    fn is_leader_trusted_until_next_ping(&self) -> bool {
+        !self.election.is_leader_suspected(self.rounds.next_at()) && self.config.quorum() > 1
     }
 
     /// Whether this server may start an election. Only a server that hears a quorum and could lead

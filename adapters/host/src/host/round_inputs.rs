@@ -87,9 +87,9 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         1
     }
 
-    pub(super) fn take_caller_events(&mut self) {
+    pub(super) fn take_caller_events(&mut self, now: HostTime) {
         let mut intake = RoundIntake {
-            now: clock::now(),
+            now,
             budget: ROUND_COST_MAX,
             gone: Vec::new(),
         };

@@ -24,7 +24,8 @@ fn a_halted_host_goes_when_its_last_sync_ends_between_two_of_its_steps() {
                 host.sync_group(None)?;
                 assert!(!host.can_stop(), "its disk is busy");
                 host.syncer.wait_done().await;
-                let gathered = clock::timeout(Duration::from_secs(5), host.gather_inputs()).await;
+                let gathered =
+                    clock::timeout(Duration::from_secs(5), host.gather_inputs(clock::now())).await;
                 gathered.expect("there is nothing to wait for")?;
                 assert!(host.can_stop());
                 Ok(())
@@ -72,7 +73,7 @@ fn rounds(host: &mut Host<Script, Disk, RecordingPeers>) -> Vec<Vec<String>> {
     };
     let round = || {
         host.take_peer_events();
-        host.take_caller_events();
+        host.take_caller_events(clock::now());
         let inputs: Vec<String> = host.inputs.drain(..).map(name).collect();
         (!inputs.is_empty()).then_some(inputs)
     };
@@ -203,5 +204,37 @@ fn the_requests_of_a_closed_connection_end_in_several_rounds() {
                 .into_iter()
                 .eq(gone.chain(["closed".into()]))
         );
+    });
+}
+
+/// Another thread can keep the inbox full, so that the loop never has to wait.
+#[test]
+fn other_tasks_run_between_two_rounds_although_input_is_ready() {
+    test(async {
+        let (rig, mut host) = stopped();
+        let _conn = caller(&rig).await;
+        let other = spawn(async {});
+        host.gather_inputs(clock::now()).await.expect("no error");
+        assert!(other.is_finished());
+    });
+}
+
+/// Requests stay in the backlog, and the end of their connection takes several rounds.
+#[test]
+fn leftover_work_needs_no_further_event() {
+    async fn gather_until(host: &mut Host<Script, Disk, RecordingPeers>, mut inputs: usize) {
+        while inputs > 0 {
+            let gathered = clock::timeout(Duration::from_secs(5), host.gather_inputs(clock::now()));
+            gathered.await.expect("it does not wait").expect("no error");
+            inputs -= host.inputs.drain(..).count();
+        }
+    }
+    test(async {
+        let (rig, mut host) = stopped();
+        let conn = caller(&rig).await;
+        (0..2000).for_each(|number| conn.try_submit(number, request()).expect("there is room"));
+        gather_until(&mut host, 2000).await;
+        conn.close().await;
+        gather_until(&mut host, 2001).await;
     });
 }
