@@ -15,11 +15,13 @@
 //! | `message`, `durable_state` | the messages between servers, and what a server stores durably |
 //! | `acceptor` | promises and accepts (Paxos Made Simple, §2.2, phases 1b and 2b) |
 //! | `acceptor::deferred_sync` | records that wait for a larger sync |
+//! | `acceptor::deferral` | whether the work of a spare follower may wait |
 //! | `election` | when to suspect a leader, and which server stands first |
 //! | `election::candidate` | pre-vote, prepare, and the choice of values (phases 1a and 2a) |
 //! | `promise_quorum` | the only place where votes become evidence |
 //! | `leader` | proposing, replication, commit |
 //! | `leader::agreed_clock` | agreed time |
+//! | `leader::deferred_accepts` | batches for followers without requests |
 //! | `leader::transfer` | leader transfer |
 //! | `leader_fitness` | which server is best suited to lead |
 //! | `epochs` | the change from one set of voters to the next |
@@ -256,6 +258,7 @@ impl Replica {
             .chain(self.transfer.wake_at())
             .chain(self.deferred.wake_at())
             .chain(leading.and_then(|leading| leading.batching_deadline(self.now)))
+            .chain(leading.and_then(LeaderState::deferred_accepts_deadline))
             .fold(next, HostTime::min)
     }
 
@@ -355,6 +358,7 @@ impl Replica {
         self.forward_proposals(out);
         self.flush_proposals(lane_and_cost, out);
         self.start_read_confirmation(out);
+        self.defer_accepts();
         self.flush_replication(out);
         self.flush_hand_over(out);
         self.begin_epoch_if_durable(out);

@@ -110,6 +110,11 @@ impl Node {
         if has_new_rights || self.is_reauthorizing() {
             self.dismiss_unchecked_timeouts(&events);
         }
+        // Only answers are sure to be for a server with a recent request.
+        let is_answer = |event: &Event| matches!(event, Event::Answered { .. });
+        if has_new_rights || !events.iter().all(is_answer) {
+            self.replica.send_deferred_accepts(&mut self.effects);
+        }
         for event in events {
             self.on_machine_event(slot, event);
         }

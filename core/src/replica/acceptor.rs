@@ -15,6 +15,7 @@ use crate::config::Membership;
 use crate::entry::Entry;
 use alloc::vec::Vec;
 
+pub(super) mod deferral;
 pub(super) mod deferred_sync;
 pub(super) mod durable_slot;
 
@@ -365,8 +366,7 @@ impl Replica {
                 if !self.can_open_slot(slot) {
                     break; // the leader sends it again when a lower slot is decided
                 }
-                let streak_min = self.bounds.streak_to_defer;
-                self.deferred.on_accepted(slot, self.now, streak_min);
+                self.count_entry_for_deferral(slot, accept.commit);
                 self.accept_entry(accept.ballot, accept.base, slot, entry, out);
                 self.acceptor.frontier.upto = slot;
             } else if self.has_conflicting_entry(accept.ballot, slot, &entry) {

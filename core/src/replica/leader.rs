@@ -2,6 +2,7 @@
 
 pub(super) mod agreed_clock;
 mod batching;
+mod deferred_accepts;
 mod forward;
 mod higher_ballot;
 mod proposal_queue;
@@ -9,6 +10,7 @@ pub(super) mod read_index;
 mod replication;
 pub mod transfer;
 
+use super::acceptor::deferral::Deferral;
 use super::clock_skew::SkewDetector;
 use super::epochs::EpochEndPhase;
 use super::leader_fitness::DiskSpace;
@@ -75,6 +77,7 @@ pub(super) struct LeaderState {
     progress: BTreeMap<NodeId, FollowerProgress>,
     queue: ProposalQueue,
     batching: BatchingStats,
+    deferral: Deferral,
     /// Whether the node wants an entry even without commands, because agreed time must be written.
     needs_entry: bool,
     /// A command for the end of the next entry, which is no reason to write one.
@@ -130,6 +133,7 @@ impl LeaderState {
             progress: peers.map(progress).collect(),
             queue: ProposalQueue::default(),
             batching: BatchingStats::default(),
+            deferral: Deferral::default(),
             needs_entry: false,
             entry_note: None,
             is_held: false,
@@ -482,6 +486,10 @@ impl Replica {
             }
             leading.needs_entry = false;
             leading.batching.on_proposed(builder.len());
+            let streak_min = self.bounds.streak_to_defer;
+            leading
+                .deferral
+                .on_accepted(leading.next, self.now, streak_min);
             if leading
                 .entry_note
                 .take_if(|note| builder.push(note))

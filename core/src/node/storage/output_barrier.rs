@@ -4,6 +4,7 @@ use crate::base::ids::{Ballot, RecordNo};
 use crate::base::limits::HELD_OUTPUTS_MAX;
 use crate::node::output::Output;
 use crate::replica::DurabilityBarrier;
+use crate::replica::message::Message;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
@@ -86,15 +87,21 @@ impl Outbox {
         }
     }
 
-    /// Releases the outputs that depend on records up to `through`, oldest first.
+    /// Releases the outputs that depend on records up to `through`, oldest first. One
+    /// acknowledgement covers all entries of a sync.
     pub(in crate::node) fn on_records_durable(&mut self, through: RecordNo, out: &mut Vec<Output>) {
         assert!(through >= self.record, "what is durable stays durable");
         self.record = through;
+        let mut last = None;
         while let Some(first) = self.for_records.first_entry()
             && *first.key() <= through
         {
-            out.extend(first.remove());
+            for output in first.remove() {
+                out.extend(last.filter(|last| !is_superseded(last, &output)));
+                last = Some(output);
+            }
         }
+        out.extend(last);
     }
 
     /// Releases the outputs that depend on promises up to `ballot`.
@@ -106,6 +113,29 @@ impl Outbox {
             out.push(output);
         }
     }
+}
+
+/// Whether both outputs are acknowledgements, and the `later` one says all that the `earlier` one does.
+fn is_superseded(earlier: &Output, later: &Output) -> bool {
+    let Output::Send {
+        to,
+        message: Message::Accepted { ballot, upto },
+    } = earlier
+    else {
+        return false;
+    };
+    let Output::Send {
+        to: later_to,
+        message:
+            Message::Accepted {
+                ballot: later_ballot,
+                upto: later_upto,
+            },
+    } = later
+    else {
+        return false;
+    };
+    to == later_to && ballot == later_ballot && upto <= later_upto
 }
 
 #[cfg(test)]

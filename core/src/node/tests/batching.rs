@@ -1,8 +1,8 @@
 //! Under load servers make larger entries and fewer syncs, but not at the cost of a round trip
-//! (rules 53 and 54).
+//! (rules 53 to 55).
 
 use super::*;
-use crate::node::input::DiskSpace;
+use crate::node::input::{DiskSpace, Proof};
 use alloc::format;
 
 const SYNC: Duration = Duration::from_micros(200);
@@ -21,6 +21,10 @@ fn cluster(one_way: Duration) -> World {
 
 /// Gives the leader so many requests in one round. Returns the last.
 fn submit_batch(world: &mut World, count: usize) -> Tag {
+    submit_batch_at(world, 1, count)
+}
+
+fn submit_batch_at(world: &mut World, node: u64, count: usize) -> Tag {
     let mut last = None;
     for _ in 0..count {
         let (tag, input) = world.request(
@@ -30,7 +34,7 @@ fn submit_batch(world: &mut World, count: usize) -> Tag {
         world.gathered.push_back(input);
         last = Some(tag);
     }
-    world.step(1, Input::Flush);
+    world.step(node, Input::Flush);
     last.unwrap()
 }
 
@@ -47,10 +51,20 @@ fn await_answer(world: &mut World, tag: Tag) -> Duration {
 
 /// The times of requests that come one after another, and how many of them `node` did not sync alone.
 fn time_serial_requests(world: &mut World, count: usize, node: u64) -> (Vec<Duration>, usize) {
+    time_serial_requests_at(world, 1, count, node)
+}
+
+/// The same for a client of the server `at`.
+fn time_serial_requests_at(
+    world: &mut World,
+    at: u64,
+    count: usize,
+    node: u64,
+) -> (Vec<Duration>, usize) {
     let mut deferred = 0;
     let times = (0..count).map(|_| {
         let before = world.disks[&node].records.len();
-        let tag = submit_batch(world, 1);
+        let tag = submit_batch_at(world, at, 1);
         let took = await_answer(world, tag);
         deferred += usize::from(world.disks[&node].records.len() == before);
         took
@@ -91,8 +105,8 @@ fn that_follower_is_prompt_again_when_the_other_one_fails_or_slows_down() {
 #[test]
 fn deferred_records_go_to_the_disk_in_the_round_in_which_it_is_reported_full() {
     let mut world = cluster(NEAR);
-    time_serial_requests(&mut world, 100, 3);
-    let is_deferring = (0..10).any(|_| time_serial_requests(&mut world, 1, 3).1 == 1);
+    time_serial_requests_at(&mut world, 3, 100, 3);
+    let is_deferring = (0..10).any(|_| time_serial_requests_at(&mut world, 3, 1, 3).1 == 1);
     assert!(is_deferring);
     let before = world.disks[&3].records.len();
     world.step(
@@ -102,6 +116,114 @@ fn deferred_records_go_to_the_disk_in_the_round_in_which_it_is_reported_full() {
         },
     );
     assert!(world.disks[&3].records.len() > before);
+}
+
+#[test]
+fn a_spare_follower_with_a_client_syncs_in_batches_and_answers_at_once() {
+    let mut world = cluster(NEAR);
+    time_serial_requests_at(&mut world, 3, 100, 3);
+    let (times, deferred) = time_serial_requests_at(&mut world, 3, 80, 3);
+    assert!(deferred >= 65, "{deferred}");
+    assert!(times.iter().all(|took| *took == SYNC + NEAR * 4));
+}
+
+#[test]
+fn followers_without_requests_get_fewer_messages() {
+    let mut world = cluster(NEAR);
+    time_serial_requests(&mut world, 100, 3);
+    world.transfers.clear();
+    time_serial_requests(&mut world, 80, 3);
+    let sent = |from, to| {
+        world
+            .transfers
+            .iter()
+            .filter(|it| it.0 == from && it.1 == to)
+            .count()
+    };
+    // Each link also carries a ping and an answer to one.
+    for (follower, most) in [(2, 80 + 2), (3, 80 / 8 + 3)] {
+        let counts = [sent(1, follower), sent(follower, 1)];
+        assert!(counts.iter().all(|count| *count <= most), "{counts:?}");
+    }
+}
+
+#[test]
+fn the_leader_defers_no_entries_while_the_other_follower_lags() {
+    let mut world = cluster(NEAR);
+    world.hung = Some(2);
+    for _ in 0..200 {
+        let tag = submit_batch(&mut world, 1);
+        world.run(NEAR);
+        assert_eq!(
+            world.nodes[&3].replica.accepted(),
+            world.nodes[&1].replica.accepted()
+        );
+        await_answer(&mut world, tag);
+    }
+}
+
+/// Loads the leader until server 3 lacks one entry, and server 2 its decision.
+fn load_until_deferred(world: &mut World) {
+    time_serial_requests(world, 300, 3);
+    let is_deferred = (0..10).any(|_| {
+        time_serial_requests(world, 1, 3);
+        world.nodes[&3].replica.accepted().next() == world.nodes[&1].replica.accepted()
+    });
+    assert!(is_deferred);
+}
+
+#[test]
+fn deferred_accepts_are_sent_when_the_load_ends() {
+    let mut world = cluster(NEAR);
+    load_until_deferred(&mut world);
+    world.run(MS * 5 + NEAR);
+    let applied = |node| world.nodes[&node].machine.applied();
+    assert_eq!([applied(2), applied(3)], [applied(1); 2]);
+}
+
+#[test]
+fn no_request_at_a_follower_waits_for_deferred_accepts() {
+    let read = ClientRequest::Read(Query::Config);
+    for follower in [2, 3] {
+        for (request, time) in [
+            (acquire("new", 0), SYNC + NEAR * 4),
+            (read.clone(), NEAR * 4),
+        ] {
+            let mut world = cluster(NEAR);
+            load_until_deferred(&mut world);
+            let tag = world.submit(follower, RetryIdentity::None, request);
+            assert_eq!(await_answer(&mut world, tag), time);
+        }
+    }
+}
+
+#[test]
+fn a_claim_that_waits_at_a_follower_gets_its_lock_as_soon_under_load_as_without() {
+    let hand_over = |follower, load: fn(&mut World)| {
+        let mut world = cluster(NEAR);
+        let holder = world.submit(1, RetryIdentity::None, acquire("one", 0));
+        let waiter = world.submit(follower, RetryIdentity::None, acquire("one", 5000));
+        world.run(MS * 10);
+        let Some(Reply::Decided {
+            answer: Answer::Granted(grant),
+            token: Some(token),
+            ..
+        }) = world.reply(holder)
+        else {
+            panic!("the lock is free");
+        };
+        let release = ClientRequest::release(Proof::of(grant, *token));
+        world.replies.clear();
+        load(&mut world);
+        world.submit(1, RetryIdentity::None, release);
+        await_answer(&mut world, waiter)
+    };
+    for follower in [2, 3] {
+        assert_eq!(
+            hand_over(follower, load_until_deferred),
+            hand_over(follower, |_| {})
+        );
+    }
 }
 
 /// How long a request waits for its entry, if it comes when the leader has synced one of `before` commands.

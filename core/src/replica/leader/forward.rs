@@ -40,6 +40,7 @@ impl Replica {
         out: &mut Vec<Effect>,
     ) {
         if self.is_leader_with_quorum() {
+            self.on_follower_request(from);
             self.enqueue_proposals(from, proposals);
         } else {
             let numbers = proposals.iter().map(|proposal| proposal.number).collect();

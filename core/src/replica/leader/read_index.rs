@@ -64,6 +64,7 @@ impl Replica {
 
     pub(in crate::replica) fn on_read_index_request(&mut self, from: NodeId, nonce: u64) {
         if self.is_leader_with_quorum() {
+            self.on_follower_request(from);
             self.reads
                 .add(ReadOrigin { node: from, nonce }, self.bounds.reads);
         }

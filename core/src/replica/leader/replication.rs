@@ -1,6 +1,7 @@
 //! Sends proposed entries to the followers and counts their acknowledgements.
 
 use super::LeaderState;
+use super::deferred_accepts::DeferredAccepts;
 use crate::base::ids::{Ballot, NodeId, Slot};
 use crate::base::limits::DISK_TIMEOUT;
 use crate::base::time::HostTime;
@@ -41,6 +42,7 @@ pub(super) struct FollowerProgress {
     in_flight: VecDeque<Slot>,
     /// When the follower last made progress, or was first sent something that it lacks.
     progress_at: HostTime,
+    pub(super) deferred: DeferredAccepts,
 }
 
 impl LeaderState {
@@ -107,8 +109,13 @@ impl Replica {
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
-        let (ballot, base, commit, next) =
-            (leading.ballot, leading.base, leading.commit, leading.next);
+        let LeaderState {
+            ballot,
+            base,
+            commit,
+            next,
+            ..
+        } = **leading;
         let in_flight_max = if leading.is_first_entry_decided() {
             IN_FLIGHT_MAX
         } else {
@@ -122,6 +129,9 @@ impl Replica {
             commit,
         };
         for (peer, progress) in &mut leading.progress {
+            if progress.deferred.is_waiting() {
+                continue;
+            }
             while progress.next < next && progress.in_flight.len() < in_flight_max {
                 let first = progress.next;
                 let entries = collect_entries(&self.log, first, next, self.bounds.batch_bytes);
@@ -134,7 +144,7 @@ impl Replica {
                 progress.commit_sent = commit;
                 out.push(Effect::send(*peer, accept(first, entries)));
             }
-            if progress.commit_sent < commit {
+            if progress.lacks_commit(commit) {
                 progress.commit_sent = commit;
                 out.push(Effect::send(*peer, accept(progress.next, Vec::new())));
             }
@@ -202,6 +212,15 @@ impl FollowerProgress {
             next,
             ..Self::default()
         }
+    }
+
+    /// How many entries before the slot `next` were not sent.
+    pub(super) fn unsent_entries(&self, next: Slot) -> usize {
+        usize::try_from(next.get().saturating_sub(self.next.get())).unwrap_or(usize::MAX)
+    }
+
+    pub(super) fn lacks_commit(&self, commit: Slot) -> bool {
+        self.commit_sent < commit
     }
 
     /// The report for the host if the follower's disk lost data: after a restart it has less than

@@ -26,7 +26,7 @@ fn waiting_outputs_are_bounded() {
     let most = u64::try_from(HELD_OUTPUTS_MAX).unwrap();
     for slot in 1..=most + 9 {
         let until = DurabilityBarrier::Record(RecordNo::new(slot));
-        outbox.send_when_durable(until, accepted(2, slot), &mut out);
+        outbox.send_when_durable(until, accepted(2 + slot % 2, slot), &mut out);
     }
     let promise = DurabilityBarrier::Promise(BALLOT);
     outbox.send_when_durable(promise, accepted(3, 1), &mut out);
@@ -56,12 +56,12 @@ fn waiting_outputs_are_bounded() {
 fn a_waiting_message_is_not_sent_twice() {
     let mut outbox = Outbox::new(Ballot::ZERO);
     let (mut out, record) = (Vec::new(), RecordNo::new(1));
-    let words = [accepted(2, 7), accepted(2, 8), accepted(3, 7)];
+    let words = [accepted(2, 7), accepted(3, 7), accepted(2, 8)];
     for _ in 0..1000 {
-        for word in [accepted(2, 7), accepted(2, 8), accepted(3, 7)] {
+        for word in [accepted(2, 7), accepted(3, 7), accepted(2, 8)] {
             outbox.send_when_durable(DurabilityBarrier::Record(record), word, &mut out);
         }
-        for word in [accepted(2, 7), accepted(2, 8), accepted(3, 7)] {
+        for word in [accepted(2, 7), accepted(3, 7), accepted(2, 8)] {
             outbox.send_when_durable(DurabilityBarrier::Promise(BALLOT), word, &mut out);
         }
     }
@@ -75,4 +75,16 @@ fn a_waiting_message_is_not_sent_twice() {
     out.clear();
     outbox.send_when_durable(DurabilityBarrier::Record(record), accepted(2, 7), &mut out);
     assert_eq!(out, [accepted(2, 7)]);
+}
+
+#[test]
+fn a_sync_is_acknowledged_once_and_only_as_far_as_it_reaches() {
+    let mut outbox = Outbox::new(Ballot::ZERO);
+    let mut out = Vec::new();
+    for slot in 1..=5 {
+        let until = DurabilityBarrier::Record(RecordNo::new(slot));
+        outbox.send_when_durable(until, accepted(2, slot), &mut out);
+    }
+    outbox.on_records_durable(RecordNo::new(3), &mut out);
+    assert_eq!(out, [accepted(2, 3)]);
 }
