@@ -70,6 +70,10 @@ impl Limit {
     pub(crate) fn listing_sort_key(&self) -> Key {
         Key::for_limit_counter(&self.name, self.group.raw_pairs())
     }
+
+    pub(crate) const fn group(&self) -> &Group {
+        &self.group
+    }
 }
 
 /// How many counters with waiting channels are compared with an override that names only some values.

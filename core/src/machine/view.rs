@@ -213,34 +213,33 @@ impl Machine {
 
     /// Returns one lock, with remaining times counted from `now`.
     pub(crate) fn lock_view(&self, zone: ZoneId, key: &Key, now: ClusterTime) -> LockView {
-        self.lock_view_after_holder_search((zone, key), &HolderSearches::default(), now)
+        self.lock_view_after_holder_search(zone, key.clone(), &HolderSearches::default(), now)
     }
 
     /// The same after [`Self::skip_expired_holders`].
     pub(crate) fn lock_view_after_holder_search(
         &self,
-        (zone, key): (ZoneId, &Key),
+        zone: ZoneId,
+        key: Key,
         searches: &HolderSearches,
         now: ClusterTime,
     ) -> LockView {
-        let lock = self.locks.find(zone, key.as_bytes());
-        let view = lock.map(|at| self.build_lock_view((at, key.clone()), searches, now));
-        let view = view.unwrap_or_else(|| LockView {
-            key: key.clone(),
+        let mut view = LockView {
             holders: Vec::new(),
             delays: Vec::new(),
             waiters: Vec::new(),
             waiting: 0,
-            card: None,
-            tainted_prefix: None,
-        });
-        let metadata = self.metadata.get(zone, key.as_bytes());
-        let metadata = metadata.map(LockMetadata::view);
-        LockView {
-            card: metadata,
+            card: self
+                .metadata
+                .get(zone, key.as_bytes())
+                .map(LockMetadata::view),
             tainted_prefix: self.nearest_tainted_prefix(zone, key.as_bytes()),
-            ..view
+            key,
+        };
+        if let Some(at) = self.locks.find(zone, view.key.as_bytes()) {
+            self.add_claims_to_view(&mut view, at, searches, now);
         }
+        view
     }
 
     /// The number of claims that wait for a lock.
@@ -359,12 +358,13 @@ impl Machine {
         }
     }
 
-    fn build_lock_view(
+    fn add_claims_to_view(
         &self,
-        (at, key): (Ref<Lock>, Key),
+        view: &mut LockView,
+        at: Ref<Lock>,
         searches: &HolderSearches,
         now: ClusterTime,
-    ) -> LockView {
+    ) {
         let lock = self.locks.at(at);
         let holders = self.live_holders((at, lock), searches);
         let holders = holders.take(HOLDERS_SHOWN_MAX);
@@ -379,16 +379,21 @@ impl Machine {
         let waiters = waiters.filter(|(ticket, _)| self.is_ticket_alive(ticket));
         let waiters = waiters.take(WAITERS_SHOWN_MAX);
         let waiters = waiters.map(|(ticket, entry)| self.waiter_view(lock, ticket, entry, now));
-        LockView {
-            key,
-            holders: holders.collect(),
-            delays: delays.collect(),
-            waiters: waiters.collect(),
-            waiting: self.wait_queue_len(lock).into(),
-            card: None,
-            tainted_prefix: None,
-        }
+        view.holders = collect_few(holders);
+        view.delays = collect_few(delays);
+        view.waiters = collect_few(waiters);
+        view.waiting = self.wait_queue_len(lock).into();
     }
+}
+
+/// Most locks have one holder. `collect` would reserve room for four, which is most of a page's memory.
+fn collect_few<T>(mut items: impl Iterator<Item = T>) -> Vec<T> {
+    let Some(first) = items.next() else {
+        return Vec::new();
+    };
+    let mut all = alloc::vec![first];
+    all.extend(items);
+    all
 }
 
 /// A lock about which the state has a record.

@@ -248,18 +248,23 @@ impl<'a> RowSource for LimitRows<'a> {
     }
 
     fn write_sort_key(&self, limit: &Self::Row, rank: &mut SortKey, budget: &mut ReadBudget) {
-        let (paging, pairs) = (&self.query.paging, limit.listing_sort_key());
+        if self.is_in_index_order() {
+            return rank.extend(Limit::name_sort_key(&limit.name));
+        }
+        let paging = &self.query.paging;
+        let pairs = limit.listing_sort_key();
         budget.charge_byte_scans(pairs.as_bytes(), paging.order.key_pass_count());
         paging.write_sort_key(&pairs, Limit::name_sort_key(&limit.name), rank);
     }
 
     fn is_selected(&mut self, limit: &Self::Row, budget: &mut ReadBudget) -> Poll<bool> {
-        Poll::Ready(self.query.paging.matches(&limit.listing_sort_key(), budget))
+        let paging = &self.query.paging;
+        Poll::Ready(paging.selector.is_none() || paging.matches(&limit.listing_sort_key(), budget))
     }
 
     /// A limit may be removed, and set again with another group.
     fn fingerprint(&self, limit: &Self::Row) -> u64 {
-        hash64(limit.listing_sort_key().as_bytes())
+        hash64(limit.group().as_key().as_bytes())
     }
 
     fn view(&self, limit: &Self::Row) -> Option<LimitView> {

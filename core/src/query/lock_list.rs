@@ -157,13 +157,11 @@ impl<'a> RowSource for LockRows<'a> {
     }
 
     fn view(&self, lock: &Self::Row) -> Option<LockView> {
-        let (reader, key) = (self.reader, Key::copied(lock.key()));
-        let lock = (reader.zone, &key);
-        Some(
-            reader
-                .machine
-                .lock_view_after_holder_search(lock, self.holders, reader.now),
-        )
+        let QueryReader {
+            machine, zone, now, ..
+        } = self.reader;
+        let key = Key::copied(lock.key());
+        Some(machine.lock_view_after_holder_search(zone, key, self.holders, now))
     }
 
     fn text_bytes(view: &LockView) -> usize {

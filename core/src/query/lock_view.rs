@@ -15,7 +15,7 @@ impl QueryReader<'_> {
     ) -> Poll<LockView> {
         let (machine, zone, holders) = (self.machine, self.zone, &mut progress.holders);
         ready!(machine.skip_expired_holders((zone, key.as_bytes()), holders, budget));
-        Poll::Ready(machine.lock_view_after_holder_search((zone, key), holders, self.now))
+        Poll::Ready(machine.lock_view_after_holder_search(zone, key.clone(), holders, self.now))
     }
 }
 

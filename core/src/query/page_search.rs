@@ -15,6 +15,9 @@ use core::task::{Poll, ready};
 /// The most bytes of ranks that a search remembers. They are more than those of a full page.
 const RANK_BYTES_MAX: usize = 4 * PAGE_BYTES;
 
+/// A page with more rows takes longer than a slice.
+const SMALL_PAGE_ROWS: usize = 100;
+
 /// Bytes that sort in the order of a list. No two rows have the same.
 pub(super) type SortKey = Vec<u8>;
 
@@ -78,6 +81,8 @@ pub(super) struct PageSearch<N> {
     /// The lowest rank for which the page has no room.
     end: Option<SortKey>,
     visited: Option<N>,
+    /// Whether only the page remains to be built.
+    is_scanned: bool,
     /// The names and fingerprints of the selected rows between `start` and `end`.
     best: BTreeMap<SortKey, (N, u64)>,
     rank_bytes: usize,
@@ -93,7 +98,15 @@ impl<N: Default> PageSearch<N> {
         if self.start.is_none() {
             self.start = list.start_sort_key();
         }
-        ready!(self.scan_rows(list, budget));
+        if !self.is_scanned {
+            ready!(self.scan_rows(list, budget));
+            self.is_scanned = true;
+            // A page cannot be built in parts. If the search needs several slices anyway, it gets its own.
+            if self.visited.is_some() && self.best.len() > SMALL_PAGE_ROWS {
+                budget.exhaust();
+                return Poll::Pending;
+            }
+        }
         let last = self.best.last_key_value().map(|(rank, _)| rank.clone());
         let rows = self.take_revalidated_rows(list, budget);
         let views = rows.values().filter_map(|row| list.view(row));
@@ -182,5 +195,70 @@ impl<N: Default> PageSearch<N> {
             stays.then_some((rank, row))
         });
         present.collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The numbers below 2,000, of which those from `first` on are selected.
+    struct Numbers {
+        first: u16,
+        visits: usize,
+    }
+
+    impl RowSource for Numbers {
+        type Name = u16;
+        type Row = u16;
+        type View = u16;
+
+        fn rows(&self, visited: Option<&u16>) -> impl Iterator<Item = u16> + use<> {
+            visited.map_or(0, |last| last + 1)..2000
+        }
+
+        fn row_name(row: &u16) -> u16 {
+            *row
+        }
+
+        fn find(&self, name: &u16) -> Option<u16> {
+            Some(*name)
+        }
+
+        fn write_sort_key(&self, row: &u16, rank: &mut SortKey, _: &mut ReadBudget) {
+            rank.extend(row.to_be_bytes());
+        }
+
+        fn is_selected(&mut self, row: &u16, _: &mut ReadBudget) -> Poll<bool> {
+            self.visits += 1;
+            Poll::Ready(*row >= self.first)
+        }
+
+        fn view(&self, row: &u16) -> Option<u16> {
+            Some(*row)
+        }
+
+        fn text_bytes(_: &u16) -> usize {
+            0
+        }
+    }
+
+    fn visits_in_last_slice(first: u16) -> usize {
+        let mut search = PageSearch::default();
+        loop {
+            let mut list = Numbers { first, visits: 0 };
+            let mut budget = ReadBudget::new(crate::base::limits::READ_WORK_MAX);
+            if let Poll::Ready(page) = search.resume(&mut list, &mut budget) {
+                assert!(page.more && page.rows.into_iter().eq(first..first + 1000));
+                return list.visits;
+            }
+            assert!(budget.yield_if_exhausted().is_pending(), "the round ends");
+        }
+    }
+
+    #[test]
+    fn a_large_page_gets_its_own_slice_unless_the_first_one_finds_it() {
+        assert_eq!(visits_in_last_slice(0), 1001);
+        assert_eq!(visits_in_last_slice(900), 0);
     }
 }

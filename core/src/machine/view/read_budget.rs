@@ -52,6 +52,11 @@ impl ReadBudget {
         self.spent = self.spent.saturating_add(work);
     }
 
+    /// Gives up the rest of the budget, so that the next slice comes in another round.
+    pub(crate) fn exhaust(&mut self) {
+        self.spent = self.spent.max(self.max);
+    }
+
     /// Counts a step to a record.
     pub(crate) const fn charge_record(&mut self) {
         self.charge(RECORD_WORK);
