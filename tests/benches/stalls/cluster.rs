@@ -114,6 +114,19 @@ impl Cluster {
 }
 
 impl Server {
+    /// Another process takes the backup. Freeing so much memory in this one would pause its probes.
+    pub(super) fn save_backup(&self) {
+        let folder = tempfile::tempdir().expect("there is room");
+        let mut save = Command::new(tenure());
+        save.args(["snapshot", "save"])
+            .arg(folder.path().join("backup"));
+        let saved = save
+            .env("TENURE_ENDPOINTS", self.native.to_string())
+            .output();
+        let saved = saved.expect("it runs");
+        assert!(saved.status.success(), "{saved:?}");
+    }
+
     pub(super) fn connect(&self) -> Connection {
         self.connect_to_zone("")
     }

@@ -136,7 +136,7 @@ pub(super) fn run(cluster: &Cluster, options: &Options, print: Print<'_>) -> Sta
         claim_permit(&format!("tenant={n}u32"), SHORT_LEASE)
     });
     drop(workers);
-    table.once("backup", || get(cluster, "/v1/snapshot"));
+    table.once("backup", || cluster.leader().save_backup());
     let close = populate::open_large_session(cluster, options.many());
     table.once("large session closes", || {
         close();
