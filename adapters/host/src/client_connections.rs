@@ -29,8 +29,15 @@ struct Connection {
     is_congested: bool,
 }
 
+/// When a round took a request, and its kind.
+#[derive(Clone, Copy)]
+pub(crate) struct Arrival {
+    pub(crate) at: HostTime,
+    pub(crate) is_list: bool,
+}
+
 struct TimedRequest {
-    since: HostTime,
+    arrival: Arrival,
     /// The metric for the time until the next reply.
     latency: Histogram,
     zone: ZoneId,
@@ -62,10 +69,15 @@ impl Connections {
     }
 
     /// Registers the request `tag`. Returns false if its connection has ended.
-    pub(crate) fn register_request(&mut self, tag: Tag, request: &Request, now: HostTime) -> bool {
+    pub(crate) fn register_request(
+        &mut self,
+        tag: Tag,
+        request: &Request,
+        arrival: Arrival,
+    ) -> bool {
         let operation = &request.ask;
         let waiting = TimedRequest {
-            since: now,
+            arrival,
             latency: self.metrics.latency_histogram(operation).clone(),
             zone: request.zone,
             may_take_long: matches!(operation, ClientRequest::Watch(_)),
@@ -76,25 +88,25 @@ impl Connections {
     }
 
     /// Forgets the request `tag`: at once, or after one more reply if the caller `returns`. The
-    /// result is the time at which the request came, if it was open.
-    pub(crate) fn abandon_request(&mut self, tag: Tag, returns: bool) -> Option<HostTime> {
+    /// result is the request's arrival, if it was open.
+    pub(crate) fn abandon_request(&mut self, tag: Tag, returns: bool) -> Option<Arrival> {
         let caller = self.open.get_mut(&tag.conn)?;
         if !returns {
-            return Some(caller.requests.remove(tag.request)?.since);
+            return Some(caller.requests.remove(tag.request)?.arrival);
         }
         let waiting = caller.requests.get_mut(tag.request)?;
         waiting.ends_after_reply = true;
-        Some(waiting.since)
+        Some(waiting.arrival)
     }
 
-    /// Forgets one open request of a connection that has ended, and returns it with the time at which
-    /// it came. If there is none, it forgets the connection.
-    pub(crate) fn pop_request_of_closed(&mut self, conn: u64) -> Option<(Tag, HostTime)> {
+    /// Forgets one open request of a connection that has ended, and returns it with its arrival.
+    /// If there is none, it forgets the connection.
+    pub(crate) fn pop_request_of_closed(&mut self, conn: u64) -> Option<(Tag, Arrival)> {
         let Some((request, waiting)) = self.open.get_mut(&conn)?.requests.pop_first() else {
             self.open.remove(&conn);
             return None;
         };
-        Some((Tag { conn, request }, waiting.since))
+        Some((Tag { conn, request }, waiting.arrival))
     }
 
     /// Passes a reply to its connection, if the request is still open.
@@ -105,7 +117,7 @@ impl Connections {
         let Some(waiting) = caller.requests.get_mut(tag.request) else {
             return;
         };
-        let took = now.since(waiting.since).as_secs_f64();
+        let took = now.since(waiting.arrival.at).as_secs_f64();
         if is_final_reply(&reply) {
             waiting.latency.observe(took);
             self.metrics.count_refusal(&reply);

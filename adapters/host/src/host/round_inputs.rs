@@ -2,6 +2,7 @@
 //! (rule 52).
 
 use super::{Host, NodeInterface, SHUTDOWN_TIMEOUT};
+use crate::client_connections::Arrival;
 use crate::metrics::to_gauge_value;
 use crate::node_input_queues::{CallerEvent, PeerEvent};
 use crate::peer_transport::Peers;
@@ -9,12 +10,12 @@ use crate::storage_traits::Log;
 use tenure_core::base::ids::Tag;
 use tenure_core::base::time::HostTime;
 use tenure_core::machine::OldTokenCount;
-use tenure_core::node::input::Input;
+use tenure_core::node::input::{Input, Request};
 use tenure_core::replica::message::Message;
 use tenure_rt::clock;
 
-/// The cost after which a round takes no further message of a peer, and no further request. A plain
-/// one of either costs 1, and takes some microseconds.
+/// The cost after which a round takes no further message of a peer, no further request, and no further
+/// end of a list. A plain message or request costs 1, and takes some microseconds.
 pub(super) const ROUND_COST_MAX: usize = 256;
 /// The events of callers that a round takes. Requests beyond its cost go to the backlog. Each open
 /// request of a connection that ends counts as one.
@@ -107,6 +108,12 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         }
         self.backlog
             .take_within_budget(intake.budget, &mut self.inputs);
+        // As many as a round can begin, so that they do not pile up.
+        let lists = self
+            .abandoned_lists
+            .len()
+            .min(ROUND_COST_MAX / Request::LIST_COST);
+        intake.gone.extend(self.abandoned_lists.drain(..lists));
         // The node must learn of callers that went away before it learns of decisions. Otherwise it
         // would answer a caller that is gone with a grant, and treat the grant as received.
         self.inputs.splice(..0, intake.gone);
@@ -129,7 +136,11 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         match event {
             CallerEvent::Open(conn, replies) => self.callers.open(conn, replies),
             CallerEvent::Request(tag, request, _place) => {
-                if !self.callers.register_request(tag, &request, intake.now) {
+                let arrival = Arrival {
+                    at: intake.now,
+                    is_list: request.is_list(),
+                };
+                if !self.callers.register_request(tag, &request, arrival) {
                     return;
                 }
                 if intake.budget > 0 && self.backlog.is_empty() {
@@ -140,14 +151,14 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                 }
             }
             CallerEvent::Gone { tag, returns } => {
-                if let Some(arrived) = self.callers.abandon_request(tag, returns) {
-                    self.on_caller_gone((tag, arrived), returns, intake);
+                if let Some(arrival) = self.callers.abandon_request(tag, returns) {
+                    self.on_caller_gone(tag, arrival, returns, intake);
                 }
             }
             CallerEvent::Drained(conn) => self.inputs.extend(self.callers.on_drained(conn)),
             CallerEvent::Close(conn) => {
-                if let Some(request) = self.callers.pop_request_of_closed(conn) {
-                    self.on_caller_gone(request, false, intake);
+                if let Some((tag, arrival)) = self.callers.pop_request_of_closed(conn) {
+                    self.on_caller_gone(tag, arrival, false, intake);
                     self.from_caller = Some(CallerEvent::Close(conn));
                 } else if !self.backlog.defer_connection_closed(conn) {
                     self.inputs.push(Input::Closed { conn });
@@ -165,10 +176,10 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         }
     }
 
-    /// The caller of a request that came at `arrived` is gone.
     fn on_caller_gone(
         &mut self,
-        (tag, arrived): (Tag, HostTime),
+        tag: Tag,
+        arrival: Arrival,
         returns: bool,
         intake: &mut RoundIntake,
     ) {
@@ -176,8 +187,10 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             return;
         }
         let input = Input::Gone { tag, returns };
-        if arrived == intake.now {
+        if arrival.at == intake.now {
             self.inputs.push(input); // its request is among these inputs
+        } else if arrival.is_list {
+            self.abandoned_lists.push_back(input);
         } else {
             intake.gone.push(input);
         }

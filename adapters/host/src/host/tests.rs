@@ -7,8 +7,9 @@ use crate::tests::{Disk, RecordingPeers, Rig, Script, caller, request, start_wit
 use std::time::Duration;
 use tenure_core::base::ids::{Boot, Epoch, NodeId, SessionId, TraceId, ZoneId};
 use tenure_core::node::Secrets;
-use tenure_core::node::input::{ClientRequest, Input, Request};
+use tenure_core::node::input::{ClientRequest, Input, Query, Request};
 use tenure_core::node::output::HaltReason;
+use tenure_core::query::Listing;
 use tenure_core::replica::message::{Message, Proposal};
 use tenure_rt::{clock, spawn};
 
@@ -207,6 +208,32 @@ fn the_requests_of_a_closed_connection_end_in_several_rounds() {
     });
 }
 
+fn list() -> Request {
+    Request {
+        ask: ClientRequest::Read(Query::List(Listing::default())),
+        ..request()
+    }
+}
+
+#[test]
+fn a_round_ends_few_lists_and_nothing_waits_behind_the_others() {
+    test(async {
+        let (rig, mut host) = stopped();
+        let conn = caller(&rig).await;
+        let other = caller(&rig).await;
+        (0..1000).for_each(|number| conn.try_submit(number, list()).expect("there is room"));
+        conn.try_submit(1000, request()).expect("there is room");
+        rounds(&mut host);
+        conn.close().await;
+        other.try_submit(1001, request()).expect("there is room");
+        let rounds = rounds(&mut host);
+        let urgent = ["gone 1000", "closed", "request 1001"].map(String::from);
+        assert!(urgent.iter().all(|name| rounds[0].contains(name)));
+        assert!(rounds.iter().all(|round| round.len() <= 32 + urgent.len()));
+        assert_eq!(rounds.concat().len(), 1000 + urgent.len());
+    });
+}
+
 /// Another thread can keep the inbox full, so that the loop never has to wait.
 #[test]
 fn other_tasks_run_between_two_rounds_although_input_is_ready() {
@@ -231,10 +258,12 @@ fn leftover_work_needs_no_further_event() {
     }
     test(async {
         let (rig, mut host) = stopped();
-        let conn = caller(&rig).await;
-        (0..2000).for_each(|number| conn.try_submit(number, request()).expect("there is room"));
-        gather_until(&mut host, 2000).await;
-        conn.close().await;
-        gather_until(&mut host, 2001).await;
+        for request in [request as fn() -> Request, list] {
+            let conn = caller(&rig).await;
+            (0..2000).for_each(|number| conn.try_submit(number, request()).expect("there is room"));
+            gather_until(&mut host, 2000).await;
+            conn.close().await;
+            gather_until(&mut host, 2001).await;
+        }
     });
 }

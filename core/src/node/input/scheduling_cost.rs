@@ -9,6 +9,9 @@ const SIGNATURE_COST: usize = 16;
 const KEYS_A_UNIT: usize = 8;
 
 impl Request {
+    /// What it takes to refuse or to end a list: its selector and the rows that it has found are freed.
+    pub const LIST_COST: usize = 8;
+
     /// The lane in which the request waits for the node.
     pub const fn lane(&self) -> Lane {
         let is_renewal = matches!(
@@ -18,9 +21,17 @@ impl Request {
         Lane::new(self.zone, is_renewal)
     }
 
+    /// Whether the request reads a list.
+    pub const fn is_list(&self) -> bool {
+        matches!(&self.ask, ClientRequest::Read(query) | ClientRequest::Stale(query) if query.is_list())
+    }
+
     /// What it takes to check and propose the request. A plain one costs 1. Queries have a budget in
     /// the node.
     pub fn cost(&self) -> usize {
+        if self.is_list() {
+            return Self::LIST_COST;
+        }
         let request = self.ask.inner();
         let is_signed = self.claimant.is_some()
             || request
