@@ -266,7 +266,12 @@ impl postcard::ser_flavors::Flavor for VecAppender<'_> {
     }
 
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
-        self.0.extend_from_slice(bytes);
+        // Most numbers have one byte, and most texts none. They need no call of `memcpy`.
+        match bytes {
+            [] => {}
+            [byte] => self.0.push(*byte),
+            _ => self.0.extend_from_slice(bytes),
+        }
         Ok(())
     }
 
