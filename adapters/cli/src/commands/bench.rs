@@ -37,7 +37,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering};
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
 use tenure_core::base::token::ApiKey;
@@ -81,8 +81,8 @@ const WARM: u8 = 0;
 const COUNT: u8 = 1;
 const STOP: u8 = 2;
 
-/// How often a run that has counted no cycle in its time looks for the first one.
-const OVERTIME_SECONDS: f64 = 0.001;
+/// How often a run looks for its last connection, and for a first cycle that is late.
+const POLL_SECONDS: f64 = 0.001;
 
 /// The default warm-up lasts this long, or a multiple of it.
 const WARM_UP_SECONDS: f64 = 1.0;
@@ -90,6 +90,7 @@ const WARM_UP_SECONDS: f64 = 1.0;
 /// What a run and its clients share.
 struct RunState {
     phase: AtomicU8,
+    ready_connections: AtomicUsize,
     has_counted: AtomicBool,
 }
 
@@ -319,6 +320,7 @@ async fn measure_target(
     let target = Arc::new(target);
     let state = Arc::new(RunState {
         phase: AtomicU8::new(WARM),
+        ready_connections: AtomicUsize::new(0),
         has_counted: AtomicBool::new(false),
     });
     let (sender, mut errors) = mpsc::channel(1);
@@ -346,6 +348,10 @@ async fn measure_target(
         error.flatten().map_or(Ok(()), Err)
     };
     let warm_up = async {
+        // A shared connection opens its sessions one by one, which can outlast the warm-up.
+        while state.ready_connections.load(Ordering::Relaxed) < clients.len() {
+            run_for(POLL_SECONDS).await?;
+        }
         run_for(bench.warm_up.unwrap_or(WARM_UP_SECONDS)).await?;
         while bench.warm_up.is_none() && !own.map_or(Ok(true), BenchServers::is_warm)? {
             run_for(WARM_UP_SECONDS).await?;
@@ -360,7 +366,7 @@ async fn measure_target(
     show_elapsed(&message, run_for(bench.seconds)).await?;
     // Without a cycle there is no figure, and the ratio of two runs is no number.
     while !state.has_counted.load(Ordering::Relaxed) {
-        run_for(OVERTIME_SECONDS).await?;
+        run_for(POLL_SECONDS).await?;
     }
     state.phase.store(STOP, Ordering::Relaxed);
     let took = clock::now().since(begin);
@@ -449,7 +455,9 @@ async fn run_connection(
     number: usize,
     keys: Vec<String>,
 ) -> io::Result<Samples> {
-    match BenchClient::connect(&target, &keys, number).await? {
+    let client = BenchClient::connect(&target, &keys, number).await?;
+    state.ready_connections.fetch_add(1, Ordering::Relaxed);
+    match client {
         BenchClient::Native(mut native) => run_pipeline(&mut *native, keys.len(), &state).await,
         BenchClient::Redis(mut redis) => run_pipeline(&mut redis, keys.len(), &state).await,
         mut client => {
