@@ -73,7 +73,8 @@ fn no_change_ignores_if_none_match() {
 #[test]
 fn a_request_has_at_most_one_host() {
     test(async {
-        let address = serve_at_free_port(&World::real().await).await;
+        let world = World::real().await;
+        let address = serve_at_free_port(&world).await;
         let request = "GET /v1/me HTTP/1.1\r\nHost: a\r\nHost: b\r\nConnection: close\r\n\r\n";
         let answer = exchange(address, request).await;
         assert!(answer.starts_with("HTTP/1.1 400 "), "{answer}");
