@@ -108,7 +108,9 @@ fn under_callgrind(serve: &Command, folder: &Path) -> Command {
 fn run_cycles(cluster: &mut Cluster, clients: &mut [Client], cycles: u32) {
     let mut signal_all = |signal| {
         for server in cluster.servers() {
-            cluster.members.signal(server, signal);
+            let process = cluster.members.process(server);
+            process.signal(signal);
+            assert!(!process.has_exited(), "it ended: {}", process.output());
         }
     };
     for _ in 0..2 * cycles {
