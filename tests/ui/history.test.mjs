@@ -288,6 +288,25 @@ test("the address takes ages and ISO times, and a time that occurs twice is show
   await context.close();
 });
 
+const isGrantSearch = (url) => url.pathname === "/v1/history/grants";
+
+test("a search may take longer than other requests", async () => {
+  const slow = await openPage(browser, server, "sessions");
+  await slow.route(isGrantSearch, (route) => setTimeout(() => route.continue().catch(() => {}), 6000));
+  await show("history?prefix=shop/", slow);
+  await bar(/^second held/, slow).waitFor();
+  await slow.context().close();
+});
+
+test("a search ends when its view is left", async () => {
+  const slow = await openPage(browser, server, "sessions");
+  const isSearch = (request) => isGrantSearch(new URL(request.url()));
+  await slow.route(isGrantSearch, () => {});
+  await Promise.all([slow.waitForRequest(isSearch), show("history?prefix=shop/", slow)]);
+  await Promise.all([slow.waitForEvent("requestfailed", isSearch), show("sessions", slow)]);
+  await slow.context().close();
+});
+
 test("a healthy cluster is not called incomplete before its events arrive, nor after they are back", async () => {
   const context = await browser.newContext();
   const fresh = await context.newPage();

@@ -54,10 +54,17 @@ export async function send(path, { headers, ...options }) {
 
 /// Sends a request, and returns the document. With a `form` this is a change, by `method`. A request
 /// with a `key` is done only once, however often it is sent.
-export async function ask(path, form, key, method = "POST") {
+export function ask(path, form, key, method = "POST") {
   const headers = { accept: "application/json", ...(key && { "idempotency-key": key }) };
   const options = { signal: AbortSignal.timeout(PATIENCE_MS), headers };
   if (form) Object.assign(options, { method, body: new URLSearchParams(form) });
+  return fetchDocument(path, options);
+}
+
+/// Requests a document that may take longer than usual. The `signal` replaces the timeout.
+export const askUntil = (path, signal) => fetchDocument(path, { signal, headers: { accept: "application/json" } });
+
+async function fetchDocument(path, options) {
   try {
     const answer = await send(path, options);
     return await answer.json();

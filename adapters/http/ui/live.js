@@ -121,9 +121,9 @@ function keepAsking(path, seconds, byEvents, read, tell) {
   };
 }
 
-export async function answerOf(path, isOfLocks, read, expectsMajority = live.hears) {
+export async function answerOf(path, isOfLocks, read, { expectsMajority = live.hears, request = ask } = {}) {
   try {
-    const body = await read(path, (next) => (isOfLocks ? askOfLocks(next, expectsMajority) : ask(next)));
+    const body = await read(path, (next) => (isOfLocks ? askOfLocks(next, expectsMajority, request) : request(next)));
     return { body, at: Date.now(), of: path, problem: undefined };
   } catch (problem) {
     if (!(problem instanceof Silence)) return { problem };
@@ -135,15 +135,15 @@ export async function answerOf(path, isOfLocks, read, expectsMajority = live.hea
 /// Reads the state of locks: from the leader while there is a majority, and otherwise what this
 /// server has applied. Without a majority agreed time stands still between two changes, and so do
 /// the ages.
-async function askOfLocks(path, hasMajority) {
+async function askOfLocks(path, hasMajority, request = ask) {
   if (hasMajority) {
     try {
-      return await ask(path);
+      return await request(path);
     } catch (problem) {
       if (problem.status < 500) throw problem;
     }
   }
-  return ask(`${path}${path.includes("?") ? "&" : "?"}stale=true`);
+  return request(`${path}${path.includes("?") ? "&" : "?"}stale=true`);
 }
 
 const isNotReady = (problem) => problem?.code === "not-ready";

@@ -1,7 +1,7 @@
 // Requests to the history. They read files at the server, so they are repeated sparingly, and only
 // while their answer can change.
 
-import { withParams } from "../ask.js";
+import { askUntil, withParams } from "../ask.js";
 import { PAGE_MAX } from "../common/api.js";
 import { answerOf, FORBIDDEN_MS, live, now, useLive } from "../live.js";
 import { useEffect, useState } from "../vendor/preact.js";
@@ -33,6 +33,8 @@ import { useEffect, useState } from "../vendor/preact.js";
  * @property {string} [version] a change of it repeats the request at once
  */
 
+/** A search visits all held locks, in turns with other searches. One that is given up early would only begin again. */
+const SEARCH_TIMEOUT_MS = 60_000;
 const DEFAULT_PAUSE_MS = 2000;
 /** Without an event, an answer is repeated after this time. Some records of the history are not in the stream of events. */
 const IDLE_MS = 30_000;
@@ -79,7 +81,7 @@ export function useHistoryReader(route, scope, query, options, read) {
   const params = paramsOf(scope, query);
   const path = query && withParams(route, params);
   const [result, setResult] = useState(/** @type {Omit<Result<T>, "isOld"> & { path?: string }} */ ({}));
-  useEffect(() => query && repeat(() => answerBy((request) => read(request, params)), scope, options, ({ body, problem }) => {
+  useEffect(() => query && repeat((signal) => answerBy((request) => read(request, params), signal), scope, options, ({ body, problem }) => {
     // After a failure, only an earlier answer to the same request stays.
     setResult((old) => ({ path, problem, body: body ?? (old.path === path ? old.body : undefined) }));
   }), [path, options.isLive, options.version]);
@@ -99,14 +101,16 @@ const paramsOf = (scope, query) => ({ ...scope, reserved: scope.limit_name || sc
 
 /**
  * Sends a request now, and again after a failure, or when its answer may have changed.
- * @param {() => Promise<{ body?: any, problem?: Problem }>} request
+ * @param {(signal: AbortSignal) => Promise<{ body?: any, problem?: Problem }>} request
  * @param {Scope} scope
  * @param {Options} options
  * @param {(result: { body?: any, problem?: Problem }) => void} onResult
  * @returns {() => void} stops it
  */
 function repeat(request, scope, { isLive, pauseMs = DEFAULT_PAUSE_MS }, onResult) {
-  let [earliest, latest, isStopped] = [0, 0, false];
+  const stopping = new AbortController();
+  let earliest = 0;
+  let latest = 0;
   let knownEvent = newestEvent(scope);
   let isUnconfirmed = false;
   async function check() {
@@ -117,8 +121,8 @@ function repeat(request, scope, { isLive, pauseMs = DEFAULT_PAUSE_MS }, onResult
     earliest = Infinity;
     const began = performance.now();
     const hadStream = live.hears;
-    const result = await request();
-    if (isStopped) return;
+    const result = await request(stopping.signal);
+    if (stopping.signal.aborted) return;
     onResult(result);
     const ended = performance.now();
     const work = live.outage ? 0 : ended - began;
@@ -131,7 +135,7 @@ function repeat(request, scope, { isLive, pauseMs = DEFAULT_PAUSE_MS }, onResult
   const timer = setInterval(check, CHECK_MS);
   check();
   return () => {
-    isStopped = true;
+    stopping.abort();
     clearInterval(timer);
   };
 }
@@ -144,12 +148,14 @@ function newestEvent({ lock, prefix = "" }) {
 
 /**
  * @param {(request: Request) => Promise<unknown>} read
+ * @param {AbortSignal} [signal] ends the search when no view needs it any more
  * @returns {Promise<{ body?: any, problem?: Problem }>}
  */
-async function answerBy(read) {
+async function answerBy(read, signal = new AbortController().signal) {
+  const search = (/** @type {string} */ path) => askUntil(path, AbortSignal.any([signal, AbortSignal.timeout(SEARCH_TIMEOUT_MS)]));
   const readPages = (/** @type {string} */ _path, /** @type {Request} */ request) => read(/** @type {Request} */ ((path) => requestPage(path, request)));
   // An answer that no majority confirms counts as incomplete, so it is only the second choice.
-  const result = /** @type {{ body?: Answer, problem?: Problem } | undefined} */ (await answerOf("", true, readPages, !live.hasLostStream));
+  const result = /** @type {{ body?: Answer, problem?: Problem } | undefined} */ (await answerOf("", true, readPages, { expectsMajority: !live.hasLostStream, request: search }));
   return result ?? { problem: { message: "The server did not answer in time. If this persists, choose a shorter range." } };
 }
 
