@@ -198,7 +198,6 @@ impl LeaderState {
         );
         self.confirmed_round = round;
         self.clock.on_round_confirmed(sent, now);
-        self.batching.on_round_trip(now.since(sent));
     }
 
     pub(super) fn on_local_durable(&mut self, through: RecordNo) {
@@ -305,6 +304,7 @@ impl LeaderState {
         self.commit = commit;
         while let Some(first) = self.proposed.pop_front_if(|first| first.slot <= commit) {
             let took = now.since(first.since);
+            self.batching.on_decided(took);
             out.push(Effect::Decided {
                 slot: first.slot,
                 took,

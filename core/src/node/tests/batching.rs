@@ -248,7 +248,7 @@ fn the_leader_gathers_only_under_load_and_for_near_followers() {
     assert_eq!(wait_for_entry(&mut world, 8), NEAR * 2);
     assert_eq!(wait_for_entry(&mut world, 1), Duration::ZERO);
     world.set_link_latency(MS);
-    world.run(MS * 4000);
+    time_serial_requests(&mut world, 64, 1);
     assert_eq!(wait_for_entry(&mut world, 8), Duration::ZERO);
     assert_eq!(wait_for_entry(&mut cluster(MS * 5), 8), Duration::ZERO);
 }
@@ -259,12 +259,4 @@ fn the_leader_stops_gathering_when_a_decision_is_late() {
     time_serial_requests(&mut world, 1, 1);
     world.set_link_latency(MS * 20);
     assert_eq!(wait_for_entry(&mut world, 8), MS * 3 - SYNC);
-}
-
-#[test]
-fn the_leader_gathers_for_near_followers_with_slower_disks() {
-    let mut world = cluster(NEAR);
-    (2..=3).for_each(|node| world.slow_disk(node, MS * 2));
-    time_serial_requests(&mut world, 64, 1);
-    assert_eq!(wait_for_entry(&mut world, 8), MS * 2 + NEAR * 2 - SYNC);
 }

@@ -1,7 +1,7 @@
 //! Under load, the leader gathers commands until its last entry is decided (rule 54).
 //!
 //! Fewer and larger entries save messages and syncs on all servers. But a command may wait for a round trip
-//! more, so this is only for near followers.
+//! more, so this is only for followers that answer about as fast as a disk syncs.
 //!
 //! Waiting longer, until the clients of the last entry are back, doubles the entries' size and gives no more
 //! cycles: servers and clients then take turns instead of working at the same time.
@@ -11,19 +11,18 @@ use crate::base::limits::ENTRY_COST_MAX;
 use crate::base::time::HostTime;
 use core::time::Duration;
 
-/// Followers are near if a majority can answer a ping within this time. The time of a decision would also
-/// include the disks and the load, which make gathering more useful.
-const NEAR_ROUND_TRIP: Duration = Duration::from_micros(600);
+/// Followers are near if an entry can be decided within this time.
+const NEAR_COMMIT_LATENCY: Duration = Duration::from_millis(1);
 /// The age of an undecided entry at which the next one follows anyway.
 const WAIT_MAX: Duration = Duration::from_millis(3);
 /// An entry with fewer commands shows that the servers have time to spare.
 const COMMANDS_MIN: usize = 4;
-/// Each round of pings raises the shortest time by this fraction, so that a slower network replaces it.
-const AGING: u32 = 128;
+/// Each decision raises the shortest time by this fraction, so that a slower network replaces it.
+const AGING: u32 = 64;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct BatchingStats {
-    /// The shortest recent round trip to a majority. Load lengthens the mean, but not this.
+    /// The shortest recent time from a proposal to its decision. Load lengthens the mean, but not this.
     shortest: Option<Duration>,
     is_loaded: bool,
 }
@@ -33,8 +32,10 @@ impl BatchingStats {
         self.is_loaded = commands >= COMMANDS_MIN;
     }
 
-    pub(super) fn on_round_trip(&mut self, took: Duration) {
-        let aged = self.shortest.map(|it| it + it.max(NEAR_ROUND_TRIP) / AGING);
+    pub(super) fn on_decided(&mut self, took: Duration) {
+        let aged = self
+            .shortest
+            .map(|it| it + it.max(NEAR_COMMIT_LATENCY) / AGING);
         self.shortest = Some(aged.unwrap_or(took).min(took));
     }
 }
@@ -45,7 +46,7 @@ impl LeaderState {
         let is_near = self
             .batching
             .shortest
-            .is_some_and(|took| took < NEAR_ROUND_TRIP);
+            .is_some_and(|took| took < NEAR_COMMIT_LATENCY);
         let has_capacity = !self.queue.is_empty() && self.queue.len() < ENTRY_COST_MAX;
         let until = self.proposed.front()?.since.plus(WAIT_MAX);
         (self.batching.is_loaded && is_near && has_capacity && now < until).then_some(until)
