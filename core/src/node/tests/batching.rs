@@ -2,7 +2,9 @@
 //! (rules 53 to 55).
 
 use super::*;
-use crate::node::input::{DiskSpace, Proof};
+use crate::config::KeyHash;
+use crate::node::input::{Admin, DiskSpace, Proof};
+use crate::protocol::command::Configure;
 use alloc::format;
 
 const SYNC: Duration = Duration::from_micros(200);
@@ -224,6 +226,45 @@ fn a_claim_that_waits_at_a_follower_gets_its_lock_as_soon_under_load_as_without(
             hand_over(follower, |_| {})
         );
     }
+}
+
+#[test]
+fn a_leader_transfer_takes_no_longer_with_deferred_accepts_than_one_more_entry() {
+    let transfer = |load: fn(&mut World)| {
+        let mut world = cluster(NEAR);
+        load(&mut world);
+        let began = world.now;
+        let to = Some(NodeId::new(3));
+        world.step(1, Input::HandOver { to });
+        while !world.nodes[&3].replica.is_leader() {
+            assert!(world.now.since(began) < MS * 100, "it takes over");
+            world.run(STEP);
+        }
+        world.now.since(began)
+    };
+    let loaded = transfer(load_until_deferred);
+    assert!(loaded <= transfer(|_| {}) + SYNC + NEAR * 2, "{loaded:?}");
+}
+
+#[test]
+fn changed_permissions_reach_all_followers_at_once() {
+    let mut world = cluster(NEAR);
+    load_until_deferred(&mut world);
+    let version = |world: &World, node| world.nodes[&node].machine.shared_config().version().change;
+    let expect = version(&world, 1);
+    let change = Change::ApiKey {
+        user: "ann".into(),
+        hash: KeyHash::of("ann"),
+        ttl_ms: 3_600_000,
+        is_only: true,
+        right: None,
+    };
+    let by = "bob".into();
+    let request = ClientRequest::Admin(Admin::Configure(Configure { expect, by, change }));
+    let tag = world.submit(1, RetryIdentity::None, request);
+    await_answer(&mut world, tag);
+    world.run(NEAR + SYNC);
+    assert!((1..=3).all(|node| version(&world, node) != expect));
 }
 
 /// How long a request waits for its entry, if it comes when the leader has synced one of `before` commands.
