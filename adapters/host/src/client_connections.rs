@@ -33,7 +33,7 @@ struct Connection {
 #[derive(Clone, Copy)]
 pub(crate) struct Arrival {
     pub(crate) at: HostTime,
-    pub(crate) is_list: bool,
+    pub(crate) is_search: bool,
 }
 
 struct TimedRequest {

@@ -196,8 +196,8 @@ pub struct Host<N, L: Log, P> {
     from_peer: Option<PeerEvent>,
     from_caller: Option<CallerEvent>,
     backlog: Backlog,
-    /// The ends of lists whose callers are gone. Unlike those of commands they are costly, and can wait.
-    abandoned_lists: VecDeque<Input>,
+    /// The ends of lists and watches whose callers are gone. Unlike those of commands they are costly, and can wait.
+    abandoned_searches: VecDeque<Input>,
     /// Questions about age, which are answered after all earlier inputs, with a slice each round.
     age_queries: Vec<(Option<OldTokenCount>, oneshot::Sender<AgeCounts>)>,
 }
@@ -253,7 +253,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             from_peer: None,
             from_caller: None,
             backlog: Backlog::default(),
-            abandoned_lists: VecDeque::new(),
+            abandoned_searches: VecDeque::new(),
             age_queries: Vec::new(),
         }
     }

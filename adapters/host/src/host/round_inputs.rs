@@ -15,7 +15,7 @@ use tenure_core::replica::message::Message;
 use tenure_rt::clock;
 
 /// The cost after which a round takes no further message of a peer, no further request, and no further
-/// end of a list. A plain message or request costs 1, and takes some microseconds.
+/// end of a search. A plain message or request costs 1, and takes some microseconds.
 pub(super) const ROUND_COST_MAX: usize = 256;
 /// The events of callers that a round takes. Requests beyond its cost go to the backlog. Each open
 /// request of a connection that ends counts as one.
@@ -109,11 +109,13 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         self.backlog
             .take_within_budget(intake.budget, &mut self.inputs);
         // As many as a round can begin, so that they do not pile up.
-        let lists = self
-            .abandoned_lists
+        let searches = self
+            .abandoned_searches
             .len()
-            .min(ROUND_COST_MAX / Request::LIST_COST);
-        intake.gone.extend(self.abandoned_lists.drain(..lists));
+            .min(ROUND_COST_MAX / Request::SEARCH_COST);
+        intake
+            .gone
+            .extend(self.abandoned_searches.drain(..searches));
         // The node must learn of callers that went away before it learns of decisions. Otherwise it
         // would answer a caller that is gone with a grant, and treat the grant as received.
         self.inputs.splice(..0, intake.gone);
@@ -138,7 +140,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             CallerEvent::Request(tag, request, _place) => {
                 let arrival = Arrival {
                     at: intake.now,
-                    is_list: request.is_list(),
+                    is_search: request.is_search(),
                 };
                 if !self.callers.register_request(tag, &request, arrival) {
                     return;
@@ -189,8 +191,8 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         let input = Input::Gone { tag, returns };
         if arrival.at == intake.now {
             self.inputs.push(input); // its request is among these inputs
-        } else if arrival.is_list {
-            self.abandoned_lists.push_back(input);
+        } else if arrival.is_search {
+            self.abandoned_searches.push_back(input);
         } else {
             intake.gone.push(input);
         }

@@ -7,9 +7,10 @@ use crate::tests::{Disk, RecordingPeers, Rig, Script, caller, request, start_wit
 use std::time::Duration;
 use tenure_core::base::ids::{Boot, Epoch, NodeId, SessionId, TraceId, ZoneId};
 use tenure_core::node::Secrets;
-use tenure_core::node::input::{ClientRequest, Input, Query, Request};
+use tenure_core::node::input::{ClientRequest, Input, Query, Request, Watch, WatchTarget};
 use tenure_core::node::output::HaltReason;
-use tenure_core::query::Listing;
+use tenure_core::protocol::key::Key;
+use tenure_core::query::{EventQuery, Listing, Scope};
 use tenure_core::replica::message::{Message, Proposal};
 use tenure_rt::{clock, spawn};
 
@@ -215,13 +216,30 @@ fn list() -> Request {
     }
 }
 
+fn watch() -> Request {
+    let what = WatchTarget::Locks(EventQuery {
+        of: Scope::Lock(Key::from_path("a").expect("it is a path")),
+        after: None,
+        limit: 1,
+    });
+    Request {
+        ask: ClientRequest::Watch(Watch { what, wait_ms: 1 }),
+        ..request()
+    }
+}
+
 #[test]
-fn a_round_ends_few_lists_and_nothing_waits_behind_the_others() {
-    test(async {
+fn a_round_ends_few_searches_and_nothing_waits_behind_the_others() {
+    assert_few_end_in_a_round(list);
+    assert_few_end_in_a_round(watch);
+}
+
+fn assert_few_end_in_a_round(search: fn() -> Request) {
+    test(async move {
         let (rig, mut host) = stopped();
         let conn = caller(&rig).await;
         let other = caller(&rig).await;
-        (0..1000).for_each(|number| conn.try_submit(number, list()).expect("there is room"));
+        (0..1000).for_each(|number| conn.try_submit(number, search()).expect("there is room"));
         conn.try_submit(1000, request()).expect("there is room");
         rounds(&mut host);
         conn.close().await;

@@ -28,7 +28,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         !self.inputs.is_empty()
             || !self.age_queries.is_empty()
             || !self.backlog.is_empty()
-            || !self.abandoned_lists.is_empty()
+            || !self.abandoned_searches.is_empty()
             || self.from_caller.is_some()
             || self.callers.has_unreported_congestion()
             || self.is_disk_full != (self.space == DiskSpace::Full)

@@ -1,6 +1,6 @@
 //! What a host needs to share a round among requests.
 
-use super::{ClientRequest, Request};
+use super::{ClientRequest, Request, WatchTarget};
 use crate::base::collections::fair_queue::Lane;
 
 /// Checking a signature takes as long as this many plain requests.
@@ -9,8 +9,8 @@ const SIGNATURE_COST: usize = 16;
 const KEYS_A_UNIT: usize = 8;
 
 impl Request {
-    /// What it takes to refuse or to end a list: its selector and the rows that it has found are freed.
-    pub const LIST_COST: usize = 8;
+    /// What it takes to refuse or to end a search: its selector and the rows that it has found are freed.
+    pub const SEARCH_COST: usize = 8;
 
     /// The lane in which the request waits for the node.
     pub const fn lane(&self) -> Lane {
@@ -21,16 +21,20 @@ impl Request {
         Lane::new(self.zone, is_renewal)
     }
 
-    /// Whether the request reads a list.
-    pub const fn is_list(&self) -> bool {
-        matches!(&self.ask, ClientRequest::Read(query) | ClientRequest::Stale(query) if query.is_list())
+    /// Whether the request reads a list or watches events. Both may have a large selector.
+    pub const fn is_search(&self) -> bool {
+        match &self.ask {
+            ClientRequest::Read(query) | ClientRequest::Stale(query) => query.is_list(),
+            ClientRequest::Watch(watch) => matches!(watch.what, WatchTarget::Locks(_)),
+            _ => false,
+        }
     }
 
     /// What it takes to check and propose the request. A plain one costs 1. Queries have a budget in
     /// the node.
     pub fn cost(&self) -> usize {
-        if self.is_list() {
-            return Self::LIST_COST;
+        if self.is_search() {
+            return Self::SEARCH_COST;
         }
         let request = self.ask.inner();
         let is_signed = self.claimant.is_some()
