@@ -143,7 +143,7 @@ run_for() ( # seconds, command...
 # Runs a command with the built program in TENURE. The time is for a registry or a test that hangs.
 with_program() { TENURE="$built/tenure" run_for 1200 "$@"; }
 
-# The clients for Go, Python, TypeScript and Rust, while leaders are killed and connections cut.
+# The clients for Go, Java, Python, TypeScript and Rust, while leaders are killed and connections cut.
 conformance() { # driver...
   TENURE_RUST_DRIVER="$built/examples/conformance-driver" with_program tests/conformance/run "$@"
 }

@@ -33,6 +33,7 @@ def installed(room: Path) -> dict[str, Installed]:
         Installed("python-threads", [*python, "threads"], room / "python"),
         Installed("python-asyncio", [*python, "asyncio"], None),
         Installed("rust", [rust], rust.parent),
+        Installed("java", [room / "java/run", "Driver"], room / "java"),
     ]
     return {client.name: client for client in clients}
 

@@ -17,10 +17,11 @@ from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 from pathlib import Path
 
+import java_manual
 import sites
 from cases import CASES, SLOW, TIMED, Case, check_loss, tls_choices
 from cluster import Cluster
-from program import ENVIRONMENT, installed
+from program import ENVIRONMENT, Program, installed
 from scene import Clusters, Driver, Refused, Scene, Unsafe
 
 HERE = Path(__file__).resolve().parent
@@ -62,6 +63,11 @@ def may_be_slowness(case: Case, error: Exception) -> bool:
     if isinstance(error, Refused) and error.code == "unavailable":
         return True
     return case in TIMED and not isinstance(error, Unsafe)
+
+
+def check_prints(example: str, said: str) -> None:
+    for text in re.findall("prints: (.*)", example):
+        assert re.search(re.escape(text).replace("…", ".+"), said), f"{example}\n{said}"
 
 
 async def a_late_holder_is_never_excused() -> None:
@@ -215,9 +221,7 @@ class Run:
             program, file = "node", self.room / "node/example.mjs"
         for block in blocks:
             file.write_text(block)
-            said = await self.output(program, file)
-            for text in re.findall("prints: (.*)", block):
-                assert re.search(re.escape(text).replace("…", ".+"), said), f"{block}\n{said}"
+            check_prints(block, await self.output(program, file))
 
     def released_client(self, commit: str, language: str) -> Path:
         """Takes a client of a release out of the git history. Returns its folder."""
@@ -282,6 +286,29 @@ class Run:
         await self.test("node::readme", lambda: self.examples("js", NODE / "README.md"))
         await self.programs("node", self.node_program)
 
+    async def java_checks(self) -> None:
+        """`install-java` has run its own tests. The examples get only an address and a key."""
+        cluster = self.clusters.calm_secure
+        assert cluster.admin_key
+        variables = {"TENURE_URLS": cluster.urls[0], "TENURE_API_KEY": cluster.admin_key}
+        java = self.room / "java/run"
+
+        async def example(file: str, main: str) -> None:
+            check_prints(java_manual.sources()[file], await self.output(java, main, **variables))
+
+        async def spring_job_runs_once() -> None:
+            async with contextlib.AsyncExitStack() as ending:
+                for expected in ("reporting under fence", "another instance"):
+                    instance = await Program.start([java, "SpringInstance"], variables)
+                    ending.push_async_callback(instance.stop)
+                    assert (await instance.line()).startswith(expected)
+                    await instance.succeeds()
+
+        await self.test("java::first_program", partial(example, "Deploy.java", "Deploy"))
+        await self.test("java::kotlin", partial(example, "Deploy.kt", "DeployKt"))
+        await self.test("java::readme", partial(example, "Fragments.java", "Fragments"))
+        await self.test("java::spring_job_runs_once", spring_job_runs_once)
+
 
 async def main(room: Path, drivers: list[str], data: Path) -> bool:
     task = asyncio.current_task()
@@ -296,14 +323,17 @@ async def main(room: Path, drivers: list[str], data: Path) -> bool:
     run = Run(room, clusters)
     for log in room.glob("*.log"):
         log.unlink()
-    if "go" in drivers and run.skips("go", "the Go client"):
-        drivers.remove("go")
+    for name in ("go", "java"):
+        if name in drivers and run.skips(name, f"the {name.title()} client"):
+            drivers.remove(name)
     try:
         await start(clusters.calm, clusters.calm_secure)
         checks = [run.node_checks()] if "node" in drivers else []
         checks += [run.python_checks()] if any("python" in name for name in drivers) else []
         checks += [run.test("runner::late_holders", a_late_holder_is_never_excused)]
         await asyncio.gather(*checks)  # first, since they need the processor and the cases time
+        if "java" in drivers:
+            await run.java_checks()
         if plays := run.plays([case for case in CASES if case not in SLOW], drivers):
             await start(clusters.plain, clusters.secure)
             await run.cases(plays)

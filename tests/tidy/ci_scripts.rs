@@ -27,6 +27,7 @@ fn a_change_selects_its_checks_and_those_of_its_users() {
             "tenure-cli tenure-server tenure-tcp",
         ),
         ("adapters/clients/go/lock.go", "driver:go"),
+        ("adapters/clients/java/pom.xml", "driver:java"),
         ("adapters/packaging/build", "step:packaging step:scripts"),
         ("docs/CLI.md", "tenure-cli"),
         ("docs/HTTP.md", "step:ui tenure-cli tenure-http"),

@@ -13,7 +13,12 @@ from .servers import CA, NAME, Server
 
 CERTIFICATE = "/run/balancer.crt"
 # Makes the balancer's certificate one of the system's authorities, as a public one would be.
-TRUST = {"SSL_CERT_FILE": CERTIFICATE, "NODE_EXTRA_CA_CERTS": CERTIFICATE}
+TRUST = {
+    "SSL_CERT_FILE": CERTIFICATE,
+    "NODE_EXTRA_CA_CERTS": CERTIFICATE,
+    "JAVA_TOOL_OPTIONS": f"-Djavax.net.ssl.trustStore={CERTIFICATE}.p12"
+    " -Djavax.net.ssl.trustStorePassword=public",
+}
 SOCKET = "/run/balancer.socket"
 PORTS = {"http": 7600, "native": 7601}
 COMMON = f"""
@@ -83,6 +88,10 @@ async def _make_certificate() -> None:
         *("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"),
         *("-nodes", "-subj", f"/CN={NAME}", "-addext", f"subjectAltName=DNS:{NAME}"),
         *("-out", CERTIFICATE, "-keyout", f"{CERTIFICATE}.key"),
+    )
+    await output_of(
+        *("openssl", "pkcs12", "-export", "-in", CERTIFICATE, "-inkey", f"{CERTIFICATE}.key"),
+        *("-out", f"{CERTIFICATE}.p12", "-passout", "pass:public"),
     )
 
 

@@ -77,8 +77,10 @@ class Machine:
 
     async def peers(self) -> set[str]:
         """The addresses to which it has connections."""
-        rows = await output_of(*self._enter, "ss", "-4Htn", "state", "established")
-        return {row.split()[-1].split(":")[0] for row in rows.splitlines()}
+        rows = await output_of(*self._enter, "ss", "-Htn", "state", "established")
+        hosts = (row.split()[-1].rpartition(":")[0] for row in rows.splitlines())
+        # A JVM reaches IPv4 addresses through IPv6 sockets.
+        return {host.strip("[]").removeprefix("::ffff:") for host in hosts}
 
     async def listens_at(self, port: int) -> bool:
         return bool(await output_of(*self._enter, "ss", "-Htln", f"sport = {port}"))

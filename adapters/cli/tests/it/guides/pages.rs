@@ -4,9 +4,11 @@ use std::fs;
 use std::path::Path;
 use tenure_tests::binary::read_page;
 
+/// Without those in Java, which `tests/conformance/java_manual.py` takes.
 fn code_blocks(guide: &str) -> Vec<String> {
     let page = read_page(&format!("guides/{guide}"));
     let fenced = page.split("```").skip(1).step_by(2);
+    let fenced = fenced.filter(|block| !block.starts_with("java\n"));
     let code = fenced.map(|block| block.split_once('\n').expect("it has lines").1);
     code.map(str::to_owned).collect()
 }

@@ -1,0 +1,189 @@
+package tenure;
+
+import static tenure.internal.base.Time.FOREVER;
+import static tenure.internal.base.Time.MILLISECOND;
+import static tenure.internal.base.Time.SECOND;
+
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import tenure.errors.LockLostException;
+import tenure.errors.TenureException;
+import tenure.internal.base.Json;
+import tenure.internal.base.Time;
+import tenure.internal.cluster.Request;
+
+/** Asks until the client has a lease. After a failure, neither a ticket nor a grant stays behind. */
+final class Claim {
+    /** The longest ttl or wait that a server accepts. */
+    static final long MAX_DURATION = 86_400 * SECOND;
+
+    /** How long a failed call waits for its withdrawal. */
+    private static final long WITHDRAWAL_WAIT = 100 * MILLISECOND;
+    /** How long after the timeout a server may say that the lock is held. */
+    private static final long VERDICT_TIME = SECOND;
+
+    private final Services services;
+    private final LockOptions options;
+    private final Lease.Terms terms;
+    private final Map<String, Object> body = new HashMap<>();
+    private final long wait;
+    private final long waitEnds;
+    private final long deadline;
+    private boolean isInterruptible = true;
+    private boolean needsItem;
+
+    Claim(Services services, String holder, LockOptions options) {
+        this.services = services;
+        this.options = options;
+        terms = options.terms();
+        long timeout = options.get(LockOptions.Timing.TIMEOUT, FOREVER);
+        wait = Math.min(options.get(LockOptions.Timing.WAIT, FOREVER), timeout);
+        waitEnds = Time.now() + wait;
+        deadline = Time.now() + timeout + VERDICT_TIME;
+        body.put("holder", holder);
+        body.put("ttl", terms.isStatic() ? "none" : Time.format(terms.ttl()));
+        body.putAll(options.fields());
+        if (body.containsKey("capacity")) {
+            body.putIfAbsent("permits", 1);
+        }
+    }
+
+    /** Gives a grant a new token, so that only one process can adopt it. */
+    static Lease adopt(Services services, String name, String token) throws InterruptedException {
+        if (Thread.interrupted()) {
+            throw new InterruptedException();
+        }
+        // An adoption cannot be withdrawn: without its answer, the lock would have no holder that knows the token.
+        Request request = services.tokenRequest(Request.Kind.CLAIM, "PATCH", services.routes().lock(name), token)
+            .withBody(Map.of("adopt", true))
+            .withInterrupts(false);
+        Json grant = services.sendAsHolder(name, request).body();
+        long ttl = grant.duration("ttl_ms", FOREVER);
+        Lease.Terms terms = new Lease.Terms(ttl, ttl != FOREVER, 0, true, grant.has("owner"));
+        Lease lease = new Lease(services, grant, terms, request.key().created());
+        if (lease.needsRenewalFirst(false)) {
+            lease.renew(lease.renewalRequest().withInterrupts(false));
+        }
+        return lease.start();
+    }
+
+    Claim withInterrupts(boolean endTheWait) {
+        isInterruptible = endTheWait;
+        return this;
+    }
+
+    Lease forLocks(Collection<String> names) throws InterruptedException {
+        Set<String> distinct = new LinkedHashSet<>(names);
+        if (distinct.isEmpty()) {
+            throw new IllegalArgumentException("a claim needs the name of a lock");
+        }
+        if (!distinct.containsAll(options.modes().keySet())) {
+            throw new IllegalArgumentException("modeOf names a lock that is not in the claim");
+        }
+        if (wait == FOREVER && !body.containsKey("any")) {
+            distinct.forEach(services.leases()::warnIfNested);
+        }
+        if (distinct.size() == 1 && !body.containsKey("any")) {
+            options.modes().values().forEach(mode -> body.put("mode", mode.code()));
+            String name = distinct.iterator().next();
+            return acquire(services.routes().lock(name), name);
+        }
+        moveToParts(distinct);
+        return acquire(services.routes().locks(), distinct.toString());
+    }
+
+    Lease forLimits() throws InterruptedException {
+        return acquire(services.routes().locks(), "the limits of " + body.get("limits"));
+    }
+
+    Lease forItem(String queue) throws InterruptedException {
+        if (terms.atLeast() > 0) {
+            throw new IllegalArgumentException("an item cannot have a minimum time: leave out atLeast");
+        }
+        needsItem = true;
+        return acquire(services.routes().queue(queue) + ":take", "an item of " + queue);
+    }
+
+    /** Gives each of several locks its own mode or permits. Without a capacity, the permits are for limits. */
+    private void moveToParts(Set<String> names) {
+        Map<String, Object> shared = new HashMap<>(body);
+        boolean isSemaphore = body.containsKey("capacity");
+        shared.keySet().retainAll(isSemaphore ? Set.of("mode", "capacity", "permits") : Set.of("mode"));
+        body.keySet().removeAll(shared.keySet());
+        List<Map<String, Object>> parts = new ArrayList<>();
+        for (String name : names) {
+            Map<String, Object> part = new HashMap<>(shared);
+            part.put("lock", Routes.lockName(name));
+            Optional.ofNullable(options.modes().get(name)).ifPresent(mode -> part.put("mode", mode.code()));
+            parts.add(part);
+        }
+        body.put("all", parts);
+    }
+
+    private Lease acquire(String path, String subject) throws InterruptedException {
+        String withdrawal = "the withdrawal of a claim for " + subject;
+        // Closing the client ends the wait, and must not finish before the withdrawal is queued.
+        CompletableFuture<Void> end = services.cleanups().begin(withdrawal);
+        try {
+            while (true) {
+                long waitsUntil = Math.min(waitEnds, Time.now() + MAX_DURATION);
+                Request request = new Request(Request.Kind.CLAIM, "POST", path).withBody(body);
+                try {
+                    return acquireOnce(bounded(request).withWaitUntil(wait > 0 ? waitsUntil : 0), withdrawal);
+                } catch (TenureException failure) {
+                    boolean waitsLonger = waitsUntil < waitEnds && failure.hasCode("wait-timeout", "no-item");
+                    // The grant has ended before the client could use it.
+                    boolean isMissed =
+                        failure.hasCode("over", "lost") && Time.now() < waitEnds + services.transport().patience();
+                    if (!waitsLonger && !isMissed) {
+                        throw failure;
+                    }
+                }
+            }
+        } finally {
+            end.complete(null);
+        }
+    }
+
+    private Lease acquireOnce(Request request, String withdrawal) throws InterruptedException {
+        Json grant = null;
+        try {
+            grant = services.transport().send(request).body();
+            Lease lease = new Lease(services, grant, terms, request.key().created());
+            if (needsItem && !lease.isItem()) {
+                throw new LockLostException(lease.name(), "the attempt had ended when its answer arrived");
+            }
+            if (lease.needsRenewalFirst(wait > 0)) {
+                lease.renew(bounded(lease.renewalRequest()));
+            }
+            return lease.start();
+        } catch (InterruptedException | RuntimeException failure) {
+            boolean isRefused =
+                grant == null && failure instanceof TenureException it && !it.hasCode("unavailable", "closed");
+            if (request.mayHaveEffect() && !isRefused) {
+                withdraw(request, withdrawal);
+            }
+            throw failure;
+        }
+    }
+
+    /** Closing the connection is not enough: a claim with a key keeps its position, or its grant. */
+    private void withdraw(Request claim, String description) {
+        Request request =
+            new Request(Request.Kind.RELEASE, "POST", services.routes().withdrawal()).withKey(claim.key());
+        Future<Void> end = services.cleanups().add(request, description, terms.isStatic());
+        Time.awaitUninterruptibly(end, Time.now() + WITHDRAWAL_WAIT);
+    }
+
+    private Request bounded(Request request) {
+        return request.withDeadline(deadline).withInterrupts(isInterruptible);
+    }
+}

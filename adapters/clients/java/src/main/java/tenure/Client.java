@@ -1,0 +1,242 @@
+package tenure;
+
+import java.net.URI;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import tenure.errors.ClientClosedException;
+import tenure.errors.LockLostException;
+import tenure.errors.NotAcquiredException;
+import tenure.errors.TenureException;
+import tenure.errors.UnavailableException;
+import tenure.internal.base.Json;
+import tenure.internal.cluster.Request;
+
+/**
+ * Talks to one cluster. It is safe for concurrent use, and a program usually needs only one.
+ *
+ * <p>If a server fails, the client repeats a request at another one, and it still takes effect only once. Each method
+ * throws {@link UnavailableException} if no server answers within the patience, and {@link TenureException} for a
+ * refusal. A claim that ends with an exception, also by an interrupt, is withdrawn.
+ */
+public final class Client implements AutoCloseable {
+    /** Removes the bound in {@link #setLimit} and {@link PushOptions#attempts}. */
+    public static final int UNLIMITED = Integer.MAX_VALUE;
+
+    private static final LockOptions DEFAULTS = new LockOptions();
+    private static final int MAX_ITEM_BYTES = 16 << 10;
+
+    private final Services services;
+    private final String holder;
+    private final Shutdown shutdown;
+    private final ThreadLocal<Map<String, DistributedLock.Hold>> holds = ThreadLocal.withInitial(HashMap::new);
+
+    Client(Services services, String holder, Shutdown shutdown) {
+        this.services = services;
+        this.holder = holder;
+        this.shutdown = shutdown;
+    }
+
+    /** Returns a client with the settings of the environment. */
+    public static Client create() {
+        return builder().build();
+    }
+
+    /** Returns a builder for other settings. */
+    public static ClientBuilder builder() {
+        return new ClientBuilder();
+    }
+
+    /** Waits for an exclusive lock, without a time limit. It is not re-entrant. */
+    public HeldLock lock(String name) throws InterruptedException {
+        return lock(name, DEFAULTS);
+    }
+
+    /**
+     * Waits for a lock.
+     *
+     * @throws NotAcquiredException if the wait has a limit, and ends first
+     */
+    public HeldLock lock(String name, LockOptions options) throws InterruptedException {
+        return lockAll(List.of(name), options);
+    }
+
+    /** Takes an exclusive lock if it is free. */
+    public Optional<HeldLock> tryLock(String name) throws InterruptedException {
+        return tryLock(name, DEFAULTS);
+    }
+
+    /** Takes a lock if it is free, or becomes free within {@link LockOptions#maxWait}. */
+    public Optional<HeldLock> tryLock(String name, LockOptions options) throws InterruptedException {
+        try {
+            return Optional.of(lock(name, options.withDefault(LockOptions.Timing.WAIT, 0)));
+        } catch (NotAcquiredException held) {
+            return Optional.empty();
+        }
+    }
+
+    /** Waits for up to 64 locks, and takes them at once. They have one fencing token, and end together. */
+    public HeldLock lockAll(Collection<String> names, LockOptions options) throws InterruptedException {
+        return new HeldLock(claim(options).forLocks(names));
+    }
+
+    /** Waits for one of up to 64 locks: the first free one in the order of their names. */
+    public HeldLock lockAny(Collection<String> names, LockOptions options) throws InterruptedException {
+        return lockAll(names, options.field("any", options.fields().getOrDefault("any", "first")));
+    }
+
+    /** Returns an exclusive lock as a {@link java.util.concurrent.locks.Lock}. It sends no request. */
+    public DistributedLock reentrantLock(String name) {
+        return reentrantLock(name, DEFAULTS);
+    }
+
+    /** Like {@link #reentrantLock(String)}, with options for its claims. */
+    public DistributedLock reentrantLock(String name, LockOptions options) {
+        return new DistributedLock(this, holds, name, options);
+    }
+
+    /** Asks whether the grant with this fencing token holds a lock. It may end while the answer is on its way. */
+    public boolean verify(String name, long fence) throws InterruptedException {
+        return services.verify(name, Map.of("fence", fence)).isTrue("held");
+    }
+
+    /** Finds the grant by which an {@link LockOptions#owner owner} of this client's user holds a lock. */
+    public Optional<OwnedLock> findOwned(String name, String owner) throws InterruptedException {
+        return Optional.of(services.verify(name, Map.of("owner", owner)))
+            .filter(found -> found.isTrue("held"))
+            .map(found -> new OwnedLock(services, name, owner, found.number("fence")));
+    }
+
+    /**
+     * Takes over a lock by the name and token that another process got, and renews it. It gets a new token and fencing
+     * token, so only one process can adopt it. An interrupt during the call stays pending. If no server answers, the
+     * lock may stay until its ttl ends.
+     *
+     * @throws LockLostException if the lock has ended, or was adopted
+     */
+    public HeldLock adopt(String name, String token) throws InterruptedException {
+        return new HeldLock(Claim.adopt(services, name, token));
+    }
+
+    /** Waits for permits of all limits that apply to a job with these pairs, and holds them like a lock. */
+    public HeldLock admit(Map<String, String> pairs) throws InterruptedException {
+        return admit(pairs, DEFAULTS);
+    }
+
+    /** Like {@link #admit(Map)}, with options. */
+    public HeldLock admit(Map<String, String> pairs, LockOptions options) throws InterruptedException {
+        return new HeldLock(claim(options.limits(pairs)).forLimits());
+    }
+
+    /**
+     * Adds a limit, or changes its maximum. The group {@code user, kind="build"} allows so many builds at once for each
+     * user. The name of an override is LIMIT/OVERRIDE.
+     */
+    public void setLimit(String name, String group, int max) throws InterruptedException {
+        change("PUT", services.routes().limit(name), Map.of("group", group, "max", formatCount(max)));
+    }
+
+    /** Removes a limit or an override. */
+    public void removeLimit(String name) throws InterruptedException {
+        change("DELETE", services.routes().limit(name), Map.of());
+    }
+
+    /** Adds an item with this text to a work queue, and returns its ID. */
+    public String push(String queue, String text) throws InterruptedException {
+        return push(queue, text, new PushOptions());
+    }
+
+    /** Like {@link #push(String, String)}, with options. */
+    public String push(String queue, String text, PushOptions options) throws InterruptedException {
+        return push(queue, Json.utf8(text), options);
+    }
+
+    /** Adds an item of at most 16 KiB to a work queue, and returns its ID. After an interrupt it may be there. */
+    public String push(String queue, byte[] data, PushOptions options) throws InterruptedException {
+        if (data.length > MAX_ITEM_BYTES) {
+            throw new IllegalArgumentException(
+                "an item has at most 16 KiB, not " + data.length + " bytes: push a reference");
+        }
+        return change("POST", services.routes().queue(queue) + "/items", options.body(data)).text("item");
+    }
+
+    /** Waits for the next item of a work queue. */
+    public Item take(String queue) throws InterruptedException {
+        return take(queue, DEFAULTS);
+    }
+
+    /** Like {@link #take(String)}, with options. */
+    public Item take(String queue, LockOptions options) throws InterruptedException {
+        return new Item(claim(options).forItem(queue));
+    }
+
+    /** Waits until this client leads an election. The grant publishes a value, such as the client's address. */
+    public Leadership campaign(String name, String value) throws InterruptedException {
+        return campaign(name, value, DEFAULTS);
+    }
+
+    /** Like {@link #campaign(String, String)}, with options. */
+    public Leadership campaign(String name, String value, LockOptions options) throws InterruptedException {
+        Lease lease = claim(value.isEmpty() ? options : options.field("value", value)).forLocks(List.of(name));
+        return new Leadership(lease, services.transport());
+    }
+
+    /** Returns the leader of an election, if there is one. */
+    public Optional<Leader> leader(String name) throws InterruptedException {
+        return observe(name).next();
+    }
+
+    /** Returns an observer of an election. It sends no request. */
+    public LeaderObserver observe(String name) {
+        return new LeaderObserver(services, name);
+    }
+
+    /**
+     * Sends any request of the HTTP API, with the client's API key and retries. It renews nothing, and suits neither
+     * requests that wait nor answers that are not JSON.
+     *
+     * @param path escaped, and with the zone, such as {@code /v1/locks?prefix=deploy/}
+     * @param fields the body, or none; a lock's token goes into the field {@code token}
+     * @return the answer, whose values are maps, lists, strings, booleans, longs, doubles or null
+     */
+    public Map<String, Object> request(String method, String path, Map<String, ?> fields) throws InterruptedException {
+        String verb = method.strip().toUpperCase(Locale.ROOT);
+        if (!Set.of("GET", "POST", "PUT", "PATCH", "DELETE").contains(verb)) {
+            throw new IllegalArgumentException(
+                "the API has the methods GET, POST, PUT, PATCH and DELETE, not " + method);
+        }
+        if (!path.startsWith("/") || URI.create(path).getRawFragment() != null) {
+            throw new IllegalArgumentException("the path must begin with a slash and be escaped, like /v1/locks/a%20b");
+        }
+        Request request = new Request(verb.equals("GET") ? Request.Kind.READ : Request.Kind.CHANGE, verb, path);
+        return services.transport().send(request.withBody(fields).asRaw()).body().toMap();
+    }
+
+    /**
+     * Ends all waits with {@link ClientClosedException}, releases the locks, and ends the client's threads.
+     *
+     * <p>After the {@link ClientBuilder#closeGrace grace}, a lock that is still held is reported as lost. The client
+     * releases it when the program closes it, or after a quarter of its ttl, at most 4 s. It leaves a lock that has an
+     * owner or a lock delay, was adopted, or is not renewed. It then waits up to 5 s for the servers.
+     */
+    @Override
+    public void close() {
+        shutdown.run();
+    }
+
+    Claim claim(LockOptions options) {
+        return new Claim(services, holder, options);
+    }
+
+    static String formatCount(int count) {
+        return count == UNLIMITED ? "none" : Integer.toString(count);
+    }
+
+    private Json change(String method, String path, Map<String, ?> body) throws InterruptedException {
+        return services.transport().send(new Request(Request.Kind.CHANGE, method, path).withBody(body)).body();
+    }
+}

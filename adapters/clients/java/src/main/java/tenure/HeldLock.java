@@ -1,0 +1,93 @@
+package tenure;
+
+import java.util.concurrent.CompletableFuture;
+import tenure.errors.LockLostException;
+import tenure.errors.UnavailableException;
+
+/** A lock that this program has got. The client renews it until it is closed. Any thread may use it. */
+public class HeldLock implements AutoCloseable {
+    private final Lease lease;
+
+    HeldLock(Lease lease) {
+        this.lease = lease;
+        lease.warnIfDropped(this);
+    }
+
+    /** Returns its name. Of several locks it is the one that sorts first, or the one that was chosen. */
+    public String name() {
+        return lease.name();
+    }
+
+    /** Returns the fencing token. Send it with each write, so that your storage can refuse a former holder. */
+    public long fence() {
+        return lease.grant().number("fence");
+    }
+
+    /** Returns the secret with which another process can {@link Client#adopt adopt} the lock. */
+    public String token() {
+        return lease.grant().text("token");
+    }
+
+    /** Returns whether the program may rely on the lock. It reads the clock, so it is correct just after a pause. */
+    public boolean isHeld() {
+        return lease.state() == Lease.State.HELD;
+    }
+
+    /**
+     * Does nothing while the lock is held. Call it between the steps of the work.
+     *
+     * @throws LockLostException after a loss or a release
+     */
+    public void check() {
+        lease.check();
+    }
+
+    /** Returns whether an operator wants the lock back. It is lost before the operator's deadline. */
+    public boolean isRevoked() {
+        return lease.isRevoked();
+    }
+
+    /**
+     * Returns a future that completes when the lock is lost: a quarter of the ttl, at most 4 s, before it expires. A
+     * release does not complete it. Its callbacks may block.
+     */
+    public CompletableFuture<LockLostException> lost() {
+        lease.state();
+        return lease.notice().future();
+    }
+
+    /** Interrupts the calling thread when the lock is lost. That thread's release clears this interrupt. */
+    public void interruptOnLoss() {
+        lease.notice().interruptOnLoss(Thread.currentThread());
+    }
+
+    /**
+     * Frees the lock, also in an interrupted thread. Call it when the work has stopped.
+     *
+     * @throws LockLostException if the lock was lost before
+     * @throws UnavailableException if no server has confirmed the release; the call can be repeated
+     */
+    public void release() {
+        lease.ending().end(Ending.Verb.RELEASE, "");
+    }
+
+    /**
+     * Releases the lock, unless the program has ended it. If no server answers, this logs a warning, and the release
+     * goes on in the background.
+     *
+     * @throws LockLostException if the lock was lost before
+     */
+    @Override
+    public void close() {
+        lease.ending().close(Ending.Verb.RELEASE, "");
+    }
+
+    @Override
+    public String toString() {
+        return name() + " with the fence " + fence();
+    }
+
+    Lease lease() {
+        return lease;
+    }
+}

@@ -1,0 +1,11 @@
+package tenure.errors;
+
+/** The client was closed, by the program or by its shutdown hook. */
+public final class ClientClosedException extends TenureException {
+    private static final long serialVersionUID = 1;
+
+    /** Creates an exception with the code {@code closed}. */
+    public ClientClosedException() {
+        super("closed", "the client is closed");
+    }
+}

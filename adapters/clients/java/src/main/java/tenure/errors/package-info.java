@@ -1,0 +1,2 @@
+/** The client's exceptions. All are unchecked, and extend {@link tenure.errors.TenureException}. */
+package tenure.errors;

@@ -1,0 +1,2 @@
+/** Time, threads, JSON and logging. Not part of the API. */
+package tenure.internal.base;

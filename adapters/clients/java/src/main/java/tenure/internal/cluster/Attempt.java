@@ -1,0 +1,166 @@
+package tenure.internal.cluster;
+
+import static tenure.internal.base.Time.FOREVER;
+
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletionException;
+import java.util.function.Consumer;
+import tenure.internal.base.Json;
+import tenure.internal.base.Log;
+import tenure.internal.base.Time;
+import tenure.internal.http.Exchange;
+import tenure.internal.http.Failures;
+import tenure.internal.http.Response;
+import tenure.internal.settings.ApiKey;
+import tenure.internal.settings.Text;
+
+/** Sends a request once, and interprets the response. Only the thread of its call uses it. */
+final class Attempt {
+    private static final int MAX_QUOTED_LENGTH = 200;
+
+    private final Transport transport;
+    private final Request request;
+    private final Server server;
+    private final long index;
+    private final ApiKey key;
+    private final boolean asksForMembers;
+    private final long sent = Time.now();
+    private final Exchange exchange;
+    private Outcome outcome;
+
+    Attempt(Transport transport, Request request, Server server, long index) {
+        this.transport = transport;
+        this.request = request;
+        this.server = server;
+        this.index = index;
+        key = transport.context().settings().apiKey();
+        Map<String, String> headers = new HashMap<>();
+        if (server.isLearned()) {
+            headers.put("Tenure-Group", server.host().group());
+        }
+        Optional<String> version = transport.directory().membersVersionFor(server);
+        asksForMembers = request.canListMembers() && version.isPresent();
+        if (asksForMembers) {
+            headers.put("Tenure-Members", version.get());
+        }
+        exchange = transport.context().network().start(server.endpoint(), request.toMessage(headers, index, key));
+    }
+
+    Server server() {
+        return server;
+    }
+
+    Exchange exchange() {
+        return exchange;
+    }
+
+    boolean isDone() {
+        return exchange.response().isDone();
+    }
+
+    /** Only for an attempt that is done. */
+    Outcome outcome() {
+        if (outcome == null) {
+            try {
+                outcome = interpret(exchange.response().join());
+            } catch (CompletionException failure) {
+                outcome = Outcome.failure(classify(failure), Log.printable(Failures.describe(failure.getCause())));
+            }
+        }
+        return outcome;
+    }
+
+    void close() {
+        exchange.cancel();
+        boolean isRuledOut = outcome != null && outcome.answer() != null
+            && outcome.answer().body().text("outcome").equals("not_applied");
+        if (exchange.writtenAt() != FOREVER && !isRuledOut) {
+            request.onPossibleEffect();
+        }
+    }
+
+    private Outcome interpret(Response response) {
+        server.onResponse(response);
+        if (request.waitsUntil() == 0) {
+            transport.onLatency(Time.now() - sent);
+        }
+        String type = response.header("Content-Type");
+        boolean isSuccess = type.startsWith("application/json") && response.status() / 100 == 2;
+        Json body = Json.parse(response.body()).orElse(null);
+        if (body == null || !isSuccess && !(type.startsWith("application/problem+json") && body.has("code"))) {
+            return foreign(response);
+        }
+        learnFrom(response, body);
+        Outcome result = new Outcome(
+            classify(response.status(), body.text("code")),
+            isSuccess ? "no majority has ended the wait" : Log.printable(describeRefusal(body)),
+            new Answer(body, sent, response.index().orElse(0)));
+        if (asksForMembers && result.isFinal() && response.status() != 401) {
+            transport.directory().onMembersConfirmed();
+        }
+        return result;
+    }
+
+    private void learnFrom(Response response, Json body) {
+        response.index().ifPresent(transport.index(request)::set);
+        if (!request.isRaw()) {
+            transport.directory().learnOwner(server, response);
+        }
+        if (asksForMembers) {
+            transport.directory().learnMembers(server, response);
+        }
+        Log log = transport.context().log();
+        Consumer<String> warn = request.is(Request.Kind.RENEWAL) ? log::warnOnceInBackground : log::warnOnce;
+        body.texts("warnings").forEach(warning -> warn.accept("the server warns: " + warning));
+    }
+
+    private Outcome.Kind classify(int status, String code) {
+        if (status / 100 == 2) {
+            return status == 202 && !request.isRaw() ? Outcome.Kind.OTHER_FAILURE : Outcome.Kind.SUCCESS;
+        }
+        if (code.equals("unauthenticated") && !key.equals(transport.context().settings().apiKey())) {
+            return Outcome.Kind.REPEAT;
+        }
+        return switch (code) {
+            case "late" -> transport.index(request).get() == index ? Outcome.Kind.OTHER_FAILURE : Outcome.Kind.REPEAT;
+            case "unauthenticated" ->
+                key.isPresent() || server.isLearned() ? Outcome.Kind.UNKNOWN_KEY : Outcome.Kind.REFUSED;
+            case "quota", "unsupported" -> Outcome.Kind.REFUSED;
+            default -> status == 429 || status >= 500 ? Outcome.Kind.OTHER_FAILURE : Outcome.Kind.REFUSED;
+        };
+    }
+
+    private static Outcome.Kind classify(Throwable failure) {
+        if (Failures.isUntrusted(failure)) {
+            return Outcome.Kind.UNTRUSTED;
+        }
+        return Failures.isUnreachable(failure) ? Outcome.Kind.UNREACHABLE : Outcome.Kind.OTHER_FAILURE;
+    }
+
+    private String describeRefusal(Json body) {
+        if (body.text("code").equals("unauthenticated")) { // the server's advice is for the command line
+            if (!key.isPresent()) {
+                return "not authenticated: set the option apiKey or TENURE_API_KEY";
+            }
+            if (!server.host().address().mayGetKey()) {
+                return "the API key in client.toml goes to this address only with TLS:"
+                    + " use https://, or set TENURE_API_KEY";
+            }
+        }
+        List<String> holders = body.objects("holders").stream().map(holder -> holder.text("holder")).toList();
+        return (body.has("field") ? body.text("field") + ": " : "") + body.text("detail")
+            + (holders.isEmpty() ? "" : "; held by " + String.join(", ", holders));
+    }
+
+    private static Outcome foreign(Response response) {
+        boolean isText = response.header("Content-Type").startsWith("text/plain"); // as when a server asks for TLS
+        String text = isText ? Text.withoutSecrets(response.body().strip()) : "not an answer of Tenure's API";
+        boolean isLasting = List.of(401, 403, 413).contains(response.status());
+        return Outcome.failure(
+            isLasting ? Outcome.Kind.REFUSED_BY_PROXY : Outcome.Kind.OTHER_FAILURE,
+            "status " + response.status() + ": " + Log.printable(("%." + MAX_QUOTED_LENGTH + "s").formatted(text)));
+    }
+}

@@ -1,0 +1,55 @@
+package tenure.internal.cluster;
+
+import tenure.errors.NotAcquiredException;
+import tenure.errors.OwnedException;
+import tenure.errors.TenureException;
+
+/**
+ * How an attempt has ended.
+ *
+ * @param answer null unless Tenure has answered
+ */
+record Outcome(Kind kind, String description, Answer answer) {
+    static final Outcome TIMEOUT = failure(Kind.TIMEOUT, "no answer");
+    static final Outcome REPEAT = failure(Kind.REPEAT, "the attempt is outdated");
+
+    enum Kind {
+        SUCCESS,
+        /** Any server would refuse in the same way. */
+        REFUSED,
+        /** The same server gets another attempt: with a new connection, index or API key. */
+        REPEAT,
+        /** A server that lags may not know a new API key. */
+        UNKNOWN_KEY,
+        UNTRUSTED,
+        REFUSED_BY_PROXY,
+        UNREACHABLE,
+        TIMEOUT,
+        OTHER_FAILURE
+    }
+
+    static Outcome failure(Kind kind, String description) {
+        return new Outcome(kind, description, null);
+    }
+
+    boolean isFinal() {
+        return kind == Kind.SUCCESS || kind == Kind.REFUSED;
+    }
+
+    Answer answerOrThrow() {
+        if (kind != Kind.SUCCESS) {
+            throw refusal();
+        }
+        return answer;
+    }
+
+    TenureException refusal() {
+        String code = answer.body().text("code");
+        return switch (code) {
+            case "held", "limited", "wait-timeout", "no-item", "cancelled" ->
+                new NotAcquiredException(code, description);
+            case "owned" -> new OwnedException(description);
+            default -> new TenureException(code, description);
+        };
+    }
+}

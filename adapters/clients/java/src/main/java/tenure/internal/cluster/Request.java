@@ -1,0 +1,191 @@
+package tenure.internal.cluster;
+
+import static tenure.internal.base.Time.FOREVER;
+import static tenure.internal.base.Time.MILLISECOND;
+
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import tenure.internal.base.Json;
+import tenure.internal.base.Time;
+import tenure.internal.http.Message;
+import tenure.internal.settings.ApiKey;
+
+/** What all attempts of a request have in common. */
+public final class Request {
+    /** The rules by which a request is repeated. */
+    public enum Kind {
+        /** Also a change that is safe to repeat without a key. */
+        READ,
+        /** A server may hold it until its wait ends. */
+        POLL,
+        /** Its attempts overlap. */
+        RENEWAL,
+        /** It is repeated only while the servers remember its key. */
+        CHANGE,
+        /** The servers know its key for as long as it waits or holds. */
+        CLAIM,
+        /** A release or a withdrawal, of which a late copy is harmless. */
+        RELEASE
+    }
+
+    private final Kind kind;
+    private final String method;
+    private final String path;
+    private final Map<String, String> headers = new HashMap<>();
+    private Map<String, ?> body = Map.of();
+    private IdempotencyKey key;
+    private long waitsUntil;
+    private long deadline = FOREVER;
+    private long patience;
+    private long firstTimeout = Timeouts.FIRST;
+    private boolean isRaw;
+    private boolean isInterruptible = true;
+    private boolean triesOnce;
+    private boolean mayHaveEffect;
+
+    public Request(Kind kind, String method, String path) {
+        this.kind = kind;
+        this.method = method;
+        this.path = path;
+        key = kind == Kind.CHANGE || kind == Kind.CLAIM || kind == Kind.RELEASE ? IdempotencyKey.random() : null;
+    }
+
+    public Request withBody(Map<String, ?> fields) {
+        body = fields;
+        return this;
+    }
+
+    public Request withHeader(String name, String value) {
+        headers.put(name, value);
+        return this;
+    }
+
+    public Request withKey(IdempotencyKey earlier) {
+        key = earlier;
+        return this;
+    }
+
+    /** The time at which the wait of a claim or poll ends, or 0 for none. */
+    public Request withWaitUntil(long time) {
+        waitsUntil = time;
+        return this;
+    }
+
+    /** The time at which the call fails, however much patience is left. */
+    public Request withDeadline(long time) {
+        deadline = time;
+        return this;
+    }
+
+    public Request withPatience(long duration) {
+        patience = duration;
+        return this;
+    }
+
+    public Request withFirstTimeoutAtMost(long duration) {
+        firstTimeout = Math.min(duration, Timeouts.FIRST);
+        return this;
+    }
+
+    public Request withInterrupts(boolean endTheCall) {
+        isInterruptible = endTheCall;
+        return this;
+    }
+
+    public Request withOneAttempt(boolean isOnlyOne) {
+        triesOnce = isOnlyOne;
+        return this;
+    }
+
+    /** The same request to the servers, for another call with the usual times. */
+    public Request copy() {
+        Request copy = new Request(kind, method, path).withBody(body).withKey(key);
+        copy.headers.putAll(headers);
+        return copy;
+    }
+
+    /** The program wrote it, so it may concern another zone, and 202 is an answer. */
+    public Request asRaw() {
+        isRaw = true;
+        return this;
+    }
+
+    public IdempotencyKey key() {
+        return key;
+    }
+
+    /** Whether the body of an attempt was written, and no answer has ruled out its effect. */
+    public boolean mayHaveEffect() {
+        return mayHaveEffect;
+    }
+
+    @Override
+    public String toString() {
+        return method + " " + path;
+    }
+
+    void onPossibleEffect() {
+        mayHaveEffect = true;
+    }
+
+    boolean is(Kind other) {
+        return kind == other;
+    }
+
+    boolean isWaitingClaim() {
+        return kind == Kind.CLAIM && waitsUntil != 0;
+    }
+
+    boolean isRaw() {
+        return isRaw;
+    }
+
+    boolean isInterruptible() {
+        return isInterruptible;
+    }
+
+    boolean triesOnce() {
+        return triesOnce;
+    }
+
+    boolean canListMembers() {
+        return path.startsWith("/v1/");
+    }
+
+    long waitsUntil() {
+        return waitsUntil;
+    }
+
+    long deadline() {
+        return deadline;
+    }
+
+    long patienceOr(long usual) {
+        return patience == 0 ? usual : patience;
+    }
+
+    long firstTimeout() {
+        return firstTimeout;
+    }
+
+    Message toMessage(Map<String, String> serverHeaders, long index, ApiKey apiKey) {
+        Map<String, String> all = new HashMap<>(headers);
+        all.putAll(serverHeaders);
+        if (key != null) {
+            all.put("Idempotency-Key", key.text());
+        }
+        if (kind == Kind.CHANGE || kind == Kind.CLAIM) {
+            all.put("Sent-After", Long.toString(index));
+        }
+        if (body.isEmpty()) {
+            return new Message(method, path, all, new byte[0], apiKey, true);
+        }
+        Map<String, Object> fields = new LinkedHashMap<>(body);
+        if (isWaitingClaim()) { // without any wait, the refusal would be "held"
+            fields.put("wait", Time.format(Math.max(waitsUntil - Time.now(), MILLISECOND)));
+        }
+        all.put("Content-Type", "application/json");
+        return new Message(method, path, all, Json.encode(fields), apiKey, true);
+    }
+}

@@ -1,0 +1,80 @@
+package tenure.internal.cluster;
+
+import java.net.InetAddress;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
+import tenure.internal.base.Time;
+import tenure.internal.http.Endpoint;
+import tenure.internal.http.Network;
+import tenure.internal.http.Response;
+import tenure.internal.settings.Text;
+
+/** One IP address of a host, or a host whose name has no result yet. */
+final class Server {
+    private final Host host;
+    private final InetAddress ip;
+    private final Endpoint endpoint;
+    private volatile long lastHealthy = Time.now();
+    private CompletableFuture<Boolean> check;
+
+    Server(Host host, InetAddress ip, Network network) {
+        this.host = host;
+        this.ip = ip;
+        endpoint = ip == null ? null : network.endpoint(host.address(), ip);
+    }
+
+    Host host() {
+        return host;
+    }
+
+    InetAddress ip() {
+        return ip;
+    }
+
+    Endpoint endpoint() {
+        return endpoint;
+    }
+
+    boolean isResolved() {
+        return ip != null;
+    }
+
+    /** Whether it comes from an answer, and not from the settings. */
+    boolean isLearned() {
+        return !host.group().isEmpty();
+    }
+
+    long lastHealthy() {
+        return lastHealthy;
+    }
+
+    void onResponse(Response response) {
+        if (!response.isServerError()) {
+            lastHealthy = Time.now();
+        }
+    }
+
+    /** Starts a check, unless one is running. */
+    CompletableFuture<Boolean> shareCheck(Supplier<CompletableFuture<Boolean>> start) {
+        CompletableFuture<Boolean> next = new CompletableFuture<>();
+        synchronized (this) {
+            if (check != null && !check.isDone()) {
+                return check;
+            }
+            check = next;
+        }
+        start.get().thenAccept(next::complete);
+        return next;
+    }
+
+    void close() {
+        if (isResolved()) {
+            endpoint.close();
+        }
+    }
+
+    @Override
+    public String toString() {
+        return Text.withoutSecrets(isResolved() ? endpoint.toString() : host.address().toString());
+    }
+}

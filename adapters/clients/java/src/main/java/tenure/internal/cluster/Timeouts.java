@@ -1,0 +1,95 @@
+package tenure.internal.cluster;
+
+import static tenure.internal.base.Time.MILLISECOND;
+import static tenure.internal.base.Time.SECOND;
+
+import java.util.concurrent.ThreadLocalRandom;
+import tenure.internal.base.Time;
+
+/** How long a call waits: for an attempt, after a round through all servers, and in total. */
+final class Timeouts {
+    static final long FIRST = 2 * SECOND;
+    static final long MAX = 20 * SECOND;
+    static final long FIRST_PAUSE = 50 * MILLISECOND;
+    static final long MAX_PAUSE = 500 * MILLISECOND;
+
+    private final Transport transport;
+    private final Request request;
+    private final long patience;
+    private long patienceEnds;
+    /** How long a silent server may take, if there is another. */
+    private long silence;
+    private int doublings;
+    private long pause = FIRST_PAUSE;
+    private long requestedPause;
+    private boolean hasTimedOutInRound;
+
+    Timeouts(Transport transport, Request request) {
+        this.transport = transport;
+        this.request = request;
+        patience = request.patienceOr(transport.patience());
+        patienceEnds = Time.now() + patience;
+        silence = Math.min(patience / 3, Math.max((request.deadline() - Time.now()) / 3, SECOND));
+    }
+
+    long deadline() {
+        return Math.min(patienceEnds, request.deadline());
+    }
+
+    boolean isOver() {
+        return Time.now() >= deadline() || request.is(Request.Kind.CHANGE) && request.key().isOld();
+    }
+
+    long timeout() {
+        long usual = request.firstTimeout();
+        if (transport.directory().hasSeveralServers()) {
+            usual = Math.min(usual, silence);
+        }
+        long first = Math.min(Math.max(usual, 2 * transport.latency()), MAX);
+        return Math.min(first << doublings, MAX);
+    }
+
+    /** When an attempt that begins at present has timed out. */
+    long attemptEnds() {
+        long answerDue = Math.max(Time.now(), request.is(Request.Kind.POLL) ? request.waitsUntil() : 0);
+        return Math.min(answerDue + timeout(), deadline());
+    }
+
+    /** When the server of a waiting claim is checked: in time to save the rest of the patience. */
+    long checkDue(long lastHealthy) {
+        long interval = Math.min(Math.min(FIRST, silence), (patienceEnds - lastHealthy) / 2);
+        return lastHealthy + Math.max(interval, FIRST_PAUSE);
+    }
+
+    /** A healthy wait uses up no patience. */
+    void onHealthyWait(long time) {
+        patienceEnds = Math.max(patienceEnds, Math.min(time, request.waitsUntil()) + patience);
+    }
+
+    /** After a server has answered again, an earlier outage says nothing about the network. */
+    void resetBackoff() {
+        doublings = 0;
+        pause = FIRST_PAUSE;
+    }
+
+    void onFailure(Outcome outcome) {
+        hasTimedOutInRound |= outcome.kind() == Outcome.Kind.TIMEOUT;
+        if (outcome.answer() != null) {
+            requestedPause = Math.max(requestedPause, outcome.answer().body().duration("retry_after_ms", 0));
+        }
+        silence = patience / 3; // on a slow network, the next attempt needs all that is left of a deadline
+    }
+
+    /** Returns when the next round begins. */
+    long endRound() {
+        if (hasTimedOutInRound && timeout() < MAX) {
+            doublings++;
+        }
+        long jittered = ThreadLocalRandom.current().nextLong(pause / 2, pause);
+        long next = Time.now() + Math.max(jittered, Math.min(requestedPause, timeout()));
+        pause = Math.min(2 * pause, MAX_PAUSE);
+        requestedPause = 0;
+        hasTimedOutInRound = false;
+        return Math.min(next, deadline());
+    }
+}

@@ -1,0 +1,132 @@
+package tenure.internal.cluster;
+
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicLong;
+import tenure.internal.base.Log;
+import tenure.internal.base.Threads;
+import tenure.internal.base.Time;
+import tenure.internal.http.Message;
+import tenure.internal.http.Network;
+import tenure.internal.http.Trust;
+import tenure.internal.settings.Settings;
+
+/** What all requests of a client share. */
+public final class Transport {
+    private final Context context;
+    private final Directory directory;
+    private final long patience;
+    private final Set<Call> calls = ConcurrentHashMap.newKeySet();
+    /** The Lock-Index of the last answer. */
+    private final AtomicLong zoneIndex = new AtomicLong();
+    /** The same for raw requests, which may concern a group with another log. */
+    private final AtomicLong rawIndex = new AtomicLong();
+    private volatile long latency;
+    private volatile boolean refusesWaits;
+    private volatile boolean isClosed;
+
+    public Transport(Settings settings, long patience, Threads threads, Log log) {
+        this.patience = patience;
+        Network network = new Network(new Trust(settings.ca()), threads);
+        context = new Context(settings, network, threads, log, () -> calls.forEach(Call::onServerFound));
+        directory = new Directory(context);
+    }
+
+    /** Repeats a request until a server knows its outcome. */
+    public Answer send(Request request) throws InterruptedException {
+        Call call = new Call(this, request);
+        calls.add(call);
+        try {
+            return call.run();
+        } finally {
+            calls.remove(call);
+        }
+    }
+
+    /** An interrupt stays pending. */
+    public Answer sendUninterruptibly(Request request) {
+        try {
+            return send(request.withInterrupts(false));
+        } catch (InterruptedException impossible) {
+            throw new AssertionError(impossible);
+        }
+    }
+
+    /** A release is of no use after the lease, but a slow network gets time for two attempts. */
+    public long patienceForRelease(long leaseLeft) {
+        return Math.min(patience, Math.max(leaseLeft, Math.max(Timeouts.FIRST, 8 * latency)));
+    }
+
+    public long patience() {
+        return patience;
+    }
+
+    /** Asks for the members in the background, if no answer has told of them for a minute. */
+    public void keepMembersCurrent() {
+        if (directory.shouldAskForMembers()) {
+            context.threads().start(() -> sendUninterruptibly(new Request(Request.Kind.READ, "GET", "/v1/me").asRaw()));
+        }
+    }
+
+    /** Ends all claims and polls, and refuses further ones. */
+    public void endWaits() {
+        refusesWaits = true;
+        calls.forEach(Call::wake);
+    }
+
+    public void close() {
+        isClosed = true;
+        calls.forEach(Call::wake);
+        directory.close();
+        context.network().close();
+    }
+
+    boolean isClosedFor(Request request) {
+        return isClosed || refusesWaits && (request.is(Request.Kind.CLAIM) || request.is(Request.Kind.POLL));
+    }
+
+    Context context() {
+        return context;
+    }
+
+    Directory directory() {
+        return directory;
+    }
+
+    AtomicLong index(Request request) {
+        return request.isRaw() ? rawIndex : zoneIndex;
+    }
+
+    /** How long the last answered attempt took. */
+    long latency() {
+        return latency;
+    }
+
+    void onLatency(long duration) {
+        latency = duration;
+    }
+
+    /** If the program interrupts all calls before their timeout, no attempt at a silent server would ever fail. */
+    void onInterrupted(Server server) {
+        if (Time.now() >= server.lastHealthy() + Timeouts.FIRST) {
+            check(server, Math.min(Math.max(Timeouts.FIRST, 2 * latency), Timeouts.MAX));
+        }
+    }
+
+    /** Asks whether a server is ready. If not, later requests begin at another one. */
+    CompletableFuture<Boolean> check(Server server, long timeout) {
+        return server.shareCheck(() -> context.network()
+            .send(server.endpoint(), Message.readinessCheck(context.settings().apiKey(), true), timeout)
+            .handle((response, failure) -> {
+                if (response == null || response.isServerError()) {
+                    server.endpoint().reconnect();
+                    directory.onFailure(server);
+                    return false;
+                }
+                server.onResponse(response);
+                response.index().ifPresent(zoneIndex::set); // so that the next attempt of a waiting claim is not late
+                return true;
+            }));
+    }
+}

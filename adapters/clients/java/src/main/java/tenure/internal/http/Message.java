@@ -1,0 +1,16 @@
+package tenure.internal.http;
+
+import java.util.Map;
+import tenure.internal.settings.ApiKey;
+
+/**
+ * An HTTP request.
+ *
+ * @param key names the authority to trust, also if it is not sent
+ */
+public record Message(
+        String method, String path, Map<String, String> headers, byte[] body, ApiKey key, boolean sendsKey) {
+    public static Message readinessCheck(ApiKey key, boolean sendsKey) {
+        return new Message("GET", "/readyz", Map.of(), new byte[0], key, sendsKey);
+    }
+}

@@ -1,0 +1,202 @@
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import com.google.gson.Gson;
+import com.google.gson.GsonBuilder;
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.io.PrintStream;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
+import tenure.Client;
+import tenure.HeldLock;
+import tenure.Item;
+import tenure.Leader;
+import tenure.LeaderObserver;
+import tenure.Leadership;
+import tenure.LockOptions;
+import tenure.OwnedLock;
+import tenure.PushOptions;
+import tenure.errors.TenureException;
+import tenure.internal.base.Json;
+
+/** Drives the Java client for the conformance suite, by the protocol of ../../README.md. */
+public final class Driver {
+    private static final long STEP_MILLIS = 20;
+    private static final Gson GSON = new GsonBuilder().serializeNulls().create();
+    private static final PrintStream OUTPUT = new PrintStream(System.out, true, UTF_8);
+
+    // Each by the id of its request.
+    private final Map<Long, Client> clients = new ConcurrentHashMap<>();
+    private final Map<Long, Thread> running = new ConcurrentHashMap<>();
+    private final Map<Long, HeldLock> locks = new ConcurrentHashMap<>();
+    private final Map<Long, OwnedLock> owned = new ConcurrentHashMap<>();
+    private final Map<Long, Work> working = new ConcurrentHashMap<>();
+
+    /** The last steps of the work under a lock. */
+    private record Work(CompletableFuture<?> lost, double untold, double trusted) { }
+
+    private Driver() { }
+
+    public static void main(String[] arguments) {
+        Driver driver = new Driver();
+        Executors.newSingleThreadScheduledExecutor()
+            .scheduleWithFixedDelay(driver::stepAll, 0, STEP_MILLIS, TimeUnit.MILLISECONDS);
+        new BufferedReader(new InputStreamReader(System.in, UTF_8)).lines().forEach(line -> {
+            Json request = Json.parse(line).orElseThrow();
+            Thread thread = new Thread(() -> driver.serve(request));
+            driver.running.put(request.number("id"), thread);
+            thread.start();
+        });
+        System.exit(0);
+    }
+
+    private void serve(Json request) {
+        long id = request.number("id");
+        try {
+            say(Map.of("id", id, "ok", answer(request, clients.get(request.number("client")))));
+        } catch (InterruptedException interrupt) {
+            say(Map.of("id", id, "error", "cancelled"));
+        } catch (RuntimeException failure) {
+            String other = request.text("op").equals("connect") ? "settings" : "invalid";
+            String code = failure instanceof TenureException refusal ? refusal.code() : other;
+            say(Map.of("id", id, "error", code, "detail", failure.toString()));
+        } finally {
+            running.remove(id);
+        }
+    }
+
+    private Map<String, ?> answer(Json request, Client client) throws InterruptedException {
+        long id = request.number("id");
+        String name = request.text("name");
+        OwnedLock booking = owned.get(request.number("handle"));
+        return switch (request.text("op")) {
+            case "lock" -> hold(id, lock(request, client));
+            case "take" -> hold(id, client.take(request.text("queue"), Options.ofClaim(request)));
+            case "campaign" -> hold(id, client.campaign(name, request.text("value"), Options.ofClaim(request)));
+            case "adopt" -> hold(id, client.adopt(name, request.text("token")));
+            case "verify" -> Map.of("held", client.verify(name, Long.parseLong(request.text("fence"))));
+            case "check" -> {
+                Thread.sleep(request.number("block_ms"));
+                yield Map.of("at", monotonic(), "held", locks.get(request.number("handle")).isHeld());
+            }
+            case "push" -> {
+                PushOptions options = new PushOptions().channel(Options.pairs(request.text("channel")));
+                yield Map.of("item", client.push(request.text("queue"), request.text("data"), options));
+            }
+            case "leader" -> describe(client.leader(name));
+            case "find_owned" -> {
+                Optional<OwnedLock> found = client.findOwned(name, request.text("owner"));
+                found.ifPresent(lock -> owned.put(id, lock));
+                yield Collections.singletonMap("fence", found.map(lock -> Long.toString(lock.fence())).orElse(null));
+            }
+            case "verify_owned" -> Map.of("held", booking.verify());
+            case "renew_owned" -> {
+                Duration ttl = Duration.ofMillis(request.number("ttl_ms"));
+                yield Map.of("lasts_ms", (ttl.isZero() ? booking.renew() : booking.renew(ttl)).toMillis());
+            }
+            default -> {
+                perform(request, client);
+                yield Map.of();
+            }
+        };
+    }
+
+    /** The operations without a result. */
+    private void perform(Json request, Client client) throws InterruptedException {
+        long handle = request.number("handle");
+        String name = request.text("name");
+        switch (request.text("op")) {
+            case "connect" -> clients.put(request.number("id"), Options.ofClient(request).build());
+            case "close" -> client.close();
+            case "cancel" -> Optional.ofNullable(running.get(request.number("request"))).ifPresent(Thread::interrupt);
+            case "release", "resign" -> stopWork(handle).release();
+            case "done" -> ((Item) stopWork(handle)).done();
+            case "fail" -> ((Item) stopWork(handle)).fail(request.text("reason"));
+            case "proclaim" -> ((Leadership) locks.get(handle)).proclaim(request.text("value"));
+            case "release_owned" -> owned.get(handle).release();
+            case "set_limit" -> client.setLimit(name, request.text("group"), (int) request.number("max"));
+            case "remove_limit" -> client.removeLimit(name);
+            case "observe" -> new Thread(() -> observe(request.number("id"), client.observe(name))).start();
+            default -> throw new IllegalArgumentException("there is no operation " + request.text("op"));
+        }
+    }
+
+    private static HeldLock lock(Json request, Client client) throws InterruptedException {
+        LockOptions options = Options.ofClaim(request);
+        if (request.has("name")) {
+            return client.lock(request.text("name"), options);
+        }
+        List<String> names = request.texts("names");
+        if (names.isEmpty()) {
+            return client.admit(Options.pairs(request.text("limits")), options);
+        }
+        return request.has("any") ? client.lockAny(names, options) : client.lockAll(names, options);
+    }
+
+    private Map<String, Object> hold(long id, HeldLock lock) {
+        locks.put(id, lock);
+        working.put(id, new Work(lock.lost(), 0, 0));
+        Map<String, Object> answer = new HashMap<>();
+        answer.putAll(Map.of("lock", lock.name(), "fence", Long.toString(lock.fence()), "token", lock.token()));
+        if (lock instanceof Item item) {
+            answer.putAll(Map.of("item", item.id(), "data", item.text(), "attempt", item.attempt()));
+        }
+        return answer;
+    }
+
+    private HeldLock stopWork(long handle) {
+        working.remove(handle);
+        return locks.get(handle);
+    }
+
+    private void stepAll() {
+        working.keySet().forEach(handle -> working.computeIfPresent(handle, this::step));
+    }
+
+    private Work step(long handle, Work work) {
+        double now = monotonic();
+        if (work.lost.isDone()) {
+            say(Map.of("event", "lost", "handle", handle, "untold", work.untold, "trusted", work.trusted));
+            return null;
+        }
+        return new Work(work.lost, now, locks.get(handle).isHeld() ? now : work.trusted);
+    }
+
+    private static void observe(long handle, LeaderObserver observer) {
+        try {
+            while (true) {
+                Map<String, Object> event = new HashMap<>(describe(observer.next()));
+                event.putAll(Map.of("event", "leader", "handle", handle));
+                say(event);
+            }
+        } catch (InterruptedException | TenureException failure) {
+            System.err.println("the observer " + handle + " has ended: " + failure);
+        }
+    }
+
+    private static Map<String, ?> describe(Optional<Leader> leader) {
+        return Collections.singletonMap("leader", leader.map(it -> {
+            Map<String, String> fields = new HashMap<>();
+            fields.put("fence", Long.toString(it.fence()));
+            fields.put("value", it.value().isEmpty() ? null : it.value());
+            return fields;
+        }).orElse(null));
+    }
+
+    /** On Linux this is CLOCK_MONOTONIC. */
+    private static double monotonic() {
+        return System.nanoTime() / 1e9;
+    }
+
+    private static void say(Map<String, ?> line) {
+        OUTPUT.println(GSON.toJson(line));
+    }
+}
