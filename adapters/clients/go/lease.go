@@ -183,7 +183,11 @@ func (l *lease) renew(ctx context.Context, patience time.Duration) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.ttl, l.renewals = transport.FromMillis(renewed.TTL), renewed.Renewal
+	// A revocation caps the answer's ttl, and the margin must not shrink with that.
+	if renewed.Revoked == nil || l.ttl == 0 {
+		l.ttl = transport.FromMillis(renewed.TTL)
+	}
+	l.renewals = renewed.Renewal
 	l.sent, l.length = a.Sent, renewed.length()
 	l.isRevoked = l.isRevoked || renewed.Revoked != nil
 	return nil

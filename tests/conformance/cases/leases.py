@@ -7,7 +7,7 @@ import time
 
 from scene import LONG, Refused, Scene, refused, safe
 
-from .rules import loss_of, stops_first, timed
+from .rules import http_only, loss_of, stops_first, timed
 
 
 @timed
@@ -147,6 +147,18 @@ async def the_holder_of_a_revoked_lock_stops_first(s: Scene) -> None:
     lock = await (await s.client()).lock(s.name, 2 * s.short)
     await s.cluster.ask(f"POST /v1/locks/{s.name}:revoke", fence=lock.fence, after="1s", reason="x")
     await stops_first(lock, s.rival())
+
+
+@http_only
+@timed
+async def the_holder_of_a_revoked_lock_gets_its_time_to_stop(s: Scene) -> None:
+    s.avoid_kills()
+    ttl_ms = 2 * s.short
+    lock = await (await s.client()).lock(s.name, ttl_ms)
+    path = f"/v1/locks/{s.name}:revoke"
+    await s.cluster.ask(f"POST {path}", fence=lock.fence, after=ttl_ms, reason="x")
+    margin = await s.rival() - (await loss_of(lock))["untold"]
+    assert 1000 * margin > 0.8 * min(ttl_ms / 4, 4000), margin  # a timer may be late
 
 
 @timed

@@ -199,9 +199,12 @@ class Lease:
             return
         renewed: RenewedBody = answer.body
         revoked_ms = renewed.get("revoked_ms")
-        self._ttl = renewed["ttl_ms"] / 1000
+        # A revocation caps the answer's ttl, and the margin must not shrink with that.
+        if revoked_ms is None or self._ttl == math.inf:
+            self._ttl = renewed["ttl_ms"] / 1000
         self._sent, self.revoked = answer.sent, revoked_ms is not None
-        self._until = self._deadline(answer.sent, renewed.get("remaining_ms"), revoked_ms)
+        limits_ms = (renewed["ttl_ms"], renewed.get("remaining_ms"), revoked_ms)
+        self._until = self._deadline(answer.sent, *limits_ms)
 
     def lose(self, why: str, warn: Callable[[str], object] = log.warning) -> None:
         """Tells the holder of a loss. Releases nothing, since its work may still go on."""
