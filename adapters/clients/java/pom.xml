@@ -19,6 +19,8 @@
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <!-- With Debian's packages, set it to 2.22.3. -->
     <surefire.version>2.22.2</surefire.version>
+    <!-- CI turns this on. The Javadoc tool of a newer JDK must not stop an installation. -->
+    <maven.javadoc.failOnError>false</maven.javadoc.failOnError>
   </properties>
 
   <dependencies>

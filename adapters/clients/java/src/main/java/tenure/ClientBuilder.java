@@ -88,7 +88,7 @@ public final class ClientBuilder {
         return this;
     }
 
-    /** Sets how long {@link Client#close} lets the work under held locks go on. Default: zero. */
+    /** Sets how long {@link Client#close} lets the work under renewed locks go on. Default: zero. */
     public ClientBuilder closeGrace(Duration duration) {
         closeGrace = Time.nanos(duration);
         return this;

@@ -19,7 +19,7 @@ import tenure.errors.UnavailableException;
 
 /**
  * A lock as a {@link Lock}, re-entrant for a thread. All views of one name and client share a thread's hold. If a
- * thread ends without an unlock, the client releases its lock.
+ * thread ends without an unlock, the client gives up its lock, unless that has no ttl.
  *
  * <p>The methods that lock throw {@link UnavailableException} in an outage, and {@link LockLostException} if the thread
  * re-enters a lock that it has lost. Re-entering with another mode, capacity, permits or limits fails with the code

@@ -64,7 +64,6 @@ final class Ending {
             } catch (UnavailableException | ClientClosedException failure) {
                 services.log().warn("no server has confirmed " + description() + ": " + failure.getMessage());
             }
-            lease.notice().onEnd();
             if (succeeded == null && lossReason == null) {
                 requests.values().stream().findFirst().map(Request::copy).ifPresent(this::sendInBackground);
             }
@@ -78,7 +77,7 @@ final class Ending {
             : sendInBackground(newRequest(verb, reason));
     }
 
-    private Future<Void> sendInBackground(Request request) {
+    Future<Void> sendInBackground(Request request) {
         return isGivenBack.getAndSet(true)
             ? CompletableFuture.completedFuture(null)
             : services.cleanups().add(request, description(), lease.terms().isStatic());
@@ -86,6 +85,7 @@ final class Ending {
 
     private void inTurn(Runnable action) {
         CompletableFuture<Void> end = services.cleanups().begin(description());
+        lease.notice().onEnd();
         turn.lock();
         try {
             action.run();

@@ -48,17 +48,20 @@ public class HeldLock implements AutoCloseable {
     }
 
     /**
-     * Returns a future that completes when the lock is lost: a quarter of the ttl, at most 4 s, before it expires. A
-     * release does not complete it. Its callbacks may block.
+     * Returns a new future that completes when the lock is lost: a quarter of the ttl, at most 4 s, before it expires.
+     * A release does not complete it. A callback that blocks delays no other future. To poll, use {@link #isHeld}.
      */
     public CompletableFuture<LockLostException> lost() {
         lease.state();
-        return lease.notice().future();
+        return lease.notice().newFuture();
     }
 
-    /** Interrupts the calling thread when the lock is lost. That thread's release clears this interrupt. */
+    /**
+     * Interrupts the calling thread when the lock is lost. When that thread ends its last lost lock, this interrupt is
+     * cleared, together with any that has come since.
+     */
     public void interruptOnLoss() {
-        lease.notice().interruptOnLoss(Thread.currentThread());
+        lease.notice().interruptOnLoss();
     }
 
     /**

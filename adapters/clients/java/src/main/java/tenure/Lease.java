@@ -65,7 +65,7 @@ final class Lease {
         this.sent = sent;
         ttl = terms.ttl();
         length = Math.min(ttl, grant.duration("remaining_ms", FOREVER));
-        notice = new LossNotice(services.threads());
+        notice = new LossNotice(services.threads()::start);
         ending = new Ending(services, this);
     }
 
@@ -164,7 +164,6 @@ final class Lease {
         if (state != State.LOST) {
             leave(State.STOPPED);
         }
-        notice.onEnd();
         return state == State.STOPPED;
     }
 
@@ -219,10 +218,12 @@ final class Lease {
     }
 
     private synchronized void onRenewed(Answer answer) {
-        ttl = answer.body().duration("ttl_ms", 0);
         sent = answer.sent();
         length = lengthAfter(answer.body());
         isRevoked |= answer.body().has("revoked_ms");
+        if (!isRevoked) { // a revocation caps the answer's ttl, and the margin must not shrink with that
+            ttl = length;
+        }
         renewal = null;
     }
 

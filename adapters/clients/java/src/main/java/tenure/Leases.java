@@ -75,13 +75,14 @@ final class Leases {
         synchronized (this) {
             isClosed = true;
         }
-        List<Lease> ending = held.stream().filter(lease -> lease.terms().endsWithClient()).toList();
+        List<Lease> ending = held.stream().filter(lease -> lease.terms().renews()).toList();
         long graceEnds = Time.now() + grace;
         ending.forEach(lease -> lease.ending().awaitFirstCall(graceEnds));
         held.forEach(Lease::recall);
         long recalled = Time.now();
         ending.forEach(lease -> lease.ending().awaitFirstCall(recalled + lease.margin()));
-        ending.forEach(lease -> lease.abandon("its client is closed"));
+        ending.stream().filter(lease -> lease.terms().endsWithClient())
+            .forEach(lease -> lease.abandon("its client is closed"));
     }
 
     private void inspectAll() {

@@ -1,54 +1,88 @@
 package tenure;
 
-import java.util.HashSet;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArraySet;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Future;
 import tenure.errors.LockLostException;
-import tenure.internal.base.Threads;
 
-/** Tells the program of a loss: by a future, and by interrupting the threads that have asked for it. */
+/** Tells the program of a loss: by futures, and by interrupting the threads that have asked for it. */
 final class LossNotice {
-    private final Threads threads;
-    private final Set<Thread> toInterrupt = new HashSet<>();
-    private CompletableFuture<LockLostException> future;
+    private final Executor workers;
+    private final Set<LossInterrupter> interrupters = new CopyOnWriteArraySet<>();
+    private final List<CompletableFuture<LockLostException>> futures = new ArrayList<>();
     private LockLostException loss;
     private boolean hasEnded;
 
-    LossNotice(Threads threads) {
-        this.threads = threads;
+    LossNotice(Executor workers) {
+        this.workers = workers;
     }
 
-    synchronized CompletableFuture<LockLostException> future() {
+    /** Each caller gets its own, so that cancelling it affects no other. */
+    synchronized CompletableFuture<LockLostException> newFuture() {
         if (loss != null) {
             return CompletableFuture.completedFuture(loss);
         }
-        if (future == null || future.isDone()) { // the program may have cancelled it
-            future = new CompletableFuture<>();
+        if (Integer.bitCount(futures.size()) == 1) { // whenever the list has doubled
+            futures.removeIf(Future::isDone);
         }
+        CompletableFuture<LockLostException> future = new CompletableFuture<>();
+        futures.add(future);
         return future;
     }
 
-    synchronized void interruptOnLoss(Thread thread) {
-        if (!hasEnded && toInterrupt.add(thread) && loss != null) {
-            thread.interrupt();
+    void interruptOnLoss() {
+        LossInterrupter interrupter = LossInterrupter.register(this);
+        synchronized (this) {
+            interrupters.add(interrupter);
+            if (loss == null && !hasEnded) {
+                return;
+            }
+        }
+        if (hasEnded()) {
+            interrupter.onEnd(this);
+        } else {
+            interrupter.onLoss(this);
         }
     }
 
+    /** A callback may block, and so may an interrupt, which closes the channel that its thread is using. */
     synchronized void onLoss(LockLostException cause) {
         loss = cause;
-        toInterrupt.removeIf(Thread::isInterrupted); // that interrupt has another reason, so onEnd must keep it
-        toInterrupt.forEach(Thread::interrupt);
-        CompletableFuture<LockLostException> awaited = future;
-        if (awaited != null) { // on a thread of its own, since a callback may block
-            threads.start(() -> awaited.complete(cause));
+        interrupters.forEach(interrupter -> deliver(() -> interrupter.onLoss(this)));
+        if (!futures.isEmpty()) {
+            deliver(() -> futures.forEach(future -> complete(future, cause)));
         }
     }
 
-    /** Takes back an interrupt that the work has not noticed, so that it does not hit the thread's next task. */
-    synchronized void onEnd() {
-        hasEnded = true;
-        if (loss != null && toInterrupt.remove(Thread.currentThread())) {
-            Thread.interrupted();
+    /** No interrupt follows this call. It may wait for one, so the caller must not have the lease's monitor. */
+    void onEnd() {
+        synchronized (this) {
+            hasEnded = true;
+        }
+        interrupters.forEach(interrupter -> interrupter.onEnd(this));
+    }
+
+    private synchronized boolean hasEnded() {
+        return hasEnded;
+    }
+
+    private void complete(CompletableFuture<LockLostException> future, LockLostException cause) {
+        if (future.getNumberOfDependents() == 0) {
+            future.complete(cause);
+        } else {
+            deliver(() -> future.complete(cause));
+        }
+    }
+
+    private void deliver(Runnable notice) {
+        try {
+            workers.execute(notice);
+        } catch (OutOfMemoryError noFurtherThread) { // which may be why the renewals have failed
+            notice.run();
         }
     }
 }

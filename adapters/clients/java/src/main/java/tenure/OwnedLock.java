@@ -40,7 +40,7 @@ public final class OwnedLock {
         return renewWith(Map.of("owner", owner));
     }
 
-    /** Like {@link #renew()}, with a new ttl. */
+    /** Like {@link #renew()}, with a new ttl. A shorter one does not end the lease earlier. */
     public Duration renew(Duration ttl) throws InterruptedException {
         return renewWith(Map.of("owner", owner, "ttl", Time.format(Time.nanos(ttl))));
     }

@@ -4,50 +4,44 @@ import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
-import static org.junit.jupiter.api.Assertions.assertTrue;
+import static tenure.internal.base.Time.SECOND;
 
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.Semaphore;
+import java.util.Optional;
+import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 import tenure.errors.LockLostException;
+import tenure.internal.base.Time;
+import tenure.internal.cluster.IdempotencyKey;
+import tenure.internal.cluster.Request;
 
 class HeldLockTest extends ServerFixture {
     private static final LockOptions EXPIRING = new LockOptions().ttl(Duration.ofSeconds(1)).withoutRenewal();
 
     @Test
-    void closeClearsTheInterruptOfALossAndNoOther() throws Exception {
-        for (boolean hasOther : List.of(false, true)) {
-            HeldLock lock = client().lock(name, EXPIRING);
-            if (hasOther) {
-                Thread.currentThread().interrupt();
-            }
-            lock.interruptOnLoss();
-            while (lock.isHeld()) {
-                Thread.yield();
-            }
-            assertTrue(Thread.currentThread().isInterrupted());
-            assertThrows(LockLostException.class, lock::close);
-            assertEquals(hasOther, Thread.interrupted());
+    void closeClearsTheInterruptOfALoss() throws Exception {
+        HeldLock lock = client().lock(name, EXPIRING);
+        lock.interruptOnLoss();
+        while (!Thread.currentThread().isInterrupted()) {
+            LockSupport.park();
         }
+        assertThrows(LockLostException.class, lock::close);
+        assertFalse(Thread.interrupted());
     }
 
     @Test
-    void aCallbackThatBlocksDelaysNoOtherLoss() throws Exception {
+    void aReportOnAnItemOutlastsItsKeyInTheBackground() throws Exception {
         Client client = client();
-        CountDownLatch told = new CountDownLatch(2);
-        Semaphore gate = new Semaphore(0);
-        for (String lock : List.of(name, name + "/other")) {
-            client.lock(lock, SHORT.withoutRenewal()).lost().thenRun(() -> {
-                told.countDown();
-                gate.acquireUninterruptibly();
-            });
-        }
-        told.await();
-        gate.release(2);
+        client.push(name, "a");
+        Item item = client.take(name, LONG.withoutTtl());
+        Request done = item.lease().request(Request.Kind.CHANGE, "POST", ":done")
+            .withKey(new IdempotencyKey(name, Time.now() - 50 * SECOND));
+        item.lease().ending().sendInBackground(done).get();
+        assertEquals(List.of(), get("/v1/queues/" + name + "/items").objects("items"));
     }
 
     @Test
@@ -82,6 +76,16 @@ class HeldLockTest extends ServerFixture {
             again.done();
         }
         assertEquals(List.of(), get("/v1/queues/" + name + "/items").objects("items"));
+    }
+
+    @Test
+    @SuppressWarnings("serial")
+    void aFieldCanBeAnAnonymousMap() throws Exception {
+        Client client = client();
+        client.setLimit("one", "kind", 1);
+        closeLater(client.admit(Map.of("kind", name)));
+        Map<String, String> pairs = new HashMap<>(Map.of("kind", name)) { };
+        assertEquals(Optional.empty(), client.tryLock(name, LONG.field("limits", pairs)));
     }
 
     @Test

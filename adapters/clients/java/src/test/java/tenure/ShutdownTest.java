@@ -45,9 +45,9 @@ class ShutdownTest extends ServerFixture {
     }
 
     @Test
-    void aLockIsRenewedDuringTheGrace() throws Exception {
+    void evenALockWithAnOwnerIsRenewedDuringTheGrace() throws Exception {
         Client client = builder(port()).closeGrace(Duration.ofHours(1)).build();
-        HeldLock lock = client.lock(name, SHORT);
+        HeldLock lock = client.lock(name, SHORT.owner("ann"));
         Task<Object> closing = new Task<>(Executors.callable(client::close));
         awaitAge(lock, 3000);
         lock.close();

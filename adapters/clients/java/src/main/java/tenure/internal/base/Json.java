@@ -7,11 +7,13 @@ import com.google.gson.GsonBuilder;
 import com.google.gson.JsonParseException;
 import com.google.gson.ToNumberPolicy;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.stream.Collectors;
 
 /** A JSON object. A field of an unexpected type counts as absent. */
 public final class Json {
@@ -33,11 +35,23 @@ public final class Json {
     }
 
     public static byte[] encode(Map<String, ?> fields) {
-        try {
-            return utf8(GSON.toJson(fields));
-        } catch (JsonParseException cause) {
-            throw new IllegalArgumentException("a field must be a string, number, boolean, list or map", cause);
+        return utf8(GSON.toJson(plain(fields)));
+    }
+
+    /** Gson would silently leave out an instance of an anonymous class, such as a map with an initializer. */
+    private static Object plain(Object value) {
+        if (value instanceof Map<?, ?> map) {
+            Map<Object, Object> copy = new LinkedHashMap<>();
+            map.forEach((name, inner) -> copy.put(name, plain(inner)));
+            return copy;
         }
+        if (value instanceof Collection<?> list) {
+            return list.stream().map(Json::plain).collect(Collectors.toList());
+        }
+        if (value == null || value instanceof String || value instanceof Number || value instanceof Boolean) {
+            return value;
+        }
+        throw new IllegalArgumentException("a field is a string, number, boolean, list or map, not " + value);
     }
 
     /** Refuses half a surrogate pair. Java would encode it as "?", so different names would be one lock. */

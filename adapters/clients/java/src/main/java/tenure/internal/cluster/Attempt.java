@@ -150,6 +150,9 @@ final class Attempt {
                     + " use https://, or set TENURE_API_KEY";
             }
         }
+        if (body.text("code").equals("unknown-field") && List.of("owner", "adopt").contains(body.text("field"))) {
+            return "owners and adoption need version 0.3 on all servers";
+        }
         List<String> holders = body.objects("holders").stream().map(holder -> holder.text("holder")).toList();
         return (body.has("field") ? body.text("field") + ": " : "") + body.text("detail")
             + (holders.isEmpty() ? "" : "; held by " + String.join(", ", holders));

@@ -141,9 +141,14 @@ final class Call {
      */
     private Outcome awaitGrant(Server server) throws InterruptedException {
         long healthy = Time.now();
-        long replaceAt = healthy + connectionAge;
+        if (previous != null) {
+            wakeAfter(current.exchange().written());
+        }
         while (!hasAttemptEnded() && !timeouts.isOver()) {
-            if (Time.now() >= current.exchange().writtenAt() + HANDOVER) {
+            long replaceAt = current.exchange().startedAt() + connectionAge;
+            long writtenAt = current.exchange().writtenAt();
+            long handoverEnds = writtenAt + HANDOVER;
+            if (Time.now() >= handoverEnds) {
                 closePrevious();
             }
             if (Time.now() >= timeouts.checkDue(healthy)) {
@@ -156,8 +161,9 @@ final class Call {
                 connectionAge = Math.min(2 * connectionAge, MAX_CONNECTION_AGE);
                 return Outcome.REPEAT;
             } else {
-                long next = previous == null ? replaceAt : Time.now() + HANDOVER;
-                await(this::hasAttemptEnded, Math.min(next, Math.min(timeouts.checkDue(healthy), timeouts.deadline())));
+                long next = previous == null ? replaceAt : Math.min(replaceAt, handoverEnds);
+                await(() -> hasAttemptEnded() || current.exchange().writtenAt() != writtenAt,
+                    Math.min(next, Math.min(timeouts.checkDue(healthy), timeouts.deadline())));
             }
             if (server.lastHealthy() > healthy) {
                 healthy = server.lastHealthy();

@@ -67,8 +67,8 @@ public final class Cleanups {
 
     private synchronized void addSenderUpTo(int most) {
         if (senders < most && !queue.isEmpty()) {
-            senders++;
             transport.context().threads().start(this::sendAll);
+            senders++;
         }
     }
 
@@ -95,6 +95,9 @@ public final class Cleanups {
     private boolean trySend(Cleanup cleanup) {
         try {
             if (Time.now() < cleanup.until) {
+                if (cleanup.request.is(Request.Kind.CHANGE) && cleanup.request.key().isOld()) {
+                    cleanup.request.withKey(IdempotencyKey.random()); // its token ends at most one grant
+                }
                 transport.sendUninterruptibly(cleanup.request);
                 addSenderUpTo(MAX_SENDERS);
             }

@@ -179,13 +179,13 @@ public final class Request {
             all.put("Sent-After", Long.toString(index));
         }
         if (body.isEmpty()) {
-            return new Message(method, path, all, new byte[0], apiKey, true);
+            return new Message(method, path, all, new byte[0], apiKey, true, false);
         }
         Map<String, Object> fields = new LinkedHashMap<>(body);
         if (isWaitingClaim()) { // without any wait, the refusal would be "held"
             fields.put("wait", Time.format(Math.max(waitsUntil - Time.now(), MILLISECOND)));
         }
         all.put("Content-Type", "application/json");
-        return new Message(method, path, all, Json.encode(fields), apiKey, true);
+        return new Message(method, path, all, Json.encode(fields), apiKey, true, isWaitingClaim());
     }
 }

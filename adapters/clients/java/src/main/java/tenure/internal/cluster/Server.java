@@ -55,16 +55,11 @@ final class Server {
     }
 
     /** Starts a check, unless one is running. */
-    CompletableFuture<Boolean> shareCheck(Supplier<CompletableFuture<Boolean>> start) {
-        CompletableFuture<Boolean> next = new CompletableFuture<>();
-        synchronized (this) {
-            if (check != null && !check.isDone()) {
-                return check;
-            }
-            check = next;
+    synchronized CompletableFuture<Boolean> shareCheck(Supplier<CompletableFuture<Boolean>> start) {
+        if (check == null || check.isDone()) {
+            check = start.get();
         }
-        start.get().thenAccept(next::complete);
-        return next;
+        return check;
     }
 
     void close() {

@@ -10,6 +10,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Collectors;
 import tenure.internal.base.Threads;
@@ -21,6 +22,8 @@ import tenure.internal.settings.ApiKey;
 public final class Endpoint {
     private static final long PROBE_INTERVAL = 5 * SECOND;
     private static final int PROBE_TIMEOUT_MILLIS = 900;
+    private static final int USUAL_WAITS = 16;
+    private static final int MAX_CONNECTING = 16;
 
     private final Address address;
     private final InetAddress ip;
@@ -28,6 +31,8 @@ public final class Endpoint {
     private final Threads threads;
     private final boolean needsNameInUrl;
     private final Map<Route, ConnectionPool> pools = new ConcurrentHashMap<>();
+    private final Semaphore usualWaits = new Semaphore(USUAL_WAITS);
+    private final Semaphore connecting = new Semaphore(MAX_CONNECTING, true);
     private final AtomicLong nextProbe = new AtomicLong();
     /** The last route that has given a response, or null. */
     private volatile Route working;
@@ -57,25 +62,36 @@ public final class Endpoint {
     @Override
     public String toString() {
         String url = address.scheme() + "://" + address.host() + ":" + (httpPort == 0 ? address.port() : httpPort);
-        return address.literal().isPresent() ? url : url + " at " + ip.getHostAddress();
+        return url + address.prefix() + (address.literal().isPresent() ? "" : " at " + ip.getHostAddress());
     }
 
+    /**
+     * Each waiting claim needs a connection, and a pool has one thread for all its handshakes. So that hundreds of them
+     * delay no renewal, further claims have a pool of their own, and take turns to connect.
+     */
     Response send(Exchange exchange) throws IOException, InterruptedException {
+        boolean isOverflow = exchange.message().mayWait() && !usualWaits.tryAcquire();
+        if (isOverflow) {
+            exchange.awaitTurn(connecting);
+        } else if (exchange.message().mayWait()) {
+            exchange.response().whenComplete((response, failure) -> usualWaits.release());
+        }
         if (httpPort != 0) {
-            return sendToPort(httpPort, exchange);
+            return sendToPort(httpPort, exchange, isOverflow);
         }
         try {
-            return sendToPort(address.port(), exchange);
+            return sendToPort(address.port(), exchange, isOverflow);
         } catch (IOException failure) {
             boolean isGuess = address.fallbackPort() > address.port(); // the user has not named the first port
             if (isGuess && Failures.isUnreachable(failure)) {
-                return sendToPort(address.fallbackPort(), exchange);
+                return sendToPort(address.fallbackPort(), exchange, isOverflow);
             }
             throw failure;
         }
     }
 
-    private Response sendToPort(int port, Exchange exchange) throws IOException, InterruptedException {
+    private Response sendToPort(int port, Exchange exchange, boolean isOverflow)
+            throws IOException, InterruptedException {
         ApiKey key = exchange.message().key();
         Route known = working;
         List<PeerCheck> checks = new ArrayList<>(trust.checks(address, key, needsNameInUrl));
@@ -85,7 +101,7 @@ public final class Endpoint {
         List<IOException> failures = new ArrayList<>();
         for (PeerCheck check : checks) {
             try {
-                return sendBy(new Route(address, ip, port, check, key.authority()), exchange);
+                return sendBy(new Route(address, ip, port, check, key.authority(), isOverflow), exchange);
             } catch (IOException failure) {
                 // A proxy may also hang up when it is asked for the cluster's name.
                 boolean mayBeRejected = known == null && exchange.writtenAt() == FOREVER;

@@ -9,6 +9,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Flow;
 import java.util.concurrent.Future;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeoutException;
 import tenure.internal.base.Threads;
 import tenure.internal.base.Time;
@@ -17,6 +18,8 @@ import tenure.internal.base.Time;
 public final class Exchange {
     private final Message message;
     private final CompletableFuture<Response> response = new CompletableFuture<>();
+    private final CompletableFuture<Void> written = new CompletableFuture<>();
+    private volatile long startedAt = Time.now();
     private Future<?> task;
     private boolean isCancelled;
     private long writtenAt = FOREVER;
@@ -27,6 +30,15 @@ public final class Exchange {
 
     public CompletableFuture<Response> response() {
         return response;
+    }
+
+    public CompletableFuture<Void> written() {
+        return written;
+    }
+
+    /** When it began to look for a connection. That is the present while it waits for its turn. */
+    public long startedAt() {
+        return Math.min(startedAt, Time.now());
     }
 
     /** When the body was handed to a connection, or FOREVER. It does not change after {@link #cancel}. */
@@ -63,6 +75,14 @@ public final class Exchange {
         }
     }
 
+    /** Takes a permit, and keeps it until the request is written or has ended. */
+    void awaitTurn(Semaphore connecting) throws InterruptedException {
+        startedAt = FOREVER;
+        connecting.acquire();
+        startedAt = Time.now();
+        CompletableFuture.anyOf(written, response).whenComplete((result, failure) -> connecting.release());
+    }
+
     BodyPublisher content() {
         if (message.body().length == 0) {
             return BodyPublishers.noBody();
@@ -76,6 +96,7 @@ public final class Exchange {
     private synchronized boolean beginWrite() {
         if (!isCancelled) {
             writtenAt = Time.now();
+            written.complete(null);
         }
         return !isCancelled;
     }

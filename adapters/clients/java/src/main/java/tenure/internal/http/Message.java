@@ -7,10 +7,12 @@ import tenure.internal.settings.ApiKey;
  * An HTTP request.
  *
  * @param key names the authority to trust, also if it is not sent
+ * @param mayWait it is a claim that may keep its connection for long
  */
 public record Message(
-        String method, String path, Map<String, String> headers, byte[] body, ApiKey key, boolean sendsKey) {
+        String method, String path, Map<String, String> headers, byte[] body,
+        ApiKey key, boolean sendsKey, boolean mayWait) {
     public static Message readinessCheck(ApiKey key, boolean sendsKey) {
-        return new Message("GET", "/readyz", Map.of(), new byte[0], key, sendsKey);
+        return new Message("GET", "/readyz", Map.of(), new byte[0], key, sendsKey, false);
     }
 }

@@ -28,8 +28,9 @@ import tenure.internal.settings.Address;
  * programs set that header.
  *
  * @param authority that of the API key for which connections are checked
+ * @param isOverflow it is for the waiting claims that exceed the usual number
  */
-record Route(Address address, InetAddress ip, int port, PeerCheck check, String authority) {
+record Route(Address address, InetAddress ip, int port, PeerCheck check, String authority, boolean isOverflow) {
     private static final boolean MAY_SET_HOST = maySetHost();
 
     static boolean needsNameInUrl(Address address) {
