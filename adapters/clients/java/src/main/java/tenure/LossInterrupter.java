@@ -22,6 +22,10 @@ final class LossInterrupter {
         return own;
     }
 
+    boolean isOfCurrentThread() {
+        return thread == Thread.currentThread();
+    }
+
     synchronized void onLoss(LossNotice lock) {
         if (open.replace(lock, false, true)) {
             hasSetFlag |= !thread.isInterrupted();
@@ -34,12 +38,11 @@ final class LossInterrupter {
         if (open.remove(lock) == null || open.containsValue(true)) {
             return;
         }
-        boolean isOwnThread = thread == Thread.currentThread();
-        if (isOwnThread && hasSetFlag) {
+        if (isOfCurrentThread() && hasSetFlag) {
             Thread.interrupted();
         }
         hasSetFlag = false;
-        if (isOwnThread && open.isEmpty()) {
+        if (isOfCurrentThread() && open.isEmpty()) {
             OF_THREAD.remove(); // or a container's thread would keep this class loaded
         }
     }

@@ -2,11 +2,13 @@ package tenure;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArraySet;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Future;
+import java.util.stream.Collectors;
 import tenure.errors.LockLostException;
 
 /** Tells the program of a loss: by futures, and by interrupting the threads that have asked for it. */
@@ -53,29 +55,29 @@ final class LossNotice {
     synchronized void onLoss(LockLostException cause) {
         loss = cause;
         interrupters.forEach(interrupter -> deliver(() -> interrupter.onLoss(this)));
-        if (!futures.isEmpty()) {
-            deliver(() -> futures.forEach(future -> complete(future, cause)));
+        Map<Boolean, List<CompletableFuture<LockLostException>>> byUse =
+            futures.stream().collect(Collectors.partitioningBy(future -> future.getNumberOfDependents() > 0));
+        byUse.get(true).forEach(future -> deliver(() -> future.complete(cause)));
+        if (!byUse.get(false).isEmpty()) {
+            deliver(() -> byUse.get(false).forEach(future -> future.complete(cause)));
         }
     }
 
-    /** No interrupt follows this call. It may wait for one, so the caller must not have the lease's monitor. */
+    /**
+     * Only other threads are still interrupted for an earlier loss. This may wait for an interrupt, so the caller must
+     * not have the lease's monitor.
+     */
     void onEnd() {
+        boolean isLost;
         synchronized (this) {
             hasEnded = true;
+            isLost = loss != null;
         }
-        interrupters.forEach(interrupter -> interrupter.onEnd(this));
+        interrupters.stream().filter(it -> !isLost || it.isOfCurrentThread()).forEach(it -> it.onEnd(this));
     }
 
     private synchronized boolean hasEnded() {
         return hasEnded;
-    }
-
-    private void complete(CompletableFuture<LockLostException> future, LockLostException cause) {
-        if (future.getNumberOfDependents() == 0) {
-            future.complete(cause);
-        } else {
-            deliver(() -> future.complete(cause));
-        }
     }
 
     private void deliver(Runnable notice) {

@@ -7,8 +7,12 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.nio.file.Path;
 import java.security.KeyStore;
+import java.security.MessageDigest;
+import java.security.cert.Certificate;
 import java.util.Base64;
+import java.util.HexFormat;
 import java.util.List;
+import java.util.UUID;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
 import org.junit.jupiter.api.Test;
@@ -37,7 +41,7 @@ class AddressesTest extends ServerFixture {
     void aProxyGetsItsNameInTheHeaderHost(@TempDir Path folder) throws Exception {
         Relay plain = relay();
         closeLater(builder().urls("http://localhost:" + plain.port()).build()).lock(name).close();
-        TlsProxy secure = tlsProxy(folder, "dns:localhost");
+        TlsProxy secure = tlsProxy(selfSigned(folder, "dns:localhost"));
         closeLater(secure.clientBuilder().build()).lock(name).close();
         for (Relay relay : List.of(plain, secure.relay)) {
             assertTrue(relay.requests().contains("Host: localhost:") && !relay.requests().contains("Host: 127"));
@@ -46,21 +50,38 @@ class AddressesTest extends ServerFixture {
 
     @Test
     void aCertificateForTheIpAddressDoesNotProveTheName(@TempDir Path folder) throws Exception {
-        TlsProxy proxy = tlsProxy(folder, "ip:127.0.0.1,dns:tenure.internal");
+        TlsProxy proxy = tlsProxy(selfSigned(folder, "ip:127.0.0.1,dns:tenure.internal"));
         Client client = closeLater(proxy.clientBuilder().build());
         String message = assertThrows(UnavailableException.class, () -> client.lock(name)).getMessage();
         assertTrue(message.contains("trusted certificate"), message);
         assertEquals("", proxy.relay.requests());
     }
 
-    private TlsProxy tlsProxy(Path folder, String names) throws Exception {
-        Path file = folder.resolve("keys.p12");
+    @Test
+    void theAuthorityOfTheKeyMustHaveSignedTheCertificate(@TempDir Path folder) throws Exception {
+        Certificate authority = selfSigned(folder, "dns:authority").getCertificate("mykey");
+        KeyStore store = selfSigned(folder, "dns:tenure.internal");
+        Certificate[] chain = {store.getCertificate("mykey"), authority};
+        store.setKeyEntry("mykey", store.getKey("mykey", PASSWORD), PASSWORD, chain);
+        TlsProxy proxy = tlsProxy(store);
+        byte[] hash = MessageDigest.getInstance("SHA-256").digest(authority.getPublicKey().getEncoded());
+        String key = "tnr_1_" + HexFormat.of().formatHex(hash, 0, 16);
+        Client client = closeLater(proxy.clientBuilder().ca("").apiKey(key).build());
+        assertThrows(UnavailableException.class, () -> client.lock(name));
+        assertEquals("", proxy.relay.requests());
+    }
+
+    private static KeyStore selfSigned(Path folder, String names) throws Exception {
+        Path file = folder.resolve(UUID.randomUUID() + ".p12");
         Process keytool = new ProcessBuilder(
             Path.of(System.getProperty("java.home"), "bin", "keytool").toString(), "-genkeypair", "-keyalg", "EC",
             "-dname", "CN=proxy", "-ext", "san=" + names, "-keystore", "" + file, "-storepass", new String(PASSWORD))
             .start();
         assertEquals(0, keytool.waitFor());
-        KeyStore store = KeyStore.getInstance(file.toFile(), PASSWORD);
+        return KeyStore.getInstance(file.toFile(), PASSWORD);
+    }
+
+    private TlsProxy tlsProxy(KeyStore store) throws Exception {
         KeyManagerFactory keys = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
         keys.init(store, PASSWORD);
         SSLContext context = SSLContext.getInstance("TLS");

@@ -47,7 +47,7 @@ class HeldLockTest extends ServerFixture {
     @Test
     void aCloseInAnOutageSucceedsAndReleasesAfterIt() throws Exception {
         Relay relay = relay();
-        HeldLock lock = closeLater(builder(relay.port()).patience(Duration.ofSeconds(2)).build()).lock(name, LONG);
+        HeldLock lock = closeLater(builder(relay.port()).patience(Duration.ofSeconds(5)).build()).lock(name, LONG);
         relay.dropAll();
         lock.close();
         assertFalse(isFree());

@@ -8,10 +8,12 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.concurrent.Executors;
 import java.util.concurrent.Phaser;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import tenure.errors.LockLostException;
+import tenure.errors.TenureException;
 
 @Timeout(value = 60, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class LossNoticeTest {
@@ -49,6 +51,24 @@ class LossNoticeTest {
         notice.onEnd();
         tasks.get(0).run();
         assertFalse(Thread.interrupted());
+    }
+
+    @Test
+    void anotherThreadThatEndsALostLockLeavesTheInterrupt() throws Exception {
+        List<Runnable> tasks = new ArrayList<>();
+        new ServerFixture.Task<>(Executors.callable(lostLock(tasks::add)::onEnd)).get();
+        tasks.get(0).run();
+        assertTrue(Thread.interrupted());
+    }
+
+    @Test
+    void aLossIsToldAlthoughTheWorkersAcceptNoLaterTask() {
+        List<Runnable> tasks = new ArrayList<>();
+        LossNotice notice = new LossNotice(tasks::add);
+        CompletableFuture<String> told = notice.newFuture().thenApply(TenureException::code);
+        notice.onLoss(LOSS);
+        List.copyOf(tasks).forEach(Runnable::run);
+        assertEquals("lost", told.getNow(""));
     }
 
     @Test

@@ -66,7 +66,7 @@ class ReportedFaultsTest extends ServerFixture {
         assertThrows(LockLostException.class, lock::lock);
         assertThrows(LockLostException.class, lock::unlock);
         lock.lock();
-        awaitAge(lock.grant(), 3000);
+        outlastShortTtl(lock.grant());
         lock.unlock();
     }
 

@@ -31,7 +31,8 @@ import tenure.internal.base.Json;
 abstract class ServerFixture {
     /** No test outlasts this ttl, so a free lock has been released. */
     static final LockOptions LONG = new LockOptions().ttl(Duration.ofMinutes(10));
-    static final LockOptions SHORT = new LockOptions().ttl(Duration.ofSeconds(3));
+    static final long SHORT_MILLIS = 6000;
+    static final LockOptions SHORT = new LockOptions().ttl(Duration.ofMillis(SHORT_MILLIS));
 
     private static DevServer server;
 
@@ -112,8 +113,8 @@ abstract class ServerFixture {
         until(() -> view().number("waiting") == count);
     }
 
-    final void awaitAge(HeldLock lock, long millis) throws Exception {
-        until(() -> get("/v1/locks/" + lock.name()).objects("holders").get(0).number("held_ms") > millis);
+    final void outlastShortTtl(HeldLock lock) throws Exception {
+        until(() -> get("/v1/locks/" + lock.name()).objects("holders").get(0).number("held_ms") > SHORT_MILLIS);
         lock.check();
     }
 

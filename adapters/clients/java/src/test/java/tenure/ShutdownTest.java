@@ -49,7 +49,7 @@ class ShutdownTest extends ServerFixture {
         Client client = builder(port()).closeGrace(Duration.ofHours(1)).build();
         HeldLock lock = client.lock(name, SHORT.owner("ann"));
         Task<Object> closing = new Task<>(Executors.callable(client::close));
-        awaitAge(lock, 3000);
+        outlastShortTtl(lock);
         lock.close();
         closing.get();
     }

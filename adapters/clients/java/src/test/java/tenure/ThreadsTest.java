@@ -61,7 +61,7 @@ class ThreadsTest extends ServerFixture {
         HeldLock lock = client(first, relay()).lock(name, SHORT);
         CompletableFuture<LockLostException> lost = lock.lost();
         first.close();
-        awaitAge(lock, 3000);
+        outlastShortTtl(lock);
         forceUnlock(lock);
         lost.get();
         assertEquals(0, ForkJoinPool.commonPool().getQueuedSubmissionCount());

@@ -12,12 +12,10 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import tenure.internal.base.Threads;
 import tenure.internal.settings.Address;
 import tenure.internal.settings.ApiKey;
 
-@Timeout(60)
 class EndpointTest {
     /** The peer finishes no handshake, so no claim is ever written. */
     @Test
@@ -30,6 +28,7 @@ class EndpointTest {
             Endpoint endpoint = network.endpoint(address, silent.getInetAddress());
             Message claim = new Message("POST", "/", Map.of(), new byte[1], ApiKey.NONE, false, true);
             Stream.generate(() -> claim).limit(60).forEach(it -> network.start(endpoint, it));
+            silent.setSoTimeout(60_000);
             while (accepted.size() < 32) {
                 accepted.add(silent.accept());
             }
