@@ -23,11 +23,10 @@ impl Request {
 
     /// Whether the request reads a list or watches events. Both may have a large selector.
     pub const fn is_search(&self) -> bool {
-        match &self.ask {
-            ClientRequest::Read(query) | ClientRequest::Stale(query) => query.is_list(),
-            ClientRequest::Watch(watch) => matches!(watch.what, WatchTarget::Locks(_)),
-            _ => false,
+        if let ClientRequest::Read(query) | ClientRequest::Stale(query) = &self.ask {
+            return query.is_list();
         }
+        matches!(&self.ask, ClientRequest::Watch(watch) if matches!(watch.what, WatchTarget::Locks(_)))
     }
 
     /// What it takes to check and propose the request. A plain one costs 1. Queries have a budget in
