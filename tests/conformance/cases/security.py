@@ -4,6 +4,9 @@ from scene import Scene, refused, safe
 
 from .rules import tls_only
 
+# A patience within which a new process makes a handshake. A JVM on a busy machine takes seconds.
+START_MS = 15_000
+
 
 @tls_only
 async def an_api_key_gives_its_rights(s: Scene) -> None:
@@ -53,7 +56,7 @@ async def an_address_and_an_api_key_are_enough(s: Scene) -> None:
 async def the_key_of_another_cluster_is_never_sent(s: Scene) -> None:
     key = s.cluster.api_key
     foreign = await s.own_cluster()
-    client = await s.client(own_process=True, api_key=key, ca=None, patience_ms=s.short)
+    client = await s.client(own_process=True, api_key=key, ca=None, patience_ms=START_MS)
     error = await refused(client.lock(s.name))
     safe(not foreign.has_refused_a_key(), "the other cluster got the key")
     assert client.network.answered and error.code == "unavailable", error
@@ -68,7 +71,7 @@ async def the_key_of_another_cluster_is_never_sent(s: Scene) -> None:
 async def a_key_of_a_secure_cluster_is_not_sent_to_a_port_without_tls(s: Scene) -> None:
     plain = await s.network(s.clusters.calm)
     client = await s.client(
-        own_process=True, urls=plain.http, endpoints=plain.native, ca=None, patience_ms=s.short
+        own_process=True, urls=plain.http, endpoints=plain.native, ca=None, patience_ms=START_MS
     )
     error = await refused(client.lock(s.name))
     safe(not plain.has_sent(b"tnr_"), "it sent the key without TLS")
