@@ -16,7 +16,7 @@ use tenure_core::machine::OldTokenCount;
 use tenure_core::node::input::{ClientRequest, Proof, Query, Request, Verify, Watch, WatchTarget};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, Refusal};
-use tenure_core::protocol::command::{Cause, Force, Kill, Mode, RetryIdentity};
+use tenure_core::protocol::command::{Cause, Force, Kill, Mode, RetryIdentity, Write};
 use tenure_core::protocol::key::{Key, encode_path_prefix};
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::tags::Tags;
@@ -136,6 +136,15 @@ fn force(of: &Proof, after_ms: Option<u64>) -> ClientRequest {
     })
 }
 
+fn write_data(key: Key) -> ClientRequest {
+    let write = Box::new(Write {
+        value: Some(Bytes::from_static(b"value")),
+        labels: Some(Tags::from_text("kind=test").expect("they are tags")),
+        ..Write::on(key)
+    });
+    ClientRequest::Write { write, proof: None }
+}
+
 fn selector(text: &str) -> Option<Selector> {
     Some(Selector::parse(text).expect("it is a selector"))
 }
@@ -193,14 +202,14 @@ impl Sender<'_> {
     /// Sends requests that concern a few records each, and must succeed.
     fn request(&mut self, name: &str, build: impl Fn(usize) -> ClientRequest) -> Vec<Reply> {
         let requests = self.requests(build);
-        self.request_all(name, requests)
+        self.request_all(name, Point, requests)
     }
 
-    fn request_all(&mut self, name: &str, requests: Vec<Request>) -> Vec<Reply> {
+    fn request_all(&mut self, name: &str, cost: Cost, requests: Vec<Request>) -> Vec<Reply> {
         let replies = self.large.rig.request_all(requests);
         let failed = replies.iter().find(|reply| has_failed(reply));
         assert_eq!(failed, None, "{name}");
-        self.large.rig.check(name, Point, self.count);
+        self.large.rig.check(name, cost, self.count);
         replies
     }
 
@@ -242,7 +251,10 @@ impl Sender<'_> {
         self.request("verify", |n| {
             ClientRequest::Read(Query::Verify(Verify::fence(key(n), fence(n))))
         });
-        self.request("write", |n| taint(key(n)));
+        self.request("write a value and labels", |n| write_data(key(n)));
+        // New taints begin a review of all waiting claims of the zone: see `taint_review.rs`.
+        let taints = self.requests(|n| taint(key(n)));
+        self.request_all("write taints", Sliced, taints);
         self.request("pass", |n| ClientRequest::Pass {
             key: key(n),
             fence: Some(fence(n)),
@@ -264,7 +276,7 @@ impl Sender<'_> {
             client: RetryIdentity::Key(RequestId::new((count + n) as u128)),
             ..request(claim(&format!("keyed/{count}/{n}"), Mode::Exclusive, 0))
         };
-        self.request_all("acquire with a key", (0..count).map(keyed).collect());
+        self.request_all("acquire with a key", Point, (0..count).map(keyed).collect());
         self.request("withdraw", |n| ClientRequest::Withdraw {
             claim: RequestId::new((count + n) as u128),
         });
@@ -338,7 +350,11 @@ impl Sender<'_> {
             session: id,
         });
         let as_user = vec![keep_alive_as_user(id); self.count];
-        self.request_all("keep a large session alive with limited rights", as_user);
+        self.request_all(
+            "keep a large session alive with limited rights",
+            Point,
+            as_user,
+        );
         for after in [0, u64::MAX >> 2].map(Fence::new) {
             let query = Query::SessionContents { session: id, after };
             self.search("the locks of a session", Sliced, |_| {
