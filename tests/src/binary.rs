@@ -1,11 +1,13 @@
 //! The program under test, and the files that its tests read.
 
+use crate::process::prepare_start;
 use crate::skip::can_run;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 /// The path of the program `tenure`, which cargo builds before the tests and benchmarks of its
-/// package. `TENURE_PROGRAM` names another build.
+/// package. `TENURE_PROGRAM` names another build. This also resets ignored signals and restarts the
+/// [watchdog](crate::watchdog), so that no test of the program can leave that out.
 ///
 /// # Panics
 ///
@@ -17,6 +19,7 @@ pub fn tenure() -> &'static Path {
         path.expect("cargo tells its path to the tests of tenure-cli")
             .into()
     });
+    prepare_start();
     &PATH
 }
 

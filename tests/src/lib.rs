@@ -14,5 +14,7 @@ pub mod native;
 pub mod network;
 pub mod process;
 pub mod release;
+mod signals;
 pub mod skip;
 pub mod small_disk;
+pub mod watchdog;

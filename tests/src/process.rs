@@ -1,5 +1,6 @@
 //! Processes that end with their test.
 
+use crate::{signals, watchdog};
 use rustix::process::{Pid, Signal, kill_process};
 use std::io::{BufRead as _, BufReader, Read};
 use std::path::Path;
@@ -35,6 +36,7 @@ impl Process {
     ///
     /// The command can't be started.
     pub fn start(command: &mut Command) -> Self {
+        prepare_start();
         command
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
@@ -139,6 +141,13 @@ impl Process {
     }
 }
 
+/// Call this before a test starts a process. It resets the signals that the process would inherit as
+/// ignored, and restarts the test's [`watchdog`].
+pub(crate) fn prepare_start() {
+    signals::reset_for_children();
+    watchdog::restart(watchdog::TIMEOUT);
+}
+
 /// Sends a signal to any process of this user.
 ///
 /// # Errors
@@ -199,6 +208,7 @@ impl CapturedOutput {
     }
 
     fn wait<T>(&self, timeout: Duration, label: &str, find: impl Fn(&Lines) -> Option<T>) -> T {
+        watchdog::restart(timeout + watchdog::TIMEOUT);
         let until = Instant::now() + timeout;
         let mut lines = self.lock();
         loop {
@@ -220,16 +230,22 @@ impl CapturedOutput {
 
 /// The nearest descendant of a process that was started under this name.
 pub fn find_descendant(ancestor: u32, name: &str) -> Option<u32> {
-    let read =
-        |id: u32, file| std::fs::read_to_string(format!("/proc/{id}/{file}")).unwrap_or_default();
-    let entries = std::fs::read_dir("/proc").ok()?;
-    let ids = entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
-    let mut children =
-        ids.filter(|id| read(*id, "status").contains(&format!("\nPPid:\t{ancestor}\n")));
-    children.find_map(|id| match read(id, "cmdline").starts_with(name) {
-        true => Some(id),
-        false => find_descendant(id, name),
+    children(ancestor).find_map(|id| {
+        let is_named = read_proc_file(id, "cmdline").starts_with(name);
+        is_named.then_some(id).or_else(|| find_descendant(id, name))
     })
+}
+
+pub(crate) fn children(parent: u32) -> impl Iterator<Item = u32> {
+    let entries = std::fs::read_dir("/proc").into_iter().flatten();
+    let ids = entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
+    let line = format!("\nPPid:\t{parent}\n");
+    ids.filter(move |id| read_proc_file(*id, "status").contains(&line))
+}
+
+/// Empty if the process is gone.
+fn read_proc_file(id: u32, file: &str) -> String {
+    std::fs::read_to_string(format!("/proc/{id}/{file}")).unwrap_or_default()
 }
 
 /// The state of each thread of a process, as in `proc_pid_stat(5)`: `R` runs, and `T` is stopped.

@@ -2,6 +2,7 @@
 //! that the message advises has one reading.
 
 use crate::commands::Service;
+use crate::runner::program;
 use crate::terminal::Terminal;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -67,7 +68,7 @@ const CASES: [(&str, [&str; 2]); 21] = [
 /// `$?` at its end.
 pub(crate) fn shell(service: &Service, launcher: &str, line: &str) -> Command {
     let folder = service.file("");
-    let program = Path::new(env!("CARGO_BIN_EXE_tenure")).parent();
+    let program = Path::new(program()).parent();
     let programs = program.expect("it is in a folder").display();
     let mut shell = Command::new("setsid");
     shell.args(launcher.split(' '));

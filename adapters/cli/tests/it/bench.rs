@@ -1,6 +1,6 @@
 //! `tenure bench` measures servers that it starts itself.
 
-use crate::runner::{assert_fails, output};
+use crate::runner::{assert_fails, output, program};
 use rustix::process::Signal;
 use serde_json::Value;
 use std::process::Command;
@@ -32,8 +32,8 @@ fn each_mode_gives_figures_however_short_its_time() {
         let measured = measure("0", &[mode]);
         assert!(measured["cycles"].as_u64() > Some(0), "{mode}: {measured}");
     }
-    let against = concat!("--against=", env!("CARGO_BIN_EXE_tenure"));
-    for mode in ["--tls", "--waiters=1", "--against-http", against] {
+    let against = format!("--against={}", program());
+    for mode in ["--tls", "--waiters=1", "--against-http", &against] {
         let measured = measure("0", &[mode]);
         for figure in ["cycles_per_s", "p50_ms", "p99_ms", "cpu_us", "busiest_us"] {
             let ratio = measured[figure]["ratio"].as_f64();
@@ -75,7 +75,7 @@ fn clients_share_connections() {
 
 fn a_stop_signal_leaves_no_files() {
     let folder = tempfile::tempdir().expect("there is room");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_tenure"));
+    let mut command = Command::new(program());
     command.args([
         "bench",
         "--servers=1",

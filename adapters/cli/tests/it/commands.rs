@@ -1,6 +1,6 @@
 //! The commands that use the service.
 
-use crate::runner::{RunningProcess, assert_fails, free_ports, output, signal, tenure};
+use crate::runner::{RunningProcess, assert_fails, free_ports, output, program, signal, tenure};
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -62,7 +62,7 @@ impl Service {
     /// The program as a service manager starts it: in its own session, without a terminal.
     pub(crate) fn command_in_session(&self, words: &[&str]) -> Command {
         let mut command = Command::new("setsid");
-        command.arg(env!("CARGO_BIN_EXE_tenure")).args(words);
+        command.arg(program()).args(words);
         command.env("TENURE_ENDPOINTS", &self.endpoint);
         command.env_remove("TENURE_LOG");
         command

@@ -4,7 +4,7 @@
 use crate::commands::{Service, is_alive, read, token_of, wait_until};
 use crate::limits::words;
 use crate::process_tree::is_suspended;
-use crate::runner::{RunningProcess, assert_fails, signal, signal_group};
+use crate::runner::{RunningProcess, assert_fails, program, signal, signal_group};
 use crate::terminal::Terminal;
 use std::fs;
 use std::os::unix::process::CommandExt as _;
@@ -18,7 +18,7 @@ fn shell(service: &Service) -> Terminal {
     shell.args(["--default-signal", "setsid", "--ctty"]);
     shell.args(["bash", "--norc", "--noprofile", "-i"]);
     shell.env("PS1", "> ").env("TERM", "dumb");
-    shell.env("LOCK", format!("{} lock", env!("CARGO_BIN_EXE_tenure")));
+    shell.env("LOCK", format!("{} lock", program()));
     shell.env("TENURE_ENDPOINTS", &service.endpoint);
     Terminal::run(&mut shell)
 }
@@ -262,7 +262,7 @@ fn ctrl_z_does_not_suspend_a_waiter_on_a_terminal_without_a_shell() {
     let token = token_of(&service.run_line("acquire job --ttl 10m -o json"));
     let mut command = Command::new("env");
     command.args(["--default-signal", "setsid", "--ctty"]);
-    command.arg(env!("CARGO_BIN_EXE_tenure"));
+    command.arg(program());
     command.args(words("lock job -- echo it ran"));
     let mut terminal = Terminal::run(command.env("TENURE_ENDPOINTS", &service.endpoint));
     terminal.wait_for("waiting for job");
@@ -299,7 +299,7 @@ fn the_job_of_a_worker_in_the_background_can_prompt_after_fg() {
     let service = Service::start();
     service.run_line("push jobs");
     let mut shell = shell(&service);
-    let tenure = env!("CARGO_BIN_EXE_tenure");
+    let tenure = program();
     let job = "sh -c 'read a </dev/tty; echo got $a'";
     shell.press(&format!("set -b; {tenure} work jobs --once -- {job} &\n"));
     shell.wait_for("Stopped");

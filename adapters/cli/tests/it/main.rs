@@ -14,6 +14,7 @@ mod exit_codes;
 mod explain;
 mod forced;
 mod guides;
+mod harness;
 mod history;
 mod http;
 mod input;

@@ -3,14 +3,12 @@
 
 use crate::commands::{Service, is_alive, read, wait_until};
 use crate::limits::words;
-use crate::runner::{RunningProcess, signal, signal_group};
+use crate::runner::{RunningProcess, program, signal, signal_group};
 use std::fs;
 use std::io::Write as _;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::process::{Command, Stdio};
 use tenure_tests::process::find_descendant;
-
-const TENURE: &str = env!("CARGO_BIN_EXE_tenure");
 
 pub(crate) fn is_suspended(pid: u32) -> bool {
     read(&format!("/proc/{pid}/status")).contains("\nState:\tT")
@@ -76,7 +74,7 @@ impl Ending {
 pub(crate) fn shell(service: &Service, script: &str) -> Command {
     let mut shell = Command::new("bash");
     shell.args(["-c", script]).process_group(0);
-    shell.env("TENURE", TENURE);
+    shell.env("TENURE", program());
     shell.env("TENURE_ENDPOINTS", &service.endpoint);
     shell
 }

@@ -9,9 +9,14 @@ pub(crate) use tenure_tests::loopback::free_ports;
 /// Longer than any step takes, even on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The path of the program.
+pub(crate) fn program() -> &'static str {
+    tenure_tests::binary::tenure().to_str().expect("it is text")
+}
+
 /// The program with these arguments.
 pub(crate) fn tenure(words: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_tenure"));
+    let mut command = Command::new(program());
     command.args(words).env_remove("TENURE_LOG");
     command
 }

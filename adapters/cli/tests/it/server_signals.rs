@@ -1,7 +1,7 @@
 //! Signals that do not ask a server to stop.
 
 use crate::commands::{is_alive, read, wait_until};
-use crate::runner::{RunningProcess, free_ports, output, signal};
+use crate::runner::{RunningProcess, free_ports, output, program, signal};
 use crate::terminal::Terminal;
 use std::fs::{self, File};
 use std::process::Command;
@@ -36,7 +36,7 @@ fn sighup_reloads_certificates_and_the_signals_of_hooks_end_no_server() {
 fn a_server_stops_when_its_terminal_is_closed() {
     let folder = tempfile::tempdir().expect("there is room");
     let mut serve = Command::new("setsid");
-    serve.args(["--ctty", env!("CARGO_BIN_EXE_tenure"), "serve", "--dev"]);
+    serve.args(["--ctty", program(), "serve", "--dev"]);
     serve.args(["--port", &free_ports().to_string(), "--data"]);
     let mut terminal = Terminal::run(serve.arg(folder.path()).env("TENURE_LOG", "info"));
     terminal.wait_for("one development server");

@@ -3,7 +3,7 @@
 //! The servers are named only by flags, and their folder has a space in its name.
 
 use crate::commands::wait_until;
-use crate::runner::{RunningProcess, free_ports, tenure};
+use crate::runner::{RunningProcess, free_ports, program, tenure};
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -14,7 +14,7 @@ use tenure_tests::members::{Members, PATIENCE};
 
 /// A shell in a folder, with `tenure` on its path and without a login.
 pub(crate) fn shell(folder: &Path, line: &str) -> Command {
-    let programs = Path::new(env!("CARGO_BIN_EXE_tenure")).parent();
+    let programs = Path::new(program()).parent();
     let programs = programs.expect("it is in a folder").display();
     let mut shell = Command::new("sh");
     shell.args(["-c", line]).current_dir(folder).env_clear();

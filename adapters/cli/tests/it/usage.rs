@@ -1,6 +1,7 @@
 //! What users of other command lines expect.
 
 use crate::commands::Service;
+use crate::runner::program;
 
 #[test]
 fn usual_verbs_and_leading_options_work() {
@@ -52,7 +53,7 @@ fn a_user_gets_several_permissions_and_sees_them() {
 fn the_session_of_a_lock_has_the_name_of_its_holder() {
     let service = Service::start();
     let lock = ["lock", "a", "--grace", "9s", "--holder", "nightly", "--"];
-    let list = [env!("CARGO_BIN_EXE_tenure"), "sessions"];
+    let list = [program(), "sessions"];
     assert!(
         service
             .run_ok(&[&lock[..], &list].concat())
@@ -77,8 +78,7 @@ fn process_1_ends_at_term_and_int() {
     let service = Service::start();
     for (name, code) in [("-TERM", 143), ("-INT", 130)] {
         let observe = ["observe", "a", "--endpoints", &service.endpoint];
-        let mut outer =
-            RunningProcess::run(unshare().arg(env!("CARGO_BIN_EXE_tenure")).args(observe));
+        let mut outer = RunningProcess::run(unshare().arg(program()).args(observe));
         outer.line_with("no leader");
         let children = format!("/proc/{0}/task/{0}/children", outer.child.id());
         let first = std::fs::read_to_string(&children).expect("it runs");

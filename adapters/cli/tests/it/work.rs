@@ -2,7 +2,7 @@
 
 use crate::commands::{Service, is_alive, wait_until};
 use crate::limits::words;
-use crate::runner::{RunningProcess, signal, signal_group};
+use crate::runner::{RunningProcess, program, signal, signal_group};
 use serde_json::{Value, json};
 use std::fs::{self, File};
 use std::process::Stdio;
@@ -54,7 +54,7 @@ fn a_worker_gets_the_items_in_order_with_their_data() {
     let script = "echo $(cat) $ITEM_ID $ITEM_CHANNEL $ITEM_ATTEMPT; \
                   $0 verify \"$LOCK_NAME\" --fence $LOCK_FENCE >&2";
     let mut drain = service.command(&words("work jobs --wait 0s -- sh -c"));
-    let drained = drain.args([script, env!("CARGO_BIN_EXE_tenure")]).output();
+    let drained = drain.args([script, program()]).output();
     let drained = drained.expect("it runs");
     let printed = String::from_utf8_lossy(&drained.stdout);
     let id = first["item"].as_str().expect("it is text");

@@ -3,7 +3,7 @@
 
 use crate::commands::{Service, is_alive, read, start_locked, token_of, wait_until};
 use crate::process_tree::force_unlock;
-use crate::runner::{RunningProcess, assert_fails, kill, signal, signal_group};
+use crate::runner::{RunningProcess, assert_fails, kill, program, signal, signal_group};
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
@@ -18,20 +18,6 @@ fn stderr_of(locked: &mut Child) -> String {
     let pipe = locked.stderr.as_mut().expect("it is piped");
     pipe.read_to_string(&mut errors).expect("it is text");
     errors
-}
-
-/// Whether this process ignores a signal, as do the processes that it starts.
-fn is_ignored(name: &str) -> bool {
-    let number = match name {
-        "-HUP" => 1,
-        "-INT" => 2,
-        "-QUIT" => 3,
-        _ => return false,
-    };
-    let status = fs::read_to_string("/proc/self/status").expect("it is there");
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let ignored = u64::from_str_radix(ignored.expect("it is there").trim(), 16);
-    ignored.expect("it is hexadecimal") >> (number - 1) & 1 == 1
 }
 
 /// The signal is sent either to the wrapper or to its whole process group.
@@ -63,11 +49,8 @@ fn a_signal_reaches_the_command_once() {
         ("-INT", group, "six"),
         ("-ALRM", alone, "five"),
     ] {
-        // Under `nohup` the whole test ignores a signal, and so does the command.
-        if !is_ignored(name) {
-            send(name, pid);
-            assert_eq!(lines.next().as_deref(), Some(received), "{name}");
-        }
+        send(name, pid);
+        assert_eq!(lines.next().as_deref(), Some(received), "{name}");
     }
     // If the machine is busy, the wrapper may take the two for separate signals.
     let arrives_once = (0..20).any(|_| {
@@ -228,7 +211,7 @@ fn messages_without_a_reader_change_nothing() {
         service.run_ok(&["acquire", "job", "--ttl", "1500ms"]);
         let (_, dead) = std::io::pipe().expect("there is room");
         let mut shell = Command::new("sh");
-        shell.args(["-c", start, "sh", env!("CARGO_BIN_EXE_tenure")]);
+        shell.args(["-c", start, "sh", program()]);
         shell.args(["lock", "job", "--", "sh", "-c", &script]);
         shell.env("TENURE_ENDPOINTS", &service.endpoint);
         let status = shell.stderr(dead).status().expect("it runs");
@@ -247,7 +230,7 @@ fn what_a_wrapper_is_started_with_changes_nothing() {
     // it waits.
     let script = r#"trap '' CHLD HUP; exec "$@" 2>/dev/full"#;
     let mut shell = Command::new("sh");
-    shell.args(["-c", script, "sh", env!("CARGO_BIN_EXE_tenure")]);
+    shell.args(["-c", script, "sh", program()]);
     shell.args(["lock", "job", "--", "sh", "-c", "kill -HUP $$; exit 3"]);
     shell.env("TENURE_ENDPOINTS", &service.endpoint);
     assert_eq!(shell.status().expect("it runs").code(), Some(3));
@@ -259,7 +242,7 @@ fn what_a_wrapper_is_started_with_changes_nothing() {
 fn a_wrapper_with_sigchld_blocked_notices_the_end_of_its_command() {
     let service = Service::start();
     let mut command = Command::new("env");
-    command.args(["--block-signal=CHLD", env!("CARGO_BIN_EXE_tenure")]);
+    command.args(["--block-signal=CHLD", program()]);
     command.args(["lock", "job", "--", "sh", "-c", "sleep 0.1; exit 3"]);
     let mut locked = RunningProcess::run(command.env("TENURE_ENDPOINTS", &service.endpoint));
     let pid = locked.child.id().to_string();
@@ -271,7 +254,7 @@ fn a_wrapper_with_sigchld_blocked_notices_the_end_of_its_command() {
 #[test]
 fn a_holder_is_called_by_its_program_and_not_by_what_it_was_told() {
     let service = Service::start();
-    let show = format!("{} show job", env!("CARGO_BIN_EXE_tenure"));
+    let show = format!("{} show job", program());
     let words = ["lock", "job", "--quiet", "--", "sh", "-c", &show, "secret"];
     let ran = service.run(&words);
     let stdout = String::from_utf8(ran.stdout).expect("it is text");
@@ -358,12 +341,7 @@ fn a_command_that_may_not_be_ended_is_told_of() {
     fs::write(&pid, "").expect("there is room");
     let script = format!("echo $$ >{pid}; exec head -c 1");
     let mut command = Command::new("setpriv");
-    command.args([
-        "--reuid",
-        "65534",
-        "--clear-groups",
-        env!("CARGO_BIN_EXE_tenure"),
-    ]);
+    command.args(["--reuid", "65534", "--clear-groups", program()]);
     command.args([
         "lock", "job", "--", &sudo, "--reuid", "0", "sh", "-c", &script,
     ]);

@@ -3,7 +3,7 @@
 use super::{states, worker};
 use crate::commands::{Service, read, wait_until};
 use crate::limits::words;
-use crate::runner::{RunningProcess, signal_group};
+use crate::runner::{RunningProcess, program, signal_group};
 use crate::terminal::Terminal;
 use serde_json::json;
 use std::io::{self, BufRead as _, BufReader};
@@ -57,7 +57,7 @@ fn a_job_can_prompt_the_user_of_a_worker_in_the_foreground() {
     let service = Service::start();
     service.run_line("push jobs");
     let mut command = Command::new("setsid");
-    command.args(["--ctty", env!("CARGO_BIN_EXE_tenure")]);
+    command.args(["--ctty", program()]);
     command.args(words("work jobs --once -- sh -c"));
     command.arg("read a </dev/tty; echo got $a");
     let mut terminal = Terminal::run(command.env("TENURE_ENDPOINTS", &service.endpoint));
