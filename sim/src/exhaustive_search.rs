@@ -223,5 +223,5 @@ pub fn print_result(found: &SearchResult, cpu: Duration, json: bool) {
     }
 }
 
-#[cfg(all(test, feature = "long-tests"))]
+#[cfg(test)]
 mod tests;

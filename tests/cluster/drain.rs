@@ -43,9 +43,7 @@ fn is_draining(ready: &Response) -> bool {
 #[test]
 fn a_leader_is_drained_taken_down_and_brought_back_under_load() {
     let seed = seed();
-    eprintln!(
-        "again with: TENURE_SEED={seed} cargo test -p tenure-cli --all-features --test cluster drained"
-    );
+    eprintln!("again with: TENURE_SEED={seed} cargo test -p tenure-cli --test cluster drained");
     let mut members = Members::new(3);
     members.start_all();
     let (load, clients) = workload::begin(servers(&members, 3), seed, CLIENTS);

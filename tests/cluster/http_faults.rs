@@ -34,7 +34,7 @@ fn what_plain_http_clients_are_told_is_true_whatever_fails() {
     in_network_namespace(name, || {
         let seed = seed();
         eprintln!(
-            "again with: TENURE_SEED={seed} cargo test -p tenure-cli --all-features --test cluster http_faults"
+            "again with: TENURE_SEED={seed} cargo test -p tenure-cli --test cluster http_faults"
         );
         let mut members = Members::in_network(3);
         members.start_all();

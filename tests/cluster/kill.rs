@@ -19,9 +19,7 @@ pub(crate) fn seed() -> u64 {
 #[test]
 fn no_promise_is_broken_by_killing_and_stopping_servers() {
     let seed = seed();
-    eprintln!(
-        "again with: TENURE_SEED={seed} cargo test -p tenure-cli --all-features --test cluster no_promise"
-    );
+    eprintln!("again with: TENURE_SEED={seed} cargo test -p tenure-cli --test cluster no_promise");
     let mut members = Members::new(3);
     members.start_all();
     let servers = servers(&members, 3);

@@ -21,9 +21,7 @@ pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_secs(60);
 #[test]
 fn a_cluster_grows_replaces_its_dead_and_shrinks_under_load() {
     let seed = seed();
-    eprintln!(
-        "again with: TENURE_SEED={seed} cargo test -p tenure-cli --all-features --test cluster grows"
-    );
+    eprintln!("again with: TENURE_SEED={seed} cargo test -p tenure-cli --test cluster grows");
     let mut members = Members::bootstrap(7);
     let servers = servers(&members, 7);
     let mut durable = DurableLocks::prepare(&servers, seed);

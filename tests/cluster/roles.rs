@@ -14,9 +14,7 @@ const CLIENTS: u64 = 30;
 #[test]
 fn a_server_votes_only_and_keeps_the_locks_again() {
     let seed = seed();
-    eprintln!(
-        "again with: TENURE_SEED={seed} cargo test -p tenure-cli --all-features --test cluster votes"
-    );
+    eprintln!("again with: TENURE_SEED={seed} cargo test -p tenure-cli --test cluster votes");
     let mut members = Members::bootstrap(3);
     let (load, clients) = workload::begin(servers(&members, 3), seed, CLIENTS);
     join(&mut members, &load, 2);

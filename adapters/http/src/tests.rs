@@ -30,7 +30,6 @@ mod proxies;
 mod readiness;
 mod repeated_keys;
 mod router;
-#[cfg(feature = "long-tests")]
 mod schemas;
 mod sessions;
 mod sockets;

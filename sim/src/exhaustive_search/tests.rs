@@ -1,6 +1,7 @@
 use super::*;
 
 #[test]
+#[ignore = "slow"]
 fn one_ballot_is_searched_to_its_end() {
     let bounds = Bounds {
         ballots: 1,
@@ -17,6 +18,7 @@ fn one_ballot_is_searched_to_its_end() {
 /// Messages without effect hide nothing: without them there are fewer states, and the same number
 /// of situations.
 #[test]
+#[ignore = "slow"]
 fn what_is_forgotten_changes_no_situation() {
     let bounds = Bounds {
         ballots: 1,
@@ -35,6 +37,7 @@ fn what_is_forgotten_changes_no_situation() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lie_is_found_out_by_a_shortest_schedule() {
     for (lie, steps) in [(InjectedBug::OmitReports, 7), (InjectedBug::OmitBases, 8)] {
         let bounds = Bounds {
@@ -55,6 +58,7 @@ fn a_lie_is_found_out_by_a_shortest_schedule() {
 /// An epoch ends where its stop-sign is chosen. A candidate that does not learn of the stop-sign
 /// proposes above it, or in its place.
 #[test]
+#[ignore = "slow"]
 fn a_hidden_stop_sign_is_found_out() {
     let bounds = Bounds {
         crashes: 0,
@@ -72,6 +76,7 @@ fn a_hidden_stop_sign_is_found_out() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_schedule_is_told_in_its_order() {
     let bounds = Bounds::default();
     let stands = Step {

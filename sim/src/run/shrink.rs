@@ -225,5 +225,5 @@ fn minimize_failing_list<T: Clone>(
     }
 }
 
-#[cfg(all(test, feature = "long-tests"))]
+#[cfg(test)]
 mod tests;

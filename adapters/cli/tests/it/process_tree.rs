@@ -187,8 +187,8 @@ fn a_program_under_a_shell_gets_one_sigterm_and_the_stop_timeout() {
 
 /// `/proc` then has other numbers than the system calls. The shell is process 1 and stays, since its
 /// end would kill everything.
-#[cfg(feature = "long-tests")]
 #[test]
+#[ignore = "needs root or PID namespaces"]
 fn a_lost_lock_ends_the_command_in_a_pid_namespace_without_its_own_proc() {
     let unshare = "unshare --user --map-root-user --pid --fork --kill-child";
     let service = Service::start();
@@ -212,8 +212,8 @@ fn a_lost_lock_ends_the_command_in_a_pid_namespace_without_its_own_proc() {
 }
 
 /// With `hidepid`, `/proc` hides a process whose program its user may not read.
-#[cfg(feature = "long-tests")]
 #[test]
+#[ignore = "needs root or PID namespaces"]
 fn a_process_that_proc_hides_is_ended_too() {
     let unshare = "unshare --mount --pid --fork --kill-child";
     let service = Service::start();

@@ -61,8 +61,8 @@ fn the_session_of_a_lock_has_the_name_of_its_holder() {
     );
 }
 
-#[cfg(feature = "long-tests")]
 #[test]
+#[ignore = "needs root or PID namespaces"]
 fn process_1_ends_at_term_and_int() {
     use crate::runner::{RunningProcess, signal};
     use std::process::Command;

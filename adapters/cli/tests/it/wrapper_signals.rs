@@ -313,8 +313,8 @@ fn a_command_goes_on_when_the_clock_is_set() {
 }
 
 /// A command that changes its user while it runs, like sudo, can't be ended by this user any more.
-#[cfg(feature = "long-tests")]
 #[test]
+#[ignore = "needs root or PID namespaces"]
 fn a_command_that_may_not_be_ended_is_told_of() {
     if !tenure_tests::skip::can_run("root", || rustix::process::geteuid().is_root()) {
         return;

@@ -4,23 +4,34 @@
 //! counted by [`Node::total_work`](tenure_core::node::Node::total_work). `--nocapture` shows the
 //! longest ones.
 
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, LazyLock, Mutex};
 
 mod commands;
 mod rig;
 mod routes;
 mod state;
 
-const IS_FULL_SIZE: bool = cfg!(feature = "long-tests");
-const LOCKS: usize = if IS_FULL_SIZE { 1_000_000 } else { 25_000 };
-const WAITERS: usize = LOCKS / 10;
-const CHANNELS: usize = LOCKS / 10;
-const LIMITS: usize = LOCKS / 100;
-/// The requests that come at once.
-const CROWD: usize = if IS_FULL_SIZE { 1_000 } else { 200 };
+/// How many records of each kind the state has.
+struct Size {
+    locks: usize,
+    waiters: usize,
+    channels: usize,
+    limits: usize,
+    /// The requests that come at once.
+    crowd: usize,
+}
 
-/// The most work of a round: the budgets of reads and of an entry, and a share for each request.
-const ROUND_MAX: usize = 200_000 + 100 * CROWD;
+static SIZE: LazyLock<Size> = LazyLock::new(|| {
+    let is_full = std::env::var_os("TENURE_FULL_SIZE").is_some_and(|value| value == "1");
+    let locks = if is_full { 1_000_000 } else { 25_000 };
+    Size {
+        locks,
+        waiters: locks / 10,
+        channels: locks / 10,
+        limits: locks / 100,
+        crowd: if is_full { 1_000 } else { 200 },
+    }
+});
 
 /// What a request may cost.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -35,11 +46,13 @@ enum Cost {
 
 impl Cost {
     /// The most work of a round, if so many requests came at once.
-    const fn round_max(self, requests: usize) -> usize {
+    fn round_max(self, requests: usize) -> usize {
+        // The budgets of reads and of an entry, and a share for each request.
+        let budget = 200_000 + 100 * SIZE.crowd;
         match self {
-            Self::Point if requests == 1 => WAITERS / 4 * 3,
-            Self::Point | Self::Sliced => ROUND_MAX,
-            Self::AllOverrides => ROUND_MAX + 40 * LIMITS,
+            Self::Point if requests == 1 => SIZE.waiters / 4 * 3,
+            Self::Point | Self::Sliced => budget,
+            Self::AllOverrides => budget + 40 * SIZE.limits,
         }
     }
 }

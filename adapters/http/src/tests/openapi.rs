@@ -114,7 +114,6 @@ pub(super) fn assert_documented(method: &Method, uri: &Uri, got: &TestResponse) 
             got.text
         );
     }
-    #[cfg(feature = "long-tests")]
     super::schemas::check(operation, &status.to_string(), kind, &body);
 }
 

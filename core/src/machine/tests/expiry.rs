@@ -260,7 +260,7 @@ fn a_session_with_many_locks_loses_them_in_pieces() {
 /// If fences came from slots, 70,000 grants in one slot would get the fences of later slots (rule
 /// 31, failure F12a).
 #[test]
-#[cfg(feature = "long-tests")]
+#[ignore = "slow"]
 fn many_grants_of_one_slot_have_fences_of_their_own() {
     let mut world = World::with_limits(Limits {
         expiry_batch: 100_000,

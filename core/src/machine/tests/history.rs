@@ -267,7 +267,7 @@ fn a_restored_server_knows_what_came_after() {
 }
 
 #[test]
-#[cfg(feature = "long-tests")]
+#[ignore = "slow"]
 fn long_keys_take_no_more_room_than_short_ones() {
     use crate::base::limits::{HISTORY_BYTES_MAX, HISTORY_PAGE_BYTES};
     use crate::protocol::key::Value;

@@ -375,7 +375,7 @@ fn slow_disks_elect_a_leader_at_the_first_start() {
 }
 
 #[test]
-#[cfg(feature = "long-tests")]
+#[ignore = "slow"]
 fn a_leader_whose_disk_becomes_slow_leaves_the_lead_to_a_faster_one() {
     for one_way in [0, 25, 50] {
         let slow = SlowCluster::new(&[200, 1, 1], one_way);

@@ -4,6 +4,7 @@ use super::history::live_grants;
 use super::*;
 use crate::base::ids::{RequestSeq, SessionId, TicketId};
 use crate::base::limits::WATCH_PAUSE;
+use crate::base::test_case_counts::is_full_size;
 use crate::node::input::{Verify, Watch, WatchTarget};
 use crate::protocol::command::{Command, Operation, Validity};
 use crate::protocol::key::encode_path_prefix;
@@ -13,12 +14,14 @@ use crate::query::{
 };
 use alloc::{format, vec};
 
-const IS_LONG: bool = cfg!(feature = "long-tests");
-/// The records of each kind. A search of all takes many times the tiny budget.
-const ROWS: usize = if IS_LONG { 5_000 } else { 400 };
 const TINY: usize = 64;
 /// The most work of a round in each lane: two budgets, and the largest answer of these tests.
 const ROUND_MAX: [usize; 3] = [2 * TINY + 1_024, 2 * TINY + 256, 2 * TINY + 256];
+
+/// The records of each kind. A search of all takes many times the tiny budget.
+fn row_count() -> usize {
+    if is_full_size() { 5_000 } else { 400 }
+}
 
 /// A single server with many records of each kind.
 struct LargeServer {
@@ -266,7 +269,7 @@ fn text_without_times(reply: &Reply) -> String {
 
 #[test]
 fn each_query_keeps_to_the_budget_of_a_round_and_gets_the_same_answer() {
-    let mut large = LargeServer::new(ROWS);
+    let mut large = LargeServer::new(row_count());
     let mut next = Some((Query::Config, false));
     while let Some((query, is_scan)) = next {
         large = large.with_budget(usize::MAX);
@@ -283,7 +286,7 @@ fn each_query_keeps_to_the_budget_of_a_round_and_gets_the_same_answer() {
                 assert!(is_within, "{work:?} in a round, for {query:?}");
             }
             // Work that is not counted would make the rounds too few.
-            let least = reply_count * if is_scan { ROWS / TINY } else { 1 } / 2;
+            let least = reply_count * if is_scan { row_count() / TINY } else { 1 } / 2;
             assert!(rounds.len() >= least, "{} rounds: {query:?}", rounds.len());
             for reply in [&replies[0], &replies[reply_count - 1]] {
                 assert_eq!(text_without_times(reply), text_without_times(&expected[0]));
@@ -332,10 +335,8 @@ fn a_page_costs_no_more_in_a_larger_state() {
             rounds.as_flattened().iter().sum::<usize>()
         })
     };
-    let (small, large) = match IS_LONG {
-        true => (costs(1_000), costs(100_000)),
-        false => (costs(300), costs(3_000)),
-    };
+    let small = costs(if is_full_size() { 1_000 } else { 300 });
+    let large = costs(if is_full_size() { 100_000 } else { 3_000 });
     let is_flat = small
         .iter()
         .zip(large)
@@ -345,7 +346,7 @@ fn a_page_costs_no_more_in_a_larger_state() {
 
 #[test]
 fn scans_delay_neither_one_lock_nor_a_plain_page_nor_another_connection() {
-    let mut large = LargeServer::new(ROWS).with_budget(4 * TINY);
+    let mut large = LargeServer::new(row_count()).with_budget(4 * TINY);
     let alone = large.rounds_for(3, ClientRequest::Stale(sorted_list()));
     let scans = (0..1_000).map(|_| large.request(2, ClientRequest::Stale(sorted_list())).1);
     let scans = scans.collect();
@@ -386,7 +387,7 @@ fn a_congested_connection_gets_no_answers_and_takes_no_room_from_others() {
 
 #[test]
 fn a_watch_searches_past_events_in_slices_and_then_waits() {
-    let mut large = LargeServer::new(ROWS).with_budget(TINY);
+    let mut large = LargeServer::new(row_count()).with_budget(TINY);
     let target = WatchTarget::Locks(EventQuery {
         of: Scope::Lock(key("later")),
         after: Some(EventId::default()),
@@ -504,7 +505,7 @@ fn the_search_of_a_watcher_does_not_overtake_a_query_that_waits() {
 
 #[test]
 fn searches_of_the_whole_history_for_one_lock_delay_no_plain_read() {
-    let mut large = LargeServer::new(ROWS).with_budget(TINY);
+    let mut large = LargeServer::new(row_count()).with_budget(TINY);
     let search = ClientRequest::Stale(Query::Events(EventQuery {
         of: Scope::Lock(key("unused")),
         after: None,
@@ -546,7 +547,7 @@ fn a_flood_of_new_watchers_does_not_starve_a_watcher_of_many_locks() {
 
 #[test]
 fn a_long_search_rests_between_slices_while_other_lanes_answer() {
-    let mut large = LargeServer::new(ROWS).with_budget(TINY);
+    let mut large = LargeServer::new(row_count()).with_budget(TINY);
     let (_, search) = large.request(2, ClientRequest::Stale(sorted_list()));
     large.round(vec![search]);
     for _ in 0..3 {

@@ -501,7 +501,7 @@ fn a_change_of_leader_neither_ends_nor_doubles_a_lease() {
 }
 
 #[test]
-#[cfg(feature = "long-tests")]
+#[ignore = "slow"]
 fn everything_acknowledged_is_there_after_all_restart() {
     let mut world = cluster();
     let mut granted = Vec::new();

@@ -6,7 +6,7 @@
 mod cost_by_size;
 mod limits_and_queues;
 mod snapshot_install;
-#[cfg(all(test, feature = "long-tests"))]
+#[cfg(test)]
 mod thresholds;
 
 use bytes::Bytes;

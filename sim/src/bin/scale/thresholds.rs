@@ -8,6 +8,7 @@ use tenure_core::base::limits::EXPIRY_BATCH_MAX;
 const BYTES_MAX: f64 = 500.0;
 
 #[test]
+#[ignore = "slow"]
 fn locks_are_small_and_end_in_small_steps() {
     let (bytes, mut log) = machine_with_locks(EXPIRING, LEASE);
     assert!(bytes <= BYTES_MAX, "a held lock takes {bytes:.0} bytes");

@@ -37,6 +37,7 @@ fn failing_case() -> RunCase {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_run_that_fails_gets_smaller_and_fails_again_from_its_file() {
     let case = failing_case();
     let before = (case.plan.faults.len(), case.decision_count());
@@ -56,6 +57,7 @@ fn a_run_that_fails_gets_smaller_and_fails_again_from_its_file() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_item_more_or_less_moves_no_draw_of_the_others() {
     let (calm, mut mended) = (
         RunCase::draw(Scenario::Calm, 3),

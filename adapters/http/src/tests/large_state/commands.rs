@@ -1,7 +1,7 @@
 //! All commands of the native protocol. Those of a crowd concern different records where that matters.
 
-use super::CROWD;
 use super::Cost::{self, AllOverrides, Point, Sliced};
+use super::SIZE;
 use super::rig::tag_of;
 use super::state::{
     LONG_MS, LargeState, answer, claim, claim_of, keep_alive_as_user, key, limited, open_session,
@@ -39,7 +39,7 @@ struct Sender<'a> {
 }
 
 pub(super) fn send_all(large: &mut LargeState) {
-    for count in [1, CROWD] {
+    for count in [1, SIZE.crowd] {
         let sent = OF_CONNECTIONS.into();
         let mut sender = Sender { large, count, sent };
         sender.grants();
@@ -92,13 +92,17 @@ pub(super) fn end_all(large: &mut LargeState) {
     rig.fill(1, |_| force(&large.busy, None));
     rig.check("force a lock that many readers wait for", Sliced, 1);
     // A route has cancelled one of them.
-    assert_eq!(before - rig.machine().tickets_len(), super::WAITERS / 2 - 1);
+    assert_eq!(before - rig.machine().tickets_len(), SIZE.waiters / 2 - 1);
     let before = rig.machine().locks_len();
     let cause = cause();
     let kill = request_as("ops", ClientRequest::Kill(Kill { session, cause }));
-    rig.request_all(vec![kill; CROWD]);
-    rig.check("kill a large session with limited rights", Sliced, CROWD);
-    assert_eq!(rig.machine().locks_len(), before - super::LOCKS / 10);
+    rig.request_all(vec![kill; SIZE.crowd]);
+    rig.check(
+        "kill a large session with limited rights",
+        Sliced,
+        SIZE.crowd,
+    );
+    assert_eq!(rig.machine().locks_len(), before - SIZE.locks / 10);
     let (name, access) = ("default".into(), Access::Frozen);
     rig.configure(&Change::Access { name, access });
     rig.check("freeze the zone", Sliced, 1);
@@ -111,15 +115,15 @@ fn end_waits(large: &mut LargeState) {
     let before = rig.machine().tickets_len();
     rig.configure(&Change::RemoveUser("batch".into()));
     rig.check("remove a user with many waiting claims", Sliced, 1);
-    assert_eq!(before - rig.machine().tickets_len(), super::WAITERS / 4);
+    assert_eq!(before - rig.machine().tickets_len(), SIZE.waiters / 4);
     let tags = Vec::from_iter(large.batch.clone().map(tag_of));
     let replies = rig.replies_to(&tags);
     assert!(replies.iter().all(|it| matches!(it, Reply::Failed(_))));
     let before = rig.machine().tickets_len();
     let commands = rig.disconnect_all(large.limited.clone());
     assert!(commands <= DISMISSALS_MAX, "{commands} reports at once");
-    rig.check("many waiters disconnect", Sliced, CROWD);
-    assert_eq!(before - rig.machine().tickets_len(), super::WAITERS / 4);
+    rig.check("many waiters disconnect", Sliced, SIZE.crowd);
+    assert_eq!(before - rig.machine().tickets_len(), SIZE.waiters / 4);
 }
 
 fn cause() -> Cause {
@@ -575,7 +579,7 @@ impl Sender<'_> {
             watch(WatchTarget::Position { ticket, position })
         });
         let rig = &mut self.large.rig;
-        rig.fill(CROWD, |n| {
+        rig.fill(SIZE.crowd, |n| {
             claim(&format!("noise/{count}/{n}"), Mode::Exclusive, 0)
         });
         rig.fill(1, |_| claim(&rare, Mode::Exclusive, 0));

@@ -1,7 +1,7 @@
 //! All routes. Each is called once, and then a crowd repeats what its handler asked of the node.
 
-use super::CROWD;
 use super::Cost::{self, Point, Sliced};
+use super::SIZE;
 use super::state::{LONG_MS, LargeState, claim, ticket};
 use crate::api::route_lookup::find_operation;
 use crate::api::routes::OPERATIONS;
@@ -266,9 +266,9 @@ pub(super) fn send_all(large: &Arc<Mutex<LargeState>>) {
             }
             rig.check(line, cost, 1);
             for request in lock(&requests).drain(..) {
-                rig.send_and_abandon(vec![request; CROWD]);
+                rig.send_and_abandon(vec![request; SIZE.crowd]);
             }
-            rig.check(line, cost, CROWD);
+            rig.check(line, cost, SIZE.crowd);
         }
     });
     for operation in OPERATIONS.iter().filter(|it| !called.contains(it.id)) {

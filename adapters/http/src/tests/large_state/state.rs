@@ -1,7 +1,7 @@
 //! The large state, and the requests that make it.
 
 use super::rig::Rig;
-use super::{CHANNELS, CROWD, Cost, LIMITS, LOCKS, WAITERS};
+use super::{Cost, SIZE};
 use bytes::Bytes;
 use std::num::NonZeroU32;
 use std::ops::Range;
@@ -150,11 +150,7 @@ pub(super) fn session(reply: &Reply) -> (SessionId, Token) {
 
 impl Rig {
     /// Sends so many requests in batches. Each must succeed. Returns the last reply.
-    fn fill_by(
-        &mut self,
-        (count, batch): (usize, usize),
-        make: impl Fn(usize) -> Request,
-    ) -> Reply {
+    fn fill_by(&mut self, count: usize, batch: usize, make: impl Fn(usize) -> Request) -> Reply {
         let mut replies = Vec::new();
         for first in (0..count).step_by(batch) {
             replies = self.request_all((first..count.min(first + batch)).map(&make).collect());
@@ -166,7 +162,7 @@ impl Rig {
     }
 
     pub(super) fn fill(&mut self, count: usize, build: impl Fn(usize) -> ClientRequest) -> Reply {
-        self.fill_by((count, CROWD), |n| request(build(n)))
+        self.fill_by(count, SIZE.crowd, |n| request(build(n)))
     }
 
     pub(super) fn configure(&mut self, change: &Change) {
@@ -179,7 +175,7 @@ impl Rig {
 
     fn fill_session(&mut self, id: SessionId) {
         const BATCH: usize = 100;
-        self.fill_by((LOCKS / 10, BATCH), |n| {
+        self.fill_by(SIZE.locks / 10, BATCH, |n| {
             let parts = LockSet::one(key(&format!("held/{n}")), Mode::Exclusive);
             let client = RetryIdentity::Session {
                 id,
@@ -195,21 +191,21 @@ impl Rig {
     }
 
     fn fill_limits(&mut self) {
-        self.fill(LOCKS / 20, |_| limited("pool=1u8", 0));
+        self.fill(SIZE.locks / 20, |_| limited("pool=1u8", 0));
         for name in ["pool", "tenant", "repo"] {
             self.fill(1, |_| set_limit(name.into(), name));
         }
-        self.fill(LIMITS / 2, |n| {
+        self.fill(SIZE.limits / 2, |n| {
             set_limit(format!("l{n}"), &format!("l={n}u32"))
         });
-        self.fill(LIMITS / 2, |n| {
+        self.fill(SIZE.limits / 2, |n| {
             set_limit(format!("repo/{n}"), &format!("repo={n}u32"))
         });
         self.fill(1, |_| limited("tenant=1u8", 0));
     }
 
     fn fill_channels(&mut self) {
-        let third = CHANNELS.div_ceil(3);
+        let third = SIZE.channels.div_ceil(3);
         self.fill(third, |n| {
             taint(key(&format!(
                 "{{_queue=\"jobs\", host=\"tainted\", n={n}u32}}"
@@ -222,7 +218,7 @@ impl Rig {
         ] {
             self.fill(third, |n| push("jobs", &format!("{pairs}, n={n}u32")));
         }
-        self.fill(CHANNELS / 10, |n| push(&format!("q{n}"), "n=1u8"));
+        self.fill(SIZE.channels / 10, |n| push(&format!("q{n}"), "n=1u8"));
     }
 }
 
@@ -276,31 +272,35 @@ impl LargeState {
         rig.fill_limits();
         let session = session(&rig.fill(1, |_| open_session("owner".into())));
         rig.fill_session(session.0);
-        rig.fill(WAITERS / 10, |n| open_session(format!("host-{n}")));
+        rig.fill(SIZE.waiters / 10, |n| open_session(format!("host-{n}")));
         let path = |n, wait_ms| claim(&format!("path/{n}"), Mode::Exclusive, wait_ms);
-        rig.fill(LOCKS / 10 * 8, |n| path(n, 0));
-        rig.fill(LOCKS / 10, |n| {
+        rig.fill(SIZE.locks / 10 * 8, |n| path(n, 0));
+        rig.fill(SIZE.locks / 10, |n| {
             claim(&format!("{{n={n}u32}}"), Mode::Exclusive, 0)
         });
         rig.fill_channels();
         let busy = proof(&rig.fill(1, |_| claim("busy", Mode::Exclusive, 0)));
-        let ticket = ticket(&rig.fill(WAITERS / 2, |_| claim("busy", Mode::Shared, LONG_MS)));
+        let ticket = ticket(&rig.fill(SIZE.waiters / 2, |_| claim("busy", Mode::Shared, LONG_MS)));
         let first = rig.next_conn();
-        rig.fill_by((WAITERS / 4, CROWD), |n| {
+        rig.fill_by(SIZE.waiters / 4, SIZE.crowd, |n| {
             request_as("batch", path(n, LONG_MS))
         });
         let batch = first..rig.next_conn();
-        rig.fill(WAITERS / 4, |_| limited("tenant=1u8", LONG_MS));
+        rig.fill(SIZE.waiters / 4, |_| limited("tenant=1u8", LONG_MS));
         let limited = batch.end..rig.next_conn();
         // With a rate, a server searches its pending commands for an earlier copy of each claim.
         let (name, rate) = ("default".into(), NonZeroU32::new(1_000_000));
         rig.configure(&Change::Rate { name, rate });
-        rig.check("building the state", Cost::Sliced, CROWD);
-        rig.fill_by((CROWD, CROWD), |_| keep_alive_as_user(session.0));
-        rig.check("the first keep-alive under new rights", Cost::Sliced, CROWD);
+        rig.check("building the state", Cost::Sliced, SIZE.crowd);
+        rig.fill_by(SIZE.crowd, SIZE.crowd, |_| keep_alive_as_user(session.0));
+        rig.check(
+            "the first keep-alive under new rights",
+            Cost::Sliced,
+            SIZE.crowd,
+        );
         let machine = rig.machine();
-        assert!(machine.locks_len() >= LOCKS && machine.tickets_len() == WAITERS);
-        assert!(machine.items_len() >= CHANNELS && machine.limits_len() >= LIMITS);
+        assert!(machine.locks_len() >= SIZE.locks && machine.tickets_len() == SIZE.waiters);
+        assert!(machine.items_len() >= SIZE.channels && machine.limits_len() >= SIZE.limits);
         Self {
             rig,
             session,

@@ -198,7 +198,7 @@ fn assert_at_most_twice(few: &[u64], many: &[u64]) {
 
 #[test]
 fn takes_and_releases_cost_the_same_beside_a_hundred_times_the_skipped_channels() {
-    let few = if cfg!(feature = "long-tests") {
+    let few = if crate::base::test_case_counts::is_full_size() {
         1000
     } else {
         100
