@@ -296,6 +296,13 @@ fn keys_not_required(alert: Alert) {
     let open = groups.add_member("observer");
     groups.join_lines[open] =
         groups.join_lines[open].replace("--require-keys", "--no-require-keys");
+    // Without TLS it reaches no peer, so its own log must have the user. It is ready before that write.
+    wait_until("its log has the user", || {
+        let log = fs::read(groups.data(open).join("wal/00000001.seg")).expect("it is there");
+        text(&log).contains("prometheus")
+    });
+    groups.servers[open].signal(Signal::TERM);
+    assert!(groups.servers[open].wait_for_exit(PATIENCE).success());
     groups.restart(open);
     alert.assert_reported_to(&bearer, &groups, 0..2);
 }
