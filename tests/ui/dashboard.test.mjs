@@ -63,13 +63,19 @@ async function holdBack(page, address) {
   return { sent, go };
 }
 
-onPage("a lock taken by another client shows within a second", "locks?prefix=quick/", async (page) => {
-  // The first one also shows that the page listens.
-  await server.take("quick/1", { holder: "carol" });
-  await page.getByRole("row", { name: "quick/1" }).waitFor();
-  await server.take("quick/2", { holder: "carol" });
-  await page.getByRole("row", { name: "quick/2" }).waitFor({ timeout: 1000 });
-});
+/// Runs in the page. Drops the timers by which it polls and retries, which take whole seconds.
+function stopPolling() {
+  const realSetTimeout = window.setTimeout;
+  window.setTimeout = (call, ms, ...rest) => (ms > 0 && ms % 1000 === 0 ? 0 : realSetTimeout(call, ms, ...rest));
+}
+
+onPage("a lock taken by another client shows by its event", "locks?prefix=quick/", async (page) => {
+  // The first ones may come with the requests that follow the start of the stream.
+  for (const name of ["quick/1", "quick/2", "quick/3"]) {
+    await server.take(name, { holder: "carol" });
+    await page.getByRole("row", { name }).waitFor();
+  }
+}, { initScript: stopPolling });
 
 onPage("a free lock is not called reserved for a client that is gone", "locks?prefix=absent", async (page) => {
   const { token } = await server.take("absent", { holder: "carol" });

@@ -462,7 +462,10 @@ fn a_command_and_all_it_started_end_before_the_lock_is_lost() {
         "trap '' TERM; echo $$ >{leader}; (echo $$ >/dev/null; sh -c 'echo $$ >{child}; sleep 60') & \
          setsid sh -c 'echo $$ >{strayed}; sleep 60' & wait; wait"
     );
-    let mut locked = start_locked(&service, &["lock", "job", "--ttl", "2s"], &script);
+    // The wrapper's margin grows with the ttl, and must outlast a pause of a busy machine.
+    let ttl = Duration::from_secs(6);
+    let option = format!("--ttl={}s", ttl.as_secs());
+    let mut locked = start_locked(&service, &["lock", "job", &option], &script);
     wait_until("all of them run", || {
         pids.iter().all(|file| !read(file).is_empty())
     });
@@ -474,10 +477,7 @@ fn a_command_and_all_it_started_end_before_the_lock_is_lost() {
     let alive: Vec<_> = pids.iter().filter(|file| is_alive(&read(file))).collect();
     signal("-CONT", service.server.child.id());
     assert_eq!(status.code(), Some(74));
-    assert!(
-        took < Duration::from_secs(2),
-        "the lock may be another's by then: {took:?}"
-    );
+    assert!(took < ttl, "the lock may be another's by then: {took:?}");
     assert!(alive.is_empty(), "{alive:?}");
 }
 
