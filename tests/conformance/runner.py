@@ -85,7 +85,7 @@ class Run:
 
     def __init__(self, room: Path, clusters: Clusters) -> None:
         self.room, self.clusters = room, clusters
-        self.passed = self.failed = 0
+        self.passed = self.failed = self.repeated = 0
         self._only = os.environ.get("ONLY", "")
 
     async def test(self, name: str, body: Callable[[], Awaitable[object]]) -> None:
@@ -96,6 +96,7 @@ class Run:
             async with asyncio.timeout(CHECK_SECONDS):
                 await body()
         except Again as again:
+            self.repeated += 1
             assert again.__cause__
             line = traceback.extract_tb(again.__cause__.__traceback__)[1].lineno
             print(f"test {name} ... again later (line {line}: {again.__cause__!r})", flush=True)
@@ -104,7 +105,7 @@ class Run:
             print(f"test {name} ... FAILED\n{traceback.format_exc()}", flush=True)
         else:
             self.passed += 1
-            print(f"test {name} ... ok ({time.monotonic() - began:.1f} s)", flush=True)
+            print(f"test {name} ... ok <{time.monotonic() - began:.1f}s>", flush=True)
 
     def skips(self, need: str, name: str) -> bool:
         """Whether `TENURE_SKIP` has what this test needs. If so, reports it as skipped."""
@@ -262,6 +263,15 @@ class Run:
                 tests.append(self.test(name, partial(run, program, client)))
         await asyncio.gather(*tests)  # they mostly wait for a lease to end
 
+    async def installed_tests(self, language: str) -> None:
+        """Runs the tests that `install-LANGUAGE` has compiled."""
+        scripts = sorted((self.room / language / "tests").iterdir())
+        assert scripts
+        for script in scripts:
+            name = f"{language}::{script.name}"
+            if not (script.name.startswith("client_of") and self.skips("releases", name)):
+                await self.test(name, partial(self.output, script))
+
     async def python_checks(self) -> None:
         types, generator = PYTHON / "src/tenure/_schema.py", PYTHON / "generate.py"
         await self.test(
@@ -287,7 +297,7 @@ class Run:
         await self.programs("node", self.node_program)
 
     async def java_checks(self) -> None:
-        """`install-java` has run its own tests. The examples get only an address and a key."""
+        """The examples get only an address and a key."""
         cluster = self.clusters.calm_secure
         assert cluster.admin_key
         variables = {"TENURE_URLS": cluster.urls[0], "TENURE_API_KEY": cluster.admin_key}
@@ -330,10 +340,10 @@ async def main(room: Path, drivers: list[str], data: Path) -> bool:
         await start(clusters.calm, clusters.calm_secure)
         checks = [run.node_checks()] if "node" in drivers else []
         checks += [run.python_checks()] if any("python" in name for name in drivers) else []
+        checks += [run.installed_tests("go")] if "go" in drivers else []
+        checks += [run.java_checks(), run.installed_tests("java")] if "java" in drivers else []
         checks += [run.test("runner::late_holders", a_late_holder_is_never_excused)]
         await asyncio.gather(*checks)  # first, since they need the processor and the cases time
-        if "java" in drivers:
-            await run.java_checks()
         if plays := run.plays([case for case in CASES if case not in SLOW], drivers):
             await start(clusters.plain, clusters.secure)
             await run.cases(plays)
@@ -348,6 +358,7 @@ async def main(room: Path, drivers: list[str], data: Path) -> bool:
                 (room / f"{name}-{log.name}").write_bytes(log.read_bytes())
     is_ok = run.passed > 0 and not run.failed
     print(f"\n{clusters.plain.kills + clusters.secure.kills} leaders killed; logs in {room}")
+    print(f"note: {run.repeated} cases were repeated with longer ttls")
     print(f"test result: {'ok' if is_ok else 'FAILED'}. {run.passed} passed; {run.failed} failed")
     return is_ok
 
