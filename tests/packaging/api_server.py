@@ -18,7 +18,8 @@ from containers import PATIENCE_S, folder, run
 
 CHART = "adapters/packaging/chart"
 MANIFESTS = Path("adapters/packaging/kubernetes.yaml")
-RELEASES = ["67d7e9d2", "f0103468"]
+RELEASES = ["67d7e9d2", "f0103468", "f185e645"]
+RELEASES_WITH_CHART = RELEASES[2:]
 SERVER = "https://127.0.0.1:6443"
 POLICY = "app.kubernetes.io/component=rollout-policy"
 Object = dict[str, Any]
@@ -279,9 +280,21 @@ def test_the_released_manifests_are_upgraded_by_each_kind_of_apply() -> None:
             shop.finish_update("tenure:next")
 
 
+def test_a_released_chart_is_upgraded_with_its_values() -> None:
+    for release in RELEASES_WITH_CHART:
+        shop = Namespace(f"chart-{release}")
+        chart = folder() / "chart.tgz"
+        run("git", "archive", "--prefix=tenure/", "-o", chart, f"{release}:{CHART}")
+        run("helm", "install", "tenure", chart, "-n", shop.name, "--set=backup.claim=backups")
+        shop.start_pods()
+        shop.helm("image=tenure:next")
+        shop.finish_update("tenure:next")
+        assert shop.objects("cronjobs")
+
+
 def test_helm_takes_over_the_released_manifests() -> None:
     shop = Namespace("adopted")
-    shop.apply(run("git", "show", f"{RELEASES[-1]}:{MANIFESTS}"))
+    shop.apply(run("git", "show", f"f0103468:{MANIFESTS}"))
     shop.start_pods()
     options = ["--take-ownership", "--server-side=false", "image=tenure:next"]
     shop.stop_server("tenure-0")

@@ -155,7 +155,7 @@ pub(crate) fn check_queue_order(store: &Store, server: &Server) {
 }
 
 #[track_caller]
-fn assert_answer(status: u16, expected: &Value, answer: &Response) {
+pub(crate) fn assert_answer(status: u16, expected: &Value, answer: &Response) {
     assert_eq!(answer.status, status, "{answer:?}");
     assert_includes("answer", expected, &answer.json());
 }

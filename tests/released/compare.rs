@@ -8,8 +8,8 @@ const FORGOTTEN_MS: f64 = 5_000.0;
 /// machine.
 const LATER_MS: f64 = 600_000.0;
 
-/// A field that a server counts from its own start.
-const NOT_STORED: &str = "last_heard_ms";
+/// Fields that a server measures from its own start.
+const NOT_STORED: [&str; 2] = ["last_heard_ms", "lag_ms"];
 
 /// Sentences for people that a release wrote differently.
 const REWORDED: [(&str, &str); 1] = [(
@@ -22,7 +22,10 @@ pub(crate) fn assert_includes(location: &str, old: &Value, new: &Value) {
     match (old, new) {
         (Value::Object(old), Value::Object(new)) => {
             let is_past_event = old.contains_key("time");
-            for (name, old) in old.iter().filter(|(name, _)| *name != NOT_STORED) {
+            for (name, old) in old
+                .iter()
+                .filter(|(name, _)| !NOT_STORED.contains(&name.as_str()))
+            {
                 let location = format!("{location}.{name}");
                 let Some(new) = new.get(name) else {
                     panic!("{location} is gone: it was {old}");

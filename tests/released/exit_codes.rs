@@ -6,7 +6,7 @@ use std::process::Command;
 use tenure_tests::binary::tenure;
 use tenure_tests::loopback::private_address;
 use tenure_tests::members::Members;
-use tenure_tests::release::Release;
+use tenure_tests::release::{Release, SHARING_LEVEL};
 
 const LIST: &str = "exit_codes.txt";
 /// The first level whose release has such a list.
@@ -25,8 +25,12 @@ fn a_released_program_exits_as_listed_with_its_own_server_and_with_this_one() {
         let list = release.text(LIST);
         let released = release.program();
         check_exit_codes(&list, &released, &released);
-        // No program can check the backup of a later level.
-        let rows = list.lines().filter(|row| !row.contains("tenure snapshot"));
+        // No program can check the backup of a later level, and 0.2.0 saves none that it has not checked.
+        let unsupported = match release.level() {
+            ..SHARING_LEVEL => "tenure snapshot",
+            _ => "tenure snapshot status backup",
+        };
+        let rows = list.lines().filter(|row| !row.contains(unsupported));
         check_exit_codes(&Vec::from_iter(rows).join("\n"), &released, tenure());
     }
 }

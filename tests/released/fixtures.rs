@@ -57,7 +57,8 @@ impl Store {
     /// Unpacks the cluster of three. Its members look for each other at their old addresses, so only
     /// one test on a machine may run them: the one that has the returned file open.
     pub(crate) fn three_from_release(release: Release) -> (File, Self) {
-        let lock = File::create(std::env::temp_dir().join("tenure-released-three"));
+        // Not in `TMPDIR`, which differs from run to run.
+        let lock = File::create("/tmp/tenure-released-three");
         let lock = lock.expect("a file can be made");
         lock.lock().expect("it can be locked");
         (lock, Self::from_release(release, "three"))

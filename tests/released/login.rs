@@ -7,7 +7,7 @@ use tenure_tests::binary::tenure;
 use tenure_tests::loopback::free_ports;
 use tenure_tests::members::wait_until;
 use tenure_tests::process::Process;
-use tenure_tests::release::{Release, USERS_LEVEL};
+use tenure_tests::release::{Release, SHARING_LEVEL, USERS_LEVEL};
 
 /// A shell line in the user's home, in which `$0` is the program.
 fn shell(program: &Path, home: &Path, line: &str) -> Command {
@@ -47,12 +47,14 @@ fn a_released_login_is_converted_or_else_used_as_it_is() {
         let converted = home.join(".config/tenure/client.toml");
         let new = tenure();
 
-        // A folder in the place of the unfinished file prevents the conversion, even for root.
-        succeeds(
-            new,
-            "/bin/mkdir .config/tenure/client.$$.new; exec $0 whoami",
-        );
-        assert!(!converted.exists());
+        if release.level() < SHARING_LEVEL {
+            // A folder in the place of the unfinished file prevents the conversion, even for root.
+            succeeds(
+                new,
+                "/bin/mkdir .config/tenure/client.$$.new; exec $0 whoami",
+            );
+            assert!(!converted.exists());
+        }
 
         succeeds(new, "$0 whoami");
         let text = fs::read_to_string(&converted).expect("it was converted");

@@ -241,6 +241,37 @@ def queued(server):
     push("delayed item", f'channel=name="delayed"&data=later&delay={DAY}')
 
 
+def shared(server: Server) -> None:
+    """Owners, a freeze, a rate in the middle of its period, and a pool, each with a claim that waits."""
+    def post(name: str, target: str, body: str) -> dict:
+        return server.ask(name, 200, "POST", target, body)
+
+    def wait(name: str, target: str, body: str) -> None:
+        body += f"&holder=bob&wait={DAY}&async=true&ttl={DAY}"
+        server.ask(name, 202, "POST", target, body, Idempotency_Key=name.replace(" ", "-"))
+
+    post("booked", "/v1/locks/staging/1", f"holder=load test&owner=ann&ttl={DAY}")
+    wait("waits with an owner", "/v1/locks/staging/1", "owner=bob")
+    token = post("handed over", "/v1/locks/import", f"holder=ann&ttl={DAY}")["token"]
+    server.ask("adopted", 200, "PATCH", "/v1/locks/import?adopt=true", Lock_Token=token)
+    token = post("scheduled", "/v1/locks/nightly", f"holder=cron&ttl={DAY}")["token"]
+    server.ask("kept closed", 200, "DELETE", "/v1/locks/nightly?at_least=20h", Lock_Token=token)
+    post("deploying", "/v1/locks/deploy/web", f"holder=ann&ttl={DAY}")
+    wait("waits in a freeze", "/v1/locks/deploy/web", "mode=exclusive")
+    wait("tolerates the freeze", "/v1/locks/deploy/web", "tolerates=freeze=audit")
+    post("frozen", "/v1/locks:write", "prefix=deploy/&taints=freeze=audit")
+    server.ask("rate", 201, "PUT", "/v1/limits/mails", "group=sender&max=2&per=20h")
+    for number, sender in enumerate(["ann", "bob", "bob"]):
+        grant = post(f"mail {number}", "/v1/locks", f"limits=sender={sender}&holder={sender}&ttl={DAY}")
+        server.ask(f"sent {number}", 200, "DELETE", grant["location"], Lock_Token=grant["token"])
+    wait("waits for the rate", "/v1/locks", "limits=sender=bob")
+    post("device", "/v1/locks/phone/1:write", "labels=kind=android")
+    post("broken device", "/v1/locks/phone/2:write", "labels=kind=android&taints=broken=screen")
+    post("has a device", "/v1/locks", f"any=first&labels=kind=android&holder=ann&ttl={DAY}")
+    for name in ["waits for a device", "waits for another device"]:
+        wait(name, "/v1/locks", "any=first&labels=kind=android")
+
+
 def waiters(server):
     """Claims that wait; each lock is held already."""
     def wait(name, target, body=None, **headers):
@@ -324,7 +355,7 @@ def alone(folder):
     data = f"{folder}/data"
     server = Server(("127.0.0.1", PORT), data, ["--bootstrap", "--listen", f"127.0.0.1:{PORT}", "--data", data])
     server.wait_until_ready()
-    for part in [holders, sessions, written, queued, waiters, connected, lately]:
+    for part in [holders, sessions, written, queued, shared, waiters, connected, lately]:
         part(server)
     with open(f"{DATA}/openapi.json", "w", encoding="utf-8") as file:
         json.dump(server.raw("GET", "/openapi.json")[1], file, separators=(",", ":"))
@@ -336,7 +367,7 @@ def behind_a_snapshot(folder):
     old, data, secret = f"{folder}/old", f"{folder}/data", f"{folder}/secret"
     first = Server(("127.0.0.1", PORT), old, ["--bootstrap", "--listen", f"127.0.0.1:{PORT}", "--data", old])
     first.wait_until_ready()
-    for part in [holders, sessions, written, queued, waiters]:
+    for part in [holders, sessions, written, queued, shared, waiters]:
         part(first)
     fill(first, 2)
     # The log before the first snapshot is gone a moment later, and a newcomer needs the second.
@@ -375,7 +406,7 @@ def three(folder):
         servers.append(Server((MEMBERS, 7600 + 10 * (member - 1)), data, ["--config", file]))
     for server in servers:
         server.wait_until_ready()
-    for part in [holders, sessions, written, queued, waiters, connected, lately]:
+    for part in [holders, sessions, written, queued, shared, waiters, connected, lately]:
         part(servers[0])
     names = [f"data-{m}" for m in members] + [f"{m}.toml" for m in members] + ["token.key"]
     keep("three", servers, [f"{folder}/{name}" for name in names])
@@ -388,8 +419,9 @@ def frames(folder):
     lines = []
     with open(f"{HERE}/../vectors/client_requests.txt", encoding="ascii") as requests:
         golden = [line.split() for line in requests if not line.startswith("#")]
-    with open(f"{HERE}/../vectors/client_work.txt", encoding="ascii") as pairs:
-        golden += [line.split() for line in pairs if not line.startswith("#")][::2]
+    for file in ["client_work.txt", "client_level_4.txt"]:
+        with open(f"{HERE}/../vectors/{file}", encoding="ascii") as pairs:
+            golden += [line.split() for line in pairs if not line.startswith("#")][::2]
     for number, (name, request) in enumerate(golden, 1):
         # Each has the name of its own that follows the command `REQUEST_ID`.
         request = f"4001{number:032x}" + request.removeprefix("4001")[32:]
@@ -421,7 +453,8 @@ VALUES = {
     "HOST": "127.0.0.1", "HOST,…": "localhost", "LIMIT": "name", "N|none": "1", "ORDER": "oldest", "PATH": "data", "QUEUE": "name",
     "RETRY": "back", "RIGHT": "lock deploy/*", "SECRET": "@key.pem", "TEXT|@FILE|@-": "text", "URL": "http://127.0.0.1:7609", "USER": "name",
     "GROUP": "name", "GROUP,…": "perth,oslo", "ID|all|CONDITION": "all", "NUMBER": "1", "PERMISSION": "lock deploy/*",
-    "PLACE": "au.perth", "POSITION": "7.1", "TIME|POSITION": "7.1", "ADDRESS": "127.0.0.1:7600",
+    "PLACE": "au.perth", "POSITION": "7.1", "TIME|POSITION": "7.1", "ADDRESS": "127.0.0.1:7600", "PID": "1", "SIGNAL,…": "TERM,INT",
+    "NAME=N": "name=1",
 }
 
 

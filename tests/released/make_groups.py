@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """make_groups.py BINARY FOLDER: writes a secure cluster with groups and history with a new release.
 
-`groups.tar.gz` has the data of `home`, of `perth`, to which the zone `shop` has moved, and of
-`oslo`, which waits for its first zone; and a backup of the first two. `groups.json` has the secrets
-and the last output of each list. Like make_secure.py, this needs a network namespace of its own.
+`groups.tar.gz` has the data of `home`, which keeps the zone `office`; of `perth`, to which
+`default` and `shop` have moved; of `oslo`, which waits for its first zone; and a backup of the
+first two. `groups.json` has the secrets and the last output of each list. Like make_secure.py,
+this needs a network namespace of its own.
 """
 
 import subprocess
@@ -15,6 +16,7 @@ HISTORY_AGE = "3650d"
 STATE = (
     "user ls",
     "ls",
+    "ls --zone office",
     "ls --zone shop",
     "limit ls --zone shop",
     "items jobs --failed --zone shop",
@@ -63,25 +65,31 @@ def write(cluster: Cluster) -> None:
     cluster.start("--bootstrap")
     cluster.run("config", "set", f"history_age={HISTORY_AGE}")
     cluster.run("zone", "shop", "locks=100")
+    cluster.run("zone", "office", "locks=100")
     key = cluster.run("user", "add", "ann", "--admin")
     start = servers_time()
     tokens = {"held/home": add_events(cluster, key, "default", "home")}
     tokens["held/before"] = add_events(cluster, key, "shop", "before")
+    add_events(cluster, key, "office", "office")
     add_group(cluster, "perth")
-    cluster.run("group", "move", "shop", "--to", "perth")
+    cluster.run("group", "move", "default", "shop", "--to", "perth")
     tokens["held/after"] = add_events(cluster, key, "shop", "after")
     keys = {"admin": key, "invitation": add_group(cluster, "oslo")}
     end = servers_time()
     wait_until(
         "perth has copied the history",
-        lambda: "released/before" in cluster.run("history", "--zone", "shop", "--from", start),
+        lambda: all(
+            lock in cluster.run("history", "--zone", zone, "--from", start)
+            for zone, lock in (("default", "released/home"), ("shop", "released/before"))
+        ),
     )
     history = [
         f"history {question} --zone {zone}"
-        for zone in ("default", "shop")
+        for zone in ("default", "office", "shop")
         for question in (
             f"--reserved --from {start} --to {end}",
             f"--holders --from {start} --to {end}",
+            f"--waits --from {start} --to {end}",
             f"--stats --from {start} --to {end}",
             f"--at {end}",
         )

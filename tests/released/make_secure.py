@@ -122,6 +122,17 @@ def add_work(cluster: Cluster, keys: dict[str, str]) -> dict[str, str]:
     }
 
 
+def add_sharing(cluster: Cluster, keys: dict[str, str]) -> None:
+    """Adds a user's booking, a freeze, a rate that is used up, and a user for backups."""
+    booking = ["acquire", "staging/1", "--ttl", "24h", "--owner", "ann", "--reason", "load test"]
+    cluster.run(*booking, api_key=keys["worker"])
+    cluster.run("write", "release/*", "--taints", "freeze=audit")
+    cluster.run("limit", "add", "mails", "--group", "sender", "--max", "1", "--per", "20h")
+    mail = ["lock", "--limits", "sender=ann", "--holder", "worker", "--", "true"]
+    cluster.run(*mail, api_key=keys["worker"])
+    keys["backup"] = cluster.run("user", "add", "nightly", "--allow", "backup")
+
+
 def store(cluster: Cluster, name: str, recording: dict[str, Any]) -> None:
     """Kills the servers, and writes the recording and the current folder."""
     authority = ["curl", "-fsk", f"https://{HOST}:{PORTS[0]}/ca.crt", "-o", "ca.crt"]
@@ -158,6 +169,7 @@ def write_three_servers(cluster: Cluster) -> None:
     wait_until("all vote", lambda: cluster.roles() == ["voter"] * 3)
     keys = add_users(cluster)
     tokens = add_work(cluster, keys)
+    add_sharing(cluster, keys)
     cluster.run("snapshot", "save", "tenure.backup")
     looks = {command: cluster.rows(command) for command in LISTS}
     store(cluster, "secure", {"keys": keys, "tokens": tokens, "looks": looks})

@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use std::path::Path;
 use tenure_tests::binary::tenure;
 use tenure_tests::network::{add_remote_address, in_network_namespace};
-use tenure_tests::release::{Release, USERS_LEVEL};
+use tenure_tests::release::{Release, SHARING_LEVEL, USERS_LEVEL};
 use tenure_tests::skip::can_run;
 
 #[test]
@@ -17,7 +17,7 @@ fn a_secure_cluster_opens() {
     in_network_namespace("stored_secure::a_secure_cluster_opens", || {
         let address = add_remote_address();
         for release in Release::all_from_level(USERS_LEVEL) {
-            check_with_client(&open(release, address), tenure());
+            check_with_client(release, &open(release, address), tenure());
         }
     });
 }
@@ -29,7 +29,7 @@ fn a_backup_is_restored() {
         for release in Release::all_from_level(USERS_LEVEL) {
             let mut cluster = Cluster::new(Store::from_release(release, "secure"), address);
             cluster.restore("tenure.backup", &[]);
-            check_with_client(&cluster, tenure());
+            check_with_client(release, &cluster, tenure());
         }
     });
 }
@@ -44,7 +44,7 @@ fn a_released_client_goes_on_with_its_keys() {
     in_network_namespace(name, || {
         let address = add_remote_address();
         for release in Release::built_from_level(USERS_LEVEL) {
-            check_with_client(&open(release, address), &release.program());
+            check_with_client(release, &open(release, address), &release.program());
         }
     });
 }
@@ -58,7 +58,7 @@ fn open(release: Release, address: IpAddr) -> Cluster {
 }
 
 /// Checks everything that `make_secure.py` wrote, with this program as the client.
-fn check_with_client(cluster: &Cluster, client: &Path) {
+fn check_with_client(release: Release, cluster: &Cluster, client: &Path) {
     cluster.wait_until_ready();
     let store = cluster.store();
     let user = |key| cluster.user(client, key);
@@ -90,5 +90,13 @@ fn check_with_client(cluster: &Cluster, client: &Path) {
     assert!(fence(&worker.rows("show next")) > Some(before));
     for data in ["first", "second"] {
         assert_eq!(worker.succeeds("work jobs --once --wait 20s -- cat"), data);
+    }
+    if release.level() >= SHARING_LEVEL {
+        worker.assert_refused("acquire release/web", "freeze");
+        worker.assert_refused("acquire mail --limits sender=ann", "mails");
+        user("admin").assert_refused("renew staging/1 --owner ann", "ann");
+        worker.succeeds("renew staging/1 --owner ann");
+        user("backup").succeeds("snapshot save next.backup");
+        user("backup").assert_refused("acquire other", "forbidden");
     }
 }

@@ -8,6 +8,8 @@ use std::path::PathBuf;
 pub const USERS_LEVEL: u8 = 2;
 /// The level of the first release with groups and a history.
 pub const GROUPS_LEVEL: u8 = 3;
+/// The level of the first release with owners, freezes, rates and `client.toml`.
+pub const SHARING_LEVEL: u8 = 4;
 
 /// A released version.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

@@ -5,6 +5,7 @@ mod ci_scripts;
 mod cited_rules;
 mod core_dependencies;
 mod crate_graph;
+mod exported_types;
 mod links;
 mod module_graph;
 mod settings;

@@ -16,8 +16,10 @@ impl Level {
     pub const SENDER_TIME: Self = Self(3);
     /// The time for the answer to an offer starts when the offer is decided.
     pub const VERSION_0_3: Self = Self(4);
+    /// The rules of version 0.4.
+    pub const VERSION_0_4: Self = Self(5);
     /// The newest level that this program knows. A new cluster begins with it.
-    pub const LATEST: Self = Self::VERSION_0_3;
+    pub const LATEST: Self = Self::VERSION_0_4;
 
     /// The level with this number, if this program knows it.
     pub const fn new(number: u16) -> Option<Self> {

@@ -12,7 +12,7 @@ use tenure_tests::binary::tenure;
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE, wait_until};
 use tenure_tests::process::Process;
-use tenure_tests::release::Release;
+use tenure_tests::release::{GROUPS_LEVEL, Release};
 use tenure_tests::small_disk::{SmallDisk, with_small_disks};
 
 fn command(members: &Members, key: Option<&str>, words: &[&str]) -> Command {
@@ -79,10 +79,12 @@ fn the_permission_backup_allows_backups_and_nothing_else() {
 }
 
 #[test]
+#[ignore = "needs TENURE_RELEASES=all"]
 fn the_permission_is_refused_while_a_server_could_not_read_it() {
-    let Some(release) = Release::built().pop() else {
+    let Some(&release) = Release::built_from_level(GROUPS_LEVEL).first() else {
         return;
     };
+    assert_eq!(release.level(), GROUPS_LEVEL, "set TENURE_RELEASES=all");
     let mut members = Members::new(2);
     let start_released = |members: &mut Members, member| {
         let mut released = Command::new(release.program());

@@ -20,9 +20,12 @@ use crate::machine::{Machine, SLOT_MAX, len_to_u64};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-/// The version of the content, its first two bytes. Any change of the format gets a new version,
-/// and what a release wrote can still be read. Version 14 can dissolve the groups at one counter.
-pub(super) const VERSION: u16 = 14;
+/// The version of the content, its first two bytes. What a release wrote can still be read. Any change
+/// of the format gets a new version, and so does each level: an older `tenure snapshot save`
+/// keeps a backup of an unknown version, but takes an unknown level for damage.
+pub(super) const VERSION: u16 = 15;
+/// The version with owners, rates, and the taints of waiting claims. A cluster at the fourth level writes it.
+const VERSION_WITH_OWNERS: u16 = 14;
 /// The version with the numbers of renewals, what the searches for channels remember, a pass over the
 /// waiting claims, and the time of day. A cluster at the third level writes it.
 const VERSION_WITH_TIME_OF_DAY: u16 = 13;
@@ -44,8 +47,10 @@ const RECHECK: u8 = 4;
 pub(super) fn format_version(machine: &Machine) -> u16 {
     if machine.level == Level::FIRST {
         VERSION_OF_FIRST_LEVEL
-    } else if machine.level >= Level::VERSION_0_3 {
+    } else if machine.level >= Level::VERSION_0_4 {
         VERSION
+    } else if machine.level == Level::VERSION_0_3 {
+        VERSION_WITH_OWNERS
     } else if machine.level == Level::SENDER_TIME {
         VERSION_WITH_TIME_OF_DAY
     } else if machine.limit_store.len() + machine.items.len() == 0 {
@@ -200,7 +205,8 @@ fn read_cluster_level(from: &mut StateReader<'_>) -> ReadResult<Level> {
     }
     let number = from.u16()?;
     let expected = match from.version {
-        VERSION => Level::VERSION_0_3,
+        VERSION => Level::VERSION_0_4,
+        VERSION_WITH_OWNERS => Level::VERSION_0_3,
         VERSION_WITH_TIME_OF_DAY => Level::SENDER_TIME,
         _ => Level::IN_TIME,
     };

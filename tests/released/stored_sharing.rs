@@ -1,0 +1,138 @@
+//! The bookings, freezes, rates and pools that `make.py` has stored keep their effect.
+
+use crate::clients::assert_answer;
+use crate::fixtures::{Server, Store};
+use serde_json::{Value, json};
+use tenure_tests::http::Response;
+use tenure_tests::loopback::private_address;
+use tenure_tests::release::{Release, SHARING_LEVEL};
+
+const HOUR_S: u64 = 3_600;
+
+struct Site {
+    server: Server,
+    store: Store,
+}
+
+impl Site {
+    fn post(&self, target: &str) -> Response {
+        self.server.request("POST", target, &[])
+    }
+
+    /// Repeats a stored claim, and expects that it is granted this lock.
+    #[track_caller]
+    fn assert_granted(&self, claim: &str, lock: &str) -> Value {
+        let answer = self.server.replay(self.store.recorded_exchange(claim));
+        assert_answer(200, &json!({"lock": lock}), &answer);
+        answer.json()
+    }
+
+    /// Repeats a stored claim, and expects that it still waits with its ticket.
+    #[track_caller]
+    fn assert_waits(&self, claim: &str) {
+        let stored = self.store.recorded_exchange(claim);
+        let expected = json!({"ticket": stored["answer"]["ticket"]});
+        assert_answer(202, &expected, &self.server.replay(stored));
+    }
+
+    fn stored_grant(&self, claim: &str) -> &Value {
+        &self.store.recorded_exchange(claim)["answer"]
+    }
+
+    fn send_with_token(&self, method: &str, grant: &Value) -> Response {
+        let field = |name: &str| grant[name].as_str().expect("it is a grant");
+        let target = format!("/v1/locks/{}", field("lock"));
+        self.server
+            .request(method, &target, &[("Lock-Token", field("token"))])
+    }
+
+    #[track_caller]
+    fn release(&self, grant: &Value) {
+        assert_answer(
+            200,
+            &json!({"already": false}),
+            &self.send_with_token("DELETE", grant),
+        );
+    }
+}
+
+/// Runs a check on the state from a log, and on that from a snapshot.
+fn with_stored_state(check: fn(&Site)) {
+    for release in Release::all_from_level(SHARING_LEVEL) {
+        for name in ["log", "snapshot"] {
+            let store = Store::from_release(release, name);
+            let server = Server::start_single(&store, private_address()).wait_until_ready();
+            check(&Site { server, store });
+        }
+    }
+}
+
+#[test]
+fn a_booking_passes_from_its_owner_to_the_one_who_waits() {
+    with_stored_state(|site| {
+        let of_ann = "/v1/locks/staging/1?owner=ann";
+        assert_eq!(site.post(of_ann).json()["code"], "owned");
+        let released = site.server.request("DELETE", of_ann, &[]);
+        assert_answer(200, &json!({"already": false}), &released);
+        site.assert_granted("waits with an owner", "staging/1");
+        let verdict = site.post("/v1/locks/staging/1:verify?owner=bob");
+        assert_answer(200, &json!({"held": true}), &verdict);
+    });
+}
+
+#[test]
+fn an_adoption_and_a_minimum_time_last() {
+    with_stored_state(|site| {
+        let by_giver = site.send_with_token("PATCH", site.stored_grant("handed over"));
+        assert_eq!(by_giver.json()["code"], "not-held");
+        site.release(site.stored_grant("adopted"));
+        assert_eq!(site.post("/v1/locks/nightly").status, 423);
+    });
+}
+
+#[test]
+fn a_freeze_holds_back_claims_until_it_is_lifted() {
+    with_stored_state(|site| {
+        assert_answer(
+            409,
+            &json!({"code": "tainted"}),
+            &site.post("/v1/locks/deploy/new"),
+        );
+        site.release(site.stored_grant("deploying"));
+        site.release(&site.assert_granted("tolerates the freeze", "deploy/web"));
+        site.assert_waits("waits in a freeze");
+        assert_eq!(
+            site.post("/v1/locks:write?prefix=deploy/&taints=").status,
+            200
+        );
+        site.assert_granted("waits in a freeze", "deploy/web");
+    });
+}
+
+#[test]
+fn a_rate_continues_its_period() {
+    with_stored_state(|site| {
+        let mail = "/v1/locks?limits=sender%3Dann";
+        assert_eq!(site.post(mail).status, 200, "one of two permits is left");
+        let refused = site.post(mail);
+        assert_eq!(refused.json()["code"], "limited");
+        let seconds = refused.header("retry-after").and_then(|it| it.parse().ok());
+        assert!(
+            (Some(19 * HOUR_S)..=Some(20 * HOUR_S)).contains(&seconds),
+            "{refused:?}"
+        );
+        site.assert_waits("waits for the rate");
+    });
+}
+
+#[test]
+fn the_waiters_of_a_pool_get_a_repaired_device_and_a_released_one() {
+    with_stored_state(|site| {
+        site.assert_waits("waits for a device");
+        assert_eq!(site.post("/v1/locks/phone/2:write?taints=").status, 200);
+        site.assert_granted("waits for a device", "phone/2");
+        site.assert_waits("waits for another device");
+        site.release(site.stored_grant("has a device"));
+        site.assert_granted("waits for another device", "phone/1");
+    });
+}
