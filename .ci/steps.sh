@@ -1,10 +1,12 @@
 # shellcheck shell=bash
 # What `quick`, `run`, `long` and `soak` share: the build, how steps are chosen and counted, and how a seed is run.
+# It needs CARGO_TARGET_DIR, which `checkout.sh` sets.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 # The caller's settings must not choose other seeds or builds.
-unset RUSTFLAGS RUST_TEST_THREADS TENURE_SEED TENURE_SEEDS TENURE_MOVES TENURE_RELEASES TENURE_SLOW_DISKS TENURE_TEST_PART TENURE_TEST_PACKAGES ONLY FULL "${!PROPTEST_@}"
-CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-${HOME:-/tmp}/.cache/tenure/ci-target}")
+unset RUSTFLAGS RUST_TEST_THREADS TENURE_SEED TENURE_SEEDS TENURE_MOVES TENURE_RELEASES TENURE_SLOW_DISKS TENURE_TEST_PART TENURE_TEST_PACKAGES \
+  TENURE_FULL_SIZE TENURE_PROGRAM ONLY FULL "${!PROPTEST_@}"
+CARGO_TARGET_DIR=$(realpath -m "$CARGO_TARGET_DIR")
 export CARGO_TARGET_DIR
 export CARGO_TERM_COLOR=never
 unset CARGO_INCREMENTAL # the profiles decide
@@ -75,7 +77,7 @@ step() { # name, command...
   echo "$name ${passed:=0} ${failed:=1} ${skipped:=0}" >>"$totals"
   printf '%-12s %4d s  %4d CPU s  %5d passed  %3d failed  %3d skipped\n' \
     "$name" "$((SECONDS - begin))" "$cpu" "$passed" "$failed" "$skipped"
-  grep -aoE 'SKIPPED \([a-z0-9-]+\): .*' "$log"
+  grep -aoE 'SKIPPED \([a-z0-9-]+\): .*|^note: (reused|[0-9]+ cases) .*' "$log"
   [ "$failed" -gt 0 ] || return 0
   echo "--- of $log"
   grep -aE -A 3 '^test .* FAILED|panicked at|^error' "$log" | head -n 60
@@ -102,6 +104,8 @@ finish() { # the minutes that two cores may take with a warm cache
     echo "$name 0 1 0" >>"$totals"
   done
   list_times >"$logs/times"
+  grep -m 20 ' s  test ' "$logs/times" | sed -E '1i the slowest tests:' | sed 's/  test /  /; s/ \.\.\. .*//'
+  [ "$PWD" != "${checkout:-}" ] || git status --short | sed "1i the next check discards these changes in $PWD:"
   echo "$((SECONDS / 60)) min $((SECONDS % 60)) s; the logs and the \`times\` of tests are in $logs"
   [ "$SECONDS" -le $((60 * $1)) ] || echo "warning: the budget is $1 min with a warm cache"
   awk '{ passed += $2; failed += $3; skipped += $4 }
@@ -109,8 +113,32 @@ finish() { # the minutes that two cores may take with a warm cache
   exit
 }
 
-# The README's command with the long tests, always built alike. That builds the program and the simulator, too.
-cargo_test() { test_workspace --all-features --profile ci "$@"; }
+# The README's command, with optimization. Whatever tests the arguments select, the crates are built alike.
+cargo_test() { test_workspace --profile ci "$@"; }
+
+# The test programs that the README's command leaves out.
+long_tests() { # further arguments...
+  local targets
+  mapfile -t targets < <(cargo metadata --no-deps --format-version 1 | python3 -c 'import json, sys
+for package in json.load(sys.stdin)["packages"]:
+    for target in package["targets"]:
+        if target["kind"] == ["test"] and not target["test"]:
+            print("--test=" + target["name"])')
+  [ ${#targets[@]} -gt 0 ] && cargo_test "${targets[@]}" --no-fail-fast "$@"
+}
+
+full_size_tests() {
+  TENURE_FULL_SIZE=1 TENURE_TEST_PART=core cargo_test --lib &&
+    TENURE_FULL_SIZE=1 TENURE_TEST_PACKAGES=tenure-http cargo_test --lib -- large_state::
+}
+
+# `--all-targets` leaves out the long test programs.
+clippy() { # further arguments...
+  local targets
+  for targets in --all-targets --test='*'; do
+    when_idle cargo clippy --workspace "$targets" --locked "$@" -- -D warnings || return
+  done
+}
 
 # `timeout` is for a test that hangs.
 test_workspace() {
@@ -118,16 +146,8 @@ test_workspace() {
     --config "target.'cfg(unix)'.runner = ['$PWD/.ci/test-runner']" "$@"
 }
 
-# Cargo compares only the times of files, and tests have the path of their checkout built in. So what another checkout
-# has built in this cache must go.
-forget_other_checkout() {
-  local mark="$CARGO_TARGET_DIR/checkout" profile
-  [ "$(cat "$mark" 2>/dev/null)" != "$PWD" ] || return 0
-  for profile in ci dev; do cargo clean -q --workspace --profile "$profile" || return; done
-  mkdir -p "$CARGO_TARGET_DIR" && echo "$PWD" >"$mark"
-}
-
-build() { forget_other_checkout && cargo_test -q --no-run; }
+# That builds the program and the simulator, too.
+build() { cargo_test -q --no-run && long_tests -q --no-run; }
 
 # Runs a command while the processor has nothing else to do, so that it delays no test.
 when_idle() { nice -n 19 "$@"; }
@@ -152,7 +172,7 @@ conformance() { # driver...
 run_seed() { # kind, seed or arguments
   case $1 in
   simulator) when_idle "$built/sim" "${@:2}" ;;
-  properties) PROPTEST_RNG_SEED=$2 cargo_test --lib --no-fail-fast -- --quiet ;;
+  properties) TENURE_FULL_SIZE=1 PROPTEST_RNG_SEED=$2 cargo_test --lib --no-fail-fast -- --quiet ;;
   client) TENURE_SEED=$2 TENURE_SEEDS=$3 cargo_test --test client_room ;;
   cluster) TENURE_SEED=$2 cargo_test --test cluster -- drain:: http_faults:: kill:: membership:: operator_mistakes:: roles:: ;;
   *)

@@ -6,6 +6,7 @@ use tenure_tests::binary::{can_run_program, tenure};
 
 /// This is one test, since two benches that start at once may choose the same ports.
 #[test]
+#[ignore = "runs a benchmark"]
 fn etcd_and_redis_get_their_turns() {
     if !can_run_program("etcd") || !can_run_program("redis-server") {
         return;

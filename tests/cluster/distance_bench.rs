@@ -8,6 +8,7 @@ use clap::Parser as _;
 
 /// A slow machine only makes this time longer.
 #[test]
+#[ignore = "runs a benchmark"]
 fn no_acquire_is_faster_than_a_round_trip_to_a_follower() {
     let words = "distance --round-trip-ms 40 --clients 1,3 --seconds 0.2";
     let options = distance::Options::parse_from(words.split(' '));

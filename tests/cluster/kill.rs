@@ -20,7 +20,8 @@ pub(crate) fn seed() -> u64 {
 fn no_promise_is_broken_by_killing_and_stopping_servers() {
     let seed = seed();
     eprintln!("again with: TENURE_SEED={seed} cargo test -p tenure-cli --test cluster no_promise");
-    let mut members = Members::new(3);
+    // On a disk, so that servers are also killed during a sync. `TMPDIR` may be in memory.
+    let mut members = Members::below(env!("CARGO_TARGET_TMPDIR").as_ref(), 3);
     members.start_all();
     let servers = servers(&members, 3);
     let mut durable = DurableLocks::prepare(&servers, seed);

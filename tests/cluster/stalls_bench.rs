@@ -7,6 +7,7 @@ mod stalls;
 use clap::Parser as _;
 
 #[test]
+#[ignore = "runs a benchmark"]
 fn each_part_gives_a_figure_for_each_goal() {
     let words = "stalls --locks 200 --at-once 4 --load-ms 50 --turns 1";
     let options = stalls::Options::parse_from(words.split(' '));

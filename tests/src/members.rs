@@ -85,7 +85,16 @@ impl Members {
     ///
     /// The files can't be written.
     pub fn new(count: usize) -> Self {
-        Self::at_addresses(vec![private_address(); count], None)
+        Self::below(&std::env::temp_dir(), count)
+    }
+
+    /// Like [`Members::new`], with the files below this folder.
+    ///
+    /// # Panics
+    ///
+    /// The files can't be written.
+    pub fn below(parent: &Path, count: usize) -> Self {
+        Self::at_addresses(parent, vec![private_address(); count], None)
     }
 
     /// Writes the files of `count` servers in a network whose connections can be cut.
@@ -95,11 +104,11 @@ impl Members {
     /// The files can't be written.
     pub fn in_network(count: usize) -> Self {
         let addresses = (1..=count).map(Network::address).collect();
-        Self::at_addresses(addresses, Some(Network::new(count)))
+        Self::at_addresses(&std::env::temp_dir(), addresses, Some(Network::new(count)))
     }
 
-    fn at_addresses(addresses: Vec<IpAddr>, network: Option<Network>) -> Self {
-        let folder = tempfile::tempdir().expect("a folder can be made");
+    fn at_addresses(parent: &Path, addresses: Vec<IpAddr>, network: Option<Network>) -> Self {
+        let folder = tempfile::tempdir_in(parent).expect("a folder can be made");
         let count = addresses.len();
         let members = Self {
             folder,

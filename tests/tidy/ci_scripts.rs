@@ -1,4 +1,4 @@
-//! Checks how `.ci/quick` and `.ci/soak` choose their work.
+//! Checks how the scripts in `.ci` choose their work, and which files they check.
 
 use crate::source;
 use std::io::Write as _;
@@ -68,4 +68,19 @@ fn searches_get_their_shares_of_the_time_across_runs() {
     // A part that would not end in time does not begin.
     assert_eq!(next(both, "95", ""), "small 0");
     assert_eq!(next(both, "85", ""), "");
+}
+
+/// With other features, CI could pass while the README's command fails.
+#[test]
+fn the_checks_build_with_the_features_of_the_readme() {
+    assert!(source::read("README.md").contains("\ncargo test --workspace  "));
+    for script in [".ci/run", ".ci/steps.sh"] {
+        assert!(!source::read(script).contains("-features"), "{script}");
+    }
+}
+
+#[test]
+fn the_shared_checkout_gets_the_files_of_each_caller_and_keeps_the_times_of_the_others() {
+    let folder = format!("{}/shared-checkout", env!("CARGO_TARGET_TMPDIR"));
+    run("tests/tidy/shared_checkout", &[&folder], "");
 }
