@@ -10,28 +10,31 @@ cd -P "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 
 # Prints a commit with the files of the working tree. It changes neither a branch nor the index.
 snapshot() (
+  rm -f "$cache/index.lock" && cp -p "$(git rev-parse --git-path index)" "$cache/index" || exit
   export GIT_INDEX_FILE="$cache/index"
-  rm -f "$GIT_INDEX_FILE"{,.lock} && git read-tree HEAD && git add --all && tree=$(git write-tree) || exit
+  git add --all && tree=$(git write-tree) || exit
   [ "$tree" != "$(git rev-parse 'HEAD^{tree}')" ] || exec git rev-parse HEAD
   git -c user.name=ci -c user.email=ci@localhost commit-tree -p HEAD -m "Uncommitted changes" "$tree"
 )
 
-update_checkout() { # commit
-  git init -q "$checkout" &&
-    git -C "$checkout" -c protocol.version=2 fetch -q --no-auto-gc --update-shallow "$PWD" "$1" &&
-    git -C "$checkout" checkout -q --force --detach "$1" &&
-    git -C "$checkout" clean -qxffd --exclude=/fuzz/artifacts &&
-    git -C "$checkout" diff --quiet "$1"
-}
+# The checkout borrows the caller's history, and keeps only its own index from one check to the next.
+update_checkout() ( # commit
+  caller=$(git rev-parse --path-format=absolute --git-common-dir) && git init -q "$checkout" && cd "$checkout" || exit
+  echo "$caller/objects" >.git/objects/info/alternates && echo "$1" >.git/HEAD || exit
+  rm -f .git/shallow && { [ ! -f "$caller/shallow" ] || cp "$caller/shallow" .git; } || exit
+  git read-tree --reset -u "$1" && git clean -qxffd --exclude=/fuzz/artifacts && git diff --quiet "$1"
+)
 
 # In a hook, these variables would lead the commands above to the caller's repository.
 unset GIT_DIR GIT_INDEX_FILE GIT_WORK_TREE
+# The script and its background jobs inherit the lock. `step` keeps it from processes that a test may leave behind.
 mkdir -p "$cache" && exec 9>"$cache/lock" || exit
 flock --nonblock 9 || { echo "waiting for another check that uses $cache" && flock 9; } || exit
-if ! commit=$(snapshot) || ! update_checkout "$commit"; then
+if [[ $cache/ == "$PWD"/* ]] && ! git check-ignore -q "$cache"; then
+  echo "error: the cache $cache would be copied into itself. Set TENURE_CACHE to a folder that git ignores" >&2
+  exit 2
+elif ! commit=$(snapshot) || ! update_checkout "$commit"; then
   echo "error: cannot copy this clone to $checkout. Remove that folder if it is damaged" >&2
   exit 1
 fi
-# This holds the lock until the script ends. A process that a test leaves behind must not inherit it.
-tail --pid=$$ --sleep-interval=0.2 -f /dev/null >/dev/null 2>&1 &
-exec bash "$checkout/.ci/${0##*/}" "$@" 9>&-
+exec bash "$checkout/.ci/${0##*/}" "$@"

@@ -14,7 +14,7 @@ export PATH="$PATH:/usr/sbin:$CARGO_TARGET_DIR/tools/bin"
 built="$CARGO_TARGET_DIR/ci"
 logs="$CARGO_TARGET_DIR/logs/${0##*/}"
 totals="$logs/totals" # a file, since steps run side by side
-rm -rf "$logs" && mkdir -p "$logs" && : >"$totals" || exit
+rm -rf "$logs.previous" && mkdir -p "$logs" && mv "$logs"{,.previous} && mkdir "$logs" && : >"$totals" || exit
 
 # Chooses steps: those among the arguments, or without any all of the list.
 choose() { # list, name...
@@ -69,7 +69,7 @@ step() { # name, command...
     # In a subshell, since `time` would also count other steps that end meanwhile.
     (
       TIMEFORMAT='%0U + %0S'
-      time "${@:2}" >"$log" 2>&1 </dev/null
+      time "${@:2}" >"$log" 2>&1 </dev/null 9>&-
     ) 2>"$logs/$name.cpu" || status=$?
     cpu=$(($(tail -n 1 "$logs/$name.cpu")))
   fi
@@ -94,6 +94,14 @@ list_times() {
     awk '$3 == "program" || $1 > 5' | sort -rn
 }
 
+# A search writes its findings into the shared checkout, which the next check resets.
+save_changes() {
+  local patch
+  git add --intent-to-add --all && ! git diff --quiet || return 0
+  patch=$(mktemp -p "$TENURE_CACHE" changes-XXXX.patch) && git diff --binary >"$patch" &&
+    git diff --stat | cat && echo "to get these changes, run: git apply $patch"
+}
+
 # Prints the last line, and exits. A chosen step without a result has failed.
 finish() { # the minutes that two cores may take with a warm cache
   local name
@@ -105,7 +113,7 @@ finish() { # the minutes that two cores may take with a warm cache
   done
   list_times >"$logs/times"
   grep -m 20 ' s  test ' "$logs/times" | sed -E '1i the slowest tests:' | sed 's/  test /  /; s/ \.\.\. .*//'
-  [ "$PWD" != "${checkout:-}" ] || git status --short | sed "1i the next check discards these changes in $PWD:"
+  [ "$PWD" != "${checkout:-}" ] || save_changes
   echo "$((SECONDS / 60)) min $((SECONDS % 60)) s; the logs and the \`times\` of tests are in $logs"
   [ "$SECONDS" -le $((60 * $1)) ] || echo "warning: the budget is $1 min with a warm cache"
   awk '{ passed += $2; failed += $3; skipped += $4 }

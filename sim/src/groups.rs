@@ -54,7 +54,7 @@ struct GroupWorld {
     spawned: Vec<Spawned>,
     /// The processes whose nodes have started, and whose procedures have not. `None` in a run without those.
     booted: Option<Vec<Process>>,
-    /// Until then, the servers report the level before the latest one.
+    /// Until then, the servers report the level of version 0.2.
     upgrade_at: Nanos,
     /// How far the date has jumped ahead.
     date_offset: Nanos,

@@ -35,6 +35,7 @@ fn type_names(module: &str) -> BTreeSet<String> {
                         .flat_map(words),
                 );
             }
+            "mod" => assert!(!statement.contains('{'), "give it a file: {statement}"),
             _ => {}
         }
     }

@@ -144,6 +144,7 @@ def write_mixed(released: Path, tree: Path) -> None:
         copy(ROOT / name, tree / name)
     for path in [path for pattern in ONLY_ABOUT_INTERNALS for path in tree.glob(pattern)]:
         remove(path)
+        print(f"{path.relative_to(tree)}: left out for internal names")
     for language in LANGUAGES:
         for file in sorted(tree.glob(language.files)):
             remove_internal_tests(file, language)
