@@ -26,7 +26,8 @@ fn a_program_with_settings_owners_freezes_and_rates_works() {
         .on_warning(|warning| eprintln!("{warning}"));
     let work = async {
         let client = Client::connect(options).expect("the options are good");
-        hands_over_a_booking(&client).await;
+        let giver = Client::connect(Options::new(endpoints)).expect("the options are good");
+        hands_over_a_booking(&giver, &client).await;
         keeps_locks_closed(&client).await;
         limits_a_rate(&client).await;
         client.finish().await;
@@ -35,8 +36,8 @@ fn a_program_with_settings_owners_freezes_and_rates_works() {
     assert_eq!(done.expect("the runtime starts"), Some(()), "it hangs");
 }
 
-async fn hands_over_a_booking(client: &Client) {
-    let claim = client.lock("staging").ttl(HOUR).owner("ann");
+async fn hands_over_a_booking(giver: &Client, client: &Client) {
+    let claim = giver.lock("staging").ttl(HOUR).owner("ann");
     let booked = claim.timeout(PATIENCE).acquire().await.expect("it is free");
     let key = Key::from_path("staging").expect("it is a name");
     let found = client.find_owned(key, "ann").await.expect("it answers");

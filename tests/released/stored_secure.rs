@@ -96,7 +96,8 @@ fn check_with_client(release: Release, cluster: &Cluster, client: &Path) {
         worker.assert_refused("acquire mail --limits sender=ann", "mails");
         user("admin").assert_refused("renew staging/1 --owner ann", "ann");
         worker.succeeds("renew staging/1 --owner ann");
-        user("backup").succeeds("snapshot save next.backup");
+        let file = store.path("next.backup");
+        user("backup").succeeds(&format!("snapshot save {}", file.display()));
         user("backup").assert_refused("acquire other", "forbidden");
     }
 }

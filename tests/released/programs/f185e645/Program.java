@@ -24,6 +24,7 @@ public final class Program {
     private Program() {
     }
 
+    /** Fails at the first result that differs. */
     public static void main(String[] arguments) throws InterruptedException {
         try (Client client = Client.builder().ignoreEnvironment().urls(System.getenv("TENURE_URLS")).zone("default")
                 .discovery(false).holder("ann").patience(MINUTE).closeGrace(Duration.ZERO).shutdownHook(false)
