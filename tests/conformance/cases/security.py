@@ -1,5 +1,8 @@
 """API keys and certificates."""
 
+import asyncio
+
+from api import until
 from scene import Scene, refused, safe
 
 from .rules import tls_only
@@ -64,7 +67,7 @@ async def the_key_of_another_cluster_is_never_sent(s: Scene) -> None:
     assert foreign.api_key
     wrong = f"tnr_{'0' * 32}_{foreign.api_key.rpartition('_')[2]}"
     await refused((await s.client(api_key=wrong, ca=None)).lock(s.name), "unauthenticated")
-    assert foreign.has_refused_a_key()
+    await until(lambda: asyncio.to_thread(foreign.has_refused_a_key))  # it answers before it logs
 
 
 @tls_only

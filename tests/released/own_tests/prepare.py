@@ -129,7 +129,7 @@ def version_of(tree: Path) -> str:
 def write_mixed(released: Path, tree: Path) -> None:
     remove(tree)
     # The suite takes earlier clients from the history.
-    git("clone", "--quiet", "--shared", "--no-checkout", ".", tree)
+    git("-c", "init.defaultBranch=main", "clone", "--quiet", "--shared", "--no-checkout", ".", tree)
     for name in git("ls-files", "-zco", "--exclude-standard").decode().split("\0"):
         if (ROOT / name).is_file():
             copy(ROOT / name, tree / name)
