@@ -186,6 +186,7 @@ final class Call {
         if (current != null && outcome == (request.is(Request.Kind.RENEWAL) ? Outcome.TIMEOUT : Outcome.REPEAT)) {
             closePrevious();
             previous = current;
+            previous.exchange().markLate();
             current = null;
         }
         closeCurrent();

@@ -66,6 +66,11 @@ final class ConnectionPool {
         closeIfUnused();
     }
 
+    /** Only for a user, who keeps it from closing. */
+    synchronized void reinstate() {
+        isRetired = false;
+    }
+
     /** Blocks, because sendAsync reports its result in the common pool, which the program may have filled. */
     Response send(Message message, BodyPublisher content) throws IOException, InterruptedException {
         HttpRequest.Builder request =

@@ -126,6 +126,8 @@ public final class Endpoint {
             }
             if (response.isServerError()) {
                 pool.retire();
+            } else if (exchange.isLate()) {
+                reinstate(route, pool);
             }
             return response;
         } catch (IOException failure) {
@@ -152,6 +154,15 @@ public final class Endpoint {
             pool.retire();
         }
         return pool;
+    }
+
+    /** A late answer shows that the network is slow, and there a new handshake could cost a lease. */
+    private synchronized void reinstate(Route route, ConnectionPool pool) {
+        pools.put(route, pool).retire();
+        pool.reinstate();
+        if (isClosed) {
+            pool.retire();
+        }
     }
 
     /** Finds out whether a port that has never answered is the native one. */

@@ -20,6 +20,7 @@ public final class Exchange {
     private final CompletableFuture<Response> response = new CompletableFuture<>();
     private final CompletableFuture<Void> written = new CompletableFuture<>();
     private volatile long startedAt = Time.now();
+    private volatile boolean isLate;
     private Future<?> task;
     private boolean isCancelled;
     private long writtenAt = FOREVER;
@@ -46,6 +47,11 @@ public final class Exchange {
         return writtenAt;
     }
 
+    /** Takes note that it has timed out, and stays open. */
+    public void markLate() {
+        isLate = true;
+    }
+
     /** Closes the connection, unless the exchange has ended. */
     public void cancel() {
         if (response.isDone()) {
@@ -57,6 +63,10 @@ public final class Exchange {
         if (response.completeExceptionally(new TimeoutException("no answer"))) {
             interruptWorker();
         }
+    }
+
+    boolean isLate() {
+        return isLate;
     }
 
     Message message() {

@@ -1,7 +1,12 @@
 package tenure.internal.http;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
@@ -17,6 +22,43 @@ import tenure.internal.settings.Address;
 import tenure.internal.settings.ApiKey;
 
 class EndpointTest {
+    private static final Message CHECK = Message.readinessCheck(ApiKey.NONE, false);
+
+    private static void readRequest(Socket peer) throws IOException {
+        peer.setSoTimeout(60_000);
+        BufferedReader input = new BufferedReader(new InputStreamReader(peer.getInputStream(), UTF_8));
+        List<String> head = input.lines().takeWhile(line -> !line.isEmpty()).toList();
+        assertEquals(Optional.of("GET /readyz HTTP/1.1"), head.stream().findFirst());
+    }
+
+    private static void answer(Socket peer) throws IOException {
+        peer.getOutputStream().write("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}".getBytes(UTF_8));
+    }
+
+    @Test
+    void aConnectionThatBringsALateAnswerIsUsedAgain() throws Exception {
+        Threads threads = new Threads();
+        Network network = new Network(new Trust(Optional.empty()), threads);
+        try (ServerSocket slow = new ServerSocket(0, 100, InetAddress.getLoopbackAddress())) {
+            Address address = new Address("http", "127.0.0.1", slow.getLocalPort(), 0, "", false);
+            Endpoint endpoint = network.endpoint(address, slow.getInetAddress());
+            Exchange late = network.start(endpoint, CHECK);
+            try (Socket peer = slow.accept()) {
+                readRequest(peer);
+                late.markLate();
+                endpoint.reconnect();
+                answer(peer);
+                late.response().get();
+                network.start(endpoint, CHECK);
+                readRequest(peer);
+            }
+            endpoint.close();
+        } finally {
+            network.close();
+            threads.close();
+        }
+    }
+
     /** The peer finishes no handshake, so no claim is ever written. */
     @Test
     void waitingClaimsTakeTurnsToConnectAndOtherRequestsPassThem() throws Exception {
@@ -32,7 +74,7 @@ class EndpointTest {
             while (accepted.size() < 32) {
                 accepted.add(silent.accept());
             }
-            network.start(endpoint, Message.readinessCheck(ApiKey.NONE, false));
+            network.start(endpoint, CHECK);
             accepted.add(silent.accept());
             silent.setSoTimeout(500);
             assertThrows(SocketTimeoutException.class, silent::accept);
