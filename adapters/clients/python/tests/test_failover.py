@@ -1,11 +1,12 @@
 """Names with several addresses, connections after a failure, timeouts and withdrawals."""
 
 import asyncio
+import contextlib
 import http.server
 import socket
 import threading
 import unittest
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Any
 from unittest import mock
@@ -14,7 +15,9 @@ import tenure
 from tenure import _requests
 from tenure._endings import Ending
 from tenure._steps import Failed, Send
+from tenure._time import now
 from tenure._transport.connections import Pool
+from tenure._transport.sessions import Sessions
 from test_core import Core, Outcome, answer
 
 REFUSED = Failed("refused", "refused", is_unapplied=True)
@@ -156,12 +159,48 @@ class Connections(unittest.TestCase):
         self.assertEqual((len(set(before)), len(set(after))), (2, 1))
         self.assertNotIn(after[0], before)
 
-    def test_no_connection_from_before_a_failure_is_used_again(self) -> None:
+    def test_no_connection_that_is_idle_at_a_failure_is_used_again(self) -> None:
         get = partial(tenure.Client(self.host).request, "GET", "/v1/a")
         asyncio.run(self.check(partial(asyncio.to_thread, get)))
 
     def test_the_same_with_asyncio(self) -> None:
         asyncio.run(self.check(partial(tenure.AsyncClient(self.host).request, "GET", "/v1/a")))
+
+
+class LateAnswers(unittest.IsolatedAsyncioTestCase):
+    """A new handshake on a slow network could cost a lease."""
+
+    async def check(self, transport: Any, receive: Callable[[Any], Awaitable[object]]) -> None:
+        requests: asyncio.Queue[asyncio.StreamWriter] = asyncio.Queue()
+
+        async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            self.addCleanup(writer.close)
+            with contextlib.suppress(asyncio.CancelledError):  # Python 3.11 would log it
+                while await reader.read(4096):
+                    requests.put_nowait(writer)
+
+        server = await asyncio.start_server(serve, "127.0.0.1", 0)
+        self.addCleanup(server.close)
+        url = f"http://a:{server.sockets[0].getsockname()[1]}"
+        send = Send(url, "127.0.0.1", None, "GET", "/", {}, None, 25)
+        late = transport.send(send)
+        first = await requests.get()
+        send.failed_at = now()
+        second = transport.send(send)
+        await requests.get()
+        first.write(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}")
+        await receive(late)
+        second.close()
+        self.addCleanup(transport.send(send).close)
+        self.assertIs(await requests.get(), first)
+
+    async def test_a_connection_that_brings_an_answer_after_a_failure_is_kept(self) -> None:
+        await self.check(Pool(), lambda exchange: asyncio.to_thread(exchange.receive, 25))
+
+    async def test_the_same_with_asyncio(self) -> None:
+        sessions = Sessions()
+        self.addAsyncCleanup(sessions.close)
+        await self.check(sessions, lambda exchange: exchange.task)
 
 
 class FormerServers(unittest.TestCase):

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal, Protocol, TypeVar
 
 from ._schema import ProblemBody
+from ._time import now
 from ._transport.tls import Trust
 
 log = logging.getLogger("tenure")
@@ -80,8 +81,12 @@ class Send:
     body: bytes | None
     timeout: float
     failed_at: float = -math.inf
-    """No connection from before this time is used."""
+    """The time of the client's last failed attempt."""
     needs_new_connection: bool = False
+
+    def may_reuse(self, answered: float) -> bool:
+        """Whether a connection that brought its last answer at this time is likely to work."""
+        return answered > max(self.failed_at, now() - IDLE_MAX)
 
 
 @dataclass(slots=True)

@@ -40,7 +40,7 @@ class Servers:
         self._needs_warning = not settings.has_addresses
         # The configured server or member that answered last, unless it has failed since.
         self._preferred: Server | None = None
-        # The time of the last failed attempt. The connections from before it may be broken too.
+        # The time of the last failed attempt. Connections that were idle may be broken too.
         self.failed_at = -math.inf
         # The `Lock-Index` of the last answer, by which the servers refuse a late copy.
         self.index = "0"

@@ -128,7 +128,8 @@ class _Connection:
 
     def __init__(self, send: Send) -> None:
         self.socket: socket.socket | None = None
-        self.opened, url, trust = now(), split(send.url), send.trust
+        url = split(send.url)
+        trust = send.trust
         context = tls_context(trust) if trust else None
         name = trust.server_name(url.host) if trust else None
         try:
@@ -267,8 +268,7 @@ def _reusable(idle: deque[_Connection], send: Send) -> _Connection | None:
         connection = idle.pop()
     except IndexError:
         return None
-    is_stale = connection.opened < send.failed_at or now() - connection.idle_since > IDLE_MAX
-    if is_stale or send.needs_new_connection:
+    if not send.may_reuse(connection.idle_since) or send.needs_new_connection:
         idle.clear()
         return None
     return connection if connection.hub is _hub() else None

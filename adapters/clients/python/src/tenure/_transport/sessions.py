@@ -1,7 +1,9 @@
 """The transport of an event loop: aiohttp, at addresses that the core has resolved."""
 
 import asyncio
-from collections import Counter
+import math
+from collections import deque
+from dataclasses import dataclass
 from typing import Any
 
 import aiohttp
@@ -26,14 +28,23 @@ class Exchange:
             self.task.cancel()
 
 
+@dataclass(slots=True, eq=False)
+class _Idle:
+    """A session without a request, and the last request that it has sent."""
+
+    session: aiohttp.ClientSession
+    last: Send
+    answered: float
+
+
 class Sessions:
-    """aiohttp cannot close only its idle connections. So a failure replaces the whole session."""
+    """aiohttp cannot close chosen connections of a session. So each has a session of its own."""
 
     def __init__(self) -> None:
-        self._connecting = _session(force_close=True)
-        self._reusing, self._opened = _session(keepalive_timeout=IDLE_MAX), now()
-        # The open requests of each session that is not closed yet.
-        self._requests = Counter({self._connecting: 0, self._reusing: 0})
+        self._open: set[aiohttp.ClientSession] = set()
+        # The one with the latest answer is last.
+        self._idle: deque[_Idle] = deque()
+        self._is_closed = False
 
     def send(self, send: Send) -> Exchange:
         """Starts a request."""
@@ -41,37 +52,41 @@ class Sessions:
 
     async def close(self) -> None:
         """Closes all connections."""
-        await asyncio.gather(*(session.close() for session in self._requests))
+        self._is_closed = True
+        await asyncio.gather(*(session.close() for session in self._open))
 
     async def _exchange(self, send: Send) -> Response | Exception:
-        if self._connecting.closed:
+        while self._idle and not send.may_reuse(self._idle[0].answered):
+            stale = self._idle.popleft().session
+            await stale.close()
+            self._open.remove(stale)
+        if self._is_closed:
             return Failed("the client was closed", is_unapplied=True)
-        if self._opened < send.failed_at:
-            self._reusing, self._opened = _session(keepalive_timeout=IDLE_MAX), now()
-            self._requests[self._reusing] = 0
-            await self._close_replaced()
-        session = self._connecting if send.needs_new_connection else self._reusing
-        self._requests[session] += 1
+        session = self._take_idle(send) or _session()
+        self._open.add(session)
+        outcome = None
         try:
-            return await _request(session, send)
+            outcome = await _request(session, send)
+            return outcome
         finally:
-            self._requests[session] -= 1
-            await self._close_replaced()
+            if isinstance(outcome, Response):
+                self._idle.append(_Idle(session, send, now()))
+            else:  # it has no connection, and the next request closes it
+                self._idle.appendleft(_Idle(session, send, -math.inf))
 
-    async def _close_replaced(self) -> None:
-        in_use = (self._reusing, self._connecting)
-        idle = [each for each, count in self._requests.items() if not count and each not in in_use]
-        for session in idle:
-            del self._requests[session]
-        if idle:  # a cancelled request must not leave one open
-            await asyncio.shield(asyncio.gather(*(session.close() for session in idle)))
+    def _take_idle(self, send: Send) -> aiohttp.ClientSession | None:
+        for idle in () if send.needs_new_connection else reversed(self._idle):
+            if idle.last.url == send.url and idle.last.ip == send.ip:
+                self._idle.remove(idle)
+                return idle.session
+        return None
 
 
-def _session(**options: Any) -> aiohttp.ClientSession:
+def _session() -> aiohttp.ClientSession:
+    options: dict[str, Any] = {"keepalive_timeout": IDLE_MAX}
     if hasattr(aiohttp, "SocketFactoryType"):  # aiohttp 3.12 and later
         options["socket_factory"] = new_socket
-    # No limit, since waiting claims would use up the connections that renewals need.
-    connector = aiohttp.TCPConnector(limit=0, **options)
+    connector = aiohttp.TCPConnector(**options)
     timeout, jar = aiohttp.ClientTimeout(total=None), aiohttp.DummyCookieJar()
     return aiohttp.ClientSession(connector=connector, timeout=timeout, cookie_jar=jar)
 
