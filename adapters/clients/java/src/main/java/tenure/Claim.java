@@ -19,6 +19,7 @@ import tenure.errors.TenureException;
 import tenure.internal.base.Json;
 import tenure.internal.base.Time;
 import tenure.internal.cluster.Request;
+import tenure.internal.cluster.Target;
 
 /** Asks until the client has a lease. After a failure, neither a ticket nor a grant stays behind. */
 final class Claim {
@@ -62,12 +63,12 @@ final class Claim {
             throw new InterruptedException();
         }
         // An adoption cannot be withdrawn: without its answer, the lock would have no holder that knows the token.
-        Request request = services.tokenRequest(Request.Kind.CLAIM, "PATCH", services.routes().lock(name), token)
+        Request request = services.tokenRequest(Request.Kind.CLAIM, "PATCH", Routes.lock(name, ""), token)
             .withBody(Map.of("adopt", true))
             .withInterrupts(false);
         Json grant = services.sendAsHolder(name, request).body();
         long ttl = grant.duration("ttl_ms", FOREVER);
-        Lease.Terms terms = new Lease.Terms(ttl, ttl != FOREVER, 0, true, grant.has("owner"));
+        Lease.Terms terms = new Lease.Terms(ttl, ttl != FOREVER, 0, true);
         Lease lease = new Lease(services, grant, terms, request.key().created());
         if (lease.needsRenewalFirst(false)) {
             lease.renew(lease.renewalRequest().withInterrupts(false));
@@ -94,14 +95,14 @@ final class Claim {
         if (distinct.size() == 1 && !body.containsKey("any")) {
             options.modes().values().forEach(mode -> body.put("mode", mode.code()));
             String name = distinct.iterator().next();
-            return acquire(services.routes().lock(name), name);
+            return acquire(Routes.lock(name, ""), name);
         }
         moveToParts(distinct);
-        return acquire(services.routes().locks(), distinct.toString());
+        return acquire(Routes.LOCKS, distinct.toString());
     }
 
     Lease forLimits() throws InterruptedException {
-        return acquire(services.routes().locks(), "the limits of " + body.get("limits"));
+        return acquire(Routes.LOCKS, "the limits of " + body.get("limits"));
     }
 
     Lease forItem(String queue) throws InterruptedException {
@@ -109,7 +110,7 @@ final class Claim {
             throw new IllegalArgumentException("an item cannot have a minimum time: leave out atLeast");
         }
         needsItem = true;
-        return acquire(services.routes().queue(queue) + ":take", "an item of " + queue);
+        return acquire(Routes.queue(queue, ":take"), "an item of " + queue);
     }
 
     /** Gives each of several locks its own mode or permits. Without a capacity, the permits are for limits. */
@@ -128,32 +129,29 @@ final class Claim {
         body.put("all", parts);
     }
 
-    private Lease acquire(String path, String subject) throws InterruptedException {
+    private Lease acquire(Target target, String subject) throws InterruptedException {
         String withdrawal = "the withdrawal of a claim for " + subject;
-        // Closing the client ends the wait, and must not finish before the withdrawal is queued.
-        CompletableFuture<Void> end = services.cleanups().begin(withdrawal);
-        try {
-            while (true) {
-                long waitsUntil = Math.min(waitEnds, Time.now() + MAX_DURATION);
-                Request request = new Request(Request.Kind.CLAIM, "POST", path).withBody(body);
-                try {
-                    return acquireOnce(bounded(request).withWaitUntil(wait > 0 ? waitsUntil : 0), withdrawal);
-                } catch (TenureException failure) {
-                    boolean waitsLonger = waitsUntil < waitEnds && failure.hasCode("wait-timeout", "no-item");
-                    // The grant has ended before the client could use it.
-                    boolean isMissed =
-                        failure.hasCode("over", "lost") && Time.now() < waitEnds + services.transport().patience();
-                    if (!waitsLonger && !isMissed) {
-                        throw failure;
-                    }
+        while (true) {
+            long waitsUntil = Math.min(waitEnds, Time.now() + MAX_DURATION);
+            Request request = new Request(Request.Kind.CLAIM, "POST", target).withBody(body);
+            try {
+                return acquireOnce(bounded(request).withWaitUntil(wait > 0 ? waitsUntil : 0), withdrawal);
+            } catch (TenureException failure) {
+                boolean waitsLonger = waitsUntil < waitEnds && failure.hasCode("wait-timeout", "no-item");
+                // The grant has ended before the client could use it.
+                boolean isMissed =
+                    failure.hasCode("over", "lost") && Time.now() < waitEnds + services.transport().patience();
+                boolean isResumed = failure.hasCode("closed") && services.transport().awaitResumption(deadline);
+                if (!waitsLonger && !isMissed && !isResumed) {
+                    throw failure;
                 }
             }
-        } finally {
-            end.complete(null);
         }
     }
 
     private Lease acquireOnce(Request request, String withdrawal) throws InterruptedException {
+        // Closing the client ends the wait, and must not finish before the withdrawal is queued.
+        CompletableFuture<Void> end = services.cleanups().begin(withdrawal);
         Json grant = null;
         try {
             grant = services.transport().send(request).body();
@@ -172,13 +170,14 @@ final class Claim {
                 withdraw(request, withdrawal);
             }
             throw failure;
+        } finally {
+            end.complete(null);
         }
     }
 
     /** Closing the connection is not enough: a claim with a key keeps its position, or its grant. */
     private void withdraw(Request claim, String description) {
-        Request request =
-            new Request(Request.Kind.RELEASE, "POST", services.routes().withdrawal()).withKey(claim.key());
+        Request request = new Request(Request.Kind.RELEASE, "POST", Routes.WITHDRAWAL).withKey(claim.key());
         Future<Void> end = services.cleanups().add(request, description, terms.isStatic());
         Time.awaitUninterruptibly(end, Time.now() + WITHDRAWAL_WAIT);
     }

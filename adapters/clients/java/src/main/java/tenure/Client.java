@@ -15,6 +15,7 @@ import tenure.errors.TenureException;
 import tenure.errors.UnavailableException;
 import tenure.internal.base.Json;
 import tenure.internal.cluster.Request;
+import tenure.internal.cluster.Target;
 
 /**
  * Talks to one cluster. It is safe for concurrent use, and a program usually needs only one.
@@ -137,12 +138,12 @@ public final class Client implements AutoCloseable {
      * user. The name of an override is LIMIT/OVERRIDE.
      */
     public void setLimit(String name, String group, int max) throws InterruptedException {
-        change("PUT", services.routes().limit(name), Map.of("group", group, "max", formatCount(max)));
+        change("PUT", Routes.limit(name), Map.of("group", group, "max", formatCount(max)));
     }
 
     /** Removes a limit or an override. */
     public void removeLimit(String name) throws InterruptedException {
-        change("DELETE", services.routes().limit(name), Map.of());
+        change("DELETE", Routes.limit(name), Map.of());
     }
 
     /** Adds an item with this text to a work queue, and returns its ID. */
@@ -161,7 +162,7 @@ public final class Client implements AutoCloseable {
             throw new IllegalArgumentException(
                 "an item has at most 16 KiB, not " + data.length + " bytes: push a reference");
         }
-        return change("POST", services.routes().queue(queue) + "/items", options.body(data)).text("item");
+        return change("POST", Routes.queue(queue, "/items"), options.body(data)).text("item");
     }
 
     /** Waits for the next item of a work queue. */
@@ -212,20 +213,20 @@ public final class Client implements AutoCloseable {
         if (!path.startsWith("/") || URI.create(path).getRawFragment() != null) {
             throw new IllegalArgumentException("the path must begin with a slash and be escaped, like /v1/locks/a%20b");
         }
-        Request request = new Request(verb.equals("GET") ? Request.Kind.READ : Request.Kind.CHANGE, verb, path);
-        return services.transport().send(request.withBody(fields).asRaw()).body().toMap();
+        Request request = Request.raw(verb.equals("GET") ? Request.Kind.READ : Request.Kind.CHANGE, verb, path);
+        return services.transport().send(request.withBody(fields)).body().toMap();
     }
 
     /**
-     * Ends all waits with {@link ClientClosedException}, releases the locks, and ends the client's threads.
+     * Ends all waits with {@link ClientClosedException}, and ends the client's threads. It releases no lock.
      *
-     * <p>After the {@link ClientBuilder#closeGrace grace}, a lock that is still held is reported as lost. The client
-     * releases it when the program closes it, or after a quarter of its ttl, at most 4 s. It leaves a lock that has an
-     * owner or a lock delay, was adopted, or is not renewed. It then waits up to 5 s for the servers.
+     * <p>After the {@link ClientBuilder#closeGrace grace}, a lock that is still held is reported as lost, and ends with
+     * its ttl. The program has a quarter of the ttl, at most 4 s, to stop its work and end the lock itself. The client
+     * then waits up to 5 s for the servers to confirm releases and withdrawals.
      */
     @Override
     public void close() {
-        shutdown.run();
+        shutdown.close();
     }
 
     Claim claim(LockOptions options) {
@@ -236,7 +237,7 @@ public final class Client implements AutoCloseable {
         return count == UNLIMITED ? "none" : Integer.toString(count);
     }
 
-    private Json change(String method, String path, Map<String, ?> body) throws InterruptedException {
-        return services.transport().send(new Request(Request.Kind.CHANGE, method, path).withBody(body)).body();
+    private Json change(String method, Target target, Map<String, ?> body) throws InterruptedException {
+        return services.transport().send(new Request(Request.Kind.CHANGE, method, target).withBody(body)).body();
     }
 }

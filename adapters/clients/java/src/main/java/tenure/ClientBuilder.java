@@ -88,13 +88,16 @@ public final class ClientBuilder {
         return this;
     }
 
-    /** Sets how long {@link Client#close} lets the work under renewed locks go on. Default: zero. */
+    /** Sets how long {@link Client#close} and the hook let the work under renewed locks go on. Default: zero. */
     public ClientBuilder closeGrace(Duration duration) {
         closeGrace = Time.nanos(duration);
         return this;
     }
 
-    /** Sets whether the JVM's shutdown closes the client. Default: true. Turn it off if a container closes it. */
+    /**
+     * Sets whether the JVM's shutdown withdraws waiting claims, and waits for the grace and for releases that are under
+     * way. It releases no lock. Default: true. Turn it off if a container closes the client.
+     */
     public ClientBuilder shutdownHook(boolean isOn) {
         hasShutdownHook = isOn;
         return this;
@@ -112,8 +115,7 @@ public final class ClientBuilder {
         merged.warnings().forEach(log::warn);
         Transport transport = new Transport(merged, patience, threads, log);
         Leases leases = new Leases(transport, threads, log);
-        Services services =
-            new Services(transport, new Cleanups(transport), leases, new Routes(merged.zone()), threads, log);
+        Services services = new Services(transport, new Cleanups(transport), leases, threads, log);
         String name = holder.isBlank() ? "%.100s:%s".formatted(hostName(), ProcessHandle.current().pid()) : holder;
         return new Client(services, name, new Shutdown(services, closeGrace, hasShutdownHook));
     }

@@ -34,7 +34,7 @@ public final class LeaderObserver {
             if (before != null) {
                 awaitEvent(before.index());
             }
-            last = services.transport().send(new Request(Request.Kind.READ, "GET", services.routes().lock(name)));
+            last = services.transport().send(new Request(Request.Kind.READ, "GET", Routes.lock(name, "")));
             Optional<Leader> leader = Leader.of(last.body());
             if (before == null || !leader.equals(Leader.of(before.body()))) {
                 return leader;
@@ -44,7 +44,7 @@ public final class LeaderObserver {
 
     /** Silence is normal here, so only the next read can tell an outage. */
     private void awaitEvent(long since) throws InterruptedException {
-        Request poll = new Request(Request.Kind.POLL, "GET", services.routes().events(name, since, POLL_TIME))
+        Request poll = new Request(Request.Kind.POLL, "GET", Routes.events(name, since, POLL_TIME))
             .withWaitUntil(Time.now() + POLL_TIME)
             .withPatience(POLL_PATIENCE)
             .withOneAttempt(true);

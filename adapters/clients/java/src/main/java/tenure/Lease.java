@@ -45,13 +45,9 @@ final class Lease {
         STOPPED
     }
 
-    record Terms(long ttl, boolean renews, long atLeast, boolean mayHaveLockDelay, boolean hasOwner) {
+    record Terms(long ttl, boolean renews, long atLeast, boolean mayHaveLockDelay) {
         boolean isStatic() {
             return ttl == FOREVER;
-        }
-
-        boolean endsWithClient() {
-            return renews && !hasOwner;
         }
     }
 
@@ -184,19 +180,15 @@ final class Lease {
         }
     }
 
-    /** Ends a lock that the program has not ended. */
-    void abandon(String reason) {
-        lose(reason);
-        if (state() == State.LOST) {
-            ending.giveBack(isItem() ? Ending.Verb.FAIL : Ending.Verb.RELEASE, reason);
-        }
-    }
-
     /** Notices a suspend, during which timers stand still, and a lock that the program cannot end any more. */
     synchronized void inspect() {
         if (endsWithTaker && !taker.isAlive()) {
-            abandon("its thread has ended without an unlock");
-        } else if (handle != null && handle.refersTo(null) && terms.endsWithClient()) {
+            String reason = "its thread has ended without an unlock";
+            lose(reason);
+            if (state == State.LOST) {
+                ending.giveBack(Ending.Verb.RELEASE, reason);
+            }
+        } else if (handle != null && handle.refersTo(null) && terms.renews()) {
             // The JVM collects a variable after its last use, so the work may still be running.
             handle = null;
             services.log().warnOnceInBackground(
@@ -206,7 +198,7 @@ final class Lease {
     }
 
     Request request(Request.Kind kind, String method, String verb) {
-        return services.tokenRequest(kind, method, services.routes().lock(name()) + verb, grant.text("token"));
+        return services.tokenRequest(kind, method, Routes.lock(name(), verb), grant.text("token"));
     }
 
     synchronized Request renewalRequest() {

@@ -70,19 +70,27 @@ final class Leases {
         }
     }
 
-    /** Gives the work its grace, then tells it to stop, and after the usual margin releases what is left. */
+    /** Gives the work under renewed locks so much time to end them. */
+    void awaitEnds(long grace) {
+        long until = Time.now() + grace;
+        renewed().forEach(lease -> lease.ending().awaitFirstCall(until));
+    }
+
+    /** Gives the work its grace, then tells it to stop, and gives it the usual margin to end its locks. */
     void close(long grace) {
         synchronized (this) {
             isClosed = true;
         }
-        List<Lease> ending = held.stream().filter(lease -> lease.terms().renews()).toList();
-        long graceEnds = Time.now() + grace;
-        ending.forEach(lease -> lease.ending().awaitFirstCall(graceEnds));
+        List<Lease> ending = renewed();
+        awaitEnds(grace);
         held.forEach(Lease::recall);
         long recalled = Time.now();
         ending.forEach(lease -> lease.ending().awaitFirstCall(recalled + lease.margin()));
-        ending.stream().filter(lease -> lease.terms().endsWithClient())
-            .forEach(lease -> lease.abandon("its client is closed"));
+        ending.forEach(lease -> lease.lose("its client is closed"));
+    }
+
+    private List<Lease> renewed() {
+        return held.stream().filter(lease -> lease.terms().renews()).toList();
     }
 
     private void inspectAll() {

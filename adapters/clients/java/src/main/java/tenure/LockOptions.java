@@ -119,7 +119,7 @@ public final class LockOptions {
         return field("tolerates", taints);
     }
 
-    /** Names an owner, by which {@link Client#findOwned} finds the grant. The lock outlives this client. */
+    /** Names an owner, by which {@link Client#findOwned} finds the grant. */
     public LockOptions owner(String owner) {
         return field("owner", owner);
     }
@@ -163,7 +163,7 @@ public final class LockOptions {
         }
         boolean hasLockDelay =
             !fields.getOrDefault("lock_delay", "0ms").equals("0ms") || fields.containsKey("lock_delay_ms");
-        return new Lease.Terms(ttl, renews && ttl != FOREVER, atLeast, hasLockDelay, fields.containsKey("owner"));
+        return new Lease.Terms(ttl, renews && ttl != FOREVER, atLeast, hasLockDelay);
     }
 
     private LockOptions with(Timing timing, long duration) {

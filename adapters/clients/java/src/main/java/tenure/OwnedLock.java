@@ -57,6 +57,6 @@ public final class OwnedLock {
     }
 
     private Request request(Request.Kind kind, String method) {
-        return new Request(kind, method, services.routes().lock(name)).withHeader("If-Match", "\"" + fence + "\"");
+        return new Request(kind, method, Routes.lock(name, "")).withHeader("If-Match", "\"" + fence + "\"");
     }
 }

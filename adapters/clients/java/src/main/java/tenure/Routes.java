@@ -3,48 +3,47 @@ package tenure;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.net.URLEncoder;
-import java.util.Optional;
 import tenure.internal.base.Json;
 import tenure.internal.base.Time;
+import tenure.internal.cluster.Target;
 
-/** The paths of one zone in the HTTP API. */
+/** The paths of the HTTP API, below a zone. */
 final class Routes {
+    static final Target LOCKS = Target.withoutName("/locks");
+    static final Target WITHDRAWAL = Target.withoutName("/claims:withdraw");
+
     /** Far above the servers' limit, whose refusal states it. A longer one would only break the connection. */
     private static final int MAX_NAME_LENGTH = 16_384;
 
-    private final String root;
+    private Routes() { }
 
-    Routes(Optional<String> zone) {
-        root = "/v1" + zone.map(name -> "/zones/" + escape(name)).orElse("");
+    static Target lock(String name, String verb) {
+        return named("/locks/", lockName(name), verb, name);
     }
 
-    String locks() {
-        return root + "/locks";
+    static Target queue(String name, String rest) {
+        return named("/queues/", name, rest, "");
     }
 
-    String lock(String name) {
-        return locks() + "/" + escape(lockName(name));
+    static Target limit(String name) {
+        String escaped = escape(name);
+        String route = escaped.contains("%2F") ? "/limits/-/overrides/-" : "/limits/-";
+        return new Target(route + "?name=" + escaped.replaceFirst("%2F", "&name="),
+            "/limits/" + escaped.replaceFirst("%2F", "/overrides/"), "");
     }
 
-    String withdrawal() {
-        return root + "/claims:withdraw";
+    static Target events(String lock, long since, long wait) {
+        return Target.withoutName(
+            "/events?lock=" + escape(lockName(lock)) + "&since=" + since + "&wait=" + Time.format(wait));
     }
 
-    String queue(String name) {
-        return root + "/queues/" + escape(name);
-    }
-
-    String limit(String name) {
-        return root + "/limits/" + escape(name).replaceFirst("%2F", "/overrides/");
-    }
-
-    String events(String lock, long since, long wait) {
-        return root + "/events?lock=" + escape(lockName(lock)) + "&since=" + since + "&wait=" + Time.format(wait);
-    }
-
-    /** Proxies would remove the paths "." and "..". */
+    /** Older servers take the names "." and ".." only in quotes. */
     static String lockName(String name) {
         return name.equals(".") || name.equals("..") ? Names.quote(name) : name;
+    }
+
+    private static Target named(String start, String name, String rest, String lock) {
+        return new Target(start + "-" + rest + "?name=" + escape(name), start + escape(name) + rest, lock);
     }
 
     private static String escape(String name) {

@@ -9,17 +9,18 @@ import tenure.internal.base.Threads;
 import tenure.internal.cluster.Answer;
 import tenure.internal.cluster.Cleanups;
 import tenure.internal.cluster.Request;
+import tenure.internal.cluster.Target;
 import tenure.internal.cluster.Transport;
 
 /** The parts of a client that its locks use. */
-record Services(Transport transport, Cleanups cleanups, Leases leases, Routes routes, Threads threads, Log log) {
+record Services(Transport transport, Cleanups cleanups, Leases leases, Threads threads, Log log) {
     /** A request about a grant, with its token. */
-    Request tokenRequest(Request.Kind kind, String method, String path, String token) {
+    Request tokenRequest(Request.Kind kind, String method, Target target, String token) {
         String stripped = token.strip();
         if (stripped.isEmpty() || stripped.chars().anyMatch(letter -> letter < '!' || letter > '~')) {
             throw new IllegalArgumentException("this is not a lock's token: pass the result of HeldLock.token()");
         }
-        return new Request(kind, method, path).withHeader("Lock-Token", stripped);
+        return new Request(kind, method, target).withHeader("Lock-Token", stripped);
     }
 
     /** Turns the refusal that a grant has ended into its loss. */
@@ -32,7 +33,7 @@ record Services(Transport transport, Cleanups cleanups, Leases leases, Routes ro
     }
 
     Json verify(String lock, Map<String, ?> proof) throws InterruptedException {
-        Request request = new Request(Request.Kind.READ, "POST", routes.lock(lock) + ":verify");
+        Request request = new Request(Request.Kind.READ, "POST", Routes.lock(lock, ":verify"));
         return transport.send(request.withBody(proof)).body();
     }
 }

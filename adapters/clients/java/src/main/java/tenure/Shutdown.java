@@ -11,14 +11,16 @@ import java.util.stream.Collectors;
 import tenure.internal.base.Log;
 import tenure.internal.base.Time;
 
-/** Closes a client once, for the program or for the JVM. */
+/** Ends a client: when the program closes it, or when the JVM exits. Neither releases a lock. */
 final class Shutdown {
     private static final long CLEANUP_WAIT = 5 * SECOND;
+    /** A JVM that still runs so long after the hook is finishing the work of the program. */
+    private static final long HALT_WAIT = SECOND / 2;
     private static final int MAX_NAMED = 10;
 
     private final Services services;
     private final long grace;
-    private final Thread hook = new Thread(null, this::run, "tenure-shutdown", 0, false);
+    private final Thread hook = new Thread(null, this::prepareForExit, "tenure-shutdown", 0, false);
     private final AtomicBoolean hasBegun = new AtomicBoolean();
     private final CompletableFuture<Void> end = new CompletableFuture<>();
 
@@ -31,7 +33,7 @@ final class Shutdown {
     }
 
     /** A second caller waits for the first. */
-    void run() {
+    void close() {
         if (hasBegun.getAndSet(true)) {
             Time.awaitUninterruptibly(end, FOREVER);
             return;
@@ -48,11 +50,25 @@ final class Shutdown {
         }
     }
 
+    /**
+     * Other hooks may let the program's work go on, so this one fails no call and stops no renewal. It withdraws the
+     * waiting claims, which begin again if the JVM does not halt.
+     */
+    private void prepareForExit() {
+        services.transport().suspendWaits();
+        try {
+            services.leases().awaitEnds(grace);
+            report(services.cleanups().awaitAll(Time.now() + CLEANUP_WAIT), true);
+        } finally {
+            services.transport().resumeWaitsAfter(HALT_WAIT);
+        }
+    }
+
     private void report(List<String> left, boolean isJvmEnding) {
         if (left.isEmpty()) {
             return;
         }
-        String message = "the client is closed, but no server has confirmed "
+        String message = "the client ends, but no server has confirmed "
             + left.stream().limit(MAX_NAMED).collect(Collectors.joining("; "))
             + (left.size() > MAX_NAMED ? "; and " + (left.size() - MAX_NAMED) + " more" : "")
             + ". Leases end with their ttl; a static lock may need `tenure force-unlock`";

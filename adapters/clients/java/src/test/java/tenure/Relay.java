@@ -43,6 +43,10 @@ final class Relay implements AutoCloseable {
         return requests.toString();
     }
 
+    int connections() {
+        return sockets.size() / 2;
+    }
+
     boolean hasConnections() {
         return !sockets.stream().allMatch(Socket::isClosed);
     }

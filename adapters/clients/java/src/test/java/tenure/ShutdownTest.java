@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -12,12 +13,14 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.Executors;
+import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.Test;
 import tenure.errors.ClientClosedException;
+import tenure.errors.LockLostException;
 
 class ShutdownTest extends ServerFixture {
     @Test
-    void closeLeavesNoLockTicketConnectionOrThread() throws Exception {
+    void closeLeavesItsLockButNoTicketConnectionOrThread() throws Exception {
         Set<Thread> before = ThreadsTest.clientThreads();
         Relay relay = relay();
         Client client = client(relay);
@@ -27,12 +30,15 @@ class ShutdownTest extends ServerFixture {
         client.close();
         until(() -> before.containsAll(ThreadsTest.clientThreads()) && !relay.hasConnections());
         assertInstanceOf(ClientClosedException.class, waiter.failure());
-        assertTrue(lock.lost().isDone() && isFree());
+        assertTrue(lock.lost().isDone());
+        assertThrows(LockLostException.class, lock::release);
+        assertEquals(0, view().number("waiting"));
+        assertTrue(client().verify(name, lock.fence()));
         assertThrows(ClientClosedException.class, () -> client.lock(name));
     }
 
     @Test
-    void closeReleasesALockOnlyAfterItsWorkHasHadTimeToStop() throws Exception {
+    void closeGivesTheWorkTimeToStopAndToReleaseItsLock() throws Exception {
         Client client = client();
         HeldLock lock = client.lock(name, LONG);
         lock.interruptOnLoss();
@@ -65,24 +71,89 @@ class ShutdownTest extends ServerFixture {
     }
 
     @Test
-    void theHookReleasesAtSigterm() throws Exception {
-        String java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
-        String classes = System.getProperty("java.class.path");
-        Process holder = new ProcessBuilder(java, "-cp", classes, Holder.class.getName(), "" + port(), name).start();
-        closeLater(holder::destroyForcibly);
-        assertEquals("held", holder.inputReader().readLine());
-        holder.destroy();
-        holder.waitFor();
+    void sigtermWithdrawsAClaimAndReleasesNothing() throws Exception {
+        Process program = start(Waiter.class, port());
+        awaitWaiters(1);
+        program.toHandle().destroy();
+        program.waitFor();
+        assertEquals(0, view().number("waiting"));
+        assertEquals("held", view().text("state"));
+    }
+
+    @Test
+    void workAfterSigtermKeepsItsLockAndGetsAnother() throws Exception {
+        HeldLock other = client().lock(name, LONG);
+        Process program = start(Graceful.class, port());
+        awaitWaiters(1);
+        program.toHandle().destroy();
+        String own = "/v1/locks/" + name + "/own";
+        long signalled = get(own).objects("holders").get(0).number("held_ms");
+        until(() -> get(own).objects("holders").get(0).number("held_ms") > signalled + SHORT_MILLIS);
+        other.release();
+        assertEquals("finished", program.inputReader().readLine());
+    }
+
+    @Test
+    void theExitWaitsForTheGraceAndForARelease() throws Exception {
+        Relay relay = relay();
+        Process program = start(Finisher.class, relay.port());
+        assertEquals("held", program.inputReader().readLine());
+        program.toHandle().destroy();
+        assertEquals("ending", program.inputReader().readLine());
+        relay.dropAll();
+        program.getOutputStream().close();
+        until(() -> relay.requests().contains("DELETE"));
+        relay.restore();
+        program.waitFor();
         assertTrue(isFree());
     }
 
-    static final class Holder {
-        private Holder() { }
+    private Process start(Class<?> main, int port) throws IOException {
+        String java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
+        String classes = System.getProperty("java.class.path");
+        String quick = "-XX:TieredStopAtLevel=1";
+        Process program = new ProcessBuilder(java, quick, "-cp", classes, main.getName(), "" + port, name).start();
+        closeLater(program::destroyForcibly);
+        return program;
+    }
+
+    static final class Waiter {
+        private Waiter() { }
 
         public static void main(String[] arguments) throws InterruptedException {
-            builder(Integer.parseInt(arguments[0])).build().lock(arguments[1], LONG);
+            Client client = builder(Integer.parseInt(arguments[0])).build();
+            client.lock(arguments[1], LONG);
+            client.lock(arguments[1], LONG);
+        }
+    }
+
+    static final class Graceful {
+        private Graceful() { }
+
+        public static void main(String[] arguments) {
+            Client client = builder(Integer.parseInt(arguments[0])).build();
+            Task<Void> work = new Task<>(() -> {
+                try (HeldLock own = client.lock(arguments[1] + "/own", SHORT)) {
+                    client.lock(arguments[1], LONG).release();
+                    own.check();
+                }
+                System.out.println("finished");
+                return null;
+            });
+            Runtime.getRuntime().addShutdownHook(new Thread(new FutureTask<>(work::get)));
+        }
+    }
+
+    static final class Finisher {
+        private Finisher() { }
+
+        public static void main(String[] arguments) throws Exception {
+            Client client = builder(Integer.parseInt(arguments[0])).closeGrace(Duration.ofHours(1)).build();
+            Runtime.getRuntime().addShutdownHook(new Thread(() -> System.out.println("ending")));
+            HeldLock lock = client.lock(arguments[1], LONG);
             System.out.println("held");
-            Thread.currentThread().join();
+            System.in.readAllBytes();
+            lock.release();
         }
     }
 }

@@ -1,6 +1,6 @@
 package tenure.errors;
 
-/** The client was closed, by the program or by its shutdown hook. */
+/** The program has closed the client. */
 public final class ClientClosedException extends TenureException {
     private static final long serialVersionUID = 1;
 

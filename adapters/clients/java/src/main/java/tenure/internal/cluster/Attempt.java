@@ -8,6 +8,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletionException;
 import java.util.function.Consumer;
+import tenure.errors.UnavailableException;
 import tenure.internal.base.Json;
 import tenure.internal.base.Log;
 import tenure.internal.base.Time;
@@ -25,17 +26,21 @@ final class Attempt {
     private final Request request;
     private final Server server;
     private final long index;
+    private final boolean isOlderForm;
+    private final String root;
     private final ApiKey key;
     private final boolean asksForMembers;
     private final long sent = Time.now();
     private final Exchange exchange;
     private Outcome outcome;
 
-    Attempt(Transport transport, Request request, Server server, long index) {
+    Attempt(Transport transport, Request request, Server server, long index, boolean isOlderForm) {
         this.transport = transport;
         this.request = request;
         this.server = server;
         this.index = index;
+        this.isOlderForm = isOlderForm;
+        root = transport.zone().root();
         key = transport.context().settings().apiKey();
         Map<String, String> headers = new HashMap<>();
         if (server.isLearned()) {
@@ -46,7 +51,8 @@ final class Attempt {
         if (asksForMembers) {
             headers.put("Tenure-Members", version.get());
         }
-        exchange = transport.context().network().start(server.endpoint(), request.toMessage(headers, index, key));
+        exchange = transport.context().network()
+            .start(server.endpoint(), request.toMessage(root, isOlderForm, headers, index, key));
     }
 
     Server server() {
@@ -73,6 +79,16 @@ final class Attempt {
         return outcome;
     }
 
+    /** Only for an attempt whose outcome is final. */
+    Answer answerOrThrow() {
+        Answer answer = outcome().answerOrThrow();
+        if (isOlderForm && request.target().isRenamedIn(answer.body())) {
+            throw new UnavailableException(Log.printable("a proxy has changed the name " + request.target().lock()
+                + " to " + answer.body().text("lock") + ": upgrade the servers, or let it pass paths on unchanged"));
+        }
+        return answer;
+    }
+
     void close() {
         exchange.cancel();
         boolean isRuledOut = outcome != null && outcome.answer() != null
@@ -95,10 +111,11 @@ final class Attempt {
         }
         learnFrom(response, body);
         Outcome result = new Outcome(
-            classify(response.status(), body.text("code")),
+            classify(response.status(), body),
             isSuccess ? "no majority has ended the wait" : Log.printable(describeRefusal(body)),
             new Answer(body, sent, response.index().orElse(0)));
-        if (asksForMembers && result.isFinal() && response.status() != 401) {
+        boolean isServed = result.isFinal() || result.kind() == Outcome.Kind.WAITING;
+        if (asksForMembers && isServed && response.status() != 401) {
             transport.directory().onMembersConfirmed();
         }
         return result;
@@ -112,15 +129,22 @@ final class Attempt {
         if (asksForMembers) {
             transport.directory().learnMembers(server, response);
         }
+        if (body.text("code").equals("unknown-zone") && !request.isRaw() && transport.directory().isDev()) {
+            transport.zone().onUnknownAtDevServer();
+        }
         Log log = transport.context().log();
         Consumer<String> warn = request.is(Request.Kind.RENEWAL) ? log::warnOnceInBackground : log::warnOnce;
         body.texts("warnings").forEach(warning -> warn.accept("the server warns: " + warning));
     }
 
-    private Outcome.Kind classify(int status, String code) {
-        if (status / 100 == 2) {
-            return status == 202 && !request.isRaw() ? Outcome.Kind.OTHER_FAILURE : Outcome.Kind.SUCCESS;
+    private Outcome.Kind classify(int status, Json body) {
+        if (status == 202 && !request.isRaw()) {
+            return request.isWaitingClaim() && !isOlderForm ? Outcome.Kind.WAITING : Outcome.Kind.OTHER_FAILURE;
         }
+        if (status / 100 == 2) {
+            return Outcome.Kind.SUCCESS;
+        }
+        String code = body.text("code");
         if (code.equals("unauthenticated") && !key.equals(transport.context().settings().apiKey())) {
             return Outcome.Kind.REPEAT;
         }
@@ -128,6 +152,10 @@ final class Attempt {
             case "late" -> transport.index(request).get() == index ? Outcome.Kind.OTHER_FAILURE : Outcome.Kind.REPEAT;
             case "unauthenticated" ->
                 key.isPresent() || server.isLearned() ? Outcome.Kind.UNKNOWN_KEY : Outcome.Kind.REFUSED;
+            case "unknown-field" ->
+                List.of("name", "ask_again").contains(body.text("field")) && !isOlderForm && !request.isRaw()
+                    ? Outcome.Kind.OLDER_SERVER : Outcome.Kind.REFUSED;
+            case "unknown-zone" -> root.equals(transport.zone().root()) ? Outcome.Kind.REFUSED : Outcome.Kind.REPEAT;
             case "quota", "unsupported" -> Outcome.Kind.REFUSED;
             default -> status == 429 || status >= 500 ? Outcome.Kind.OTHER_FAILURE : Outcome.Kind.REFUSED;
         };

@@ -1,6 +1,5 @@
 package tenure.internal.cluster;
 
-import static tenure.internal.base.Time.MILLISECOND;
 import static tenure.internal.base.Time.SECOND;
 
 import java.util.HashSet;
@@ -13,11 +12,6 @@ import tenure.internal.base.Time;
 
 /** Sends one request to one server after another, on the caller's thread. */
 final class Call {
-    private static final long FIRST_CONNECTION_AGE = 5 * SECOND;
-    private static final long MAX_CONNECTION_AGE = 20 * SECOND;
-    /** How long a waiting claim has both connections. Others may pass a claim that has none. */
-    private static final long HANDOVER = 50 * MILLISECOND;
-
     private final Transport transport;
     private final Directory directory;
     private final Request request;
@@ -26,9 +20,8 @@ final class Call {
     private final Thread thread = Thread.currentThread();
     private final Set<Server> triedInRound = new HashSet<>();
     private Attempt current;
-    /** An earlier attempt that is still open: that of a slow renewal, or a claim's connection that is replaced. */
+    /** The attempt of a slow renewal that has timed out, and is still open. */
     private Attempt previous;
-    private long connectionAge = FIRST_CONNECTION_AGE;
     private volatile boolean isServerFound;
     /** It does so only once: a found server that fails requests would leave a slow one no time to answer. */
     private boolean hasLeftForFoundServer;
@@ -55,7 +48,7 @@ final class Call {
         try {
             Attempt decisive = attemptUntilDecided();
             directory.onServed(decisive.server());
-            return decisive.outcome().answerOrThrow();
+            return decisive.answerOrThrow();
         } catch (InterruptedException interrupt) {
             if (current != null) {
                 transport.onInterrupted(current.server());
@@ -72,6 +65,7 @@ final class Call {
 
     private Attempt attemptUntilDecided() throws InterruptedException {
         Server server = directory.learned(request).orElse(nextConfigured());
+        boolean isOlderForm = false;
         while (!isDecidedByPrevious()) {
             // Before the clock is read: an index from after a long pause would let a late copy pass.
             long index = transport.index(request).get();
@@ -79,13 +73,17 @@ final class Call {
             if (timeouts.isOver()) {
                 throw failures.unavailable();
             }
-            Outcome outcome = server.isResolved() ? attempt(server, index) : awaitLookup(server);
+            Outcome outcome = server.isResolved() ? attempt(server, index, isOlderForm) : awaitLookup(server);
             if (outcome.isFinal()) {
                 return current;
             }
+            if (outcome.kind() == Outcome.Kind.WAITING) {
+                onHealthyWait(server);
+            }
+            isOlderForm = outcome.kind() == Outcome.Kind.OLDER_SERVER;
             if (!isDecidedByPrevious()) {
                 setCurrentAside(outcome);
-                server = outcome.kind() == Outcome.Kind.REPEAT ? resolved(server) : nextAfterFailure(server, outcome);
+                server = outcome.staysAtServer() ? resolved(server) : nextAfterFailure(server, outcome);
             }
         }
         return previous;
@@ -107,12 +105,12 @@ final class Call {
         return server.isResolved() ? server : server.host().servers().get(0);
     }
 
-    private Outcome attempt(Server server, long index) throws InterruptedException {
+    private Outcome attempt(Server server, long index, boolean isOlderForm) throws InterruptedException {
         isServerFound = false;
-        current = new Attempt(transport, request, server, index);
+        current = new Attempt(transport, request, server, index, isOlderForm);
         wakeAfter(current.exchange().response());
         if (request.isWaitingClaim()) {
-            return awaitGrant(server);
+            return awaitGrant(isOlderForm);
         }
         await(this::hasAttemptEnded, timeouts.attemptEnds());
         return endAttempt();
@@ -135,55 +133,39 @@ final class Call {
             && (request.is(Request.Kind.RENEWAL) ? !failures.isEmpty() : failures.hasTimedOut(current.server()));
     }
 
-    /**
-     * A healthy server is silent while a claim waits, so checks of the server take the place of a timeout. A proxy may
-     * also lose the connection without closing it, so that is replaced from time to time.
-     */
-    private Outcome awaitGrant(Server server) throws InterruptedException {
-        long healthy = Time.now();
-        if (previous != null) {
-            wakeAfter(current.exchange().written());
+    /** An older server is silent while a claim waits. Its refusal of the next attempt shows that it runs. */
+    private Outcome awaitGrant(boolean isOlderForm) throws InterruptedException {
+        long began = Time.now();
+        long hold = Math.max(0, Math.min(isOlderForm ? Timeouts.MAX : Request.ASK_AGAIN, request.waitsUntil() - began));
+        long ends = timeouts.heldAttemptEnds(began, hold);
+        while (!hasAttemptEnded() && Time.now() < ends) {
+            await(this::hasAttemptEnded, ends);
+            // The time in which it has waited for its turn to connect to a healthy server does not count.
+            long start = Math.min(current.exchange().startedAt(), current.server().lastHealthy());
+            ends = Math.max(ends, timeouts.heldAttemptEnds(start, hold));
         }
-        while (!hasAttemptEnded() && !timeouts.isOver()) {
-            long replaceAt = current.exchange().startedAt() + connectionAge;
-            long writtenAt = current.exchange().writtenAt();
-            long handoverEnds = writtenAt + HANDOVER;
-            if (Time.now() >= handoverEnds) {
-                closePrevious();
-            }
-            if (Time.now() >= timeouts.checkDue(healthy)) {
-                CompletableFuture<Boolean> isReady = wakeAfter(transport.check(server, timeouts.timeout()));
-                await(() -> isReady.isDone() || hasAttemptEnded(), timeouts.deadline());
-                if (!isReady.getNow(true)) {
-                    break;
-                }
-            } else if (Time.now() >= replaceAt) {
-                connectionAge = Math.min(2 * connectionAge, MAX_CONNECTION_AGE);
-                return Outcome.REPEAT;
-            } else {
-                long next = previous == null ? replaceAt : Math.min(replaceAt, handoverEnds);
-                await(() -> hasAttemptEnded() || current.exchange().writtenAt() != writtenAt,
-                    Math.min(next, Math.min(timeouts.checkDue(healthy), timeouts.deadline())));
-            }
-            if (server.lastHealthy() > healthy) {
-                healthy = server.lastHealthy();
-                failures.clear(); // they must not decide a later round
-                timeouts.onHealthyWait(healthy);
-                timeouts.resetBackoff();
-                transport.keepMembersCurrent();
-            }
+        if (failures.isEmpty()) { // so that the first failure leaves the whole patience
+            timeouts.onHealthyWait(Math.min(Time.now(), began + hold));
         }
-        return endAttempt();
+        return isOlderForm && !hasAttemptEnded() && Time.now() < request.waitsUntil() ? Outcome.WAITING : endAttempt();
+    }
+
+    /** Earlier failures must not decide a later round. */
+    private void onHealthyWait(Server server) {
+        directory.onServed(server);
+        failures.clear();
+        triedInRound.clear();
+        timeouts.onHealthyWait(Time.now());
+        timeouts.resetBackoff();
     }
 
     private boolean isDecidedByPrevious() {
-        return request.is(Request.Kind.RENEWAL)
-            && previous != null && previous.isDone() && previous.outcome().isFinal();
+        return previous != null && previous.isDone() && previous.outcome().isFinal();
     }
 
     /** A renewal stays open until the next has timed out too. Otherwise slower servers would cost a short lease. */
     private void setCurrentAside(Outcome outcome) {
-        if (current != null && outcome == (request.is(Request.Kind.RENEWAL) ? Outcome.TIMEOUT : Outcome.REPEAT)) {
+        if (current != null && outcome == Outcome.TIMEOUT && request.is(Request.Kind.RENEWAL)) {
             closePrevious();
             previous = current;
             previous.exchange().markLate();

@@ -26,12 +26,13 @@ final class Directory {
     private final LearnedGroup owner;
     private final LearnedGroup members;
     private final AtomicLong membersCurrentUntil = new AtomicLong();
-    /** No cluster is configured, no server has said that it is for development, and the client has not warned. */
+    /** No cluster is configured, and no server has answered. */
     private final AtomicBoolean needsDevServer;
     private volatile String membersVersion = "0";
     /** The configured server that answered last, or the next if that has failed since. */
     private volatile Server preferred;
     private volatile boolean hasServed;
+    private volatile boolean isDev;
 
     Directory(Context context) {
         this.context = context;
@@ -75,6 +76,11 @@ final class Directory {
         return hasServed;
     }
 
+    /** Whether the last list of members was that of a server with --dev. */
+    boolean isDev() {
+        return isDev;
+    }
+
     /** The header Tenure-Members for a server, unless that is of another group. */
     Optional<String> membersVersionFor(Server server) {
         return !server.isLearned() || members.contains(server) ? Optional.of(membersVersion) : Optional.empty();
@@ -111,7 +117,7 @@ final class Directory {
         response.headers().firstValue("Tenure-Members").flatMap(Json::parse)
             .filter(list -> HEADER_VALUE.matcher(list.text("version")).matches())
             .ifPresent(list -> {
-                needsDevServer.compareAndSet(true, !list.isTrue("dev"));
+                isDev = list.isTrue("dev");
                 membersVersion = list.text("version");
                 learn(members, list.text("group"), parse(from, list.texts("addresses")).filter(this::isNotConfigured));
             });
@@ -120,7 +126,7 @@ final class Directory {
     /** Takes note of an answer that would have had a newer list. */
     void onMembersConfirmed() {
         membersCurrentUntil.set(Time.now() + MAX_LIST_AGE);
-        if (needsDevServer.getAndSet(false)) {
+        if (needsDevServer.getAndSet(false) && !isDev) {
             context.log().warn("no cluster is configured, so this client uses the server on 127.0.0.1, whose locks may"
                 + " exclude no other machine: set TENURE_ENDPOINTS, or `endpoints` in /etc/tenure/client.toml");
         }

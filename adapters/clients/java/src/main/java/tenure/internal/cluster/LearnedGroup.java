@@ -8,9 +8,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
 import tenure.internal.base.Time;
 import tenure.internal.http.Message;
 import tenure.internal.settings.Address;
@@ -29,7 +27,6 @@ final class LearnedGroup {
     private final Context context;
     /** The zone's owner is preferred. Members are used only from a failure until a configured server answers. */
     private final boolean isPreferred;
-    private final Set<Server> beingChecked = ConcurrentHashMap.newKeySet();
     private volatile List<Host> hosts = List.of();
     /** The first server that has passed its check, unless it has failed since. */
     private volatile Server current;
@@ -132,12 +129,12 @@ final class LearnedGroup {
     }
 
     private void check(Server server) {
-        if (!server.isResolved() || !beingChecked.add(server)) {
+        if (!server.isResolved() || !server.beginCheck()) {
             return;
         }
         Message withoutKey = Message.readinessCheck(context.settings().apiKey(), false);
         context.network().send(server.endpoint(), withoutKey, CHECK_TIMEOUT).whenComplete((response, failure) -> {
-            beingChecked.remove(server);
+            server.endCheck();
             boolean isReady = response != null && response.status() == 200;
             if (isReady && response.header("Tenure-Group").equals(server.host().group())) {
                 onCheckPassed(server);

@@ -12,13 +12,18 @@ import tenure.errors.TenureException;
 record Outcome(Kind kind, String description, Answer answer) {
     static final Outcome TIMEOUT = failure(Kind.TIMEOUT, "no answer");
     static final Outcome REPEAT = failure(Kind.REPEAT, "the attempt is outdated");
+    static final Outcome WAITING = failure(Kind.WAITING, "the claim waits");
 
     enum Kind {
         SUCCESS,
         /** Any server would refuse in the same way. */
         REFUSED,
-        /** The same server gets another attempt: with a new connection, index or API key. */
+        /** The same server gets another attempt: with a new index, API key or zone. */
         REPEAT,
+        /** The same server gets another attempt, in the form for older servers. */
+        OLDER_SERVER,
+        /** A claim waits at a healthy server, and asks it again. */
+        WAITING,
         /** A server that lags may not know a new API key. */
         UNKNOWN_KEY,
         UNTRUSTED,
@@ -34,6 +39,10 @@ record Outcome(Kind kind, String description, Answer answer) {
 
     boolean isFinal() {
         return kind == Kind.SUCCESS || kind == Kind.REFUSED;
+    }
+
+    boolean staysAtServer() {
+        return kind == Kind.REPEAT || kind == Kind.OLDER_SERVER || kind == Kind.WAITING;
     }
 
     Answer answerOrThrow() {

@@ -2,6 +2,7 @@ package tenure.internal.cluster;
 
 import static tenure.internal.base.Time.FOREVER;
 import static tenure.internal.base.Time.MILLISECOND;
+import static tenure.internal.base.Time.SECOND;
 
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -13,6 +14,9 @@ import tenure.internal.settings.ApiKey;
 
 /** What all attempts of a request have in common. */
 public final class Request {
+    /** How long a server holds one attempt of a waiting claim. */
+    static final long ASK_AGAIN = 2 * SECOND;
+
     /** The rules by which a request is repeated. */
     public enum Kind {
         /** Also a change that is safe to repeat without a key. */
@@ -31,7 +35,7 @@ public final class Request {
 
     private final Kind kind;
     private final String method;
-    private final String path;
+    private final Target target;
     private final Map<String, String> headers = new HashMap<>();
     private Map<String, ?> body = Map.of();
     private IdempotencyKey key;
@@ -44,11 +48,18 @@ public final class Request {
     private boolean triesOnce;
     private boolean mayHaveEffect;
 
-    public Request(Kind kind, String method, String path) {
+    public Request(Kind kind, String method, Target target) {
         this.kind = kind;
         this.method = method;
-        this.path = path;
+        this.target = target;
         key = kind == Kind.CHANGE || kind == Kind.CLAIM || kind == Kind.RELEASE ? IdempotencyKey.random() : null;
+    }
+
+    /** Its path is sent as it is, so it may concern another zone, and 202 is an answer. */
+    public static Request raw(Kind kind, String method, String path) {
+        Request request = new Request(kind, method, Target.withoutName(path));
+        request.isRaw = true;
+        return request;
     }
 
     public Request withBody(Map<String, ?> fields) {
@@ -100,15 +111,9 @@ public final class Request {
 
     /** The same request to the servers, for another call with the usual times. */
     public Request copy() {
-        Request copy = new Request(kind, method, path).withBody(body).withKey(key);
+        Request copy = new Request(kind, method, target).withBody(body).withKey(key);
         copy.headers.putAll(headers);
         return copy;
-    }
-
-    /** The program wrote it, so it may concern another zone, and 202 is an answer. */
-    public Request asRaw() {
-        isRaw = true;
-        return this;
     }
 
     public IdempotencyKey key() {
@@ -122,7 +127,7 @@ public final class Request {
 
     @Override
     public String toString() {
-        return method + " " + path;
+        return method + " " + target.path();
     }
 
     void onPossibleEffect() {
@@ -150,7 +155,11 @@ public final class Request {
     }
 
     boolean canListMembers() {
-        return path.startsWith("/v1/");
+        return !isRaw || target.path().startsWith("/v1/");
+    }
+
+    Target target() {
+        return target;
     }
 
     long waitsUntil() {
@@ -169,7 +178,8 @@ public final class Request {
         return firstTimeout;
     }
 
-    Message toMessage(Map<String, String> serverHeaders, long index, ApiKey apiKey) {
+    Message toMessage(String root, boolean isOlderForm, Map<String, String> serverHeaders, long index, ApiKey apiKey) {
+        String path = (isRaw ? "" : root) + (isOlderForm ? target.olderPath() : target.path());
         Map<String, String> all = new HashMap<>(headers);
         all.putAll(serverHeaders);
         if (key != null) {
@@ -184,6 +194,9 @@ public final class Request {
         Map<String, Object> fields = new LinkedHashMap<>(body);
         if (isWaitingClaim()) { // without any wait, the refusal would be "held"
             fields.put("wait", Time.format(Math.max(waitsUntil - Time.now(), MILLISECOND)));
+            if (!isOlderForm) {
+                fields.put("ask_again", Time.format(ASK_AGAIN));
+            }
         }
         all.put("Content-Type", "application/json");
         return new Message(method, path, all, Json.encode(fields), apiKey, true, isWaitingClaim());

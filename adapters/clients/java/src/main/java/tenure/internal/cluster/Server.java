@@ -1,8 +1,7 @@
 package tenure.internal.cluster;
 
 import java.net.InetAddress;
-import java.util.concurrent.CompletableFuture;
-import java.util.function.Supplier;
+import java.util.concurrent.atomic.AtomicBoolean;
 import tenure.internal.base.Time;
 import tenure.internal.http.Endpoint;
 import tenure.internal.http.Network;
@@ -14,8 +13,8 @@ final class Server {
     private final Host host;
     private final InetAddress ip;
     private final Endpoint endpoint;
+    private final AtomicBoolean isBeingChecked = new AtomicBoolean();
     private volatile long lastHealthy = Time.now();
-    private CompletableFuture<Boolean> check;
 
     Server(Host host, InetAddress ip, Network network) {
         this.host = host;
@@ -54,12 +53,13 @@ final class Server {
         }
     }
 
-    /** Starts a check, unless one is running. */
-    synchronized CompletableFuture<Boolean> shareCheck(Supplier<CompletableFuture<Boolean>> start) {
-        if (check == null || check.isDone()) {
-            check = start.get();
-        }
-        return check;
+    /** Returns false if a check is running. */
+    boolean beginCheck() {
+        return !isBeingChecked.getAndSet(true);
+    }
+
+    void endCheck() {
+        isBeingChecked.set(false);
     }
 
     void close() {

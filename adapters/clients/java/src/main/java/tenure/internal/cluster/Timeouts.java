@@ -10,8 +10,9 @@ import tenure.internal.base.Time;
 final class Timeouts {
     static final long FIRST = 2 * SECOND;
     static final long MAX = 20 * SECOND;
-    static final long FIRST_PAUSE = 50 * MILLISECOND;
     static final long MAX_PAUSE = 500 * MILLISECOND;
+
+    private static final long FIRST_PAUSE = 50 * MILLISECOND;
 
     private final Transport transport;
     private final Request request;
@@ -32,7 +33,7 @@ final class Timeouts {
         silence = Math.min(patience / 3, Math.max((request.deadline() - Time.now()) / 3, SECOND));
     }
 
-    long deadline() {
+    private long deadline() {
         return Math.min(patienceEnds, request.deadline());
     }
 
@@ -40,7 +41,7 @@ final class Timeouts {
         return Time.now() >= deadline() || request.is(Request.Kind.CHANGE) && request.key().isOld();
     }
 
-    long timeout() {
+    private long timeout() {
         long usual = request.firstTimeout();
         if (transport.directory().hasSeveralServers()) {
             usual = Math.min(usual, silence);
@@ -55,10 +56,10 @@ final class Timeouts {
         return Math.min(answerDue + timeout(), deadline());
     }
 
-    /** When the server of a waiting claim is checked: in time to save the rest of the patience. */
-    long checkDue(long lastHealthy) {
-        long interval = Math.min(Math.min(FIRST, silence), (patienceEnds - lastHealthy) / 2);
-        return lastHealthy + Math.max(interval, FIRST_PAUSE);
+    /** When an attempt of a claim has timed out, which a healthy server may hold for so long. */
+    long heldAttemptEnds(long start, long hold) {
+        long answerDue = Math.min(start + timeout(), patienceEnds) + hold;
+        return Math.min(Math.min(answerDue, start + Math.max(MAX, timeout() + Request.ASK_AGAIN)), request.deadline());
     }
 
     /** A healthy wait uses up no patience. */

@@ -3,6 +3,7 @@ package tenure.internal.cluster;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import tenure.internal.base.Log;
 import tenure.internal.base.Threads;
@@ -16,6 +17,7 @@ import tenure.internal.settings.Settings;
 public final class Transport {
     private final Context context;
     private final Directory directory;
+    private final Zone zone;
     private final long patience;
     private final Set<Call> calls = ConcurrentHashMap.newKeySet();
     /** The Lock-Index of the last answer. */
@@ -23,6 +25,7 @@ public final class Transport {
     /** The same for raw requests, which may concern a group with another log. */
     private final AtomicLong rawIndex = new AtomicLong();
     private volatile long latency;
+    private volatile CompletableFuture<Void> resumption = CompletableFuture.completedFuture(null);
     private volatile boolean refusesWaits;
     private volatile boolean isClosed;
 
@@ -31,6 +34,7 @@ public final class Transport {
         Network network = new Network(new Trust(settings.ca()), threads);
         context = new Context(settings, network, threads, log, () -> calls.forEach(Call::onServerFound));
         directory = new Directory(context);
+        zone = new Zone(context);
     }
 
     /** Repeats a request until a server knows its outcome. */
@@ -65,7 +69,7 @@ public final class Transport {
     /** Asks for the members in the background, if no answer has told of them for a minute. */
     public void keepMembersCurrent() {
         if (directory.shouldAskForMembers()) {
-            context.threads().start(() -> sendUninterruptibly(new Request(Request.Kind.READ, "GET", "/v1/me").asRaw()));
+            context.threads().start(() -> sendUninterruptibly(Request.raw(Request.Kind.READ, "GET", "/v1/me")));
         }
     }
 
@@ -73,6 +77,21 @@ public final class Transport {
     public void endWaits() {
         refusesWaits = true;
         calls.forEach(Call::wake);
+    }
+
+    /** Ends the attempts of all waiting claims, and refuses further ones until {@link #resumeWaitsAfter}. */
+    public void suspendWaits() {
+        resumption = new CompletableFuture<>();
+        calls.forEach(Call::wake);
+    }
+
+    public void resumeWaitsAfter(long delay) {
+        resumption.completeOnTimeout(null, delay, TimeUnit.NANOSECONDS);
+    }
+
+    /** Waits while claims are suspended. Returns whether they may go on. */
+    public boolean awaitResumption(long until) {
+        return !refusesWaits && Time.awaitUninterruptibly(resumption, until);
     }
 
     public void close() {
@@ -83,7 +102,8 @@ public final class Transport {
     }
 
     boolean isClosedFor(Request request) {
-        return isClosed || refusesWaits && (request.is(Request.Kind.CLAIM) || request.is(Request.Kind.POLL));
+        return isClosed || refusesWaits && (request.is(Request.Kind.CLAIM) || request.is(Request.Kind.POLL))
+            || request.isWaitingClaim() && !resumption.isDone();
     }
 
     Context context() {
@@ -92,6 +112,10 @@ public final class Transport {
 
     Directory directory() {
         return directory;
+    }
+
+    Zone zone() {
+        return zone;
     }
 
     AtomicLong index(Request request) {
@@ -109,24 +133,19 @@ public final class Transport {
 
     /** If the program interrupts all calls before their timeout, no attempt at a silent server would ever fail. */
     void onInterrupted(Server server) {
-        if (Time.now() >= server.lastHealthy() + Timeouts.FIRST) {
-            check(server, Math.min(Math.max(Timeouts.FIRST, 2 * latency), Timeouts.MAX));
+        if (Time.now() >= server.lastHealthy() + Timeouts.FIRST && server.beginCheck()) {
+            long timeout = Math.min(Math.max(Timeouts.FIRST, 2 * latency), Timeouts.MAX);
+            context.network()
+                .send(server.endpoint(), Message.readinessCheck(context.settings().apiKey(), true), timeout)
+                .whenComplete((response, failure) -> {
+                    if (response == null || response.isServerError()) {
+                        server.endpoint().reconnect();
+                        directory.onFailure(server);
+                    } else {
+                        server.onResponse(response);
+                    }
+                    server.endCheck();
+                });
         }
-    }
-
-    /** Asks whether a server is ready. If not, later requests begin at another one. */
-    CompletableFuture<Boolean> check(Server server, long timeout) {
-        return server.shareCheck(() -> context.network()
-            .send(server.endpoint(), Message.readinessCheck(context.settings().apiKey(), true), timeout)
-            .handle((response, failure) -> {
-                if (response == null || response.isServerError()) {
-                    server.endpoint().reconnect();
-                    directory.onFailure(server);
-                    return false;
-                }
-                server.onResponse(response);
-                response.index().ifPresent(zoneIndex::set); // so that the next attempt of a waiting claim is not late
-                return true;
-            }));
     }
 }

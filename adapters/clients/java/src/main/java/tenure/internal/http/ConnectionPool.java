@@ -12,6 +12,7 @@ import java.net.http.HttpRequest.BodyPublisher;
 import java.net.http.HttpResponse;
 import java.net.http.HttpResponse.BodyHandlers;
 import java.util.Optional;
+import java.util.concurrent.Semaphore;
 import java.util.stream.Stream;
 import tenure.internal.base.Threads;
 import tenure.internal.base.Time;
@@ -26,6 +27,8 @@ final class ConnectionPool {
     private final String baseUrl;
     private final HttpClient http;
     private final Optional<Thread> selectorThread;
+    /** Each answer leaves a connection, which HttpClient gives to the next request. */
+    private final Semaphore idle = new Semaphore(0);
     private int users = 1;
     private long lastUsed = Time.now();
     private boolean isRetired;
@@ -54,6 +57,10 @@ final class ConnectionPool {
             lastUsed = Time.now();
         }
         return !isRetired;
+    }
+
+    boolean tryReserveIdle() {
+        return idle.tryAcquire();
     }
 
     synchronized void leave() {
@@ -87,6 +94,9 @@ final class ConnectionPool {
         }));
         if (body.size() > MAX_BODY_BYTES) {
             throw new IOException("its answer is larger than 64 MiB");
+        }
+        if (route.isOverflow()) {
+            idle.release();
         }
         return new Response(response.statusCode(), response.headers(), body.toString(UTF_8));
     }

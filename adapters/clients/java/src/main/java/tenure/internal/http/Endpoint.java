@@ -71,9 +71,7 @@ public final class Endpoint {
      */
     Response send(Exchange exchange) throws IOException, InterruptedException {
         boolean isOverflow = exchange.message().mayWait() && !usualWaits.tryAcquire();
-        if (isOverflow) {
-            exchange.awaitTurn(connecting);
-        } else if (exchange.message().mayWait()) {
+        if (exchange.message().mayWait() && !isOverflow) {
             exchange.response().whenComplete((response, failure) -> usualWaits.release());
         }
         if (httpPort != 0) {
@@ -119,6 +117,9 @@ public final class Endpoint {
     private Response sendBy(Route route, Exchange exchange) throws IOException, InterruptedException {
         ConnectionPool pool = enterPool(route);
         try {
+            if (route.isOverflow() && !pool.tryReserveIdle()) {
+                exchange.awaitTurn(connecting);
+            }
             Response response = pool.send(exchange.message(), exchange.content());
             working = route;
             if (httpPort == 0 && response.index().isPresent()) {

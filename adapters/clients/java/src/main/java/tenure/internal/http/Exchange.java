@@ -22,6 +22,7 @@ public final class Exchange {
     private volatile long startedAt = Time.now();
     private volatile boolean isLate;
     private Future<?> task;
+    private boolean hasHadTurn;
     private boolean isCancelled;
     private long writtenAt = FOREVER;
 
@@ -31,10 +32,6 @@ public final class Exchange {
 
     public CompletableFuture<Response> response() {
         return response;
-    }
-
-    public CompletableFuture<Void> written() {
-        return written;
     }
 
     /** When it began to look for a connection. That is the present while it waits for its turn. */
@@ -85,8 +82,12 @@ public final class Exchange {
         }
     }
 
-    /** Takes a permit, and keeps it until the request is written or has ended. */
+    /** Takes one permit at most, and keeps it until the request is written or has ended. */
     void awaitTurn(Semaphore connecting) throws InterruptedException {
+        if (hasHadTurn) {
+            return;
+        }
+        hasHadTurn = true;
         startedAt = FOREVER;
         connecting.acquire();
         startedAt = Time.now();

@@ -19,7 +19,7 @@ public final class Settings {
     private Source keySource;
     private Supplier<ApiKey> apiKey = () -> ApiKey.NONE;
     private Optional<String> ca = Optional.empty();
-    private Optional<String> zone = Optional.empty();
+    private Source zoneSource;
     private Optional<Boolean> discovery = Optional.empty();
 
     private Settings() { }
@@ -54,7 +54,16 @@ public final class Settings {
     }
 
     public Optional<String> zone() {
-        return zone;
+        return Optional.ofNullable(zoneSource).flatMap(source -> source.text("zone"));
+    }
+
+    /** Present if the client is to use the zone "default" at a server with --dev that lacks its own. */
+    public Optional<String> devServerWarning() {
+        return Optional.ofNullable(zoneSource)
+            .filter(source -> addresses.stream().allMatch(source::omitsLoopback))
+            .flatMap(Source::file)
+            .map(file -> "the server runs with --dev and lacks the zone " + zone().orElseThrow() + " of " + file
+                + ", so this client uses the zone default. Set TENURE_ZONE to choose the zone");
     }
 
     public boolean hasDiscovery() {
@@ -68,28 +77,40 @@ public final class Settings {
     private void addEnvironmentAndFiles(Map<String, String> environment) {
         Source variables = Source.ofEnvironment(environment);
         add(variables);
-        Path folder = Path.of(environment.getOrDefault("XDG_CONFIG_HOME", ""));
-        Path login = (folder.isAbsolute() ? folder : Text.path("~/.config")).resolve("tenure/client.toml");
-        if (login.isAbsolute() && Files.isReadable(login)) { // HOME may be that of another account
-            addFile(login);
+        Path configured = Path.of(environment.getOrDefault("XDG_CONFIG_HOME", ""));
+        Path home = configured.isAbsolute() ? configured : Text.path("~/");
+        Path login = home.resolve(configured.isAbsolute() ? "tenure/client.toml" : ".config/tenure/client.toml");
+        if (login.isAbsolute() && !Text.isAbsent(login)) {
+            if (Files.isExecutable(home)) {
+                addFile(login);
+            } else if (!hasAddressesAndZone()) { // HOME may be that of another account
+                warnings.add(login + " is skipped, with any zone in it, because this user may not enter " + home
+                    + ". Set HOME or XDG_CONFIG_HOME to a folder of this user");
+            }
         }
         variables.text("client_file").map(Text::path)
-            .or(() -> Optional.of(MACHINE_FILE).filter(Files::exists))
+            .or(() -> Optional.of(MACHINE_FILE).filter(file -> !Text.isAbsent(file)))
             .ifPresent(this::addFile);
     }
 
-    /** Skips a file about another cluster, so that a test's server gets neither its key nor its zone. */
+    private boolean hasAddressesAndZone() {
+        return !addresses.isEmpty() && zoneSource != null;
+    }
+
     private void addFile(Path path) {
-        Source file = Source.ofFile(path, warnings::add);
-        if (addresses.stream().anyMatch(address -> address.isLoopback() && !file.lists(address))) {
+        if (hasAddressesAndZone() && !Text.isAbsent(path) && (!Files.isReadable(path) || Files.isDirectory(path))) {
             return;
         }
+        Source file = Source.ofFile(path, warnings::add);
         // While the token key is rotated, the keys of one cluster name two authorities.
-        if (addresses.stream().anyMatch(file::lists) || !hasAnotherAuthority(file)) {
+        if (addresses.stream().noneMatch(file::lists) && hasAnotherAuthority(file)) {
+            file.text("zone").filter(zone -> zoneSource == null).ifPresent(zone -> warnings.add(
+                path + " is skipped, because its API key is of another cluster: its zone " + zone
+                    + " does not apply. Set TENURE_ZONE to choose the zone"));
+        } else if (addresses.stream().anyMatch(file::omitsLoopback)) { // a test's own server must not get the key
+            addZone(file);
+        } else {
             add(file);
-        } else if (zone.isEmpty() && file.text("zone").isPresent()) {
-            warnings.add(path + " is skipped, because its API key is of another cluster: its zone does not apply."
-                + " Set TENURE_ZONE to choose the zone");
         }
     }
 
@@ -109,8 +130,14 @@ public final class Settings {
             apiKey = source.openApiKey();
         }
         ca = ca.or(() -> source.text("ca"));
-        zone = zone.or(() -> source.text("zone"));
         discovery = discovery.or(source::discovery);
+        addZone(source);
+    }
+
+    private void addZone(Source source) {
+        if (zoneSource == null && source.text("zone").isPresent()) {
+            zoneSource = source;
+        }
     }
 
     private void completeAddresses() {

@@ -42,6 +42,10 @@ final class Source {
         String text = Text.read(file);
         Map<String, Object> values = explain(file.toString(), () -> Toml.parse(text));
         for (String key : values.keySet()) {
+            if (key.contains(".") && Stream.of(key.split("\\.")).anyMatch(FILE_KEYS::contains)) {
+                throw new IllegalArgumentException(
+                    file + ": " + key + " is in a table: write it above all tables, like zone = \"prod\"");
+            }
             if (!FILE_KEYS.contains(key)) {
                 warn.accept(file + ": the key " + key + " is ignored: there are " + String.join(", ", FILE_KEYS));
             }
@@ -51,6 +55,9 @@ final class Source {
         List.of("urls", "endpoints").forEach(source::addresses);
         List.of("api_key", "zone").forEach(source::text);
         source.discovery();
+        if (values.containsKey("zone") && source.text("zone").isEmpty()) {
+            warn.accept(file + ": the empty zone is ignored: name a zone, or remove the line");
+        }
         return source;
     }
 
@@ -78,8 +85,8 @@ final class Source {
     Optional<Boolean> discovery() {
         return switch (Text.unquoted(Objects.toString(values.get("discovery"), "")).toLowerCase(Locale.ROOT)) {
             case "" -> Optional.empty();
-            case "true", "on", "1" -> Optional.of(true);
-            case "false", "off", "0" -> Optional.of(false);
+            case "true", "yes", "on", "1" -> Optional.of(true);
+            case "false", "no", "off", "0" -> Optional.of(false);
             default -> throw new IllegalArgumentException(describeKey.apply("discovery") + ": write true or false");
         };
     }
@@ -90,7 +97,8 @@ final class Source {
     }
 
     private List<Address> addresses(String key) {
-        List<String> lists = values.get(key) instanceof List<?> list
+        Object value = values.get(key);
+        List<String> lists = value instanceof List<?> list && list.stream().allMatch(String.class::isInstance)
             ? list.stream().map(Object::toString).toList()
             : text(key).stream().toList();
         return explain(describeKey.apply(key), () -> Address.parseAll(lists, key.equals("endpoints")));
@@ -98,6 +106,10 @@ final class Source {
 
     boolean lists(Address address) {
         return Stream.concat(addresses("urls").stream(), addresses("endpoints").stream()).anyMatch(address::overlaps);
+    }
+
+    boolean omitsLoopback(Address address) {
+        return address.isLoopback() && !lists(address);
     }
 
     private static <T> T explain(String origin, Supplier<T> read) {

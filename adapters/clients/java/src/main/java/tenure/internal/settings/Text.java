@@ -5,8 +5,8 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import java.io.FileInputStream;
 import java.io.IOException;
 import java.io.InputStream;
+import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.Objects;
 
 /** Reads text as editors and environment files leave it. */
 public final class Text {
@@ -28,13 +28,22 @@ public final class Text {
             }
             return text.replace(BYTE_ORDER_MARK, "");
         } catch (IOException cause) {
-            throw new IllegalArgumentException("cannot read " + path + ": " + cause.getMessage());
+            throw new IllegalArgumentException(
+                "cannot read " + path + ": check that this user may read the file and enter its folders: " + cause);
         }
+    }
+
+    /** Whether a file is known not to exist. A folder that cannot be entered may hide one. */
+    static boolean isAbsent(Path path) {
+        Path folder = path.getParent();
+        return Files.notExists(path)
+            || folder != null && (Files.exists(folder) ? !Files.isDirectory(folder) : isAbsent(folder));
     }
 
     /** Resolves a leading "~/". */
     public static Path path(String text) {
-        String home = Objects.requireNonNullElse(System.getenv("HOME"), System.getProperty("user.home"));
+        String variable = System.getenv().getOrDefault("HOME", "");
+        String home = variable.isBlank() ? System.getProperty("user.home") : variable;
         return text.startsWith("~/") ? Path.of(home, text.substring(2)) : Path.of(text);
     }
 

@@ -12,6 +12,8 @@ import java.util.regex.Pattern;
 /** Parses the part of TOML that a client's file may use. Errors quote no value, since it may be a secret. */
 final class Toml {
     private static final String BLANK = "(?:\\s++|#[^\\n]*+)*+";
+    private static final String NUMBER = "0[xob][\\p{XDigit}_]+|\\d[\\d_]*(?:\\.[\\d_]+)?(?:[eE][+-]?[\\d_]+)?";
+    private static final String KEY_ADVICE = "write a setting like zone = \"prod\"";
     private static final String VALUE_ADVICE = "write the value as \"text\", 'text', true, false or [\"a\", \"b\"]";
     private static final Pattern ESCAPE =
         Pattern.compile("\\\\([btnfr\"\\\\]|u\\p{XDigit}{4}|U00(?:0\\p{XDigit}|10)\\p{XDigit}{4})");
@@ -19,11 +21,19 @@ final class Toml {
     private final String text;
     private int position;
 
+    /** A number, a boolean or a table's header. */
+    private record Other(String text) {
+        @Override
+        public String toString() {
+            return text;
+        }
+    }
+
     private Toml(String text) {
         this.text = text;
     }
 
-    /** Each value is a string, a boolean or a list of strings. */
+    /** A key has the names of its tables before it, with dots. The header of a table is an entry too. */
     static Map<String, Object> parse(String text) {
         if (Pattern.compile("\r[^\n]").matcher(text).find()) { // a comment would hide all further lines
             throw new IllegalArgumentException("a line ends with CR alone: save the file with LF or CRLF");
@@ -33,30 +43,36 @@ final class Toml {
 
     private Map<String, Object> entries() {
         Map<String, Object> entries = new LinkedHashMap<>();
+        String table = "";
         for (take(BLANK); position < text.length(); take(BLANK)) {
-            Optional<String> key = string().or(() -> take("[\\w-]+"));
-            if (key.isEmpty() || take("[ \\t]*=[ \\t]*").isEmpty()) {
-                throw error("write a setting like zone = \"prod\", without tables");
+            boolean isHeader = take("\\[[ \\t]*").isPresent();
+            String key = isHeader ? key() : table + key();
+            take(isHeader ? "[ \\t]*]" : "[ \\t]*=[ \\t]*").orElseThrow(() -> error(KEY_ADVICE));
+            if (entries.put(key, isHeader ? new Other("a table") : value()) != null) {
+                throw error(key + " is set twice: remove one");
             }
-            if (entries.put(key.get(), value()) != null) {
-                throw error(key.get() + " is set twice: remove one");
-            }
+            table = isHeader ? key + "." : table;
             take("[ \\t]*(#[^\\n]*)?\\r?(\\n|\\z)").orElseThrow(() -> error(VALUE_ADVICE));
         }
         return entries;
     }
 
+    private String key() {
+        String first = string().or(() -> take("[\\w-]+")).orElseThrow(() -> error(KEY_ADVICE));
+        return take("[ \\t]*\\.[ \\t]*").isPresent() ? first + "." + key() : first;
+    }
+
     private Object value() {
-        Optional<String> word = take("true|false");
+        Optional<String> word = take("true|false|[+-]?(?:inf|nan|" + NUMBER + ")");
         if (word.isPresent()) {
-            return Boolean.valueOf(word.get());
+            return new Other(word.get());
         }
         if (take("\\[" + BLANK).isEmpty()) {
             return string().orElseThrow(() -> error(VALUE_ADVICE));
         }
-        List<String> list = new ArrayList<>();
+        List<Object> list = new ArrayList<>();
         while (take("]").isEmpty()) {
-            list.add(string().orElseThrow(() -> error(VALUE_ADVICE)));
+            list.add(value());
             take(BLANK + "(," + BLANK + "|(?=]))").orElseThrow(() -> error(VALUE_ADVICE));
         }
         return list;
